@@ -12,8 +12,8 @@ import type { TreeId } from "./transaction.ts";
 import { DESCRIPTOR_BYTES, treeSizeBytes } from "./tree-pages.ts";
 
 const FULL_PAGE_BYTES = PAGE_KEY_BYTES + LEAF_MAX_BYTES;
-/** Pages of a keyed tree are split in halves, so they take up to this multiple of their content. */
-const KEYED_SLACK = 1.5;
+/** What a page of a keyed tree takes beside its content, on average. Such a page is at least half full. */
+const PAGE_SLACK_BYTES = 256;
 /** Trees beyond these count as live until they are collected. */
 const MAX_TREES = 65_536;
 /** In a tree's descriptor. */
@@ -42,9 +42,8 @@ export function visitTrees({ buf, start, end }: StoredValue, visit: (tree: TreeI
   const first = recordPayloadStart(buf, start) + descriptorsOffset(recordType(buf, start));
   for (let at = first; at + DESCRIPTOR_BYTES <= end; at += DESCRIPTOR_BYTES) {
     const contentBytes = treeSizeBytes(buf, at);
-    const pageBytes = (readU32(buf, at + NEXT_PAGE_OFFSET) - 1) * FULL_PAGE_BYTES;
-    const slackBytes = buf[at + KIND_OFFSET] === KEYED ? Math.min(pageBytes, KEYED_SLACK * contentBytes) : 0;
-    visit(readU48(buf, at), Math.round(Math.max(contentBytes, slackBytes)));
+    const pageCount = Math.min(readU32(buf, at + NEXT_PAGE_OFFSET) - 1, Math.ceil((2 * contentBytes) / LEAF_MAX_BYTES));
+    visit(readU48(buf, at), contentBytes + (buf[at + KIND_OFFSET] === KEYED ? pageCount * PAGE_SLACK_BYTES : 0));
   }
 }
 

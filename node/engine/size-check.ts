@@ -1,6 +1,6 @@
 /**
  * Corrects a slot's `sizeBytes` by counting what the database has of it. Release 0.1.0 never subtracted trimmed pages, and
- * 0.2.0 missed some dropped trees at a crash. A quota needs the true figure, so each of its replicas is counted once.
+ * 0.2.0 missed some dropped trees at a stop. A quota needs the true figure, so each of its replicas is counted once.
  *
  * Invariant: the count is of the moment of one stored slot record. Its difference from that record holds for all later states.
  */

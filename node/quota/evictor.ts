@@ -172,11 +172,7 @@ export class Evictor {
     const left = [...slots];
     let total = left.reduce((sum, slot) => sum + weightOf(slot), 0);
     for (let i = 0, wanted = SAMPLE.records; i < SAMPLE.draws && wanted > 0 && left.length > 0; i++) {
-      let point = this.#world.random.nextFloat() * total;
-      const at = Math.max(
-        0,
-        left.findIndex((slot) => (point -= weightOf(slot)) < 0),
-      );
+      const at = findByWeight(left.map(weightOf), this.#world.random.nextFloat() * total);
       const slot = left[at] as (typeof slots)[number];
       const before = draws.get(slot.shard) ?? 0;
       const count = Math.min(slot.keyCount, before + SAMPLE.runRecords);
@@ -209,8 +205,7 @@ export class Evictor {
     const free = group.filter(
       (victim) => !this.ranking.wasUsed(victim) && !shards.changes.locks.isLocked(table, victim.key),
     );
-    let keyBytes = 0;
-    const keys = free.map(({ key }) => key).filter((key) => (keyBytes += key.length) - key.length < ENTRY_KEY_BYTES);
+    const keys = keysOfEntry(free);
     if (shard === undefined || keys.length === 0) return [];
     const { outcome, count, spared } = this.#command.run(shard, database, keys);
     if (outcome === "miss") {
@@ -224,4 +219,26 @@ export class Evictor {
     calls.turn.schedule();
     return free.slice(keys.length);
   }
+}
+
+/** The index at which the sum of the weights passes `point`. */
+function findByWeight(weights: readonly number[], point: number): number {
+  let sum = 0;
+  for (const [at, weight] of weights.entries()) {
+    sum += weight;
+    if (sum > point) return at;
+  }
+  return weights.length - 1;
+}
+
+/** Of the first victims, as many as one log entry takes. */
+function keysOfEntry(victims: readonly Victim[]): string[] {
+  const keys: string[] = [];
+  let sizeBytes = 0;
+  for (const { key } of victims) {
+    if (sizeBytes >= ENTRY_KEY_BYTES) break;
+    keys.push(key);
+    sizeBytes += key.length;
+  }
+  return keys;
 }

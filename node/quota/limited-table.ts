@@ -94,7 +94,10 @@ export class LimitedTable implements TableLimits, SlotQuota {
       const deps = { clock, counts: this.counts, reportSoon: this.reportSoon };
       this.throttle = maxOpsPerSecond === undefined ? undefined : new Throttle(maxOpsPerSecond, deps);
     }
-    if (maxBytes === undefined) return this.#stopSize();
+    if (maxBytes === undefined) {
+      this.#stopSize();
+      return;
+    }
     this.size ??= new SizeLimit(this, this.#world);
     this.size.configure(maxBytes, this.view.isRestoring ? "noeviction" : this.policy);
     this.size.tick(clock.monotonicMs());

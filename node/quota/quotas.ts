@@ -3,11 +3,12 @@
  * verified. No manager takes part. Without a quota it has no timer and sends nothing.
  */
 
-import { every, type Timer } from "../base/clock.ts";
+import { every, nextTurn, type Timer } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Topic } from "../calls/bus.ts";
 import type { TableId } from "../meta/ids.ts";
+import type { SlotShard } from "../shard/slot-shard.ts";
 import { type QuotaMessage, quotaCodec } from "../wire/quota.ts";
 import { LimitedTable } from "./limited-table.ts";
 import { type QuotaWorld, spaceOf } from "./quota-world.ts";
@@ -16,7 +17,7 @@ const TICK_MS = 100;
 /** Writers wait so long for a leader that does not confirm a report. */
 const CONFIRM_MS = 500;
 /** Between two searches for replicas whose size is not verified. */
-const VERIFY_PAUSE_MS = 1000;
+const VERIFY_PAUSE_MS = { usual: 1000, afterFailure: 60_000 };
 
 export interface QuotasOptions {
   /** What all tables together may take to remember the use of their keys. */
@@ -35,7 +36,7 @@ export class Quotas implements Service {
   readonly #stopped = new AbortController();
   #timer: Timer | undefined;
   #verifying: Promise<void> | undefined;
-  #verifiedMs = Number.NEGATIVE_INFINITY;
+  #verifyAtMs = 0;
   #stopping: Promise<unknown> = Promise.resolve();
 
   /** It must be made before the node has links. */
@@ -104,11 +105,11 @@ export class Quotas implements Service {
       table.tick(nowMs, this.#options.sketchBytes / Math.max(1, sketchCount));
       for (const [leader, reads] of table.takeFollowerReads() ?? []) this.#topic.tell(leader, [reads]);
     }
-    this.#report(tables.filter(({ hasNews }) => hasNews));
-    if (this.#verifying !== undefined || nowMs - this.#verifiedMs < VERIFY_PAUSE_MS) return;
-    this.#verifying = this.#verifySizes().finally(() => {
+    this.#report(tables);
+    if (this.#verifying !== undefined || nowMs < this.#verifyAtMs) return;
+    this.#verifying = this.#verifySizes().then((pauseMs) => {
       this.#verifying = undefined;
-      this.#verifiedMs = this.#world.clock.monotonicMs();
+      this.#verifyAtMs = this.#world.clock.monotonicMs() + pauseMs;
     });
   }
 
@@ -125,8 +126,8 @@ export class Quotas implements Service {
   };
 
   #report(tables: readonly LimitedTable[]): void {
-    if (tables.length === 0) return;
-    this.#topic.tellAll(tables.map((table) => table.takeReport()));
+    const reports = tables.filter(({ hasNews }) => hasNews).map((table) => table.takeReport());
+    if (reports.length > 0) this.#topic.tellAll(reports);
     for (const table of tables) this.#confirm(table);
   }
 
@@ -146,20 +147,21 @@ export class Quotas implements Service {
     });
   }
 
-  /** One replica at a time. What fails is tried again in the next search. */
-  async #verifySizes(): Promise<void> {
+  /** One replica at a time. Answers the pause before the next search, which tries again what has failed. */
+  async #verifySizes(): Promise<number> {
     const { shards, engine, fatal } = this.#world;
     const { signal } = this.#stopped;
-    try {
-      for (const table of this.tables) {
-        for (const shard of [...shards.ofTable(table.view.id)]) {
-          const space = spaceOf(shard);
-          if (table.size !== undefined && !space.isSizeVerified && !shard.isClosed)
-            await engine.verifySize(space, signal);
-        }
-      }
-    } catch (error) {
-      if (!(error instanceof OperatingError)) fatal(error);
+    const isDue = (shard: SlotShard) => shard.quota !== undefined && !shard.isClosed && !spaceOf(shard).isSizeVerified;
+    const sized = this.tables.filter(({ size }) => size !== undefined);
+    let pauseMs = VERIFY_PAUSE_MS.usual;
+    for (const shard of sized.flatMap(({ view }) => [...shards.ofTable(view.id)].filter(isDue))) {
+      if (signal.aborted || !isDue(shard)) continue;
+      await engine.verifySize(spaceOf(shard), signal).catch((error: unknown) => {
+        if (!(error instanceof OperatingError)) fatal(error);
+        pauseMs = VERIFY_PAUSE_MS.afterFailure;
+      });
+      await nextTurn();
     }
+    return pauseMs;
   }
 }

@@ -43,9 +43,11 @@ export class Throttle {
   readonly #waiting = new Set<ThrottledClient>();
   /** Tokens that connections may still use, until the next tick. */
   readonly #grants = new Map<ThrottledClient, number>();
-  readonly #peers = new Map<NodeId, { readonly waiting: number; readonly atMs: number }>();
+  readonly #peers = new Map<NodeId, { readonly waiting: number; readonly debtMs: number; readonly atMs: number }>();
   #timer: Timer | undefined;
   #roundMs = 0;
+  /** The first connection that is woken must not take what is left over. */
+  #isGranting = false;
   #tickMs: number;
   /** The time that connections have waited since the last tick, all together. */
   #waitedMs = 0;
@@ -75,7 +77,7 @@ export class Throttle {
   admits(client: ThrottledClient): boolean {
     const budget = this.#budget;
     if (this.#grants.has(client) && !budget.isInDebt) return true;
-    if (this.#waiting.size === 0) {
+    if (this.#waiting.size === 0 && !this.#isGranting) {
       if (budget.available === 0) budget.advance(this.#deps.clock.monotonicMs());
       if (budget.available > 0) return true;
     }
@@ -108,6 +110,8 @@ export class Throttle {
     this.#waitedMs = 0;
     this.#tickMs = nowMs;
     this.#sumPeers(nowMs);
+    const debtSumMs = this.#peers.values().reduce((sum, { debtMs }) => sum + debtMs, 0);
+    if (this.#peers.size > 0) budget.converge(debtSumMs / this.#peers.size);
     const { opCount } = this.#deps.counts;
     if (nowMs - this.#rateFrom.atMs < RATE_PERIOD_MS) return;
     this.opsPerSecond = (1000 * (opCount - this.#rateFrom.opCount)) / (nowMs - this.#rateFrom.atMs);
@@ -124,9 +128,8 @@ export class Throttle {
   noteReport(from: NodeId, { opCount, waiting, debtMs }: QuotaMessage): void {
     const nowMs = this.#deps.clock.monotonicMs();
     this.#budget.advance(nowMs);
-    // A node without commands may not have the limit yet, and its balance says nothing.
-    if (opCount > 0) this.#budget.noteReport(opCount, debtMs);
-    this.#peers.set(from, { waiting: waiting / 100, atMs: nowMs });
+    this.#budget.drain(opCount);
+    if (opCount > 0 || waiting > 0) this.#peers.set(from, { waiting: waiting / 100, debtMs, atMs: nowMs });
     this.#sumPeers(nowMs);
   }
 
@@ -180,10 +183,12 @@ export class Throttle {
       this.#grants.set(client, tokens);
       this.#budget.take(tokens);
     }
+    this.#isGranting = true;
     for (const client of clients) {
       client.wake();
       if (this.#grants.get(client) === tokens) this.#revoke(client);
     }
+    this.#isGranting = false;
     return count;
   }
 

@@ -28,7 +28,7 @@ const QUOTA_MESSAGE = record({
   opCount: U32,
   /** The mean number of its throttled connections, in hundredths. */
   waiting: U32,
-  /** How far its balance of commands is below the maximum, in milliseconds of the limit. */
+  /** How far its mean balance of commands is below the maximum, in milliseconds of the limit. */
   debtMs: U32,
 });
 export type QuotaMessage = ValueOf<typeof QUOTA_MESSAGE>;

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { SystemClock } from "../../node/base/clock.ts";
+import type { TableQuota } from "../../node/meta/table-quota.ts";
 import { StateDirectory } from "../../operator/cli/state-directory.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
@@ -23,6 +24,8 @@ export interface ClusterShape {
   readonly maxClients?: number;
   readonly leaders?: "Together";
   readonly consistency?: "Consistent";
+  /** Further tables by name, with the slots and replicas of `default`. */
+  readonly quotas?: Readonly<Record<string, TableQuota>>;
 }
 
 const manifestOf = (shape: ClusterShape) => `apiVersion: pika.io/v1alpha1
@@ -45,6 +48,14 @@ spec:
   replicas: ${shape.replicaCount}
 ${shape.leaders ? `  leaders: ${shape.leaders}\n` : ""}${shape.consistency ? `  consistency: ${shape.consistency}\n` : ""}`;
 
+function quotaTablesOf({ quotas = {}, slotCount: slots, replicaCount: replicas }: ClusterShape): string {
+  const tables = Object.entries(quotas).map(([name, quota]) => ({
+    ...{ apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name } },
+    spec: { clusterRef: { name: "bench" }, slots, replicas, quota: { ...quota, maxBytes: quota.maxBytes?.toString() } },
+  }));
+  return tables.map((table) => `---\n${JSON.stringify(table)}\n`).join("");
+}
+
 const execute = promisify(execFile);
 const START_DEADLINE_MS = 120_000;
 
@@ -62,6 +73,7 @@ interface ClusterFile {
 export class BenchCluster {
   readonly #directory = mkdtempSync(join(tmpdir(), "pika-bench-"));
   nodes: readonly ClusterNode[] = [];
+  managerPid = Number.NaN;
   readonly #shape: ClusterShape;
 
   constructor(shape: ClusterShape) {
@@ -70,9 +82,10 @@ export class BenchCluster {
 
   async start(portBase: number): Promise<void> {
     const manifest = join(this.#directory, "cluster.yaml");
-    writeFileSync(manifest, manifestOf(this.#shape));
+    writeFileSync(manifest, manifestOf(this.#shape) + quotaTablesOf(this.#shape));
     await this.#pika("up", "-f", manifest, "-d", "--port-base", `${portBase}`);
     const file = JSON.parse(readFileSync(join(this.#directory, "data/bench/cluster.json"), "utf8")) as ClusterFile;
+    this.managerPid = file.children.find(({ name }) => name.startsWith("manager"))?.pid ?? Number.NaN;
     this.nodes = file.nodes.map(({ name, clientPort }, index) => ({
       name,
       port: clientPort,

@@ -17,8 +17,10 @@ const BURST_SECONDS = 0.05;
 const LEAST_BURST = 2;
 /** No script holds its table's clients up for longer. */
 const MAX_DEBT_SECONDS = 5;
-/** Copies of the balance that differ by less are left alone: that much is in flight. */
-const TOLERANCE_SECONDS = 0.04;
+/** Nodes compare their copies of the balance by its mean over so long, in which reports in flight do not matter. */
+const MEAN_SECONDS = 1;
+/** The part of a difference that one comparison removes. */
+const CONVERGENCE = 0.1;
 /** So much use is reported at once. */
 const REPORT_SECONDS = 0.02;
 
@@ -31,6 +33,7 @@ export class OpBudget {
   readonly #maxBalance: number;
   readonly #maxTokens: number;
   #balance: number;
+  #meanBalance: number;
   #tokens: number;
   #unreportedCount = 0;
   #atMs: number;
@@ -40,7 +43,7 @@ export class OpBudget {
     this.#settleSeconds = Math.max(SETTLE_SECONDS, LEAST_BALANCE / limit);
     this.#maxBalance = HEADROOM * limit * this.#settleSeconds;
     this.#maxTokens = Math.max(LEAST_BURST, BURST_SECONDS * limit);
-    this.#balance = this.#maxBalance;
+    this.#balance = this.#meanBalance = this.#maxBalance;
     this.#tokens = this.#maxTokens;
     this.#atMs = nowMs;
   }
@@ -63,15 +66,16 @@ export class OpBudget {
     return this.#unreportedCount >= REPORT_SECONDS * this.limit;
   }
 
-  /** How far the balance is below its maximum, in milliseconds of the limit. */
+  /** How far the mean balance is below its maximum, in milliseconds of the limit. */
   get debtMs(): number {
-    return Math.round((1000 * (this.#maxBalance - this.#balance)) / this.limit);
+    return Math.max(0, Math.round((1000 * (this.#maxBalance - this.#meanBalance)) / this.limit));
   }
 
   advance(nowMs: number): void {
     const seconds = (nowMs - this.#atMs) / 1000;
     this.#atMs = nowMs;
     this.#balance = Math.min(this.#maxBalance, this.#balance + this.limit * seconds);
+    this.#meanBalance += (this.#balance - this.#meanBalance) * Math.min(1, seconds / MEAN_SECONDS);
     const weight = Math.max(1, this.ownWaiting);
     const rate = ((Math.max(0, this.#balance) / this.#settleSeconds) * weight) / (weight + this.otherWaiting);
     this.#tokens = Math.min(this.#maxTokens, this.#tokens + rate * seconds);
@@ -85,7 +89,7 @@ export class OpBudget {
   /** Commands have run here. */
   spend(count: number): void {
     this.#unreportedCount += count;
-    this.#drain(count);
+    this.drain(count);
   }
 
   takeUnreported(): number {
@@ -94,15 +98,15 @@ export class OpBudget {
     return count;
   }
 
-  /** Commands have run at another node. The copies of the balance drift apart when a node starts or stalls, so they converge here. */
-  noteReport(count: number, debtMs: number): void {
-    this.#drain(count);
-    const difference = this.#maxBalance - (debtMs * this.limit) / 1000 - this.#balance;
-    const beyond = Math.abs(difference) - Math.max(1, TOLERANCE_SECONDS * this.limit);
-    if (beyond > 0) this.#drain((-Math.sign(difference) * beyond) / 2);
+  /** Copies of the balance drift apart when a node starts or stalls. @param debtMs the mean of the other busy nodes. */
+  converge(debtMs: number): void {
+    const change = CONVERGENCE * (this.#maxBalance - (debtMs * this.limit) / 1000 - this.#meanBalance);
+    this.#balance += change;
+    this.#meanBalance += change;
   }
 
-  #drain(count: number): void {
+  /** Commands have run at another node, or here. */
+  drain(count: number): void {
     this.#balance = Math.max(-MAX_DEBT_SECONDS * this.limit, this.#balance - count);
   }
 }

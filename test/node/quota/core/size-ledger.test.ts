@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { coldnessStep, SizeLedger } from "../../../../node/quota/core/size-ledger.ts";
+
+test("a slot counts once when its leader changes", () => {
+  const ledger = new SizeLedger(2, 1000);
+  ledger.setHeard(0, 400);
+  ledger.setLed(1, 100);
+  ledger.setLed(0, 390);
+  expect(ledger.usedBytes).toBe(490);
+  expect(ledger.takeChanges()).toEqual([
+    { slot: 1, usedBytes: 100 },
+    { slot: 0, usedBytes: 390 },
+  ]);
+  expect(ledger.hasChanges).toBe(false);
+});
+
+test("unconfirmed growth is bounded only where others lead too", () => {
+  const ledger = new SizeLedger(1, 1000);
+  ledger.setLed(0, 500);
+  expect(ledger.awaitsConfirmation).toBe(false);
+  ledger.otherLeaderCount = 2;
+  ledger.setLed(0, 515);
+  expect([ledger.awaitsConfirmation, ledger.isReportDue]).toEqual([false, true]);
+  ledger.setLed(0, 516);
+  expect(ledger.awaitsConfirmation).toBe(true);
+  ledger.confirm(15);
+  expect(ledger.awaitsConfirmation).toBe(false);
+});
+
+test("far above its limit a cache still takes writes, at half the rate of eviction", () => {
+  const ledger = new SizeLedger(1, 100_000);
+  ledger.setHeard(0, 200_000);
+  let writtenBytes = 0;
+  for (let i = 0; i < 100; i++) {
+    ledger.setLed(0, ledger.usedBytes - 200);
+    for (; !ledger.awaitsEviction; writtenBytes += 10) ledger.setLed(0, ledger.usedBytes + 10);
+  }
+  expect(writtenBytes).toBe(10_000);
+});
+
+test("a node with warmer keys evicts later, and at most 2 % later", () => {
+  const ledger = new SizeLedger(1, 1000);
+  ledger.setHeard(0, 1030);
+  const excessAt = (coldness: number) => {
+    ledger.compareColdness(coldnessStep(coldness), coldnessStep(100));
+    return Math.round(ledger.excessBytes);
+  };
+  expect([200, 100, 84, 1].map(excessAt)).toEqual([30, 30, 20, 10]);
+});

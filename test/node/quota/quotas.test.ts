@@ -1,0 +1,68 @@
+/** What quotas cost a node: nothing without one, and no messages but the repeated sizes while a table is idle. */
+
+import { expect, test } from "vitest";
+import { Prng } from "../../../node/base/prng.ts";
+import { Quotas } from "../../../node/quota/quotas.ts";
+import { LiveNode } from "../../support/live-node.ts";
+import { QuotaNodes, sendMany } from "../../support/quota-nodes.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+test("a node has a timer only while a table has a limit", async () => {
+  const node = await LiveNode.start();
+  const clock = new VirtualClock();
+  const { calls, plane } = node;
+  const world = { clock, calls, shards: plane.executors, engine: plane.engine, random: new Prng(1), fatal() {} };
+  const quotas = new Quotas({ sketchBytes: 0 }, world);
+  await quotas.start();
+  const { topology } = calls.routes;
+  const timersWith = (quota: object | undefined) => {
+    calls.tables.update({
+      ...topology,
+      tables: new Map([...topology.tables].map(([id, one]) => [id, { ...one, quota }])),
+    });
+    return clock.pendingCount;
+  };
+  expect([undefined, { evictionPolicy: "allkeys-lru" }, { maxBytes: 1 }, undefined].map(timersWith)).toEqual([
+    0, 0, 1, 0,
+  ]);
+  await quotas.stop();
+  await node.stop();
+});
+
+test("every replica's size is verified, and a wrong one is corrected at all nodes", async () => {
+  const nodes = await QuotaNodes.open(undefined, { slots: 1 });
+  const client = nodes.client(0);
+  await sendMany(client, 10, (i) => `SET k${i} 1234567`);
+  await nodes.caughtUp();
+  const spaces = [0, 1].flatMap((index) => nodes.node(index).plane.engine.slot(1, 0) ?? []);
+  // As release 0.1.0 leaves a slot whose lists were trimmed.
+  for (const space of spaces) space.sizeBytes += 1_000_000;
+  await nodes.flush();
+  nodes.limit({ maxBytes: 1000 });
+  await waitFor(() => [0, 1, 2].every((index) => nodes.table(index).usedBytes === 100), { what: "the true size" });
+  await waitFor(() => spaces.every(({ isSizeVerified }) => isSizeVerified), { what: "both replicas to be verified" });
+  expect(await client.call("SET a 1")).toBe("OK");
+  await nodes.flush();
+  expect(spaces[1]?.flushed).toMatchObject({ isSizeVerified: true });
+});
+
+test("CONFIG SET of Redis's memory limits warns, and names the quota", async () => {
+  const node = await LiveNode.start();
+  node.server.config.set([
+    ["maxmemory", "0"],
+    ["maxmemory-policy", "noeviction"],
+  ]);
+  expect(node.complaints).toEqual([]);
+  expect(
+    node.server.config.set([
+      ["maxmemory", "1mb"],
+      ["maxmemory-policy", "allkeys-lru"],
+    ]),
+  ).toBeUndefined();
+  expect(node.complaints.map(({ level, message }) => `${level} ${message}`)).toEqual([
+    "warn CONFIG SET maxmemory has no effect: set the table's quota.maxBytes instead",
+    "warn CONFIG SET maxmemory-policy has no effect: set the table's quota.evictionPolicy instead",
+  ]);
+  await node.stop();
+});

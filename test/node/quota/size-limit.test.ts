@@ -1,0 +1,175 @@
+/** `quota.maxBytes` without eviction, as clients of three linked nodes see it. */
+
+import { expect, test } from "vitest";
+import { Metrics } from "../../../node/base/metrics.ts";
+import type { Quotas } from "../../../node/quota/quotas.ts";
+import { observeTables } from "../../../node/status/table-metrics.ts";
+import type { ListeningClient } from "../../support/listening-client.ts";
+import { QuotaNodes, sendMany } from "../../support/quota-nodes.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const OOM = "OOM command not allowed when used memory > 'maxmemory'.";
+const VALUE = "v".repeat(1000);
+const maxBytes = 100_000;
+
+const errorOf = (reply: unknown) => JSON.stringify(reply);
+const isOom = (reply: unknown) => errorOf(reply).includes(OOM);
+
+async function fill(client: ListeningClient, prefix = "k"): Promise<void> {
+  expect(isOom((await sendMany(client, 130, (i) => `SET ${prefix}${i} ${VALUE}`)).at(-1))).toBe(true);
+}
+
+test.each([
+  ["the leader", 0],
+  ["a node that forwards", 2],
+])("a full table refuses growth and takes reads and deletions, at %s", async (_, index) => {
+  const nodes = await QuotaNodes.open({ maxBytes });
+  const client = nodes.client(index);
+  await fill(client);
+  expect(nodes.usedBytes).toBeGreaterThan(maxBytes);
+  expect(nodes.usedBytes).toBeLessThan(maxBytes + 1100);
+  for (const line of ["HSET h f 1", "INCR n", "MSET a 1 b 2", "COPY k0 c", `APPEND k0 ${"x".repeat(600_000)}`]) {
+    expect(errorOf(await client.call(line))).toContain(OOM);
+  }
+  expect(await client.pipeline("GET k0", "EXPIRE k0 100", "DEL k1 k2 k3", "SET again 1")).toEqual([VALUE, 1, 3, "OK"]);
+  await nodes.caughtUp();
+  expect(nodes.complaints).toEqual([]);
+});
+
+test("MULTI fails as a whole, whether the table is full while a command is queued or at EXEC", async () => {
+  const nodes = await QuotaNodes.open({ maxBytes });
+  const [early, late] = [nodes.client(2), nodes.client(2)];
+  await early.pipeline("MULTI", "DEL k0", "SET a 1");
+  await fill(nodes.client(0));
+  expect(errorOf(await early.call("EXEC"))).toContain(`EXECABORT Transaction discarded because of: ${OOM}`);
+  await waitFor(() => nodes.table(2).status.isFull, { what: "the other node to know" });
+  const replies = await late.pipeline("MULTI", "DEL k0", "SET a 1", "EXEC");
+  expect(replies.map(isOom)).toEqual([false, false, true, false]);
+  expect(errorOf(replies[3])).toContain("EXECABORT");
+  expect((await late.pipeline("MULTI", "STRLEN k0", "DEL k0", "EXEC")).at(-1)).toEqual([1000, 1]);
+});
+
+test("scripts are refused as in Redis, by their flags or at their first write", async () => {
+  const nodes = await QuotaNodes.open({ maxBytes });
+  const client = nodes.client(2);
+  const library = "#!lua name=l\nredis.register_function('f', function() return 1 end)";
+  expect(await client.call(["FUNCTION", "LOAD", library])).toBe("l");
+  await fill(client);
+  const run = (script: string) => client.call(["EVAL", script, "0"]);
+  const set = "return redis.call('SET', 'a', '1')";
+  expect(await run("return redis.call('STRLEN', 'k0')")).toBe(1000);
+  expect(isOom(await run(set))).toBe(true);
+  expect(await run(`redis.call('DEL', 'none') ${set}`)).toBe("OK");
+  expect(isOom(await run("#!lua\nreturn 1"))).toBe(true);
+  expect(await run("#!lua flags=no-writes\nreturn 1")).toBe(1);
+  expect(await run(`#!lua flags=allow-oom\n${set}`)).toBe("OK");
+  expect(isOom(await client.call("FCALL f 0"))).toBe(true);
+  expect(isOom(await client.call(["FUNCTION", "LOAD", "REPLACE", library]))).toBe(true);
+  expect(await client.call("FUNCTION DELETE l")).toBe("OK");
+});
+
+const LARGE = (command: string) => (i: number) => `${command} ${i} ${VALUE}`;
+test.each([
+  ["DEL of a large hash", LARGE("HSET big"), ["DEL big"]],
+  ["UNLINK of a large sorted set", (i: number) => `ZADD big ${i} ${i}${VALUE}`, ["UNLINK big"]],
+  ["LTRIM", LARGE("RPUSH big"), ["LTRIM big 0 0"]],
+  ["XTRIM", LARGE("XADD big *"), ["XTRIM big MAXLEN 1"]],
+  ["FLUSHALL", (i: number) => `SET k${i} ${VALUE}`, ["FLUSHALL"]],
+  ["FLUSHDB beside another database", (i: number) => `SET k${i} ${VALUE}`, ["FLUSHDB"]],
+])("the very next write is taken after %s", async (_, lineOf, lines) => {
+  const nodes = await QuotaNodes.open({ maxBytes }, { slots: 1, cacheBytes: 64 * 1024 });
+  const client = nodes.client(0);
+  await client.pipeline("SELECT 1", "SET other 1", "SELECT 0");
+  expect(isOom((await sendMany(client, 130, lineOf)).at(-1))).toBe(true);
+  await nodes.flush();
+  expect((await client.pipeline(...lines, "SET again 1")).at(-1)).toBe("OK");
+  expect(nodes.usedBytes).toBeLessThan(0.25 * maxBytes);
+});
+
+test("expiry makes room without a command", async () => {
+  const nodes = await QuotaNodes.open({ maxBytes });
+  const client = nodes.client(0);
+  await fill(client);
+  await sendMany(client, 50, (i) => `PEXPIRE k${i} 1`);
+  await waitFor(async () => (await client.call("SET again 1")) === "OK", { what: "room" });
+});
+
+test.each([
+  ["evenly", [0, 1, 2]],
+  ["to one slot", [1, 1, 1]],
+])("fast writers at three nodes that write %s stay within 10 % of the limit", async (_, slots) => {
+  const nodes = await QuotaNodes.open({ maxBytes: 500_000 }, { isSpread: true });
+  const write = (slot: number, index: number) =>
+    sendMany(nodes.client(index), 600, (i) => `SET ${nodes.tagOf(slot)}${index}-${i} ${VALUE}`);
+  const replies = (await Promise.all(slots.map(write))).flat();
+  expect(replies.every((reply) => reply === "OK" || isOom(reply))).toBe(true);
+  expect(nodes.usedBytes).toBeGreaterThan(500_000);
+  expect(nodes.usedBytes).toBeLessThan(550_000);
+});
+
+test("the slots of a node that is down still count, once", async () => {
+  const nodes = await QuotaNodes.open({ maxBytes }, { isSpread: true });
+  await sendMany(nodes.client(1), 60, (i) => `SET ${nodes.tagOf(1)}${i} ${VALUE}`);
+  const { usedBytes } = nodes;
+  await nodes.caughtUp();
+  await waitFor(() => [0, 2].every((index) => nodes.table(index).usedBytes === usedBytes), { what: "the reports" });
+  await nodes.stopNode(nodes.node(1));
+  const replies = await sendMany(nodes.client(0), 60, (i) => `SET ${nodes.tagOf(0)}${i} ${VALUE}`);
+  expect(replies.filter((reply) => reply === "OK")).toHaveLength(40);
+});
+
+test("the new leader of a consistent table holds the limit", async () => {
+  const nodes = await QuotaNodes.open({ maxBytes }, { isConsistent: true });
+  const old = await nodes.elected();
+  const index = [0, 1, 2].findIndex((one) => nodes.node(one) !== old);
+  await sendMany(nodes.client(index), 60, (i) => `SET a${i} ${VALUE}`);
+  await nodes.stopNode(old);
+  await nodes.elected();
+  await fill(nodes.client(index));
+  expect(nodes.usedBytes).toBeGreaterThan(maxBytes);
+  expect(nodes.usedBytes).toBeLessThan(1.1 * maxBytes);
+});
+
+test("a quota can be added to a table with data, raised and removed; followers replay beyond it", async () => {
+  const nodes = await QuotaNodes.open(undefined);
+  const client = nodes.client(0);
+  await sendMany(client, 150, (i) => `SET k${i} ${VALUE}`);
+  expect(nodes.quotas[0]?.tables).toEqual([]);
+  nodes.limit({ maxBytes });
+  expect(isOom(await client.call("SET a 1"))).toBe(true);
+  expect(await client.call(["EVAL", "#!lua flags=allow-oom\nreturn redis.call('SET', 'b', '1')", "0"])).toBe("OK");
+  await nodes.caughtUp();
+  expect(await nodes.client(1).pipeline("READONLY", "GET b")).toEqual(["OK", "1"]);
+  nodes.limit({ maxBytes: 2 * maxBytes });
+  expect(await client.call("SET a 1")).toBe("OK");
+  nodes.limit({ maxBytes });
+  nodes.limit(undefined);
+  expect(await client.call("SET a 1")).toBe("OK");
+  expect(nodes.leaders.map(({ quota }) => quota)).toEqual([undefined, undefined, undefined, undefined]);
+});
+
+test("INFO, CONFIG GET and the metrics show the table's limit, and CONFIG SET changes nothing", async () => {
+  const nodes = await QuotaNodes.open({ maxBytes });
+  const client = nodes.client(0);
+  const metrics = new Metrics();
+  observeTables(metrics, nodes.quotas[0] as Quotas);
+  expect(await client.call("CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru")).toBe("OK");
+  await fill(client);
+  expect(await client.call("DBSIZE")).toBe(100);
+  const info = String(await client.call("INFO"));
+  for (const line of [`used_memory:${nodes.usedBytes}`, "maxmemory:100000", "maxmemory_policy:noeviction"]) {
+    expect(info).toContain(`\n${line}\r`);
+  }
+  expect(await client.call("CONFIG GET maxmemory")).toEqual(["maxmemory", "100000"]);
+  expect((await metrics.text()).split("\n").filter((line) => line.startsWith("pika_"))).toEqual([
+    'pika_table_quota_bytes{table="default"} 100000',
+    `pika_table_used_bytes{table="default"} ${nodes.usedBytes}`,
+    'pika_table_full{table="default"} 1',
+    'pika_table_evicting{table="default"} 0',
+    'pika_table_refused_writes_total{table="default"} 30',
+    'pika_table_evicted_keys_total{table="default"} 0',
+  ]);
+  nodes.limit(undefined);
+  expect(await metrics.text()).not.toContain("default");
+  expect(await client.call("CONFIG GET maxmemory")).toEqual(["maxmemory", "1"]);
+});

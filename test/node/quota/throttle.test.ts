@@ -1,0 +1,164 @@
+/** `quota.maxOpsPerSecond`: three throttles in virtual time for the rates, and linked nodes for what counts and who waits. */
+
+import { describe, expect, test } from "vitest";
+import { every } from "../../../node/base/clock.ts";
+import { tableId } from "../../../node/meta/ids.ts";
+import { Throttle } from "../../../node/quota/throttle.ts";
+import { QuotaNodes, sendMany } from "../../support/quota-nodes.ts";
+import { nodeIdOf } from "../../support/topology-arbitrary.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const NO_SIZES = { table: tableId(1), flags: { wantsSizes: false, canEvict: false }, sizes: [], coldness: 0 };
+
+interface Load {
+  readonly node: number;
+  /** Commands that it sends together, and then its pause in ms. */
+  readonly depth?: number;
+  readonly pauseMs?: number;
+  /** Commands that each of its scripts calls, at the last node. */
+  readonly calls?: number;
+}
+
+class Simulation {
+  readonly clock = new VirtualClock();
+  readonly throttles: Throttle[];
+  /** It neither sends nor hears reports. */
+  downNode = -1;
+
+  constructor(limit: number, nodeCount = 3) {
+    this.throttles = Array.from({ length: nodeCount }, (_, node) => {
+      let isDue = false;
+      const reportSoon = () => {
+        if (!isDue) this.clock.after(0, report);
+        isDue = true;
+      };
+      const throttle = new Throttle(limit, { clock: this.clock, counts: { opCount: 0, throttledMs: 0 }, reportSoon });
+      const report = () => {
+        isDue = false;
+        const message = { ...NO_SIZES, evictedKeys: 0, readKeys: [], ...throttle.takeReport() };
+        const others = this.throttles.filter((_, other) => other !== node && ![node, other].includes(this.downNode));
+        for (const other of others) this.clock.after(3, () => other.noteReport(nodeIdOf(node + 1), message));
+      };
+      every(this.clock, 100 + node, () => {
+        throttle.tick(this.clock.monotonicMs());
+        if (throttle.hasNews) report();
+      });
+      return throttle;
+    });
+  }
+
+  /** The commands a second of each load. */
+  run(loads: readonly Load[], seconds: number): number[] {
+    const endMs = this.clock.monotonicMs() + 1000 * seconds;
+    const counts = loads.map(() => 0);
+    for (const [i, { node, depth = 1, pauseMs = 0.5, calls = 0 }] of loads.entries()) {
+      const throttle = this.throttles[node] as Throttle;
+      let left = depth;
+      const client = {
+        wake: () => {
+          for (; this.clock.monotonicMs() < endMs && left > 0 && throttle.admits(client); left--) {
+            throttle.charge(client);
+            if (calls > 0) this.throttles.at(-1)?.spend(calls);
+            counts[i] = (counts[i] as number) + 1 + calls;
+          }
+          if (left > 0) return;
+          left = depth;
+          this.clock.after(pauseMs, client.wake);
+        },
+      };
+      client.wake();
+    }
+    this.clock.advance(1000 * seconds);
+    return counts.map((count) => count / seconds);
+  }
+}
+
+const sum = (numbers: readonly number[]) => numbers.reduce((all, one) => all + one, 0);
+const at = (...nodes: number[]) => nodes.map((node) => ({ node }));
+
+describe("in virtual time", () => {
+  test.each<[string, number, readonly Load[]]>([
+    ["one node", 1000, at(0, 0, 0)],
+    ["all nodes", 1000, at(0, 1, 2, 0, 1, 2)],
+    ["nodes with unequal numbers of connections", 1000, at(0, 0, 0, 0, 0, 0, 1, 2)],
+    ["long and short pipelines", 1000, [{ node: 0, depth: 1000 }, { node: 0 }, { node: 1, depth: 50 }]],
+    ["a high limit", 50_000, [0, 1, 1].map((node) => ({ node, depth: 1000 }))],
+    ["a low limit", 10, at(0, 1, 2)],
+  ])("the limit holds within five percent, and connections get equal shares: %s", (_, limit, loads) => {
+    const rates = new Simulation(limit).run(loads, limit < 100 ? 30 : 5);
+    expect(Math.abs(sum(rates) / limit - 1)).toBeLessThan(0.05);
+    expect(Math.min(...rates) / Math.max(...rates)).toBeGreaterThan(0.75);
+  });
+
+  test("a light client keeps its rate beside a greedy one, which gets the rest", () => {
+    const [light = 0, greedy = 0] = new Simulation(1000).run(
+      [
+        { node: 0, pauseMs: 20 },
+        { node: 1, depth: 100 },
+      ],
+      5,
+    );
+    expect(light).toBeGreaterThan(45);
+    expect(Math.abs(light + greedy - 1000)).toBeLessThan(50);
+  });
+
+  test("the calls of scripts that run on another node count", () => {
+    const rates = new Simulation(1000).run(
+      [
+        { node: 0, calls: 19 },
+        { node: 1, calls: 19 },
+      ],
+      10,
+    );
+    expect(Math.abs(sum(rates) - 1000)).toBeLessThan(100);
+  });
+
+  test("twenty nodes that begin at once hold the limit", () => {
+    const rates = new Simulation(2000, 20).run(at(...Array.from({ length: 20 }, (_, node) => node)), 3);
+    expect(Math.abs(sum(rates) - 2000)).toBeLessThan(200);
+  });
+
+  test("the share of a node that is down goes to the others", () => {
+    const simulation = new Simulation(1000);
+    simulation.run(at(0, 1, 1, 1), 2);
+    simulation.downNode = 1;
+    expect(Math.abs(sum(simulation.run(at(0), 8)) - 1000)).toBeLessThan(100);
+  });
+});
+
+describe("on linked nodes", () => {
+  test("commands count once, wherever they run: pipelined, queued, published and in scripts", async () => {
+    const nodes = await QuotaNodes.open({ maxOpsPerSecond: 1000 });
+    const client = nodes.client(2);
+    const counts = () => [0, 1, 2].map((index) => nodes.table(index).counts.opCount);
+    expect((await sendMany(client, 200, () => "INCR n")).at(-1)).toBe(200);
+    expect(nodes.table(2).status.isThrottled).toBe(true);
+    await client.pipeline("PING", "MULTI", "GET a", "GET b", "EXEC", "PUBLISH c m", "BLPOP none 0.001", "CLIENT ID");
+    expect(counts()).toEqual([0, 0, 204]);
+    await client.call(["EVAL", "for i = 1, 5 do redis.call('GET', 'a') end", "0"]);
+    expect(counts()).toEqual([5, 0, 205]);
+  });
+
+  test("a throttled table delays no login and no other table, and its clients go on when the limit is lifted", async () => {
+    const nodes = await QuotaNodes.open({ maxOpsPerSecond: 1 }, { isConsistent: true });
+    const [slowed, other] = [nodes.client(0), nodes.client(0)];
+    const replies = sendMany(slowed, 500, () => "INCR n");
+    await waitFor(() => nodes.table(0).status.isThrottled, { what: "the client to wait" });
+    expect(await other.pipeline("PING", "AUTH other x")).toEqual(["PONG", "OK"]);
+    expect((await sendMany(other, 500, () => "INCR n")).at(-1)).toBe(500);
+    expect(slowed.all.length).toBeLessThan(100);
+    nodes.limit(undefined);
+    expect((await replies).at(-1)).toBe(500);
+  });
+
+  test("the administrator is neither slowed nor counted", async () => {
+    const nodes = await QuotaNodes.open(undefined);
+    nodes.adminPassword = "secret";
+    nodes.limit({ maxOpsPerSecond: 1 });
+    const admin = nodes.client(0);
+    await admin.call("AUTH admin secret");
+    expect((await sendMany(admin, 500, () => "INCR n")).at(-1)).toBe(500);
+    expect(nodes.table(0).counts.opCount).toBe(0);
+  });
+});

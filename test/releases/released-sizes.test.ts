@@ -1,0 +1,71 @@
+/** A quota verifies the sizes in a released database, and samples its records, with either storage engine. */
+
+import { globSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { SystemClock } from "../../node/base/clock.ts";
+import { Engine } from "../../node/engine/engine.ts";
+import { engineOptions } from "../../node/engine/engine-options.ts";
+import { generationRange, KIND_PAGE, recordKeyOffset } from "../../node/engine/key-codec.ts";
+import type { StoreEntry } from "../../node/engine/store.ts";
+import { createDiskStore, putAll } from "../support/disk-stores.ts";
+import { unpackSet } from "./release-set.ts";
+import { releasePath } from "./releases.ts";
+
+const ALL = { gte: Buffer.alloc(1), lt: Buffer.alloc(1, 0xff) };
+const RECORD_KINDS = [1, 5];
+
+function sizeOf({ key, value }: StoreEntry): number {
+  if (key[8] === KIND_PAGE) return 10 + value.length;
+  return RECORD_KINDS.includes(key[8] as number) ? key.length - recordKeyOffset(key) + value.length : 0;
+}
+
+test.each([
+  ["a8365fb", "LevelDB", 0],
+  // It still counts a collection that was deleted just before the stop.
+  ["40b0731", "RocksDB", 46_260],
+] as const)("the data of %s, in %s", async (release, engineName, driftBytes) => {
+  const directory = mkdtempSync(join(tmpdir(), "pika-released-"));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  unpackSet(releasePath(release, "alone-stopped.tar.br"), directory);
+  const released = createDiskStore("LevelDB", dirname(globSync(join(directory, "**/CURRENT"))[0] as string));
+  await released.open();
+  const iterator = released.iterate(ALL);
+  const entries = await iterator.next(1_000_000, 2 ** 30);
+  await iterator.close();
+  await released.close();
+  const store = createDiskStore(engineName, join(directory, "copy"));
+  const engine = new Engine(engineOptions(1024 * 1024), {
+    ...{ store, clock: new SystemClock(), log: { syncExecuted: async () => {} } },
+    fatal: (error) => expect.unreachable(String(error)),
+  });
+  await store.open();
+  await putAll(
+    store,
+    entries.map(({ key, value }) => [key, value]),
+  );
+  await store.close();
+  await engine.open();
+  let [totalBytes, correctedBytes, keyCount, sampledCount] = [0, 0, 0, 0];
+  for (const { table, slot, record } of engine.storedSlots()) {
+    const space = engine.openSlot({ table, slot, hashKey: { k0: 0, k1: 0 } }, record.replica);
+    const { gte, lt } = generationRange(record.generation);
+    const own = entries.filter(({ key }) => key.compare(gte) >= 0 && key.compare(lt) < 0);
+    await engine.verifySize(space, new AbortController().signal);
+    correctedBytes += record.sizeBytes - space.sizeBytes;
+    expect(space).toMatchObject({ isSizeVerified: true, sizeBytes: own.reduce((sum, one) => sum + sizeOf(one), 0) });
+    totalBytes += space.sizeBytes;
+    keyCount += space.databases?.visibleCount ?? space.keyCount;
+    const names = new Set<string>();
+    for (let round = 0; round < 8; round++) {
+      const sample = await engine.sampler.sample(space, { count: 1024, among: "all", nowMs: 0, random: 0.5 });
+      for (const { database, key } of sample) names.add(`${database} ${key}`);
+    }
+    sampledCount += names.size;
+  }
+  await engine.close();
+  expect(totalBytes).toBeGreaterThan(100_000);
+  expect(correctedBytes).toBe(driftBytes);
+  expect(sampledCount).toBe(keyCount);
+});
