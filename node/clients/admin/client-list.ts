@@ -9,9 +9,9 @@ import { randomInt } from "node:crypto";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { ADMIN_USER } from "../../calls/tables.ts";
-import { AclLog, type LoginTarget } from "../auth/acl-log.ts";
+import { AclLog, type RefusedLogin } from "../auth/acl-log.ts";
 import type { Client } from "../client.ts";
-import type { ClientDirectory, ClientFilter, LoginCommand } from "../commands/session.ts";
+import type { ClientDirectory, ClientFilter } from "../commands/session.ts";
 import type { ClientPause, PauseScope } from "../dispatch/pause.ts";
 import type { ClientSession } from "../state/session.ts";
 import { countWatchedKeys } from "./info-watches.ts";
@@ -58,7 +58,7 @@ export class ClientList {
     });
   }
 
-  noteRefusedLogin(id: number, attempt: { target: LoginTarget; userName: string; command: LoginCommand }): void {
+  noteRefusedLogin(id: number, attempt: RefusedLogin): void {
     const client = this.#clients.get(id);
     this.aclLog.noteLogin({ ...attempt, client: this.describe(client), address: client?.address ?? "" });
   }

@@ -39,6 +39,8 @@ interface LoginAttempt {
   readonly address: string;
 }
 
+export type RefusedLogin = Omit<LoginAttempt, "client" | "address">;
+
 interface Entry extends Omit<AclLogEntry, "ageMs"> {
   readonly atMs: number;
   /** Orders the entries of all lists. */

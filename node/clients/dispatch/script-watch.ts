@@ -33,7 +33,9 @@ export function watchScript(
   const kept: Argv[] = [];
   let keptBytes = 0;
   let missedCount = 0;
-  let declared = Array.from({ length: origin ? script.keyCount : 0 }, (_, i) => script.argv.view(FIRST_KEY + i));
+  // Redis 7.0 tracks all declared keys of a script that reads, and 7.4 only those that it reads.
+  const declaredCount = origin === undefined || table.isRedis74 ? 0 : script.keyCount;
+  let declared = Array.from({ length: declaredCount }, (_, i) => script.argv.view(FIRST_KEY + i));
   // A read is noted at once, since a later write of the same transaction must invalidate it.
   const noteRead = (command: Command<never>, argv: Argv, by: CallOrigin) => {
     for (const key of [...declared, ...findKeys(command.keys, argv)]) {

@@ -8,8 +8,8 @@ import type { Lane } from "../../calls/lane.ts";
 import { DEFAULT_TABLE, type Tables, type TableView } from "../../calls/tables.ts";
 import { type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../../resp/limits.ts";
 import type { Protocol } from "../../resp/reply.ts";
-import type { ClientList } from "../admin/client-list.ts";
 import { Access, isRefusal } from "../auth/access.ts";
+import type { RefusedLogin } from "../auth/acl-log.ts";
 import type { SessionAcl } from "../commands/acl-port.ts";
 import type { SessionRestore } from "../commands/restore-port.ts";
 import type { SessionScripts } from "../commands/scripting-port.ts";
@@ -42,7 +42,7 @@ export interface SessionServices {
   readonly newLane: () => Lane;
   readonly config: ConfigParameters;
   readonly commands: CommandCatalog;
-  readonly noteRefusedLogin: ClientList["noteRefusedLogin"];
+  readonly noteRefusedLogin: (clientId: number, attempt: RefusedLogin) => void;
   readonly aclOf: (session: ClientSession) => SessionAcl;
   readonly subscriberOf: (session: ClientSession) => Subscriber;
   readonly clientsOf: (session: ClientSession) => ClientDirectory;

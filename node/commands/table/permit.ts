@@ -17,7 +17,7 @@ import { readKeyRange } from "../keys/key-ranges.ts";
 import { readSortOptions } from "../keys/sort-options.ts";
 import type { Command } from "./command.ts";
 import { CHANNEL } from "./key-access.ts";
-import { accessAt, findKeyPositions } from "./keys.ts";
+import { keyUses } from "./keys.ts";
 
 /** For one key or channel and all patterns of a selector: a few milliseconds. */
 const MAX_MATCH_STEPS = 1_000_000;
@@ -89,8 +89,7 @@ function allowsCommand(selector: SelectorPermissions, command: Command<never>, a
 function checkKeys({ keys }: SelectorPermissions, command: Command<never>, argv: Argv): Denial | undefined {
   if (keys === undefined) return undefined;
   // Where the positions are unclear, the command gives its error and touches no key.
-  for (const position of findKeyPositions(command.keys, argv) ?? []) {
-    const use = accessAt(command.keys, argv, position);
+  for (const { position, access: use } of keyUses(command, argv) ?? []) {
     if (use === CHANNEL) continue;
     const access = (use.needsRead ? READ : 0) | (use.needsWrite ? WRITE : 0);
     if (!matchesAny(keys, argumentAt(argv, position), access)) return { reason: "key", position };

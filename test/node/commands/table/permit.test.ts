@@ -2,9 +2,11 @@ import { existsSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { sessionCommands } from "../../../../node/clients/commands/session-commands.ts";
+import { readSortOptions } from "../../../../node/commands/keys/sort-options.ts";
 import { CommandRegistry, commandNamed, dataCommands } from "../../../../node/commands/registry.ts";
 import { findKeyPositions } from "../../../../node/commands/table/keys.ts";
 import { permit } from "../../../../node/commands/table/permit.ts";
+import { objectOf } from "../../../../node/commands/table/permit-texts.ts";
 import { CATEGORIES } from "../../../../node/meta/acl/categories.ts";
 import { Permissions } from "../../../../node/meta/acl/permissions.ts";
 import { cacheFolder, hasMicromamba, MICROMAMBA_ADVICE } from "../../../support/conda.ts";
@@ -31,6 +33,11 @@ it("refuses a name that takes too long to match, although it would match", () =>
     reason: "key",
     position: 1,
   });
+});
+
+it("keeps only the beginning of a long key for ACL LOG", () => {
+  const denied = { login: LOGIN, name: "get", argv: Argv.of("get", "k".repeat(60_000)) };
+  expect(objectOf({ ...denied, denial: { reason: "key", position: 1 } })).toBe("k".repeat(512));
 });
 
 it("no rule gives a command that needs the administrator", () => {
@@ -68,6 +75,12 @@ function anyRules(random: RandomSource): string[] {
   }).flat();
 }
 
+/** Without patterns, which only DRYRUN here checks, and without wrong options, with which it touches no key. */
+function isPlainSort(argv: Argv): boolean {
+  const options = readSortOptions(argv, true);
+  return typeof options !== "string" && options.by.kind !== "key" && options.gets.length === 0;
+}
+
 /** A command that Redis has too, and whose verdict is not meant to differ (docs/operations/users.md). */
 function anyCommand(random: RandomSource): readonly string[] {
   for (;;) {
@@ -76,7 +89,7 @@ function anyCommand(random: RandomSource): readonly string[] {
     const command = registry.resolve(argv);
     if (typeof command === "string" || command.isAdmin || words.some((word) => /[^ -~]/.test(word))) continue;
     const isOwnWay = /^(acl\||select$|wait$)/.test(command.name) && !OTHER_COMMANDS.includes(words.join(" "));
-    if (command.name.startsWith("sort") && words.some((word) => /^(by|get)$/i.test(word))) continue;
+    if (command.name.startsWith("sort") && !isPlainSort(argv)) continue;
     // Redis checks no key of a PFMERGE without sources.
     if (command.name === "pfmerge" && words.length === 2) continue;
     if (!isOwnWay && argv.sizeBytes() < 500 && findKeyPositions(command.keys, argv) !== undefined) return words;
