@@ -102,6 +102,13 @@ describe.each([
     expect(await follower("get n")).toBe(score);
   });
 
+  it("tracks the keys that a script declares but does not read only as 7.0", async () => {
+    const tracker = await connect(0);
+    await tracker("client tracking on", ["eval", "return redis.call('get', 'read')", "1", "declared"]);
+    expect(await tracker("info stats")).toContain(`tracking_total_keys:${version === "7.4.1" ? 1 : 2}\r`);
+    await tracker("client tracking off");
+  });
+
   it("shows libraries its version, while they load and when they run", async () => {
     const code = `#!lua name=lib
       local loaded = server.REDIS_VERSION

@@ -94,7 +94,7 @@ const SCRIPTS = [
   ],
   ...[
     "local t = {} for k in pairs(redis) do t[#t + 1] = k end table.sort(t) return t",
-    "return rawget(_G, 'os')",
+    "return rawget(_G, 'io')",
     "return _G[{}]",
   ],
   ...["local j = cjson.new() j.encode_sparse_array(true) return {j.encode({[99] = 1}), cjson.encode_sparse_array()}"],
