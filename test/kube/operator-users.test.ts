@@ -197,6 +197,31 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     expect(tables.find(({ name }) => name === "default")?.redisVersion).toBe("7.4");
   }, 240_000);
 
+  test("where clients need certificates, a restore starts only with one", async () => {
+    const place = await ground.place();
+    await place.operator({ release: RELEASE });
+    const { ca, cert, key } = await (await TestAuthority.create("ca")).identity("demo", { untilDays: 90 });
+    const caSecretRef = { name: "cert", key: "ca.crt" };
+    const tls = { mode: "Required", secretRef: { name: "cert" }, clientCertificates: { caSecretRef } };
+    await place.apply([
+      secret("cert", { "ca.crt": ca, "tls.crt": cert, "tls.key": key }),
+      ours("PikaCluster", "demo", { ...SMALL, tls }),
+      ours("PikaTable", "orders", { clusterRef: { name: "demo" }, slots: 1, restore: { url: "s3://bucket" } }),
+    ]);
+    const refused = await place.until("pikatables", "orders", {
+      type: "Stalled",
+      status: "True",
+      reason: "InvalidSpec",
+    });
+    expect(conditionOf(refused, "Ready")?.message).toMatch(/^spec.restore.clientCertificateSecretRef is needed/);
+    await place.edit("pikatables", "orders", { spec: { restore: { clientCertificateSecretRef: { name: "own" } } } });
+    await place.until("pikatables", "orders", { type: "Reconciling", status: "True", reason: "SecretNotFound" });
+    const jobs = async () => JSON.stringify(await place.list("batch/v1", "jobs"));
+    expect(await jobs()).toBe("[]");
+    await place.apply([secret("own", { "tls.crt": cert, "tls.key": key })]);
+    await becomes(jobs, expect.stringContaining("--target-cert-file"));
+  }, 240_000);
+
   // In a cluster of your own, this would replace the real definition.
   test.runIf(!process.env.KUBECONFIG)(
     "a Certificate is created, awaited, kept and deleted",
