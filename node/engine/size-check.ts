@@ -29,6 +29,11 @@ interface Part {
   readonly keyBytesOf: (key: Buffer) => number;
 }
 
+/** A generation that the database does not have yet was made by this process, so its size needs no count. */
+export function verifyNewSize(space: SlotSpace): void {
+  space.isSizeVerified ||= space.flushed.applied.index === 0 || space.flushed.generation !== space.generation;
+}
+
 /**
  * Sets `isSizeVerified`, unless the slot has moved on meanwhile. It reads for at most half of the time.
  * Rejects as the store does, and with the signal's reason.

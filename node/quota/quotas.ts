@@ -154,7 +154,9 @@ export class Quotas implements Service {
     const isDue = (shard: SlotShard) => shard.quota !== undefined && !shard.isClosed && !spaceOf(shard).isSizeVerified;
     const sized = this.tables.filter(({ size }) => size !== undefined);
     let pauseMs = VERIFY_PAUSE_MS.usual;
-    for (const shard of sized.flatMap(({ view }) => [...shards.ofTable(view.id)].filter(isDue))) {
+    const due = sized.flatMap(({ view }) => [...shards.ofTable(view.id)].filter(isDue));
+    // Eviction waits for the leaders' counts.
+    for (const shard of due.sort((one, other) => Number(other.isLeading) - Number(one.isLeading))) {
       if (signal.aborted || !isDue(shard)) continue;
       await engine.verifySize(spaceOf(shard), signal).catch((error: unknown) => {
         if (!(error instanceof OperatingError)) fatal(error);

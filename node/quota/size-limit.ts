@@ -2,6 +2,8 @@
 
 import type { TableView } from "../calls/tables.ts";
 import { DeadBytes } from "../engine/dead-bytes.ts";
+import { verifyNewSize } from "../engine/size-check.ts";
+import type { SlotSpace } from "../engine/slot-space.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { EvictionPolicy } from "../meta/table-quota.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
@@ -104,7 +106,8 @@ export class SizeLimit {
 
   /** It is called in the middle of a command. */
   noteCommit(slot: number): void {
-    this.ledger.setLed(slot, usedBytesOf(this.#world.shards.find(this.#owner.view.id, slot) as SlotShard));
+    const space = measuredSpaceOf(this.#world.shards.find(this.#owner.view.id, slot) as SlotShard);
+    this.ledger.setLed(slot, space.usedBytes, space.isSizeVerified);
     this.#canEvictHere = undefined;
     this.#react();
   }
@@ -117,14 +120,14 @@ export class SizeLimit {
     this.ledKeyCount = 0;
     for (const shard of this.#world.shards.ofTable(this.#owner.view.id)) {
       const { slot } = shard;
-      const usedBytes = usedBytesOf(shard);
+      const { usedBytes, isSizeVerified } = measuredSpaceOf(shard);
       if (shard.isLeading) {
-        ledger.setLed(slot, usedBytes);
+        ledger.setLed(slot, usedBytes, isSizeVerified);
         this.#reporters.delete(slot);
         this.ledKeyCount += shard.recordCount;
         if (isRepeat) ledger.repeat(slot);
         if (isFull) hastenCollection(shard);
-      } else if (!this.#reporters.has(slot) && shard.state.index > 0) ledger.setHeard(slot, usedBytes);
+      } else if (!this.#reporters.has(slot) && shard.state.index > 0) ledger.setHeard(slot, usedBytes, isSizeVerified);
     }
     for (const peer of this.#peers.values()) peer.silentTicks = ledger.isOver ? peer.silentTicks + 1 : 0;
     this.#compareColdness();
@@ -152,9 +155,9 @@ export class SizeLimit {
 
   noteReport(from: NodeId, { flags, sizes, coldness }: QuotaMessage): void {
     const { id, slots } = this.#owner.view;
-    for (const { slot, usedBytes } of sizes) {
+    for (const { slot, usedBytes, isVerified } of sizes) {
       if (slot >= slots || this.#world.shards.find(id, slot)?.isLeading) continue;
-      this.ledger.setHeard(slot, usedBytes);
+      this.ledger.setHeard(slot, usedBytes, isVerified);
       this.#reporters.set(slot, from);
     }
     this.#peers.set(from, { canEvict: flags.canEvict, coldness, silentTicks: 0 });
@@ -224,10 +227,11 @@ function isEvicting({ canEvict, silentTicks }: PeerState): boolean {
   return canEvict && silentTicks < SILENT_TICKS;
 }
 
-function usedBytesOf(shard: SlotShard): number {
+function measuredSpaceOf(shard: SlotShard): SlotSpace {
   const space = spaceOf(shard);
   space.deadBytes ??= new DeadBytes();
-  return space.usedBytes;
+  verifyNewSize(space);
+  return space;
 }
 
 /** What was deleted is only estimated until a flush. A table that refuses writes gets that flush at once. */

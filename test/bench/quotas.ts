@@ -20,7 +20,7 @@ const { values: given } = parseArgs({
   options: {
     part: { type: "string" },
     seconds: { type: "string", default: "5" },
-    keys: { type: "string", default: "10000" },
+    keys: { type: "string", default: "5000" },
   },
 });
 const clock = new SystemClock({ keepsAlive: true });
@@ -48,7 +48,7 @@ type Command = readonly string[];
 type Server = Pick<ReplySocket, "pipeline">;
 
 const percent = (share: number) => `${(100 * share).toFixed(1)} %`;
-const printRow = (...cells: readonly (string | number)[]) => console.log(`| ${cells.join(" | ")} |`);
+const printRow = (...cells: readonly (string | number)[]) => process.stdout.write(`| ${cells.join(" | ")} |\n`);
 const times = <Item>(count: number, make: (i: number) => Item) => Array.from({ length: count }, (_, i) => make(i));
 const isError = (reply: Buffer) => reply[0] === 45;
 
@@ -245,6 +245,18 @@ async function startRedis(): Promise<RedisServer> {
   return redis;
 }
 
+/** Redis's buffers count against `maxmemory` too, so its limit is corrected until it holds CACHE_KEYS keys. */
+async function adjustRedis(redis: RedisServer): Promise<void> {
+  const info = String((await redis.pipeline([["INFO"]]))[0]);
+  const field = (name: string) => Number(new RegExp(`\\b${name}[:=](\\d+)`).exec(info)?.[1] ?? 0);
+  if (field("evicted_keys") === 0) return;
+  const limitBytes = field("maxmemory") + (CACHE_KEYS - field("keys")) * SMALL_VALUE.length;
+  await redis.pipeline([
+    ["CONFIG", "SET", "maxmemory", String(limitBytes)],
+    ["CONFIG", "RESETSTAT"],
+  ]);
+}
+
 /** All caches get the same requests at the same pace. The first half warms them up. */
 async function benchHits(bench: Bench): Promise<void> {
   printRow("Zipf exponent", "allkeys-lru", "allkeys-lfu", "redis-server", "exact LRU", "keys at the end");
@@ -257,6 +269,7 @@ async function benchHits(bench: Bench): Promise<void> {
       const batchCount = Math.round((CACHE_KEYS * (exponent > 1 ? 60 : 16)) / 200);
       let sums = [0, 0, 0, 0];
       for (let batch = 0; batch < 2 * batchCount; batch++) {
+        if (batch % 20 === 0) await adjustRedis(redis);
         const ranks = times(100, draw);
         const hits = await Promise.all(servers.map((server) => readThrough(server, ranks)));
         hits.push(ranks.filter((rank) => exact.use(rank)).length);
@@ -294,7 +307,7 @@ function simulateSketch(capacity: number, sketchBytes: number): readonly string[
     }
   };
   sketch.fit(capacity, sketchBytes);
-  const count = 10 * capacity;
+  const count = 5 * capacity;
   let [hitCount, exactCount] = [0, 0];
   for (let i = -count; i < count; i++) {
     const rank = draw();
@@ -312,7 +325,7 @@ function simulateSketch(capacity: number, sketchBytes: number): readonly string[
 function benchSketch(): void {
   const capacity = 128 * 1024;
   printRow("bytes of the sketch for each key", "hit rate", "exact LRU");
-  for (const bytes of [8, 2, 1, 0.25]) printRow(bytes, ...simulateSketch(capacity, bytes * capacity));
+  for (const bytes of [8, 1, 0.25]) printRow(bytes, ...simulateSketch(capacity, bytes * capacity));
 }
 
 // The last part kills a node.

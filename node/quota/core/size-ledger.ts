@@ -6,6 +6,7 @@
  * 2. The growth that other leaders have not confirmed stays within a window, so they miss at most 3 % of the limit.
  * 3. Above the limit, the node with the coldest keys evicts first. The others join within the next 2 %.
  * 4. From 4 % above the limit, writers may add half of what eviction frees.
+ * 5. A size that is not verified may be too high. It can make writes be refused, but never causes an eviction.
  */
 
 const UNCONFIRMED_SHARE = 0.03;
@@ -32,6 +33,9 @@ export class SizeLedger {
   /** What this node has added since the report that all other leaders have confirmed. */
   unconfirmedBytes = 0;
   readonly #sizes: Float64Array;
+  /** By slot: 1 where the size is not verified. */
+  readonly #isUnverified: Uint8Array;
+  #verifiedBytes = 0;
   readonly #changed = new Set<number>();
   #unreportedBytes = 0;
   #creditBytes = 0;
@@ -40,6 +44,7 @@ export class SizeLedger {
 
   constructor(slotCount: number, maxBytes: number) {
     this.#sizes = new Float64Array(slotCount);
+    this.#isUnverified = new Uint8Array(slotCount);
     this.maxBytes = maxBytes;
   }
 
@@ -69,7 +74,7 @@ export class SizeLedger {
 
   /** What this node is to evict now. Nothing unless it is positive. */
   get excessBytes(): number {
-    return this.usedBytes - this.maxBytes * (1 + EVICTION_BAND * this.#deference);
+    return this.#verifiedBytes - this.maxBytes * (1 + EVICTION_BAND * this.#deference);
   }
 
   get #windowBytes(): number {
@@ -77,23 +82,25 @@ export class SizeLedger {
   }
 
   get #isFarOver(): boolean {
-    return this.usedBytes > SLOWDOWN_SHARE * this.maxBytes;
+    return this.#verifiedBytes > SLOWDOWN_SHARE * this.maxBytes;
   }
 
   /** The size of a slot that this node leads. */
-  setLed(slot: number, sizeBytes: number): void {
+  setLed(slot: number, sizeBytes: number, isVerified = true): void {
     const growthBytes = sizeBytes - (this.#sizes[slot] as number);
-    if (growthBytes === 0) return;
+    if (growthBytes === 0 && isVerified === (this.#isUnverified[slot] === 0)) return;
     if (growthBytes > 0 && this.#isFarOver) this.#creditBytes -= growthBytes;
     this.#changed.add(slot);
     this.#unreportedBytes += growthBytes;
     this.unconfirmedBytes = this.otherLeaderCount === 0 ? 0 : Math.max(0, this.unconfirmedBytes + growthBytes);
-    this.setHeard(slot, sizeBytes);
+    this.setHeard(slot, sizeBytes, isVerified);
   }
 
   /** The size of a slot that another node leads, or none. */
-  setHeard(slot: number, sizeBytes: number): void {
+  setHeard(slot: number, sizeBytes: number, isVerified = true): void {
     const growthBytes = sizeBytes - (this.#sizes[slot] as number);
+    this.#verifiedBytes += (isVerified ? sizeBytes : 0) - (this.#isUnverified[slot] ? 0 : sizeBytes - growthBytes);
+    this.#isUnverified[slot] = Number(!isVerified);
     this.#sizes[slot] = sizeBytes;
     this.usedBytes += growthBytes;
     if (!this.#isFarOver) this.#creditBytes = 0;
@@ -114,8 +121,12 @@ export class SizeLedger {
   }
 
   /** The sizes for a report. */
-  takeChanges(): { readonly slot: number; readonly usedBytes: number }[] {
-    const sizes = Array.from(this.#changed, (slot) => ({ slot, usedBytes: this.#sizes[slot] as number }));
+  takeChanges(): { readonly slot: number; readonly usedBytes: number; readonly isVerified: boolean }[] {
+    const sizes = Array.from(this.#changed, (slot) => ({
+      slot,
+      usedBytes: this.#sizes[slot] as number,
+      isVerified: this.#isUnverified[slot] === 0,
+    }));
     this.#changed.clear();
     this.#unreportedBytes = 0;
     return sizes;

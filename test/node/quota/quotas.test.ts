@@ -1,6 +1,6 @@
 /** What quotas cost a node: nothing without one, and no messages but the repeated sizes while a table is idle. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 import { Quotas } from "../../../node/quota/quotas.ts";
 import { LiveNode } from "../../support/live-node.ts";
@@ -45,6 +45,27 @@ test("every replica's size is verified, and a wrong one is corrected at all node
   expect(await client.call("SET a 1")).toBe("OK");
   await nodes.flush();
   expect(spaces[1]?.flushed).toMatchObject({ isSizeVerified: true });
+});
+
+test("a size that is too high evicts nothing at any node, and eviction begins once it is verified", async () => {
+  const nodes = await QuotaNodes.open(undefined, { slots: 2, isSpread: true });
+  const client = nodes.client(0);
+  await sendMany(client, 100, (i) => `SET ${nodes.tagOf(i % 2)}${i} ${"v".repeat(100)}`);
+  const { engine } = nodes.node(1).plane;
+  for (const space of [engine.slot(1, 1) ?? []].flat()) space.sizeBytes += 1_000_000;
+  await nodes.flush();
+  const mayCount = Promise.withResolvers<void>();
+  onTestFinished(() => mayCount.resolve());
+  const verifySize = engine.verifySize.bind(engine);
+  engine.verifySize = (space, signal) => mayCount.promise.then(() => verifySize(space, signal));
+  nodes.limit({ maxBytes: 8000, evictionPolicy: "allkeys-lru" });
+  const hasVictims = (index: number) =>
+    nodes.table(index).usedBytes > 1e6 && nodes.table(index).size?.evictor?.coldness;
+  await waitFor(() => [0, 1].every(hasVictims), { what: "both leaders to have victims" });
+  expect(await client.pipeline("SET a 1", "DBSIZE")).toEqual(["OK", 101]);
+  mayCount.resolve();
+  await waitFor(() => nodes.usedBytes <= 8000, { what: "the eviction" });
+  expect(await client.call("DBSIZE")).toBeGreaterThan(40);
 });
 
 test("CONFIG SET of Redis's memory limits warns, and names the quota", async () => {

@@ -13,17 +13,17 @@ describeCodec({
       {
         table: tableId(1),
         flags: { wantsSizes: false, canEvict: false },
-        sizes: [{ slot: 3, usedBytes: 5 }],
+        sizes: [{ slot: 3, usedBytes: 5, isVerified: true }],
         ...NOTHING,
       },
     ],
-    hex: "00000001 00 01 0003 0000000000000005 0000 0000000000000000 00 00000000 00000000 00000000",
+    hex: "00000001 00 01 0003 0000000000000005 01 0000 0000000000000000 00 00000000 00000000 00000000",
   },
   arbitrary: fc.array(
     fc.record({
       table: fc.integer({ min: 1, max: 2 ** 31 - 1 }).map(tableId),
       flags: fc.record({ wantsSizes: fc.boolean(), canEvict: fc.boolean() }),
-      sizes: fc.array(fc.record({ slot: anyU16, usedBytes: anyU64 }), { maxLength: 3 }),
+      sizes: fc.array(fc.record({ slot: anyU16, usedBytes: anyU64, isVerified: fc.boolean() }), { maxLength: 3 }),
       coldness: anyU16,
       evictedKeys: anyU64,
       readKeys: fc.array(anyU32, { maxLength: 3 }),

@@ -8,8 +8,8 @@ test("a slot counts once when its leader changes", () => {
   ledger.setLed(0, 390);
   expect(ledger.usedBytes).toBe(490);
   expect(ledger.takeChanges()).toEqual([
-    { slot: 1, usedBytes: 100 },
-    { slot: 0, usedBytes: 390 },
+    { slot: 1, usedBytes: 100, isVerified: true },
+    { slot: 0, usedBytes: 390, isVerified: true },
   ]);
   expect(ledger.hasChanges).toBe(false);
 });
