@@ -18,7 +18,7 @@ import {
   descriptorsOffset,
   firstFieldExpiryMs,
   HAS_FIELD_EXPIRIES,
-  hasFieldExpiries,
+  hasAnyExpiry,
   isRecordTree,
   lastFieldExpiryMs,
   type RecordType,
@@ -134,23 +134,28 @@ export class LiveRecord {
       return false;
     }
     const view = this.#view;
-    this.payloadStart = recordPayloadStart(view.buf, view.start);
+    this.payloadStart = view.start + 1;
     this.payloadEnd = view.end;
     this.#hasTrees = isRecordTree(view.buf, view.start);
     if (this.#hasTrees) this.#treeType = recordType(view.buf, view.start);
-    const endMs = recordEndMs(view.buf, view.start);
+    if (hasAnyExpiry(view.buf, view.start) && !this.#readExpiries(tx)) return false;
+    this.exists = true;
+    this.type = recordType(view.buf, view.start);
+    this.isTree = this.#hasTrees;
+    return true;
+  }
+
+  /** Reads the rest of a header that has expiries. False where the record has ended. */
+  #readExpiries(tx: Transaction): boolean {
+    const { buf, start } = this.#view;
+    this.payloadStart = recordPayloadStart(buf, start);
+    const endMs = recordEndMs(buf, start);
     if (endMs !== 0 && endMs <= tx.nowMs) {
       noteExpired(endMs);
       return false;
     }
-    this.expireAtMs = endMs;
-    if (hasFieldExpiries(view.buf, view.start)) {
-      this.expireAtMs = recordExpireAtMs(view.buf, view.start);
-      this.takeFieldExpiries(view.buf, view.start);
-    }
-    this.exists = true;
-    this.type = recordType(view.buf, view.start);
-    this.isTree = this.#hasTrees;
+    this.expireAtMs = recordExpireAtMs(buf, start);
+    this.takeFieldExpiries(buf, start);
     return true;
   }
 

@@ -125,7 +125,8 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
       for (const visit of visits) if (typeof visit === "object") await this.#removeFields(space, visit, pace);
       if (pace.isDue(at + GROUP_ENTRIES - 1)) await pace.nextTurn();
     }
-    return true;
+    // A cursor into the old generation would lead the next search through other slots' keys.
+    return space.generation === generation;
   }
 
   /** A hash with more expired fields than a turn takes is dirty then, and is found again among the dirty records. */

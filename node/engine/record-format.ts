@@ -64,6 +64,11 @@ export function hasFieldExpiries(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & HAS_FIELD_EXPIRIES) !== 0;
 }
 
+/** Whether the header is more than its first byte. Most records have no expiry at all, and pay only this test. */
+export function hasAnyExpiry(buf: Uint8Array, start: number): boolean {
+  return ((buf[start] as number) & (HAS_EXPIRY | HAS_FIELD_EXPIRIES)) !== 0;
+}
+
 /** The earliest expiry among the stored fields of a hash, or 0 where none has one. */
 export function firstFieldExpiryMs(buf: Uint8Array, start: number): number {
   return hasFieldExpiries(buf, start) ? readU48(buf, fieldExpiriesStart(buf, start)) : 0;
@@ -82,6 +87,7 @@ export function recordEndMs(buf: Uint8Array, start: number): number {
 
 /** From when there is something to remove: the key or its first field. The time of its entry in the expiry index, or 0. */
 export function recordDueMs(buf: Uint8Array, start: number): number {
+  if (!hasAnyExpiry(buf, start)) return 0;
   const expireAtMs = recordExpireAtMs(buf, start);
   return hasFieldExpiries(buf, start) ? earlierExpiry(expireAtMs, firstFieldExpiryMs(buf, start)) : expireAtMs;
 }

@@ -174,6 +174,16 @@ describe.each([
   );
 });
 
+test("a FLUSHALL between two removals leaves the search no cursor into the old data", async () => {
+  const node = await leadWith(300);
+  await node.plane.save();
+  await stall(node, 1000);
+  shardOf(node).advanceTime();
+  shardOf(node).onTouched(KEY, () => queueMicrotask(() => void run(node, "FLUSHALL")));
+  await reap(node);
+  expect(node.plane.engine.slot(TABLE, 0)).toMatchObject({ keyCount: 0, expiryCursor: undefined });
+});
+
 describe("replicas", () => {
   test("remove no field by themselves, and a new leader removes what the old one has left", async () => {
     const leader = await leadWith(300);
