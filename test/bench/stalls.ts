@@ -5,13 +5,12 @@
  *   node test/bench/stalls.ts [--root CHECKOUT] [--scale 0.1] [PATTERN]
  */
 
-import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
-import { delay, SystemClock } from "../../node/base/clock.ts";
-import { BenchCluster, type ClusterNode } from "./bench-cluster.ts";
+import { BenchCluster } from "./bench-cluster.ts";
 import { type Part, RespClient } from "./resp-client.ts";
 import { findFreePorts } from "./server-process.ts";
+import { cpuMsOf, longestStallMs, untilIdle } from "./stall-probe.ts";
 
 const { values, positionals } = parseArgs({
   options: { root: { type: "string" }, scale: { type: "string", default: "1" } },
@@ -20,11 +19,7 @@ const { values, positionals } = parseArgs({
 const scaled = (count: number) => Math.ceil(count * Number(values.scale));
 const MEMBERS = scaled(200_000);
 const BITMAP_BYTES = scaled(128 * 1024 * 1024);
-const clock = new SystemClock({ keepsAlive: true });
 const BATCH = 1000;
-/** A node counts as idle once its main thread has used less than this share of a core. */
-const IDLE_SHARE = 0.15;
-const IDLE_MS = 300;
 
 /** Keys without the tag `{a}` lie in other slots. */
 const COMMANDS = `RENAME {a}zset zset
@@ -66,10 +61,6 @@ function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-function cpuMsOf({ pid }: ClusterNode): number {
-  return Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "latin1").split(" ")[0]) / 1e6;
-}
-
 async function fill(client: RespClient): Promise<void> {
   for (let from = 0; from < MEMBERS; from += BATCH) {
     const each = (make: (i: number) => Part[]) => Array.from({ length: BATCH }, (_, i) => make((from + i) * 7919));
@@ -87,27 +78,6 @@ async function fill(client: RespClient): Promise<void> {
     ["SET", "{a}text2", "cab".repeat(3800)],
     ["SETBIT", "{a}hole", 8 * BITMAP_BYTES - 1, 1],
   ]);
-}
-
-async function untilIdle(nodes: readonly ClusterNode[]): Promise<void> {
-  for (let isIdle = false; !isIdle; ) {
-    const before = nodes.map(cpuMsOf);
-    await delay(clock, IDLE_MS);
-    isIdle = nodes.every((node, i) => cpuMsOf(node) - (before[i] as number) < IDLE_SHARE * IDLE_MS);
-  }
-}
-
-async function longestStallMs(node: ClusterNode, signal: AbortSignal): Promise<number> {
-  const client = await RespClient.connect(node.port);
-  let longestMs = 0;
-  for (let lastMs = cpuMsOf(node); !signal.aborted; await delay(clock, 4)) {
-    await client.call("PING");
-    const nowMs = cpuMsOf(node);
-    longestMs = Math.max(longestMs, nowMs - lastMs);
-    lastMs = nowMs;
-  }
-  client.close();
-  return longestMs;
 }
 
 const cluster = new BenchCluster({ nodeCount: 2, slotCount: 16, replicaCount: 2, leaders: "Together", ...values });
