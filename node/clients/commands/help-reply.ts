@@ -6,7 +6,7 @@ type HelpLine = readonly [syntax: string, what: string];
 
 /** Makes the HELP subcommand of `container`, which is given in upper case. */
 export function answerHelp(container: string, lines: readonly HelpLine[]): Execute {
-  return (session, _argv, reply) => {
+  return (_session, _argv, reply) => {
     reply.array(2 * lines.length + 3);
     reply.simple(`${container} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`);
     for (const [syntax, what] of lines) {
@@ -14,7 +14,7 @@ export function answerHelp(container: string, lines: readonly HelpLine[]): Execu
       reply.simple(`    ${what}`);
     }
     reply.simple("HELP");
-    reply.simple(session.access.table.isRedis74 ? "    Print this help." : "    Prints this help.");
+    reply.simple(reply.isRedis74 ? "    Print this help." : "    Prints this help.");
   };
 }
 
