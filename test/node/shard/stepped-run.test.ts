@@ -2,6 +2,7 @@
 
 import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
+import { lookups } from "../../../node/datatypes/record.ts";
 import { parseEventClasses } from "../../../node/meta/event-classes.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { slotOf } from "../../../node/meta/slot.ts";
@@ -278,6 +279,20 @@ describe("between the steps", () => {
       outcomes.push(run.isOver ? run.parts.join("") : await run.step());
     }
     expect(outcomes).toEqual(["refused", "refused", `:${COUNT + 2}\r\n`]);
+  });
+
+  test("another command sees an expired key between two steps, which a consistent table must still log", async () => {
+    const node = await start();
+    await fill(node, "A:set A:zset");
+    const run = await beginLong(node, parse("ZUNIONSTORE A:new 2 A:set A:zset"));
+    expect(await run.step()).toBe("more");
+    onTestFinished(() => {
+      lookups.expiredMs = 0;
+    });
+    lookups.expiredMs = 1234;
+    await run.step();
+    expect(lookups.expiredMs).toBe(1234);
+    await run.finish();
   });
 
   test("another slot of the command changes its leader, so nothing is kept", async () => {
