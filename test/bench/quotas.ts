@@ -124,7 +124,10 @@ async function benchBytes(bench: Bench): Promise<void> {
   printRow("allkeys-lru, one slot", ...(await measureFill(bench, { table: "cache", tag: "{a}" })));
   const halfway = () => process.kill(bench.cluster.nodes[2]?.pid ?? Number.NaN, "SIGKILL");
   await bench.withoutManager(async () => printRow("no manager", ...(await measureFill(bench, { table: "sized" }))));
-  printRow("a node is killed halfway", ...(await measureFill(bench, { table: "sized", nodes: [0, 1], halfway })));
+  printRow(
+    "a node is killed at half the limit",
+    ...(await measureFill(bench, { table: "sized", nodes: [0, 1], halfway })),
+  );
 }
 
 interface Load {
