@@ -86,7 +86,7 @@ sim-mutants: install ## plant bugs in the product, each of which the simulation 
 	$(NODE) test/sim/cluster/run.ts mutants
 
 .PHONY: differential
-differential: redis-tools ## compare random commands of all families with redis-server: COMMANDS=1000000 FIRST=1; COMMANDS=1 prints a seed
+differential: redis-tools ## compare random commands of all families with redis-server: COMMANDS=1000000 FIRST=1 REDIS=7.0|7.4|8; COMMANDS=1 prints a seed
 	$(NODE) test/differential/run.ts
 
 .PHONY: chaos
