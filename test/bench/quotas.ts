@@ -48,7 +48,9 @@ type Command = readonly string[];
 type Server = Pick<ReplySocket, "pipeline">;
 
 const percent = (share: number) => `${(100 * share).toFixed(1)} %`;
-const printRow = (...cells: readonly (string | number)[]) => process.stdout.write(`| ${cells.join(" | ")} |\n`);
+const printRow = (...cells: readonly (string | number)[]): void => {
+  process.stdout.write(`| ${cells.join(" | ")} |\n`);
+};
 const times = <Item>(count: number, make: (i: number) => Item) => Array.from({ length: count }, (_, i) => make(i));
 const isError = (reply: Buffer) => reply[0] === 45;
 
