@@ -117,25 +117,25 @@ describe.each([
   });
 });
 
-describe.each([{ leaders: "Together" }, { leaders: "Spread" }] as const)(
-  "a blocked consumer of a $leaders table",
-  (spread) => {
-    it.each(["a", "a b c"])("exists while it waits for %s", async (keys) => {
-      await use(spread);
-      const names = keys.split(" ");
-      await other(...names.map((key) => `xgroup create ${key} g $ mkstream`));
-      const waiter = await connect(2);
-      const read = waiter(`xreadgroup group g worker block 0 streams ${keys} ${names.map(() => ">").join(" ")}`);
-      for (const key of names) {
-        await expect.poll(() => other(`xinfo consumers ${key} g`)).toMatchObject([{ 1: "worker", 3: 0 }]);
-      }
-      await use({ ...spread, ...REDIS_74 });
-      expect(await other("info clients")).toContain(`total_blocking_keys_on_nokey:${names.length}\r`);
-      await other("xadd a 1 f v");
-      expect(await read).toEqual([["a", [["1-0", ["f", "v"]]]]]);
-    });
-  },
-);
+describe.each([
+  { kind: "Together", spread: {} },
+  { kind: "Spread", spread: { leaders: undefined } },
+])("a blocked consumer of a $kind table", ({ spread }) => {
+  it.each(["a", "a b c"])("exists while it waits for %s", async (keys) => {
+    await use(spread);
+    const names = keys.split(" ");
+    await other(...names.map((key) => `xgroup create ${key} g $ mkstream`));
+    const waiter = await connect(2);
+    const read = waiter(`xreadgroup group g worker block 0 streams ${keys} ${names.map(() => ">").join(" ")}`);
+    for (const key of names) {
+      await expect.poll(() => other(`xinfo consumers ${key} g`)).toMatchObject([{ 1: "worker", 3: 0 }]);
+    }
+    await use({ ...spread, ...REDIS_74 });
+    expect(await other("info clients")).toContain(`total_blocking_keys_on_nokey:${names.length}\r`);
+    await other("xadd a 1 f v");
+    expect(await read).toEqual([["a", [["1-0", ["f", "v"]]]]]);
+  });
+});
 
 describe("the log", () => {
   const POLLS = [
