@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 import type { Clock } from "../../../node/base/clock.ts";
-import { messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { HttpReply } from "../../../node/base/http-client.ts";
 import { ProvenCaller, readReply } from "../../../node/base/proven-caller.ts";
 import type { CallerOptions } from "../../../node/base/request-proof.ts";
@@ -20,6 +20,22 @@ import {
   namedBackupSchema,
   namedBackupsReplySchema,
 } from "../../../node/meta/backup-api.ts";
+import {
+  type DrainPreview,
+  drainPreviewSchema,
+  type EventsReply,
+  eventsReplySchema,
+  type HandOverPreview,
+  handOverPreviewSchema,
+  type KeysReply,
+  keysReplySchema,
+  type LiveReply,
+  liveReplySchema,
+  type SlotsReply,
+  type SlowCommandsReply,
+  slotsReplySchema,
+  slowCommandsReplySchema,
+} from "../../../node/meta/insight-api.ts";
 import {
   type FailoverReply,
   type FailoverRequest,
@@ -228,8 +244,57 @@ export class ManagerClient {
     return this.#ask({ method: "PUT", path: "/v1/backups/held", body: { backups } }, namedBackupsReplySchema);
   }
 
+  /** Traffic by node and by table, and which nodes are down. Ask every second or two. */
+  live(): Promise<LiveReply> {
+    return this.#watch("/v1/live", liveReplySchema, "live figures");
+  }
+
+  tableSlots(name: string): Promise<SlotsReply> {
+    return this.#watch(`${tablePath(name)}/slots`, slotsReplySchema, "a table's slots");
+  }
+
+  /** The hottest and the largest keys. Each call draws new samples, at most one every two seconds. */
+  tableKeys(name: string): Promise<KeysReply> {
+    return this.#watch(`${tablePath(name)}/keys`, keysReplySchema, "hot and large keys");
+  }
+
+  slowCommands(name: string): Promise<SlowCommandsReply> {
+    return this.#watch(`${tablePath(name)}/slow-commands`, slowCommandsReplySchema, "slow commands");
+  }
+
+  events({ table, limit }: { readonly table?: string; readonly limit?: number } = {}): Promise<EventsReply> {
+    const query = new URLSearchParams({ ...(table && { table }), ...(limit && { limit: String(limit) }) });
+    return this.#watch(query.size === 0 ? "/v1/events" : `/v1/events?${query}`, eventsReplySchema, "events");
+  }
+
+  /** Changes nothing. @param node id or name. */
+  previewHandOver(node: string): Promise<HandOverPreview> {
+    return this.#watch(`${nodePath(node)}/hand-over/preview`, handOverPreviewSchema, "previews");
+  }
+
+  /** Changes nothing. @param node id or name. */
+  previewDrain(node: string): Promise<DrainPreview> {
+    return this.#watch(`${nodePath(node)}/drain/preview`, drainPreviewSchema, "previews");
+  }
+
+  /** What `cancelMoves` would answer. Changes nothing. */
+  previewCancel(): Promise<CancelReply> {
+    return this.#watch("/v1/moves/cancel/preview", cancelReplySchema, "previews");
+  }
+
   close(): void {
     this.#caller.close();
+  }
+
+  /** A call that came with 0.3.0. @throws OperatingError `ManagerTooOld` where the manager does not know its path. */
+  async #watch<T>(path: string, schema: z.ZodType<T>, what: string): Promise<T> {
+    try {
+      return await this.#ask({ method: "GET", path }, schema);
+    } catch (error) {
+      if (codeOf(error) !== "NotFound" || !messageOf(error).includes("there is no /v1/")) throw error;
+      const text = `managers before version 0.3.0 cannot show ${what}: upgrade the cluster (docs/operations/upgrade.md)`;
+      throw new OperatingError("ManagerTooOld", text, { cause: error });
+    }
   }
 
   async #ask<T>({ method, path, body, signal }: ApiCall, schema: z.ZodType<T>): Promise<T> {
