@@ -16,6 +16,7 @@ RUN npm ci --no-audit --no-fund --loglevel=error && test -x node_modules/node/bi
 COPY tsconfig.json rolldown.config.ts ./
 COPY backup backup
 COPY bin bin
+COPY console console
 COPY node node
 COPY operator operator
 RUN set -eu; \

@@ -7,7 +7,7 @@ export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 node_modules/.installed: package.json package-lock.json
 	npm ci --no-audit --no-fund --loglevel=error
@@ -24,6 +24,7 @@ up: install ## run the quickstart cluster on this machine
 .PHONY: check
 check: install ## types, format and lint
 	tsc -p . --incremental --tsBuildInfoFile node_modules/.cache/check.tsbuildinfo
+	tsc -p console/page --incremental --tsBuildInfoFile node_modules/.cache/check-page.tsbuildinfo
 	biome check .
 
 .PHONY: test
@@ -34,11 +35,15 @@ test: check test-tools build ## everything that must pass, a whole Kubernetes to
 	$(VITEST) run --project cluster
 
 .PHONY: test-tools
-test-tools: redis-tools kube-tools ## install and build, once a machine, what the tests run beside us, where this machine can
+test-tools: redis-tools browser-tools kube-tools ## install and build, once a machine, what the tests run beside us, where this machine can
 
 .PHONY: redis-tools
 redis-tools: install
-	@test/support/install-tools.sh
+	@test/support/install-tools.sh redis-server redis-cli:redis-tools redis-benchmark:redis-tools faketime
+
+.PHONY: browser-tools
+browser-tools: install
+	@test/support/install-tools.sh chromium
 
 .PHONY: kube-tools
 kube-tools: install ## install and build, once a machine, what the test cluster runs (needs root, Go and micromamba)
@@ -98,8 +103,12 @@ apps: install ## run real clients and frameworks against three nodes and kill th
 	$(NODE) test/apps/run.ts $(if $(CONSISTENT),--consistent) $(APPS)
 
 .PHONY: build
-build: install ## bundle the program into dist/ for the image and the npm package
+build: install ## bundle the program and the console's page into dist/ for the image and the npm package
 	npm run --silent build
+
+.PHONY: krew
+krew: build ## pack the kubectl plugin for this platform into dist/krew, with its krew manifest: URL=where the archive will be published
+	$(NODE) test/krew/write-krew.ts $(URL)
 
 .PHONY: install-yaml
 install-yaml: install ## render the chart to dist/install.yaml (needs helm, or make test-tools); IMAGE=… names another image
@@ -116,6 +125,14 @@ bench: install redis-tools ## measure beside redis-server and write docs/benchma
 .PHONY: bench-operator
 bench-operator: test-tools ## measure the operator with 200 and 1,000 clusters and write docs/benchmarks.md
 	$(NODE) test/bench/operator/run.ts
+
+.PHONY: bench-console
+bench-console: browser-tools ## measure how soon a killed node appears in the console
+	$(NODE) test/console/kill-latency.ts
+
+.PHONY: console-screenshots
+console-screenshots: browser-tools ## take the screenshots of the console
+	$(NODE) test/console/screenshots.ts
 
 .PHONY: demo-kube
 demo-kube: test-tools build ## show the product on a whole Kubernetes: what clients see of growth, updates, failures

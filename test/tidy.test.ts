@@ -82,6 +82,15 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/resources",
   ],
   "operator/cli": ["node/base", "node/meta", "operator/api", "operator/manager"],
+  "operator/plugin": [
+    "node/base",
+    "node/meta",
+    "operator/api",
+    "operator/manager",
+    "operator/kube",
+    "operator/resources",
+    "operator/cli",
+  ],
   operator: [
     "node/base",
     "node/meta",
@@ -99,6 +108,9 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "backup/rdb": [...DATA, "operator/cli"],
   "backup/restore": [...ARCHIVE, ...PLANE, ...SCRIPTS, "node/options", "node/storage", "operator/cli"],
   "backup/cli": [...ARCHIVE, "operator/cli"],
+  "console/api": [],
+  "console/page": ["console/api"],
+  "console/server": ["node/base", "node/meta", "operator/api", "operator/manager", "operator/cli", "console/api"],
   bin: [
     "node/base",
     "node/limits",
@@ -106,6 +118,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "node/program",
     "operator",
     "operator/cli",
+    "operator/plugin",
+    "console/server",
     ...["store", "archiver", "rdb", "restore", "cli"].map((folder) => `backup/${folder}`),
   ],
 };
@@ -116,19 +130,19 @@ const IMPURE_CODE =
   /\b(Date\.now|new Date\(\)|Math\.random|setTimeout|setInterval|setImmediate|queueMicrotask|performance\.|process\.|crypto\.|console\.)/;
 const IMPURE_IMPORT = /^node:|\/base\/(clock|log|metrics)\.ts$/;
 
-/** What only one file may touch. */
-const SOLE_OWNERS: readonly { readonly what: string; readonly pattern: RegExp; readonly owner: string }[] = [
+/** What only one file may touch. The console's page is a program of its own, with its own clock. */
+const SOLE_OWNERS: readonly { readonly what: string; readonly pattern: RegExp; readonly owners: string[] }[] = [
   {
     what: "the system's clocks",
     pattern: /\bDate\.now\b|\bperformance\.now\b|\bsetTimeout\(|\bsetInterval\(/,
-    owner: "node/base/clock.ts",
+    owners: ["node/base/clock.ts", "console/page/clock.ts"],
   },
   {
     what: "a promise of the next turn, which is nextTurn()",
     pattern: /\bnew Promise(<void>)?\((\(\w+\) => )?setImmediate\b/,
-    owner: "node/base/clock.ts",
+    owners: ["node/base/clock.ts"],
   },
-  { what: "the environment", pattern: /\bprocess\.env\b/, owner: "bin/pika-start.ts" },
+  { what: "the environment", pattern: /\bprocess\.env\b/, owners: ["bin/pika-start.ts"] },
 ];
 const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: readonly string[] }[] = [
   { specifier: "classic-level", owners: ["node/base/level-database.ts"] },
@@ -138,6 +152,8 @@ const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: re
   },
   // node/base/node-http.ts has it without what an import loads beside it.
   { specifier: "node:http", owners: [] },
+  // A development dependency, which the built program does not have.
+  { specifier: "rolldown", owners: ["console/server/page-build.ts"] },
   // Its types are free; its code takes 80 MB.
   { specifier: "@kubernetes/client-node", owners: ["operator/kube/kubeconfig-credentials.ts"] },
 ];
@@ -147,7 +163,7 @@ const ROOTS = ["bin/pika.ts", "node/node.ts"];
 const MAX_LINES = 800;
 const VAGUE_NAMES = /^(utils?|helpers?|common|misc)$/;
 
-const sources = readSources(["node", "operator", "backup", "bin"]);
+const sources = readSources(["node", "operator", "backup", "console", "bin"]);
 const tests = readSources(["test"]);
 /** What may use test support: the tests, and the configuration that runs them. */
 const testUsers = [...tests, ...readSources(["vitest.config.ts"])];
@@ -156,7 +172,9 @@ const VITEST_HOOK = "setup";
 const BUILD = "rolldown.config.ts";
 /** Everything that people write. A release's own files cite that release, and the checks' test cites what is missing. */
 const texts = listPaths()
-  .filter((path) => /\.(ts|md|go|sh|yaml|tpl|txt|py|rb)$|^(Makefile|Dockerfile|bin\/pika|\.ci\/.*)$/.test(path))
+  .filter((path) =>
+    /\.(tsx?|css|html|md|go|sh|yaml|tpl|txt|py|rb)$|^(Makefile|Dockerfile|bin\/pika|\.ci\/.*)$/.test(path),
+  )
   .filter((path) => !/^test\/(releases\/[0-9a-f]{7}\/|support\/citations\.test\.ts)/.test(path))
   .map((path) => ({ path, text: readFileSync(join(import.meta.dirname, "..", path), "utf8") }));
 const byPath = new Map([...sources, ...tests].map((file) => [file.path, file]));
@@ -191,7 +209,7 @@ describe("imports", () => {
   test("name files that exist, with their ending", () => {
     const wrong = [...sources, ...tests].flatMap((file) =>
       file.imports
-        .filter(({ target }) => target?.endsWith(".ts") === false || (target !== undefined && !byPath.has(target)))
+        .filter(({ target }) => target !== undefined && !byPath.has(target))
         .filter(({ target }) => !target?.endsWith(".json") && target !== BUILD)
         .map(({ specifier }) => `${file.path}: ${specifier}`),
     );
@@ -218,10 +236,10 @@ describe("files", () => {
     const wrong = [...sources, ...tests]
       .map((file) => file.path)
       .filter((path) => {
-        const stem = basename(path).replace(/(\.test|\.contract|\.bench)?\.ts$/, "");
+        const stem = basename(path).replace(/(\.test|\.contract|\.bench)?\.tsx?$/, "");
         const isKebab = /^(v\d+(alpha|beta)?\d*|[a-z0-9]+(-[a-z0-9]+)*)$/.test(stem);
         return (
-          !isKebab || stem === "index" || path.split("/").some((part) => VAGUE_NAMES.test(part.replace(/\.ts$/, "")))
+          !isKebab || stem === "index" || path.split("/").some((part) => VAGUE_NAMES.test(part.replace(/\.tsx?$/, "")))
         );
       });
     expect(wrong).toEqual([]);
@@ -323,7 +341,7 @@ describe("purity", () => {
 
   test("what one file owns is touched there only", () => {
     const wrong = sources.flatMap((file) =>
-      SOLE_OWNERS.filter(({ pattern, owner }) => file.path !== owner && pattern.test(file.code)).map(
+      SOLE_OWNERS.filter(({ pattern, owners }) => !owners.includes(file.path) && pattern.test(file.code)).map(
         ({ what }) => `${file.path} touches ${what}`,
       ),
     );
@@ -352,6 +370,8 @@ describe("what is tested", () => {
   const doors = new Set([
     // The launcher is run as a process by the end-to-end tests.
     "bin/pika.ts",
+    // They also load the page in a browser.
+    "console/page/main.tsx",
     ...tests.flatMap((file) => file.imports.map(({ target }) => target)),
   ]);
 
@@ -377,7 +397,7 @@ describe("what is tested", () => {
 });
 
 function testOf(path: string): string {
-  return `test/${path.replace(/\.ts$/, ".test.ts")}`;
+  return `test/${path.replace(/\.tsx?$/, ".test.ts")}`;
 }
 
 describe("documents", () => {
@@ -403,7 +423,9 @@ describe("documents", () => {
       const linked = [...text.matchAll(/\]\(([^)#:]+)(?:#[^)]*)?\)/g)].map((match) =>
         join(dirname(path), match[1] ?? ""),
       );
-      const quoted = [...text.matchAll(/`((?:backup|bin|charts|crds|docs|examples|node|operator|test)\/[\w./-]*)`/g)];
+      const quoted = [
+        ...text.matchAll(/`((?:backup|bin|charts|console|crds|docs|examples|node|operator|test)\/[\w./-]*)`/g),
+      ];
       return [...linked, ...quoted.map((match) => match[1] ?? "")]
         .map((named) => named.replace(/\/$/, ""))
         .filter((named) => !folders.has(named))

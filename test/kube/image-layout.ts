@@ -24,7 +24,7 @@ export const PROGRAM_LAYOUT = {
   node: NODE,
   /** For `kubectl exec … -- pika …`: starts the program as the entrypoint does, without a shell. */
   launcher: { path: "/usr/local/bin/pika", text: `#!${NODE} ${FLAG}\nimport("${MAIN}");\n` },
-  /** What `make build` emits (bin/ and package.json), and node_modules without what only tests need. */
+  /** What `make build` emits (bin/, the page in console/, and package.json), and node_modules without what only tests need. */
   program: "/app",
   entrypoint: ENTRYPOINT,
   /** Why these: bin/pika, and the Dockerfile for the last one. */

@@ -33,7 +33,7 @@ const ROOT = join(import.meta.dirname, "../..");
 /** All TypeScript files that git tracks or would track below the folders. */
 export function readSources(folders: readonly string[]): SourceFile[] {
   return listPaths(folders)
-    .filter((path) => path.endsWith(".ts"))
+    .filter((path) => /\.tsx?$/.test(path))
     .map((path) => {
       const text = readFileSync(join(ROOT, path), "utf8");
       return { path, text, code: stripComments(text), imports: readImports(path, text) };
