@@ -12,6 +12,7 @@ import type { TableUser } from "../meta/table-users.ts";
 import { isTogether } from "../meta/together.ts";
 import type { Topology } from "../meta/topology.ts";
 import { isConsistent } from "../meta/voters.ts";
+import { CommandCounts } from "./command-counts.ts";
 import type { TableLimits } from "./table-limits.ts";
 
 /** The table that connections see before they say otherwise. */
@@ -25,6 +26,8 @@ export class TableView {
   readonly id: TableId;
   readonly name: string;
   readonly slots: number;
+  /** What its clients have sent to this node. */
+  readonly counts = new CommandCounts();
   passwordHashes: readonly string[] = [];
   /** Whether its clients are sent to the leaders by MOVED. */
   isRedirecting = false;

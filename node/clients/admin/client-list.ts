@@ -9,6 +9,7 @@ import { randomInt } from "node:crypto";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { ADMIN_USER } from "../../calls/tables.ts";
+import type { TableId } from "../../meta/ids.ts";
 import { AclLog, type RefusedLogin } from "../auth/acl-log.ts";
 import type { Client } from "../client.ts";
 import type { ClientDirectory, ClientFilter } from "../commands/session.ts";
@@ -73,6 +74,16 @@ export class ClientList {
     let count = this.#pause.waitingCount;
     for (const client of this.#clients.values()) if (client.blocking?.isBlocked) count++;
     return count;
+  }
+
+  /** By the table that CLIENT LIST shows. Tables without clients are left out. */
+  countByTable(): ReadonlyMap<TableId, number> {
+    const counts = new Map<TableId, number>();
+    for (const { session } of this.#clients.values()) {
+      const { id } = session.access.table;
+      counts.set(id, (counts.get(id) ?? 0) + 1);
+    }
+    return counts;
   }
 
   /** A number for the next client, never used again by this process. */

@@ -7,6 +7,8 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
+import { findDurationBucket } from "../../base/durations.ts";
+import { CommandCounts } from "../../calls/command-counts.ts";
 import { NO_TABLE } from "../../calls/tables.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { headerNumber, lineEnd, replyEnd } from "../../resp/reply-scan.ts";
@@ -14,6 +16,7 @@ import type { Client } from "../client.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import type { QueuedCommand } from "../state/exec-reply.ts";
 import type { ReplyWatcher } from "../state/reply-queue.ts";
+import { reasonOfError } from "./error-reasons.ts";
 import { EventLoopUse } from "./event-loop-use.ts";
 import { LatencyEvents } from "./latency-events.ts";
 import { MemoryPeak } from "./memory-peak.ts";
@@ -49,6 +52,8 @@ export interface AwaitedCommand {
 export class Statistics implements ReplyWatcher<AwaitedCommand> {
   readonly memory = new MemoryPeak();
   readonly eventLoop = new EventLoopUse();
+  /** Of all tables, and of clients that have none. Each table has its own in its view. */
+  readonly totals = new CommandCounts();
   inputBytes = 0;
   outputBytes = 0;
   /** Reads from sockets that brought something, and writes to them. */
@@ -95,17 +100,31 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.slowMs = Math.min(this.#slowLog.thresholdMs, this.latencyEvents.thresholdMs);
   }
 
-  /** Counts a command that has its reply. @param error the first word of that, if it is one. */
-  count(plan: CommandPlan, elapsedMs: number, error: string | undefined): void {
+  /** Counts a command that has its reply, and returns false if it was rejected. @param error the reply's first word, if it is one. */
+  count(plan: CommandPlan, elapsedMs: number, error: string | undefined): boolean {
     if (error !== undefined && REJECTIONS.has(error)) {
       plan.rejectedCount++;
-      return;
+      return false;
     }
     this.commandCount++;
     plan.callCount++;
     plan.totalMs += elapsedMs;
     plan.latency.add(elapsedMs);
     if (error !== undefined) plan.failedCount++;
+    return true;
+  }
+
+  /** Adds a command that `count` has accepted to the metrics of its table and of the node. */
+  countTimed(client: Client, { countsRow }: CommandPlan, elapsedMs: number): void {
+    const bucket = findDurationBucket(elapsedMs);
+    client.session.access.table.counts.add(countsRow, bucket, elapsedMs);
+    this.totals.add(countsRow, bucket, elapsedMs);
+  }
+
+  /** As `countTimed`, for a command whose duration is no latency: it has waited on purpose, or has run inside an EXEC. */
+  #countUntimed(client: Client, { countsRow }: CommandPlan): void {
+    client.session.access.table.counts.addUntimed(countsRow);
+    this.totals.addUntimed(countsRow);
   }
 
   /** Counts an error reply by its first word, which it returns. */
@@ -116,6 +135,9 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     const name = /^[A-Z0-9_-]+/i.exec(text)?.[0] ?? "ERR";
     const count = this.errors.get(name);
     if (count !== undefined || this.errors.size < MAX_ERROR_NAMES) this.errors.set(name, (count ?? 0) + 1);
+    const reason = reasonOfError(name, text);
+    client.session.access.table.counts.addError(reason);
+    this.totals.addError(reason);
     return name;
   }
 
@@ -137,11 +159,8 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     for (const { plan } of queued) {
       const start = at;
       if (mayHaveErrors) at = replyEnd(reply, start);
-      this.count(
-        plan,
-        elapsedMs / queued.length,
-        reply[start] === MINUS ? this.countError(reply.subarray(start, at), client, plan) : undefined,
-      );
+      const error = reply[start] === MINUS ? this.countError(reply.subarray(start, at), client, plan) : undefined;
+      if (this.count(plan, elapsedMs / queued.length, error)) this.#countUntimed(client, plan);
     }
   }
 
@@ -151,7 +170,10 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     // What waits for data or followers takes as long as its client wants: that is no work, and not slow.
     const elapsedMs = plan.command.isWaiting ? 0 : this.#replyMs() - begunMs;
     const error = buf[start] === MINUS ? this.countError(buf.subarray(start, end), client, plan) : undefined;
-    this.count(plan, elapsedMs, error);
+    if (this.count(plan, elapsedMs, error)) {
+      if (plan.command.isWaiting) this.#countUntimed(client, plan);
+      else this.countTimed(client, plan, elapsedMs);
+    }
     if (plan.command.isExec) this.countQueued(command, buf.subarray(start, end), elapsedMs);
     else if (elapsedMs < this.slowMs || !plan.command.isSlowLogged) return;
     // A blocked command has run behind the one that served it, whose reply may be known only later in this turn.

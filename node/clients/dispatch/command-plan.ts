@@ -1,5 +1,6 @@
 /** A command on this node: its record, and its counters (INFO commandstats). There is one for each command. */
 
+import { rowOfKind } from "../../calls/command-counts.ts";
 import type { Command } from "../../commands/table/command.ts";
 import { LatencyHistogram } from "../admin/latency-histogram.ts";
 import type { Session } from "../commands/session.ts";
@@ -7,6 +8,8 @@ import type { Session } from "../commands/session.ts";
 export class CommandPlan {
   readonly command: Command<Session>;
   readonly latency = new LatencyHistogram();
+  /** Where `CommandCounts` has commands of its kind. */
+  readonly countsRow: number;
   callCount = 0;
   totalMs = 0;
   failedCount = 0;
@@ -14,6 +17,7 @@ export class CommandPlan {
 
   constructor(command: Command<Session>) {
     this.command = command;
+    this.countsRow = rowOfKind(command.scope !== "data" ? "other" : command.isWrite ? "write" : "read");
   }
 
   resetStatistics(): void {

@@ -59,7 +59,7 @@ export class CommandRun {
     const isError = length > mark && buf[mark] === MINUS;
     const error = isError ? statistics.countError(buf.subarray(mark, length), this.#client, plan) : undefined;
     if (plan === undefined) return;
-    statistics.count(plan, elapsedMs, error);
+    if (statistics.count(plan, elapsedMs, error)) statistics.countTimed(this.#client, plan, elapsedMs);
     if (elapsedMs >= statistics.slowMs && plan.command.isSlowLogged) {
       statistics.noteSlow(this.#client, { plan, argv: this.#decoder.argv }, elapsedMs);
     }

@@ -1,0 +1,30 @@
+/** Histograms of durations. All share one set of buckets, so that those of tables and nodes can be added up. */
+
+/** The upper bound of each bucket, inclusive. One more bucket has what took longer. */
+export const DURATION_BOUNDS_MS: readonly number[] = [
+  0.01, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 1000, 5000,
+];
+export const DURATION_BUCKETS = DURATION_BOUNDS_MS.length + 1;
+
+export interface Durations {
+  /** One for each bucket. They are not cumulative. */
+  readonly counts: readonly number[];
+  readonly sumMs: number;
+}
+
+/** Searches from the shortest on, because most commands are in the first bucket. */
+export function findDurationBucket(elapsedMs: number): number {
+  let bucket = 0;
+  while (bucket < DURATION_BOUNDS_MS.length && elapsedMs > (DURATION_BOUNDS_MS[bucket] as number)) bucket++;
+  return bucket;
+}
+
+export class DurationHistogram implements Durations {
+  readonly counts = new Array<number>(DURATION_BUCKETS).fill(0);
+  sumMs = 0;
+
+  add(elapsedMs: number): void {
+    (this.counts[findDurationBucket(elapsedMs)] as number)++;
+    this.sumMs += elapsedMs;
+  }
+}

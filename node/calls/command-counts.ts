@@ -1,0 +1,86 @@
+/**
+ * What clients have sent to this node, for one table or for all: commands, their latency, and error replies.
+ * clients/admin/statistics.ts adds to them. They only grow: CONFIG RESETSTAT does not touch them.
+ * All numbers lie in one array, so that counting a command allocates nothing and looks nothing up.
+ */
+
+import { DURATION_BUCKETS, type Durations } from "../base/durations.ts";
+
+/** `other` is a command that is not about keys, such as PING, PUBLISH, MULTI or EXEC. */
+export const COMMAND_KINDS = ["read", "write", "other"] as const;
+export type CommandKind = (typeof COMMAND_KINDS)[number];
+
+/** `command` is the client's own mistake, such as WRONGTYPE. */
+export const ERROR_REASONS = ["command", "denied", "redirect", "full", "unavailable"] as const;
+export type ErrorReason = (typeof ERROR_REASONS)[number];
+
+/** A kind's row has its buckets, the sum of their durations, and the commands that were not timed. */
+const SUM = DURATION_BUCKETS;
+const UNTIMED = SUM + 1;
+const ROW_CELLS = UNTIMED + 1;
+const ERRORS_ROW = COMMAND_KINDS.length * ROW_CELLS;
+
+/** What `add` takes for a kind. Find it once, and not for each command. */
+export function rowOfKind(kind: CommandKind): number {
+  return COMMAND_KINDS.indexOf(kind) * ROW_CELLS;
+}
+
+export class CommandCounts {
+  readonly #cells = new Float64Array(ERRORS_ROW + ERROR_REASONS.length);
+
+  /** @param bucket `findDurationBucket(elapsedMs)`. */
+  add(row: number, bucket: number, elapsedMs: number): void {
+    const cells = this.#cells;
+    (cells[row + bucket] as number)++;
+    (cells[row + SUM] as number) += elapsedMs;
+  }
+
+  addUntimed(row: number): void {
+    (this.#cells[row + UNTIMED] as number)++;
+  }
+
+  addError(reason: ErrorReason): void {
+    (this.#cells[ERRORS_ROW + ERROR_REASONS.indexOf(reason)] as number)++;
+  }
+
+  /** Without a kind: all commands. */
+  commands(kind?: CommandKind): number {
+    if (kind === undefined) return COMMAND_KINDS.reduce((sum, one) => sum + this.commands(one), 0);
+    const row = rowOfKind(kind);
+    let count = this.#cells[row + UNTIMED] as number;
+    for (let bucket = 0; bucket < DURATION_BUCKETS; bucket++) count += this.#cells[row + bucket] as number;
+    return count;
+  }
+
+  /** Without a reason: all error replies, also MOVED. */
+  errors(reason?: ErrorReason): number {
+    if (reason === undefined) return ERROR_REASONS.reduce((sum, one) => sum + this.errors(one), 0);
+    return this.#cells[ERRORS_ROW + ERROR_REASONS.indexOf(reason)] as number;
+  }
+
+  /** A copy. Without a kind: of all commands. */
+  latency(kind?: CommandKind): Durations {
+    const counts = new Array<number>(DURATION_BUCKETS).fill(0);
+    let sumMs = 0;
+    for (const one of kind === undefined ? COMMAND_KINDS : [kind]) {
+      const row = rowOfKind(one);
+      for (let bucket = 0; bucket < DURATION_BUCKETS; bucket++) {
+        (counts[bucket] as number) += this.#cells[row + bucket] as number;
+      }
+      sumMs += this.#cells[row + SUM] as number;
+    }
+    return { counts, sumMs };
+  }
+
+  /** Adds what was counted from `before` to `after`. */
+  addDifference(after: CommandCounts, before: CommandCounts): void {
+    const cells = this.#cells;
+    for (let i = 0; i < cells.length; i++) {
+      (cells[i] as number) += (after.#cells[i] as number) - (before.#cells[i] as number);
+    }
+  }
+
+  copyFrom(other: CommandCounts): void {
+    this.#cells.set(other.#cells);
+  }
+}
