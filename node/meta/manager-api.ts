@@ -8,6 +8,7 @@ import { z } from "zod";
 import { backupSpecSchema, backupStatusSchema, restoreStatusSchema } from "./backup-api.ts";
 import { diskReportSchema } from "./disk-report.ts";
 import { engineReportSchema } from "./engine-report.ts";
+import { externalAccessSchema } from "./external-access.ts";
 import { machineSchema, machineZonesSchema, replicaSpreadSchema } from "./machines-api.ts";
 import {
   clusterPlacementSchema,
@@ -237,6 +238,8 @@ export const clusterSpecSchema = z.object({
   placement: clusterPlacementSchema.optional(),
   /** Absent: none is known. Placement uses them from feature level 3 on. */
   machineZones: machineZonesSchema.optional(),
+  /** Absent: all clients are told the same addresses. It takes effect at feature level 3. */
+  external: externalAccessSchema.optional(),
   /** Absent: no table is archived. It takes effect at feature level 3. */
   backup: backupSpecSchema.optional(),
 });

@@ -8,6 +8,7 @@ import { z } from "zod";
 import { type Decoded, decodeWith } from "../base/decode.ts";
 import { OperatingError } from "../base/errors.ts";
 import { decodeAssignment, encodeAssignment } from "./assignment-codec.ts";
+import { externalAccessSchema } from "./external-access.ts";
 import { type NodeId, type TableId, tableId } from "./ids.ts";
 import {
   clientRoutingSchema,
@@ -90,6 +91,7 @@ export const topologyDocumentSchema = z.object({
   history: topologyHistorySchema.optional(),
   leases: leaseRulesSchema.optional(),
   copyLimits: copyLimitsSchema.optional(),
+  external: externalAccessSchema.optional(),
 });
 
 export type TopologyDocument = z.infer<typeof topologyDocumentSchema>;
@@ -113,6 +115,7 @@ export function encodeTopology(topology: Topology): TopologyDocument {
     ...(topology.history && { history: copyHistory(topology.history) }),
     ...(topology.leases && { leases: topology.leases }),
     ...(topology.copyLimits && { copyLimits: topology.copyLimits }),
+    ...(topology.external && { external: topology.external }),
   };
 }
 
@@ -155,6 +158,7 @@ export function decodeTopology(data: unknown): Decoded<Topology> {
     history: document.history,
     leases: document.leases,
     copyLimits: document.copyLimits,
+    ...(document.external && { external: document.external }),
   };
   return checkTopology(topology);
 }

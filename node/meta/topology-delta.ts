@@ -9,6 +9,7 @@ import { z } from "zod";
 import { type Decoded, decodeWith } from "../base/decode.ts";
 import { isSameData } from "../base/plain-data.ts";
 import { encodeAssignment, MAX_REPLICAS } from "./assignment-codec.ts";
+import { externalAccessSchema } from "./external-access.ts";
 import type { NodeId, TableId } from "./ids.ts";
 import {
   clusterIdSchema,
@@ -74,6 +75,8 @@ export const topologyDeltaSchema = z.object({
   history: topologyHistorySchema.optional(),
   leases: leaseRulesSchema.optional(),
   copyLimits: copyLimitsSchema.optional(),
+  /** All of it, where any of it changed; null where it was removed. */
+  external: externalAccessSchema.nullable().optional(),
 });
 
 export type TopologyDelta = z.infer<typeof topologyDeltaSchema>;
@@ -110,6 +113,7 @@ export function diffTopology(from: Topology, to: Topology): TopologyDelta {
   if (to.history !== undefined && !isSameData(from.history, to.history)) delta.history = copyHistory(to.history);
   if (to.leases !== undefined && !isSameData(from.leases, to.leases)) delta.leases = to.leases;
   if (to.copyLimits !== undefined && !isSameData(from.copyLimits, to.copyLimits)) delta.copyLimits = to.copyLimits;
+  if (!isSameData(from.external, to.external)) delta.external = to.external ?? null;
   return delta;
 }
 
@@ -170,6 +174,7 @@ export function applyDelta(from: Topology, data: unknown): Decoded<Topology> {
     if (!slots.ok) return slots;
     assignments.set(table, slots.value);
   }
+  const { external = from.external } = delta;
   const topology: Topology = {
     clusterId: from.clusterId,
     epoch: delta.epoch,
@@ -183,6 +188,7 @@ export function applyDelta(from: Topology, data: unknown): Decoded<Topology> {
     history: delta.history ?? from.history,
     leases: delta.leases ?? from.leases,
     copyLimits: delta.copyLimits ?? from.copyLimits,
+    ...(external && { external }),
   };
   // A large cluster changes in a few slots at a time; what was right before stays so unless nodes went.
   if (delta.removedNodes !== undefined) return checkTopology(topology);

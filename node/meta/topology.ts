@@ -3,6 +3,7 @@
  * Selection over it is pure and lives here; I/O only feeds it. Persisted and sent as docs/formats/metadata.md says.
  */
 
+import type { ExternalAccess } from "./external-access.ts";
 import type { Gaps } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
 import type { LeaseRules } from "./lease-rules.ts";
@@ -132,4 +133,6 @@ export interface Topology {
   readonly leases?: LeaseRules | undefined;
   /** Absent at feature level 1, which has no learners. */
   readonly copyLimits?: CopyLimits | undefined;
+  /** Absent unless clients outside the cluster's network get addresses of their own. */
+  readonly external?: ExternalAccess | undefined;
 }

@@ -342,6 +342,7 @@ function adoptSettings(state: ClusterState, found: Topology, { wasWished }: Adop
     ...before.spec,
     ...(isAdminNewer ? {} : { adminPasswordHashes: [...adminPasswordHashes] }),
     ...(isConfigNewer ? {} : { nodeConfig: { ...nodeConfig } }),
+    ...(!isConfigNewer && found.external && { external: found.external }),
   };
   return { ...state, settings: { ...settings, featureLevel, desired: { ...before, spec } } };
 }

@@ -5,6 +5,7 @@
  */
 
 import type { NamedBackup, RestoreProgress } from "../../../node/meta/backup-api.ts";
+import { EXTERNAL_ACCESS_LEVEL, type ExternalAccess } from "../../../node/meta/external-access.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
@@ -152,6 +153,7 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
   }
   const nodes = new Map<NodeId, TopologyNode>();
   for (const [id, { node }] of state.nodes) if (node.state !== "retired" || referred.has(id)) nodes.set(id, node);
+  const external = externalAccessOf(state.settings);
   return {
     clusterId: state.clusterId,
     epoch: state.epoch,
@@ -165,6 +167,7 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
     history: { ...state.gaps, nextTable: state.counters.nextTableId },
     leases: state.settings.leases,
     copyLimits: copyLimitsOf(state.settings),
+    ...(external && { external }),
   };
 }
 
@@ -188,6 +191,10 @@ export function withMoves(state: ClusterState, change: MoveSettings): ClusterSta
 /** A cancellation ends when somebody declares another placement. */
 export function resumeMoves(state: ClusterState): ClusterState {
   return state.settings.moves?.wish === "cancel" ? withMoves(state, { wish: undefined }) : state;
+}
+
+export function externalAccessOf({ featureLevel, desired }: Settings): ExternalAccess | undefined {
+  return featureLevel < EXTERNAL_ACCESS_LEVEL ? undefined : desired?.spec.external;
 }
 
 export function copyLimitsOf(settings: Settings): CopyLimits | undefined {

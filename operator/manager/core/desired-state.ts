@@ -5,6 +5,7 @@
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
+import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/external-access.ts";
 import { type TableId, tableId } from "../../../node/meta/ids.ts";
 import {
   type DeleteTableRequest,
@@ -80,7 +81,9 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
   const { owner, generation, spec } = request;
   const { settings } = state;
   const before = current?.spec;
-  const isConfigKept = isSameData(before?.nodeConfig ?? {}, spec.nodeConfig ?? {});
+  // Below its feature level, a change of the external addresses makes no epoch that nodes could be behind.
+  const isExternalKept = settings.featureLevel < EXTERNAL_ACCESS_LEVEL || isSameData(before?.external, spec.external);
+  const isConfigKept = isExternalKept && isSameData(before?.nodeConfig ?? {}, spec.nodeConfig ?? {});
   const isAdminKept = isSameData(before?.adminPasswordHashes ?? [], spec.adminPasswordHashes);
   const isKept =
     isConfigKept && isSameData<unknown>({ ...before, nodeConfig: undefined }, { ...spec, nodeConfig: undefined });

@@ -7,7 +7,7 @@
 
 import { isSameData } from "../../../node/base/plain-data.ts";
 import { addGap, type Gaps } from "../../../node/meta/gaps.ts";
-import { type ClusterState, copyLimitsOf, withoutTable } from "../core/cluster-state.ts";
+import { type ClusterState, copyLimitsOf, externalAccessOf, withoutTable } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import { type MetadataWrite, transactionBytes } from "./metadata-store.ts";
 import { encodeRecord, encodeSettings } from "./records.ts";
@@ -80,7 +80,9 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
   if (next.settings !== current.settings) {
     yield {
       writes: [put(keys.settings, encodeSettings(next.settings))],
-      isVisible: visibleSettings(next) !== visibleSettings(current),
+      isVisible:
+        visibleSettings(next) !== visibleSettings(current) ||
+        !isSameData(externalAccessOf(next.settings), externalAccessOf(current.settings)),
       apply: (state) => ({ ...state, settings: next.settings }),
     };
   }
