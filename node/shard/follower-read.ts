@@ -8,6 +8,7 @@ import { BLOCK, type DataCommand } from "../commands/table/command.ts";
 import { lookups } from "../datatypes/record.ts";
 import { MISS } from "../engine/transaction.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import type { KeyspaceCounts } from "./keyspace-counts.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { SlotData } from "./slot-data.ts";
 
@@ -25,7 +26,7 @@ export type FollowerOutcome = "done" | "miss" | "refused";
 
 export function readOnFollower(
   node: ShardNode,
-  slot: { readonly data: SlotData; nowMs(): number },
+  slot: { readonly data: SlotData; readonly keyspace: KeyspaceCounts; nowMs(): number },
   { command, argv, reply }: FollowerRead,
 ): FollowerOutcome {
   const { data } = slot;
@@ -53,7 +54,7 @@ export function readOnFollower(
   if (outcome === "miss") data.rollbackMiss();
   else data.rollback();
   if (outcome !== "done") reply.rewind(mark);
-  else if (command.countsLookups) node.countLookups();
+  else if (command.countsLookups) node.countLookups(slot.keyspace);
   reply.end();
   return outcome;
 }

@@ -36,7 +36,7 @@ export class LongRead extends SlotRun {
     }
     part.from = part.to;
     if (part.to < part.count) return "more";
-    this.node.countLookups();
+    this.node.countLookups(this.host.keyspace);
     return "done";
   }
 

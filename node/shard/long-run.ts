@@ -6,6 +6,7 @@ import type { SlotLog } from "../binlog/log-index.ts";
 import type { DataCommand, DataContext } from "../commands/table/command.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { LongRun, SlotExecutor, StepOutcome } from "./executor.ts";
+import type { KeyspaceCounts } from "./keyspace-counts.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { SlotData } from "./slot-data.ts";
 
@@ -21,6 +22,7 @@ export interface PreparedWrite {
 export interface RunHost extends Pick<SlotExecutor, "onTouched"> {
   readonly data: SlotData;
   readonly log: SlotLog;
+  readonly keyspace: KeyspaceCounts;
   /** Grows whenever the data may change other than by a command of this leader. */
   readonly interruptionCount: number;
   nowMs(): number;

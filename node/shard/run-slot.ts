@@ -1,12 +1,14 @@
 /** A slot's replica as a transaction over several slots sees it (table-run.ts). */
 
 import type { SlotLog } from "../binlog/log-index.ts";
+import type { KeyspaceCounts } from "./keyspace-counts.ts";
 import type { SlotData } from "./slot-data.ts";
 import type { SlotQuota } from "./slot-quota.ts";
 
 export interface RunSlot {
   readonly log: SlotLog;
   readonly data: SlotData;
+  readonly keyspace: KeyspaceCounts;
   readonly isServing: boolean;
   /** It would serve if the node held its lease. */
   readonly isLeading: boolean;

@@ -17,6 +17,7 @@ import type { TableId } from "../meta/ids.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import type { Announcer } from "./announcer.ts";
 import { KeyChanges } from "./key-changes.ts";
+import { KeyspaceCounts } from "./keyspace-counts.ts";
 import { KeyspaceEvents } from "./keyspace-events.ts";
 import { Leaderships } from "./leaderships.ts";
 import { Lease } from "./lease.ts";
@@ -111,6 +112,7 @@ export class ShardNode {
   readonly replayReply = new ReplyWriter({ isLimited: false });
   /** Keys that reading commands found, and did not find, on this node. */
   readonly keyspace = { hits: 0, misses: 0 };
+  readonly #tableKeyspaces = new Map<TableId, KeyspaceCounts>();
   readonly #steadyTime = new SteadyTime();
   #wallMs = 0;
   #monotonicMs = 0;
@@ -128,8 +130,17 @@ export class ShardNode {
     this.rests = new Rests(deps.clock, deps.coreWaitMs ?? (() => 0));
   }
 
+  /** The same object for as long as the node runs, also after the table's replicas have moved away. */
+  keyspaceOf(table: TableId): KeyspaceCounts {
+    const counts = this.#tableKeyspaces.get(table) ?? new KeyspaceCounts();
+    this.#tableKeyspaces.set(table, counts);
+    return counts;
+  }
+
   /** Of a command that has just ended well: one that missed runs again. */
-  countLookups(): void {
+  countLookups(ofTable: KeyspaceCounts): void {
+    ofTable.hits += lookups.found;
+    ofTable.misses += lookups.absent;
     this.keyspace.hits += lookups.found;
     this.keyspace.misses += lookups.absent;
   }

@@ -10,6 +10,7 @@ import type { Announcer } from "./announcer.ts";
 import type { Executors } from "./executor.ts";
 import { type FollowerOutcome, type FollowerRead, readOnFollower } from "./follower-read.ts";
 import { HeldTables } from "./held-tables.ts";
+import type { KeyspaceCounts } from "./keyspace-counts.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { SlotQuota } from "./slot-quota.ts";
 import type { SlotShard } from "./slot-shard.ts";
@@ -64,6 +65,10 @@ export class Shards implements Executors {
 
   useAnnouncer(announcer: Announcer): void {
     this.#node.announcer = announcer;
+  }
+
+  keyspaceOf(table: TableId): KeyspaceCounts {
+    return this.#node.keyspaceOf(table);
   }
 
   resetKeyspace(): void {

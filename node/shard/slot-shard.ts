@@ -29,6 +29,7 @@ import { type MutableState, replayEntry } from "./entry-replay.ts";
 import type { BatchStep, LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
 import { KeptSeeds } from "./kept-seeds.ts";
 import { KeyWatchers } from "./key-watchers.ts";
+import type { KeyspaceCounts } from "./keyspace-counts.ts";
 import type { Leadership } from "./leaderships.ts";
 import { LongRead } from "./long-read.ts";
 import type { PreparedWrite, RunHost } from "./long-run.ts";
@@ -53,6 +54,7 @@ const RECOVERING: Refusal = { reason: "recovering" };
 export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   readonly log: SlotLog;
   readonly data: SlotData;
+  readonly keyspace: KeyspaceCounts;
   refusal: Refusal | undefined;
   writtenSlots: readonly number[] = [];
   /** The position that the data is at. */
@@ -93,6 +95,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   constructor(node: ShardNode, log: SlotLog, start: { readonly data: SlotData; readonly state: SlotState }) {
     this.#node = node;
     this.log = log;
+    this.keyspace = node.keyspaceOf(log.table);
     this.data = start.data;
     this.state = { ...start.state };
   }
@@ -164,7 +167,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     this.#missCount = 0;
     this.commandCount++;
     this.quota?.noteUse(command, argv);
-    if (command.countsLookups) node.countLookups();
+    if (command.countsLookups) node.countLookups(this.keyspace);
     if (hasEvents) node.events.announceLast();
     if (hasChanges) this.#commit();
     else this.data.rollback();
@@ -204,7 +207,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     }
     reply.end();
     this.#missCount = 0;
-    if (write.command.countsLookups) this.#node.countLookups();
+    if (write.command.countsLookups) this.#node.countLookups(this.keyspace);
     if (this.data.hasChanges()) this.#commit();
     else this.data.rollback();
     return "done";
@@ -503,7 +506,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     }
     reply.end();
     this.#missCount = 0;
-    node.countLookups();
+    node.countLookups(this.keyspace);
     return outcome;
   }
 

@@ -235,7 +235,7 @@ export class SteppedRun extends SlotRun {
       else slot.data.rollback();
     }
     Object.assign(lookups, counted);
-    if (this.command.countsLookups) node.countLookups();
+    if (this.command.countsLookups) node.countLookups(this.host.keyspace);
     this.#enter(this.host.log.slot).commandCount++;
     for (const slot of open) slot.notifyWatchers();
     this.#announce?.();

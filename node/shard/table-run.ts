@@ -191,7 +191,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
       lookups.absent = absent;
     }
     if (this.#home.lasting !== undefined) {
-      this.#node.countLookups();
+      this.#node.countLookups(this.#home.slot.keyspace);
       this.#home.lasting.endCommand();
     }
     return result;
