@@ -227,6 +227,14 @@ export const nodeOptions = {
     help: "a script that runs this long is aborted, and its writes are rolled back",
     ...live("script-time-limit"),
   },
+  metricsTables: {
+    kind: "count",
+    default: 100,
+    min: 0,
+    max: 10_000,
+    help: "tables that get their own series in the metrics, the busiest and largest ones; the rest are summed as (other)",
+    ...live("metrics-tables"),
+  },
   logLevel: { ...LOG_LEVEL, ...live("loglevel", REDIS_LEVELS) },
 } as const satisfies OptionTable;
 
