@@ -171,6 +171,7 @@ export class ClientServer implements Service {
       services,
       settings: settings.listener,
       tls: this.tls,
+      externalPort: () => calls.routes.table && calls.routes.topology.external?.port,
       connection,
     });
   }

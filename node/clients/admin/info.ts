@@ -80,8 +80,8 @@ interface InfoAsker {
   readonly table: TableView;
   /** Counts the table's records by database. Called only if the keyspace is wanted. */
   readonly countKeys: () => Promise<readonly KeyCounts[]>;
-  /** Replaces lines of the section `replication`. */
-  readonly asReplica: InfoLines;
+  /** Makes the section `replication` that of this connection. */
+  readonly replication: (lines: InfoLines) => InfoLines;
 }
 
 export class InfoText {
@@ -93,11 +93,11 @@ export class InfoText {
     this.#startedMs = sources.clock.monotonicMs();
   }
 
-  async write(asked: readonly string[], { table, countKeys, asReplica }: InfoAsker): Promise<string> {
+  async write(asked: readonly string[], { table, countKeys, replication }: InfoAsker): Promise<string> {
     const parts: string[] = [];
     for (const section of wantedSections(asked)) {
       const all = section === "keyspace" ? keyspace(await countKeys(), table) : this.lines(section, table);
-      parts.push(sectionText(section, section === "replication" ? { ...all, ...asReplica } : all));
+      parts.push(sectionText(section, section === "replication" ? replication(all) : all));
     }
     return parts.join("\r\n");
   }

@@ -14,6 +14,7 @@ import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
 import { replicaLines } from "../commands/cluster-role.ts";
 import type { NodeControl } from "../commands/session.ts";
+import { readdressFollowers } from "../commands/told-addresses.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import { createSentinelView } from "../sentinel/masters.ts";
 import type { ClientSession } from "../state/session.ts";
@@ -46,9 +47,9 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
       info.write(sections, {
         table: session.access.table,
         countKeys: () => countKeys(session, deps),
-        asReplica: replicaLines(session),
+        replication: (lines) => ({ ...readdressFollowers(session, lines), ...replicaLines(session) }),
       }),
-    infoLines: (section) => info.lines(section, session.access.table),
+    infoLines: (section) => readdressFollowers(session, info.lines(section, session.access.table)),
     sentinel: createSentinelView(deps.calls, session.access),
     latencies: () =>
       [...deps.plans()]

@@ -8,6 +8,7 @@ import type { TopologyNode } from "../../meta/topology.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { masterOfTogether } from "./cluster-shards.ts";
 import type { Session } from "./session.ts";
+import { addressFor } from "./told-addresses.ts";
 
 /** The master that this node is a replica of for the connection; undefined where it is a master. */
 export function masterFollowed(session: Session): TopologyNode | undefined {
@@ -21,10 +22,11 @@ export function replicaLines(session: Session): Readonly<Record<string, string |
   const master = masterFollowed(session);
   if (master === undefined) return {};
   const { isFresh, offset } = session.cluster.describeFollowing();
+  const { host, port } = addressFor(session, master);
   return {
     role: "slave",
-    master_host: master.announceHost,
-    master_port: master.announcePort,
+    master_host: host,
+    master_port: port,
     master_link_status: isFresh ? "up" : "down",
     master_last_io_seconds_ago: isFresh ? 0 : -1,
     master_sync_in_progress: 0,
@@ -41,10 +43,11 @@ export function replyReplicaRole(session: Session, reply: ReplyWriter): boolean 
   const master = masterFollowed(session);
   if (master === undefined) return false;
   const { isFresh, offset } = session.cluster.describeFollowing();
+  const { host, port } = addressFor(session, master);
   reply.array(5);
   reply.bulkText("slave");
-  reply.bulkText(master.announceHost);
-  reply.integer(master.announcePort);
+  reply.bulkText(host);
+  reply.integer(port);
   reply.bulkText(isFresh ? "connected" : "connect");
   reply.integer(offset);
   return true;

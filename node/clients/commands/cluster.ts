@@ -9,6 +9,7 @@
 import { createHash } from "node:crypto";
 import type { Argv } from "../../base/argv.ts";
 import type { LaterReply } from "../../commands/table/command.ts";
+import type { ClientAddress } from "../../meta/external-access.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../meta/slot.ts";
 import type { TopologyNode } from "../../meta/topology.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
@@ -26,11 +27,12 @@ import {
   type SessionCommands,
   type SessionRow,
 } from "./session-rows.ts";
+import { addressFor } from "./told-addresses.ts";
 
-function replySlotsNode(reply: ReplyWriter, node: TopologyNode): void {
+function replySlotsNode(reply: ReplyWriter, node: TopologyNode, { host, port }: ClientAddress): void {
   reply.array(4);
-  reply.bulkText(node.announceHost);
-  reply.integer(node.announcePort);
+  reply.bulkText(host);
+  reply.integer(port);
   reply.bulkText(nodeName(node.id));
   reply.array(0);
 }
@@ -44,19 +46,23 @@ function slots(session: Session, _argv: Argv, reply: ReplyWriter): void {
     reply.array(3 + replicas.length);
     reply.integer(first);
     reply.integer(last);
-    for (const node of [master, ...replicas]) replySlotsNode(reply, node);
+    for (const node of [master, ...replicas]) replySlotsNode(reply, node, addressFor(session, node));
   }
 }
 
-function replyShardNode(reply: ReplyWriter, node: TopologyNode, role: "master" | "replica"): void {
+function replyShardNode(
+  reply: ReplyWriter,
+  node: Pick<TopologyNode, "id"> & ClientAddress,
+  role: "master" | "replica",
+): void {
   reply.map(7);
-  const texts = { id: nodeName(node.id), ip: node.announceHost, endpoint: node.announceHost };
+  const texts = { id: nodeName(node.id), ip: node.host, endpoint: node.host };
   for (const [field, value] of Object.entries(texts)) {
     reply.bulkText(field);
     reply.bulkText(value);
   }
   reply.bulkText("port");
-  reply.integer(node.announcePort);
+  reply.integer(node.port);
   reply.bulkText("role");
   reply.bulkText(role);
   reply.bulkText("replication-offset");
@@ -67,6 +73,7 @@ function replyShardNode(reply: ReplyWriter, node: TopologyNode, role: "master" |
 
 function shards(session: Session, _argv: Argv, reply: ReplyWriter): void {
   const all = shardsOf(session);
+  const told = (node: TopologyNode) => ({ id: node.id, ...addressFor(session, node) });
   reply.array(all.length);
   for (const { master, replicas, ranges } of all) {
     reply.map(2);
@@ -78,8 +85,8 @@ function shards(session: Session, _argv: Argv, reply: ReplyWriter): void {
     }
     reply.bulkText("nodes");
     reply.array(1 + replicas.length);
-    replyShardNode(reply, master, "master");
-    for (const replica of replicas) replyShardNode(reply, replica, "replica");
+    replyShardNode(reply, told(master), "master");
+    for (const replica of replicas) replyShardNode(reply, told(replica), "replica");
   }
 }
 
@@ -91,7 +98,8 @@ function linesOf(session: Session): ReadonlyMap<TopologyNode, string> {
     const isMaster = node === shard.master;
     const kind = isMaster ? "master" : shard.replicas.includes(node) ? "slave" : "slave,nofailover";
     const flags = node.id === session.cluster.self ? `myself,${kind}` : kind;
-    const address = `${node.announceHost}:${node.announcePort}@${node.peerPort}`;
+    const { host, port } = addressFor(session, node);
+    const address = `${host}:${port}@${node.peerPort}`;
     const ranges = shard.ranges.map(({ first, last }) => (first === last ? `${first}` : `${first}-${last}`));
     const name = isMaster ? "-" : nodeName(shard.master.id);
     const fields = [nodeName(node.id), address, flags, name, 0, 0, epoch, "connected", ...(isMaster ? ranges : [])];

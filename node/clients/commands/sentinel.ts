@@ -13,6 +13,7 @@ import { answerHelp, summarize } from "./help-reply.ts";
 import type { Instance, Master } from "./sentinel-port.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute, refuse, type SessionCommands } from "./session-rows.ts";
+import { addressFor } from "./told-addresses.ts";
 
 const NO_MASTER = "ERR No such master with that name";
 const REFUSED = "ERR SENTINEL commands cannot change this cluster: edit its manifest instead";
@@ -39,10 +40,11 @@ function replyList(reply: ReplyWriter, list: readonly Fields[]): void {
 
 /** The fields that all roles have. Clients parse the times, which are not measured here and read 0. */
 function describeInstance(session: Session, { node, isDown }: Instance, role: Role): Fields {
+  const { host, port } = addressFor(session, node);
   return {
-    name: role === "slave" ? `${node.announceHost}:${node.announcePort}` : nodeName(node.id),
-    ip: node.announceHost,
-    port: node.announcePort,
+    name: role === "slave" ? `${host}:${port}` : nodeName(node.id),
+    ip: host,
+    port,
     runid: nodeName(node.id),
     flags: isDown ? `s_down,${role},disconnected` : role,
     ...{ "link-pending-commands": 0, "link-refcount": 1 },
@@ -72,12 +74,13 @@ function describeMaster(session: Session, master: Master): Fields {
 }
 
 function describeReplica(session: Session, replica: Instance, master: Master): Fields {
+  const { host, port } = addressFor(session, master.node);
   return {
     ...describeInstance(session, replica, "slave"),
     "master-link-down-time": 0,
     "master-link-status": replica.isDown || master.isDown ? "err" : "ok",
-    "master-host": master.node.announceHost,
-    "master-port": master.node.announcePort,
+    "master-host": host,
+    "master-port": port,
     ...{ "slave-priority": 100, "slave-repl-offset": 0, "replica-announced": 1 },
   };
 }
@@ -93,8 +96,9 @@ function aboutMaster(answer: (session: Session, master: Master, reply: ReplyWrit
 
 function getMasterAddress(session: Session, argv: Argv, reply: ReplyWriter): void {
   const node = session.node.sentinel.find(argv.text(2))?.node;
-  if (node === undefined) reply.nilArray();
-  else replyTexts(reply, [node.announceHost, String(node.announcePort)]);
+  const address = node && addressFor(session, node);
+  if (address === undefined) reply.nilArray();
+  else replyTexts(reply, [address.host, String(address.port)]);
 }
 
 function listMasters(session: Session, _argv: Argv, reply: ReplyWriter): void {

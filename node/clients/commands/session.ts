@@ -221,6 +221,8 @@ export interface Session {
   readonly monitor: SessionMonitor;
   readonly commands: CommandCatalog;
   readonly cluster: ClusterView;
+  /** Whether it came in on the port for clients outside the cluster's network. */
+  readonly isExternal: boolean;
   /** After READONLY: a follower may answer its reads. */
   isReadOnly: boolean;
   readonly node: NodeControl;

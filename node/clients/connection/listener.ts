@@ -18,6 +18,7 @@ import { ClientSession, type SessionServices } from "../state/session.ts";
 import { ADMIN_CONNECTIONS, AdminDoor } from "./admin-door.ts";
 import type { ClientTls } from "./client-tls.ts";
 import { Connection, type ConnectionDeps } from "./connection.ts";
+import { ExternalPort } from "./external-port.ts";
 import { isLoopback, PROTECTED_HINT, PROTECTED_TEXT } from "./protected-mode.ts";
 import { MAX_SURPLUS, TlsGate } from "./tls-gate.ts";
 
@@ -57,12 +58,15 @@ export interface ListenerDeps {
   readonly connection: Omit<ConnectionDeps, "onClosed">;
   readonly settings: ListenerSettings;
   readonly tls: ClientTls;
+  /** The port for external clients that the topology names now. */
+  readonly externalPort: () => number | undefined;
 }
 
 export class Listener implements Service {
   readonly #address: { readonly host: string; readonly port: number };
   readonly #deps: ListenerDeps;
   readonly #server: Server;
+  readonly #external: ExternalPort;
   #hasLoggedProtection = false;
   readonly #connections = new Set<Connection>();
   /** Those of them that use TLS. */
@@ -82,6 +86,12 @@ export class Listener implements Service {
     this.#gate = new TlsGate(tls, { clock, log, onPassed: (socket, hasPlace) => this.#admit(socket, hasPlace) });
     tls.onRequired = () => this.#drainPlain();
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
+    this.#external = new ExternalPort(
+      { host: address.host, backlog: BACKLOG },
+      { clock, log, wanted: deps.externalPort, onConnection: (socket) => this.#accept(socket) },
+    );
+    // The routes take a topology after the tables.
+    services.tables.onUpdate(() => queueMicrotask(this.#external.follow));
   }
 
   /** The port in use, once started. */
@@ -109,6 +119,7 @@ export class Listener implements Service {
     });
     this.#server.listen({ host, port, backlog: BACKLOG }, () => {
       this.#timer = every(this.#deps.clock, SWEEP_MS, this.#sweep);
+      this.#external.start();
       resolve();
     });
     return promise;
@@ -118,6 +129,7 @@ export class Listener implements Service {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#server.close();
+    this.#external.stop();
     this.#gate.close();
     this.#adminDoor.close();
     if (this.#connections.size === 0) return;
@@ -197,6 +209,7 @@ export class Listener implements Service {
     const { clients, settings, services } = this.#deps;
     if (settings.keepAliveMs > 0) socket.setKeepAlive(true, settings.keepAliveMs);
     const session = new ClientSession(clients.nextId(), services);
+    session.isExternal = this.#external.has(socket);
     const connection = new Connection(socket, session, { ...this.#deps.connection, onClosed: this.#forget });
     this.#connections.add(connection);
     if ("encrypted" in socket) this.#secure.add(connection);

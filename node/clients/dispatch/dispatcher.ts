@@ -43,6 +43,7 @@ import type { AwaitedCommand, Statistics } from "../admin/statistics.ts";
 import type { UserGate } from "../auth/user-gate.ts";
 import type { Client, Verdict } from "../client.ts";
 import type { Session } from "../commands/session.ts";
+import { redirectionFor } from "../commands/told-addresses.ts";
 import type { PendingReply } from "../state/reply-queue.ts";
 import { CommandPlan } from "./command-plan.ts";
 import type { Observers } from "./observers.ts";
@@ -226,7 +227,7 @@ export class Dispatcher {
       const verdict = this.#deps.calls.followerReads.attempt(call, client, this.#turn.reply);
       if (verdict !== undefined) return verdict;
     }
-    const moved = table.isRedirecting ? this.#redirection(call) : undefined;
+    const moved = table.isRedirecting ? this.#redirection(session, call) : undefined;
     if (moved !== undefined) return this.#refuse(client, moved);
     if (command.isWrite) session.written.note(table.id, slot);
     if (call.isAcross && command.isWrite && table.isTogether) session.written.noteAll(table.id);
@@ -268,13 +269,14 @@ export class Dispatcher {
   }
 
   /** The MOVED for a call whose slot a peer leads. */
-  #redirection({ table, slot, command, argv }: CommandCall): string | undefined {
+  #redirection(session: Session, { table, slot, command, argv }: CommandCall): string | undefined {
     const route = this.#deps.calls.routes.table?.find(table.id, slot);
     if (route?.kind !== "redirect") return undefined;
     const position = findKeyPositions(command.keys, argv)?.[0] ?? 0;
     if (position === 0 && command.isProgram) return undefined;
     const redisSlot = redisSlotOf(argv.buf, argv.start(position), argv.end(position));
-    return movedText(redisSlot, route.node.announceHost, route.node.announcePort);
+    const address = redirectionFor(session, route.node);
+    return address && movedText(redisSlot, address.host, address.port);
   }
 
   /** The place of a reply that comes later. The command is counted and timed then. */

@@ -7,10 +7,12 @@
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
+import { isSameData } from "../../base/plain-data.ts";
 import { render } from "../../calls/replies.ts";
 import { DEFAULT_TABLE, type TableView } from "../../calls/tables.ts";
 import type { TopologyNode } from "../../meta/topology.ts";
 import type { ClientList } from "../admin/client-list.ts";
+import { addressFor } from "../commands/told-addresses.ts";
 import type { Audience } from "../pubsub/audience.ts";
 import type { Interests } from "../pubsub/interests.ts";
 import { MAX_MATCH_STEPS } from "../pubsub/publisher.ts";
@@ -34,10 +36,16 @@ interface Listener {
   readonly audience: Audience;
 }
 
+/** `host port`, for the connections of each side. */
+interface Addresses {
+  readonly internal: string;
+  readonly external: string;
+}
+
 export class MasterSwitches {
   readonly #deps: MasterSwitchesDeps;
-  /** The last master of each Standalone table, as `host port`. */
-  #addresses = new Map<TableView, string>();
+  /** The last master of each Standalone table. */
+  #addresses = new Map<TableView, Addresses>();
   #timer: Timer | undefined;
   #isRunning = false;
 
@@ -68,11 +76,15 @@ export class MasterSwitches {
       const master = findMaster(calls, table);
       const from = before.get(table);
       // While no leader is up, clients gain nothing by going to another dead one.
-      const to = master === undefined || (master.isDown && from !== undefined) ? from : addressOf(master.node);
+      const to = master === undefined || (master.isDown && from !== undefined) ? from : addressesOf(master.node, calls);
       if (to !== undefined) this.#addresses.set(table, to);
-      if (from === undefined || from === to) continue;
+      if (from === undefined || to === undefined || isSameData(from, to)) continue;
       listeners ??= this.#findListeners();
-      for (const listener of listeners) if (hears(listener, table)) send(listener, `${table.name} ${from} ${to}`);
+      for (const listener of listeners) {
+        const side = listener.session.isExternal ? "external" : "internal";
+        if (from[side] !== to[side] && hears(listener, table))
+          send(listener, `${table.name} ${from[side]} ${to[side]}`);
+      }
     }
     if (this.#addresses.size > 0) this.#timer = clock.after(CHECK_MS, this.#check);
   };
@@ -93,8 +105,13 @@ export class MasterSwitches {
   }
 }
 
-function addressOf({ announceHost, announcePort }: TopologyNode): string {
-  return `${announceHost} ${announcePort}`;
+function addressesOf(node: TopologyNode, { routes }: Cluster): Addresses {
+  const cluster = { self: routes.self, current: () => routes.topology };
+  const addressOf = (isExternal: boolean): string => {
+    const { host, port } = addressFor({ isExternal, cluster }, node);
+    return `${host} ${port}`;
+  };
+  return { internal: addressOf(false), external: addressOf(true) };
 }
 
 function hears({ session: { access }, audience }: Listener, table: TableView): boolean {

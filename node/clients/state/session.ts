@@ -80,6 +80,7 @@ export class ClientSession implements Session {
   protocol: Protocol = 2;
   replyMode: ReplyMode = "on";
   isClosing = false;
+  isExternal = false;
   isReadOnly = false;
   /** How often its present read has missed on a follower. */
   missCount = 0;
