@@ -1,0 +1,113 @@
+/** The objects of `spec.monitoring`: a ServiceMonitor, a PrometheusRule and a dashboard for one cluster. Pure. */
+
+import type { MonitoringStatus } from "../../api/v1alpha1/monitoring.ts";
+import type { Resource } from "../../kube/core/api-object.ts";
+import { CLUSTER_LABEL, COMPONENT_LABEL, labelsOf, nameOf, PORTS, selectorOf } from "../child-names.ts";
+import { type ChildIntent, type ClusterBlueprint, childMetadata } from "../cluster-blueprint.ts";
+import { CONFIG_MAPS, SERVICES } from "../kinds.ts";
+import { dashboardOf } from "./dashboard.ts";
+import { ruleGroupOf } from "./rule-group.ts";
+
+type Cluster = Pick<ClusterBlueprint, "namespace" | "name" | "spec">;
+
+export interface MonitoringChild {
+  /** The field of `spec.monitoring` that asks for it. */
+  readonly field: "serviceMonitor" | "prometheusRule" | "dashboard";
+  readonly resource: Resource;
+  readonly name: string;
+  /** Where the status records it. Absent for kinds that the operator watches. */
+  readonly statusField?: keyof MonitoringStatus;
+  /** Undefined if the spec does not ask for it. */
+  readonly build: (() => ChildIntent) | undefined;
+}
+
+const PROMETHEUS_OPERATOR = { group: "monitoring.coreos.com", version: "v1", isNamespaced: true };
+const SERVICE_MONITORS: Resource = { ...PROMETHEUS_OPERATOR, plural: "servicemonitors", kind: "ServiceMonitor" };
+const PROMETHEUS_RULES: Resource = { ...PROMETHEUS_OPERATOR, plural: "prometheusrules", kind: "PrometheusRule" };
+
+/** The alerts' shortest windows need two samples in two minutes. */
+const SCRAPE_INTERVAL = "30s";
+
+/** Every object that the cluster may have, wanted or not. */
+export function monitoringChildren(cluster: Cluster, runbookBaseUrl: string): MonitoringChild[] {
+  const { namespace, name } = cluster;
+  const { monitoring, backup } = cluster.spec;
+  const metadata = (object: string, defaults = {}) =>
+    childMetadata(cluster, object, { ...defaults, ...monitoring.labels, ...labelsOf(name) });
+  const monitor = () => ({ metadata: metadata(name), spec: serviceMonitorSpec(name) });
+  const rule = () => ({
+    metadata: metadata(name),
+    spec: { groups: [ruleGroupOf({ namespace, name }, runbookBaseUrl)] },
+  });
+  const dashboard = () => ({
+    metadata: metadata(`${name}-dashboard`, { grafana_dashboard: "1" }),
+    // Grafana's sidecar writes the keys of all ConfigMaps into one directory.
+    data: { [`pika.${namespace}.${name}.json`]: JSON.stringify(dashboardOf({ namespace, name })) },
+  });
+  return [
+    {
+      field: "serviceMonitor",
+      resource: SERVICE_MONITORS,
+      name,
+      statusField: "serviceMonitorName",
+      build: monitoring.serviceMonitor ? monitor : undefined,
+    },
+    {
+      field: "serviceMonitor",
+      resource: SERVICES,
+      name: nameOf(name, "archiver"),
+      build: monitoring.serviceMonitor && backup ? () => archiverService(cluster) : undefined,
+    },
+    {
+      field: "prometheusRule",
+      resource: PROMETHEUS_RULES,
+      name,
+      statusField: "prometheusRuleName",
+      build: monitoring.prometheusRule ? rule : undefined,
+    },
+    {
+      field: "dashboard",
+      resource: CONFIG_MAPS,
+      name: `${name}-dashboard`,
+      build: monitoring.dashboard ? dashboard : undefined,
+    },
+  ];
+}
+
+/** Scrapes the pods behind the headless Services, which also list pods that are not ready. */
+function serviceMonitorSpec(name: string): object {
+  const common = { path: "/metrics", interval: SCRAPE_INTERVAL };
+  // A manager's port `http` is its API, which only its own cluster reaches.
+  const withoutManagers = {
+    action: "drop",
+    sourceLabels: ["__meta_kubernetes_service_label_app_kubernetes_io_component"],
+    regex: "manager",
+  };
+  return {
+    selector: {
+      matchLabels: { [CLUSTER_LABEL]: name },
+      matchExpressions: [{ key: COMPONENT_LABEL, operator: "In", values: ["node", "manager", "etcd", "archiver"] }],
+    },
+    podTargetLabels: [CLUSTER_LABEL],
+    endpoints: [
+      { port: "http", ...common, relabelings: [withoutManagers] },
+      { port: "metrics", ...common },
+    ],
+  };
+}
+
+/** Only the ServiceMonitor needs it, because nothing else connects to the archiver. */
+function archiverService(cluster: Cluster): ChildIntent {
+  const { name } = cluster;
+  const port = PORTS.archiverHttp;
+  return {
+    metadata: childMetadata(cluster, nameOf(name, "archiver"), labelsOf(name, "archiver")),
+    spec: {
+      type: "ClusterIP",
+      clusterIP: "None",
+      publishNotReadyAddresses: true,
+      selector: selectorOf(name, "archiver"),
+      ports: [{ name: "http", port, targetPort: port, protocol: "TCP", appProtocol: "http" }],
+    },
+  };
+}

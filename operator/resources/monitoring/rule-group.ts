@@ -1,0 +1,65 @@
+/**
+ * The alerts as a Prometheus rule group, for all clusters or for one. No alert fires twice in a Prometheus that has both
+ * groups, or that scrapes a pod twice. Pure.
+ */
+
+import { type Alert, clusterAlerts, nodeAlerts } from "./alerts.ts";
+import { CLUSTER, type ClusterName, selectWith } from "./series.ts";
+
+export interface Rule {
+  readonly alert?: string;
+  readonly record?: string;
+  readonly expr: string;
+  readonly for?: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly annotations?: Readonly<Record<string, string>>;
+}
+
+export interface RuleGroup {
+  readonly name: string;
+  readonly rules: readonly Rule[];
+}
+
+/** Recorded by a cluster's own group. The group for all clusters leaves those clusters out. */
+const HAS_OWN_RULES = "pika:cluster_rules:present";
+
+/**
+ * @param cluster undefined for all clusters.
+ * @param runbookBaseUrl the URL of the directory that holds docs/. If it is empty, `runbook_url` is a relative path.
+ */
+export function ruleGroupOf(cluster: ClusterName | undefined, runbookBaseUrl: string): RuleGroup {
+  const select = cluster
+    ? selectWith(`namespace="${cluster.namespace}"`, `pika_io_cluster="${cluster.name}"`)
+    : selectWith();
+  const up = (service: string) => select("up", ...(cluster ? [] : ['pika_io_cluster!=""']), service);
+  // Only a ServiceMonitor sets the label `service`.
+  const secondScrapes = `on (job, instance) (${up('service!=""')} and on (instance) ${up('service=""')})`;
+  const alerts = [...clusterAlerts(select), ...nodeAlerts(select).map((alert) => unless(alert, secondScrapes))];
+  const toRule = (alert: Alert) => ruleOf(alert, runbookBaseUrl);
+  if (!cluster) {
+    return { name: "pika", rules: alerts.map((alert) => toRule(unless(alert, `on (${CLUSTER}) ${HAS_OWN_RULES}`))) };
+  }
+  const labels = { namespace: cluster.namespace, pika_io_cluster: cluster.name };
+  return {
+    name: `pika.${cluster.namespace}.${cluster.name}`,
+    rules: [{ record: HAS_OWN_RULES, expr: "vector(1)", labels }, ...alerts.map(toRule)],
+  };
+}
+
+function unless(alert: Alert, series: string): Alert {
+  // Only `or` binds less tightly than `unless`.
+  const left = alert.expr.includes(" or ") ? `(${alert.expr})` : alert.expr;
+  return { ...alert, expr: `${left} unless ${series}` };
+}
+
+function ruleOf({ name, expr, severity, summary, description, ...pending }: Alert, runbookBaseUrl: string): Rule {
+  const base = runbookBaseUrl.replace(/([^/])$/, "$1/");
+  const runbook = `${base}docs/operations/troubleshoot.md#${name.toLowerCase()}`;
+  return {
+    alert: name,
+    expr,
+    ...pending,
+    labels: { severity },
+    annotations: { summary, description, runbook_url: runbook },
+  };
+}
