@@ -100,9 +100,11 @@ export interface ClientServerDeps {
 
 export class ClientServer implements Service {
   readonly statistics: Statistics;
+  readonly slowLog: SlowLog;
   readonly clients: ClientList;
   readonly config: Config;
   readonly scripting: Calls["scripting"];
+  readonly tables: Calls["tables"];
   readonly observers: Observers;
   readonly pubsub: PubSub;
   readonly tls: ClientTls;
@@ -116,8 +118,10 @@ export class ClientServer implements Service {
     const registry = new CommandRegistry<Session>([...dataCommands, ...sessionCommands]);
     const { turn, backlog } = calls;
     this.scripting = calls.scripting;
+    this.tables = calls.tables;
     const pause = new ClientPause(clock);
     const slowLog = new SlowLog(clock);
+    this.slowLog = slowLog;
     this.statistics = new Statistics(clock, slowLog);
     const hints = new ErrorHints(clock, log);
     this.statistics.onError = (reply, client, plan) =>

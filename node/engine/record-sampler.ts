@@ -1,5 +1,5 @@
 /**
- * Draws records of a slot for eviction, without a list of its keys in memory. Stored records lie in the order of their hashes,
+ * Draws records of a slot for eviction and to find large keys, without a list of its keys in memory. Stored records lie in the order of their hashes,
  * so a run of them is a random sample, and the store's thread reads it in one piece. The same share of the dirty records is added.
  *
  * Invariants
@@ -118,6 +118,17 @@ export class RecordSampler {
     return space.generation === draw.cursors.generation ? draw.records : [];
   }
 
+  /** The size of a record that is in the cache, with its trees; else 0. */
+  peekBytes(space: SlotSpace, database: number, { buf, start, end }: KeyBytes): number {
+    const keyspace = space.databases?.keyspaces[database] ?? database;
+    const salted = (hash32(space.hashKey, buf, start, end) ^ saltOf(keyspace)) >>> 0;
+    const ref = this.#cache.index.find(space.generation, salted, buf, start, end);
+    if (ref === 0 || (this.#cache.flagsOf(ref) & (FLAG_PAGE | FLAG_ABSENT)) !== 0) return 0;
+    const value = new View();
+    this.#cache.view(ref, value);
+    return measureRecord(end - start, value);
+  }
+
   #cursorsOf(space: SlotSpace): Cursors {
     let cursors = this.#cursors.get(space);
     if (cursors?.generation !== space.generation) {
@@ -204,16 +215,22 @@ export class RecordSampler {
   }
 }
 
+/** About what a record takes with its key and its trees, uncompressed. */
+export function measureRecord(keyBytes: number, value: KeyBytes): number {
+  let sizeBytes = keyBytes + value.end - value.start;
+  visitTrees(value, (_, treeBytes) => {
+    sizeBytes += treeBytes;
+  });
+  return sizeBytes;
+}
+
 /** False where the record is no candidate. */
 function add({ space, among, nowMs, records }: Draw, { keyspace, hash, key, value }: FoundRecord): boolean {
   const database = space.databases?.databaseOf(keyspace) ?? keyspace;
   const expireAtMs = recordExpireAtMs(value.buf, value.start);
   if (database === NO_DATABASE || database >= DATABASE_COUNT) return false;
   if ((among !== "all" && expireAtMs === 0) || isRecordExpired(value.buf, value.start, nowMs)) return false;
-  let sizeBytes = key.end - key.start + value.end - value.start;
-  visitTrees(value, (_, treeBytes) => {
-    sizeBytes += treeBytes;
-  });
+  const sizeBytes = measureRecord(key.end - key.start, value);
   records.push({ database, key: key.buf.toString("latin1", key.start, key.end), hash, expireAtMs, sizeBytes });
   return true;
 }

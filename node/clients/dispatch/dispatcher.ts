@@ -46,6 +46,7 @@ import type { Session } from "../commands/session.ts";
 import { redirectionFor } from "../commands/told-addresses.ts";
 import type { PendingReply } from "../state/reply-queue.ts";
 import { CommandPlan } from "./command-plan.ts";
+import { asksForFrequency, OBJECT_FREQ, PIKA_FREQ } from "./object-freq.ts";
 import type { Observers } from "./observers.ts";
 import type { ClientPause } from "./pause.ts";
 import { peekPipeline } from "./pipeline-peek.ts";
@@ -112,6 +113,7 @@ export class Dispatcher {
     }
     let plan = this.plan?.command === found ? this.plan : (this.plans.get(found) as CommandPlan);
     this.plan = plan;
+    const isFrequencyAsked = found === OBJECT_FREQ && asksForFrequency(client);
     client.lastCommand = plan.command.name;
     if (!session.access.table.exists) session.findTable();
     if (!plan.command.isNoAuth && !session.access.isAuthenticated) {
@@ -155,6 +157,7 @@ export class Dispatcher {
       );
       if (this.isPaused(client, isWrite)) return "retry";
     }
+    if (isFrequencyAsked) return this.#runData(client, PIKA_FREQ, argv.derive("PIKA", "FREQ", argv.view(2)));
     const { command } = plan;
     return command.scope === "data" ? this.#runData(client, command, argv) : this.#runSession(client, plan, argv);
   }
