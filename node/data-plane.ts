@@ -351,8 +351,10 @@ export class DataPlane implements Service {
     const shards = new Shards(node);
     const { engine } = this;
     engine.expirer.listeners.push(({ table, slot }, _database, key) => {
-      const shard = node.changes.listener && shards.find(table as TableId, slot);
-      if (shard?.role === "leader") node.changes.noteExpired(shard.table, key);
+      const shard = shards.find(table as TableId, slot);
+      if (shard?.role !== "leader") return;
+      shard.keyspace.expiredKeys++;
+      if (node.changes.listener) node.changes.noteExpired(shard.table, key);
     });
     const copies: SlotCopies = new EngineSlotCopies({
       engine,

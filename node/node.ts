@@ -54,10 +54,12 @@ import {
 import { PasswordedTopology, protectNewData, startsProtected } from "./standalone/standalone-access.ts";
 import { StoredUsers } from "./standalone/stored-users.ts";
 import { HttpThread } from "./status/http-thread.ts";
+import { NodeFigures } from "./status/node-figures.ts";
 import { describeNode } from "./status/node-info.ts";
-import { observeNode } from "./status/node-metrics.ts";
+import { type ObservedNode, observeNode } from "./status/node-metrics.ts";
+import { observeQuotas } from "./status/quota-metrics.ts";
 import { StartWait } from "./status/start-wait.ts";
-import { observeTables } from "./status/table-metrics.ts";
+import { TableSeries } from "./status/table-series.ts";
 import { isDamage } from "./storage/damage-watch.ts";
 import { NodeStorage } from "./storage/node-storage.ts";
 
@@ -106,6 +108,7 @@ class PikaNode implements RunningNode {
   readonly #logSettings: LogSettings;
   readonly #log: Logger;
   readonly #metrics = new Metrics();
+  readonly #series: TableSeries;
   readonly #limits: NodeLimits;
   /** In the order of their start. */
   #parts: Service[] = [];
@@ -121,6 +124,7 @@ class PikaNode implements RunningNode {
   constructor(options: NodeOptions, deps: NodeDeps) {
     this.#options = options;
     this.#deps = deps;
+    this.#series = new TableSeries(options.metricsTables);
     this.#wait = new StartWait(deps.signal);
     this.#clock = deps.clock ?? new SystemClock();
     this.#logSettings = { level: options.logLevel, fields: { process: "node", name: nameOf(options) } };
@@ -257,7 +261,7 @@ class PikaNode implements RunningNode {
     );
     this.#parts.push(this.#quotas);
     this.#quotas.start().catch(this.#fatal);
-    observeTables(this.#metrics, this.#quotas);
+    observeQuotas(this.#metrics, this.#quotas);
     return calls;
   }
 
@@ -384,19 +388,38 @@ class PikaNode implements RunningNode {
           },
           saveTarget: plane,
           onShutdown: () => this.#deps.onStop(undefined),
-          parameters: listPlaneParameters(plane, this.#options, { log: this.#logSettings, check: storage.check }),
+          parameters: listPlaneParameters(plane, this.#options, {
+            log: this.#logSettings,
+            check: storage.check,
+            series: this.#series,
+          }),
         },
       },
     );
     this.#server = server;
+    this.#observe({ server, plane, storage }, told.topology);
+    return server;
+  }
+
+  #observe(parts: Pick<ObservedNode, "server" | "plane" | "storage">, topology: () => Topology | undefined): void {
+    const peering = this.#member?.peering;
+    const figures = new NodeFigures({
+      ...parts,
+      clock: this.#clock,
+      store: parts.storage.store,
+      replication: peering?.replication,
+      topology,
+      series: this.#series,
+    });
     observeNode(this.#metrics, {
-      server,
-      plane,
-      storage,
-      peering: this.#member?.peering,
+      ...parts,
+      peering,
+      figures,
+      memoryLimitBytes: this.#limits.memoryLimit,
+      cacheLimitBytes: this.#limits.memory.cacheBytes,
+      eventLoopDelays: present(this.#http, "the HTTP port of a node that serves").delays,
       isReady: () => this.#wait.isDone,
     });
-    return server;
   }
 
   #waitFollowers(plane: DataPlane, question: WaitQuestion): ReturnType<WaitFollowers> {

@@ -2,9 +2,21 @@
  * Metrics as Prometheus reads them (prom-client), names `pika_<process>_<part>_<what>_<unit>`.
  * Each process owns one registry and hands it down; there is no global one.
  * Hot paths keep plain numbers and give them with `observe` when the metrics are read.
+ * Observed metrics with labels may have thousands of series. prom-client would format them in one go, so that is done here, in steps.
  */
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
+import { assert } from "./assert.ts";
+import { DURATION_BOUNDS_MS, type Durations } from "./durations.ts";
+import { finishInTurns } from "./finish-in-turns.ts";
+import type { Steps } from "./steps.ts";
+
+/** About 500 lines. */
+export const STEP_CHARACTERS = 32 * 1024;
+const BOUND_TEXTS = [...DURATION_BOUNDS_MS.map((boundMs) => String(Number((boundMs / 1000).toPrecision(6)))), "+Inf"];
+
+/** One series of a metric. The values are in the order of the metric's labels. */
+export type Series<Value> = readonly [labelValues: readonly string[], value: Value];
 
 export interface MetricOptions {
   readonly name: string;
@@ -21,6 +33,9 @@ export class Metrics {
   /** What was made here, in order; without the process's own (`observeProcess`). */
   readonly described: DescribedMetric[] = [];
   readonly #registry = new Registry();
+  readonly #families: (readonly [DescribedMetric, lines: () => Iterable<string>])[] = [];
+  readonly #preparations: (() => Promise<void>)[] = [];
+  #lastReading: Promise<void> = Promise.resolve();
 
   counter(options: MetricOptions): Counter<string> {
     return new Counter(this.#common(options, "counter"));
@@ -57,18 +72,35 @@ export class Metrics {
     }
   }
 
-  /** As `observe`, with one label. `read` gives each value of the label that exists now, with its number. */
-  observeEach(
-    { label, ...named }: Omit<MetricOptions, "labels"> & { readonly label: string },
-    read: () => Iterable<readonly [string, number]>,
-  ): void {
-    const options = { ...named, labels: [label] };
-    function collect(this: Counter<string> | Gauge<string>): void {
-      this.reset();
-      for (const [value, number] of read()) this.inc({ [label]: value }, number);
-    }
-    if (options.name.endsWith("_total")) new Counter({ ...this.#common(options, "counter"), collect });
-    else new Gauge({ ...this.#common(options, "gauge"), collect });
+  /** As `observe`, with labels. `read` gives each series that exists now: the values of its labels, and its number. */
+  observeEach(options: MetricOptions, read: () => Iterable<Series<number>>): void {
+    const { name, labels = [] } = options;
+    this.#addFamily({ ...options, kind: name.endsWith("_total") ? "counter" : "gauge" }, function* () {
+      for (const [values, number] of read()) yield formatSample(name, formatLabels(labels, values), number);
+    });
+  }
+
+  /** As `observeEach`, for histograms in seconds. */
+  observeDurations(options: MetricOptions, read: () => Iterable<Series<Durations>>): void {
+    const { name, labels = [] } = options;
+    this.#addFamily({ ...options, kind: "histogram" }, function* () {
+      for (const [values, { counts, sumMs }] of read()) {
+        const pairs = formatLabels(labels, values);
+        let total = 0;
+        // All lines of a histogram are made at once, so that they agree.
+        let lines = "";
+        for (const [bucket, count] of counts.entries()) {
+          total += count;
+          lines += formatSample(`${name}_bucket`, [...pairs, `le="${BOUND_TEXTS[bucket]}"`], total);
+        }
+        yield lines + formatSample(`${name}_sum`, pairs, sumMs / 1000) + formatSample(`${name}_count`, pairs, total);
+      }
+    });
+  }
+
+  /** Each reading waits for `prepare` first. It gathers what takes too long for one event-loop iteration. */
+  beforeReading(prepare: () => Promise<void>): void {
+    this.#preparations.push(prepare);
   }
 
   /** The process's memory, CPU, event loop and garbage collection. */
@@ -80,9 +112,40 @@ export class Metrics {
     return this.#registry.contentType;
   }
 
-  /** The text of all metrics. */
+  /** The text of all metrics. Readings do not overlap. */
   text(): Promise<string> {
-    return this.#registry.metrics();
+    const text = this.#lastReading.then(() => this.#read());
+    this.#lastReading = text.then(
+      () => {},
+      () => {},
+    );
+    return text;
+  }
+
+  async #read(): Promise<string> {
+    for (const prepare of this.#preparations) await prepare();
+    return (await this.#registry.metrics()) + (await finishInTurns(this.#formatFamilies()));
+  }
+
+  *#formatFamilies(): Steps<string> {
+    let text = "";
+    let pauseAt = STEP_CHARACTERS;
+    for (const [{ name, help, kind }, lines] of this.#families) {
+      text += `\n# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`;
+      for (const line of lines()) {
+        text += line;
+        if (text.length < pauseAt) continue;
+        pauseAt = text.length + STEP_CHARACTERS;
+        yield;
+      }
+    }
+    return text;
+  }
+
+  #addFamily(metric: DescribedMetric, lines: () => Iterable<string>): void {
+    assert(!this.described.some(({ name }) => name === metric.name), `${metric.name} is made once`);
+    this.described.push(metric);
+    this.#families.push([metric, lines]);
   }
 
   #common(options: MetricOptions, kind: DescribedMetric["kind"]) {
@@ -94,4 +157,16 @@ export class Metrics {
       registers: [this.#registry],
     };
   }
+}
+
+function formatLabels(names: readonly string[], values: readonly string[]): readonly string[] {
+  const escaped = (value = "") => value.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n");
+  return names.map((name, i) => `${name}="${escaped(values[i])}"`);
+}
+
+function formatSample(name: string, pairs: readonly string[], value: number): string {
+  const number = String(value)
+    .replace(/^Infinity/, "+Inf")
+    .replace("Infinity", "Inf");
+  return pairs.length === 0 ? `${name} ${number}\n` : `${name}{${pairs.join(",")}} ${number}\n`;
 }

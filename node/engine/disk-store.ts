@@ -5,6 +5,7 @@ import { explainLevelError } from "../base/level-database.ts";
 import type { DamagedFile } from "../base/level-files/checksum.ts";
 import { findDamagedLog } from "../base/level-files/record-log.ts";
 import type { Store, StoreRange } from "./store.ts";
+import type { StoreStatistics } from "./store-statistics.ts";
 
 /** What one step of a check has read. */
 export interface CheckStep {
@@ -24,6 +25,8 @@ export interface DiskStore extends Store {
    * @throws OperatingError StoreCorrupt or StoreUnreadable.
    */
   check(from: string | undefined): Promise<CheckStep>;
+  /** Since this object was made, over all its openings. What happened between the last call and a `close` is left out. */
+  statistics(): Promise<StoreStatistics>;
 }
 
 /** Converts whatever a storage library throws. */

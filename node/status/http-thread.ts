@@ -7,6 +7,7 @@ import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import { type AdminHttpDeps, type AdminHttpOptions, HTTP_THREAD_NAME } from "../base/admin-http.ts";
 import { every, SystemClock, type Timer } from "../base/clock.ts";
+import { DurationHistogram } from "../base/durations.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Answer, Listening, Question, WorkerSetup } from "./http-worker.ts";
@@ -25,6 +26,8 @@ const PROGRAM = new URL(`./http-worker${extname(import.meta.filename)}`, import.
 const HEAP_LIMITS = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 48 };
 
 export class HttpThread implements Service {
+  /** By how much each beat was late: samples of the event loop's delay. */
+  readonly delays = new DurationHistogram();
   #options: AdminHttpOptions;
   readonly #deps: HttpThreadDeps;
   readonly #signs = new VitalSigns();
@@ -48,8 +51,14 @@ export class HttpThread implements Service {
   async start(): Promise<void> {
     // The other thread compares these times with the system's clock, so no other clock will do.
     const clock = new SystemClock();
-    this.#signs.begin(clock.monotonicMs());
-    this.#beats = every(clock, BEAT_MS, () => this.#signs.beat(clock.monotonicMs()));
+    let lastMs = clock.monotonicMs();
+    this.#signs.begin(lastMs);
+    this.#beats = every(clock, BEAT_MS, () => {
+      const nowMs = clock.monotonicMs();
+      this.#signs.beat(nowMs);
+      this.delays.add(Math.max(0, nowMs - lastMs - BEAT_MS));
+      lastMs = nowMs;
+    });
     await this.#spawn();
   }
 

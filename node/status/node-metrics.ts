@@ -1,23 +1,29 @@
 /** The metrics of a node: plain counters of its parts, read when the metrics are. */
 
+import { present } from "../base/assert.ts";
 import type { Metrics } from "../base/metrics.ts";
+import { COMMAND_KINDS } from "../calls/command-counts.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
 import type { Peering } from "../member/peering.ts";
 import type { DiskState } from "../meta/disk-report.ts";
 import type { DiskHealth } from "../shard/disk-health.ts";
 import type { NodeStorage } from "../storage/node-storage.ts";
+import type { NodeFigures } from "./node-figures.ts";
+import { type ObservedResources, observeResources } from "./resource-metrics.ts";
+import { observeTables } from "./table-metrics.ts";
 
-export interface ObservedNode {
+export interface ObservedNode extends ObservedResources {
   readonly server: ClientServer;
-  readonly plane: DataPlane;
-  readonly storage: NodeStorage;
   readonly peering: Peering | undefined;
   readonly isReady: () => boolean;
 }
 
+type Observe = (name: string, help: string, read: () => number) => void;
+
 export function observeNode(metrics: Metrics, node: ObservedNode): void {
-  const { server, plane, peering } = node;
+  const { server, plane, peering, figures } = node;
+  metrics.beforeReading(() => figures.refresh());
   const { statistics, clients } = server;
   const observe = (name: string, help: string, read: () => number) =>
     metrics.observe({ name: `pika_node_${name}`, help }, read);
@@ -50,11 +56,19 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observe("logins_refused_total", "AUTH and HELLO with a wrong password or user", () => clients.refusedLoginCount);
   observe("commands_total", "commands answered to clients", () => statistics.commandCount);
   observe("command_errors_total", "error replies to clients", () => statistics.errorCount);
+  metrics.observeDurations(
+    {
+      name: "pika_node_command_duration_seconds",
+      help: "duration of commands, including forwarding",
+      labels: ["kind"],
+    },
+    () => COMMAND_KINDS.map((kind) => [[kind], statistics.totals.latency(kind)]),
+  );
   observe("client_input_bytes_total", "bytes read from clients", () => statistics.inputBytes);
   observe("client_output_bytes_total", "bytes written to clients", () => statistics.outputBytes);
   observe("protocol_errors_total", "connections closed for malformed input", () => statistics.protocolErrors);
-  observe("replicas", "replicas held", () => [...plane.replicas.all()].length);
-  observe("replicas_leading", "replicas that lead", () => count(plane, "leader"));
+  observe("replicas", "replicas held", () => figures.census.replicaCount);
+  observe("replicas_leading", "replicas that lead", () => figures.census.leadingCount);
   observe("cache_bytes", "bytes of the record cache: slabs and index", () => plane.engine.stats.cacheBytes);
   observe("cache_dirty_bytes", "bytes of records not yet flushed to the database", () => plane.engine.stats.dirtyBytes);
   observe(
@@ -65,12 +79,15 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observe("write_delay_seconds", "current throttling delay of writes", () => plane.writeDelayMs() / 1000);
   observeDisk(observe, plane);
   observeStorage(observe, node.storage);
-  if (peering === undefined) return;
-  observePeering(observe, peering);
-  observeConsensus(observe, peering);
+  observeResources(metrics, node);
+  if (peering !== undefined) {
+    observePeering(observe, peering, figures);
+    observeConsensus(observe, figures);
+  }
+  observeTables(metrics, figures.series);
 }
 
-function observePeering(observe: (name: string, help: string, read: () => number) => void, peering: Peering): void {
+function observePeering(observe: Observe, peering: Peering, figures: NodeFigures): void {
   const copies = () => peering.replication.follower.totals;
   observe(
     "copy_received_bytes_total",
@@ -89,13 +106,15 @@ function observePeering(observe: (name: string, help: string, read: () => number
   );
   observe("forwards_in_flight", "commands sent to peers and not answered", () => peering.forwardsInFlight);
   observe("peers_linked", "peers with a link", () => peering.peers().filter(({ isLinked }) => isLinked).length);
-  observe("followers_lag_entries", "total replication lag of this node's followers, in log entries", () =>
-    peering.followerLags().reduce((sum, { lagEntries }) => sum + lagEntries, 0),
+  observe(
+    "followers_lag_entries",
+    "total replication lag of this node's followers, in log entries",
+    () => figures.census.followersLagEntries,
   );
 }
 
-function observeConsensus(observe: (name: string, help: string, read: () => number) => void, peering: Peering): void {
-  const now = () => peering.replication.consensus.statistics();
+function observeConsensus(observe: Observe, figures: NodeFigures): void {
+  const now = () => present(figures.census.consensus, "the census of a cluster's node");
   observe(
     "consensus_groups",
     "consensus groups with a replica here: slots of consistent tables, or whole Together tables",
@@ -131,7 +150,7 @@ function observeConsensus(observe: (name: string, help: string, read: () => numb
   );
 }
 
-function observeDisk(observe: (name: string, help: string, read: () => number) => void, plane: DataPlane): void {
+function observeDisk(observe: Observe, plane: DataPlane): void {
   const health = (): DiskHealth => plane.room.health;
   const isIn = (...states: DiskState[]): number => Number(states.includes(health().state));
   observe("disk_size_bytes", "size of the data volume", () => health().report.sizeBytes);
@@ -143,7 +162,7 @@ function observeDisk(observe: (name: string, help: string, read: () => number) =
   observe("disk_write_errors_total", "writes to the disk that failed", () => health().failureCount);
 }
 
-function observeStorage(observe: (name: string, help: string, read: () => number) => void, storage: NodeStorage): void {
+function observeStorage(observe: Observe, storage: NodeStorage): void {
   observe("data_damaged", "1 once the node has found damage in its database or binlog", () =>
     Number(storage.damage.damage !== undefined),
   );
@@ -156,17 +175,11 @@ function observeStorage(observe: (name: string, help: string, read: () => number
   observe("index_bytes", "memory that RocksDB needs to keep all its SST files open", () => storage.indexBytes);
 }
 
-function observeScripts(observe: (name: string, help: string, read: () => number) => void, server: ClientServer): void {
+function observeScripts(observe: Observe, server: ClientServer): void {
   observe(
     "long_scripts_total",
     "scripts that were restarted to run in time slices",
     () => server.scripting.runner.longCount,
   );
   observe("tables_held", "tables that wait for a long script on this node", () => server.scripting.holds.count);
-}
-
-function count(plane: DataPlane, role: string): number {
-  let found = 0;
-  for (const replica of plane.replicas.all()) if (replica.role === role) found++;
-  return found;
 }

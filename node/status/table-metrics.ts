@@ -1,44 +1,89 @@
-/** The metrics of tables with a quota. A table appears only in those of the limits that it has. */
+/** The metrics that every table has. Each help text ends with how to combine the nodes. */
 
 import type { Metrics } from "../base/metrics.ts";
-import type { LimitedTable } from "../quota/limited-table.ts";
-import type { Quotas } from "../quota/quotas.ts";
+import { COMMAND_KINDS, ERROR_REASONS } from "../calls/command-counts.ts";
+import type { TableRow, TableSeries } from "./table-series.ts";
 
-export function observeTables(metrics: Metrics, quotas: Quotas): void {
-  const observe = (name: string, help: string, read: (table: LimitedTable) => number | undefined) =>
-    metrics.observeEach({ name: `pika_table_${name}`, help, label: "table" }, () =>
-      quotas.tables.flatMap((table) => {
-        const value = read(table);
-        return value === undefined ? [] : [[table.view.name, value] as const];
-      }),
+export function observeTables(metrics: Metrics, series: TableSeries): void {
+  observeCommands(metrics, series);
+  const observe = (name: string, help: string, read: (row: TableRow) => number) =>
+    metrics.observeEach({ name: `pika_table_${name}`, help, labels: ["table"] }, () =>
+      series.rows.values().map((row) => [[row.name], read(row)]),
     );
-  observe("quota_bytes", "the table's quota.maxBytes", ({ maxBytes }) => maxBytes);
-  observe("used_bytes", "bytes of the whole table that count against its quota", ({ size }) => size?.ledger.usedBytes);
-  observe("full", "1 while writes that grow the table are refused", ({ size }) => size && Number(size.isFull));
+  observe("clients", "clients connected to this node; sum over nodes", (row) => row.clientCount);
   observe(
-    "evicting",
-    "1 if the table has an eviction policy",
-    ({ size, policy }) => size && Number(policy !== "noeviction"),
+    "keyspace_hits_total",
+    "keys that reads found, at the node that executed them; sum over nodes",
+    ({ keyspace }) => keyspace.hits,
   );
   observe(
-    "refused_writes_total",
-    "writes that this node refused for the quota",
-    ({ size, counts }) => size && counts.refusedWrites,
+    "keyspace_misses_total",
+    "keys that reads did not find, at the node that executed them; sum over nodes",
+    ({ keyspace }) => keyspace.misses,
   );
   observe(
-    "evicted_keys_total",
-    "keys that this node evicted as a leader",
-    ({ size, counts }) => size && counts.evictedKeys,
+    "expired_keys_total",
+    "expired keys that this node removed as a leader; sum over nodes",
+    ({ keyspace }) => keyspace.expiredKeys,
   );
-  observe("quota_ops_per_second", "the table's quota.maxOpsPerSecond", ({ throttle }) => throttle?.limit);
+  observe("slots_led", "slots that this node leads; sum over nodes", ({ led }) => led.slotCount);
+  observe("keys", "keys in the slots led here; sum over nodes", ({ led }) => led.keyCount);
+  observe("bytes", "bytes of keys and values in the slots led here; sum over nodes", ({ led }) => led.sizeBytes);
   observe(
-    "ops_total",
-    "commands that this node counted against the quota",
-    ({ throttle, counts }) => throttle && counts.opCount,
+    "replication_lag_entries",
+    "log entries that the slowest follower of each slot led here lacks; sum over nodes",
+    ({ led }) => led.lagEntries,
   );
   observe(
-    "throttled_seconds_total",
-    "time in which at least one client of this node waited for the quota",
-    ({ throttle, counts }) => throttle && counts.throttledMs / 1000,
+    "replication_lag_seconds",
+    "time since a scrape first saw the oldest entry that a follower still lacks; max over nodes",
+    ({ led }) => led.lagMs / 1000,
+  );
+  observe(
+    "followers_out_of_sync",
+    "followers of slots led here that are disconnected or catching up; sum over nodes",
+    ({ led }) => led.outOfSyncFollowers,
+  );
+  observe(
+    "uncommitted_entries",
+    "log entries of a consistent table that wait for a majority; sum over nodes",
+    ({ led }) => led.uncommittedEntries,
+  );
+  observe(
+    "commit_lag_seconds",
+    "age of a consistent table's oldest write that waits for a majority; max over nodes",
+    ({ led }) => led.commitLagMs / 1000,
+  );
+  metrics.observe(
+    { name: "pika_node_tables_aggregated", help: 'tables beyond metricsTables, which are summed as table="(other)"' },
+    () => series.aggregatedCount,
+  );
+}
+
+function observeCommands(metrics: Metrics, series: TableSeries): void {
+  const rows = () => series.rows.values();
+  metrics.observeEach(
+    {
+      name: "pika_table_commands_total",
+      help: "commands answered to this node's clients; sum over nodes",
+      labels: ["table", "kind"],
+    },
+    () => rows().flatMap(({ name, commands }) => COMMAND_KINDS.map((kind) => [[name, kind], commands.commands(kind)])),
+  );
+  metrics.observeEach(
+    {
+      name: "pika_table_errors_total",
+      help: "error replies to this node's clients; sum over nodes",
+      labels: ["table", "reason"],
+    },
+    () => rows().flatMap(({ name, commands }) => ERROR_REASONS.map((why) => [[name, why], commands.errors(why)])),
+  );
+  metrics.observeDurations(
+    {
+      name: "pika_table_command_duration_seconds",
+      help: "duration of commands of this node's clients, including forwarding; sum over nodes",
+      labels: ["table"],
+    },
+    () => rows().map(({ name, commands }) => [[name], commands.latency()]),
   );
 }

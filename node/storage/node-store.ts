@@ -19,6 +19,7 @@ import {
   type StoreSnapshot,
   type WriteOptions,
 } from "../engine/store.ts";
+import { NO_STATISTICS, type StoreStatistics } from "../engine/store-statistics.ts";
 import { ALL_KEYS } from "./conversion.ts";
 
 export interface NodeStoreDeps {
@@ -125,6 +126,10 @@ export class NodeStore implements DiskStore {
 
   async check(from: string | undefined): Promise<CheckStep> {
     return (await this.disk?.check(from).catch(this.#rethrow)) ?? { next: undefined, sizeBytes: 0, share: 0 };
+  }
+
+  async statistics(): Promise<StoreStatistics> {
+    return (await this.disk?.statistics()) ?? NO_STATISTICS;
   }
 
   get #current(): DiskStore | MemoryStore {

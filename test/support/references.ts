@@ -15,7 +15,7 @@ import { dataCommands } from "../../node/commands/registry.ts";
 import type { Command } from "../../node/commands/table/command.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { observeNode } from "../../node/status/node-metrics.ts";
-import { observeTables } from "../../node/status/table-metrics.ts";
+import { observeQuotas } from "../../node/status/quota-metrics.ts";
 import { crdDocuments } from "../../operator/cli/crds.ts";
 import { ClusterMetrics } from "../../operator/controllers/cluster-metrics.ts";
 import { Manager } from "../../operator/manager/manager.ts";
@@ -172,6 +172,8 @@ All processes also export the metrics of Node.js (memory, CPU, event loop, garba
 collection), named \`pika_node_…\`, \`pika_manager_…\`, \`pika_archiver_…\` and \`pika_operator_…\`.
 
 ## Node
+[Metrics by table](../operations/table-metrics.md) explains the labels of \`pika_table_…\`, and which tables get their own series.
+
 ${rowsOf(nodeMetrics())}
 ## Manager
 ${rowsOf(managerMetrics())}
@@ -186,9 +188,9 @@ ${rowsOf(operatorMetrics())}`;
 /** Nothing is read while metrics are only described, so an empty node will do. */
 function nodeMetrics(): readonly DescribedMetric[] {
   const metrics = new Metrics();
-  const nothing = { server: {}, plane: {}, peering: {} } as unknown as Parameters<typeof observeNode>[1];
+  const nothing = { server: {}, plane: {}, peering: {}, figures: {} } as unknown as Parameters<typeof observeNode>[1];
   observeNode(metrics, nothing);
-  observeTables(metrics, { tables: [] } as unknown as Parameters<typeof observeTables>[1]);
+  observeQuotas(metrics, { tables: [] } as unknown as Parameters<typeof observeQuotas>[1]);
   return metrics.described;
 }
 

@@ -10,10 +10,15 @@ interface Use {
   readonly busyMs: number;
 }
 
+/** For how long this thread has not been waiting for work, since its start. */
+export function measureBusyMs(): number {
+  return performance.eventLoopUtilization().active;
+}
+
 function measure(): Use {
   return {
     cycleCount: performance.nodeTiming.uvMetricsInfo.loopCount,
-    busyMs: performance.eventLoopUtilization().active,
+    busyMs: measureBusyMs(),
   };
 }
 

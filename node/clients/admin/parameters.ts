@@ -60,6 +60,13 @@ interface PlaneSettings {
   useFsync(policy: NodeOptions["fsync"]): void;
 }
 
+/** What live options change in the node's logger, its background check and its metrics. */
+interface NodeSettings {
+  readonly log: LogSettings;
+  readonly check: { periodMs: number };
+  readonly series: { limit: number };
+}
+
 /** It is checked here, and its value is that of the connection's table (commands/table-parameters.ts). */
 const EVENTS: Parameter = {
   name: EVENTS_PARAMETER,
@@ -72,17 +79,18 @@ const EVENTS: Parameter = {
 /** The live options that the client server acts on. Every other one has its effect in `listPlaneParameters`, or in client-tls.ts. */
 type ServerOption = "maxClients" | "idleSeconds" | "slowlogMicros";
 
-/** The parameters that act on the data plane, on its background check, and on the settings that the node's logger reads. */
+/** The parameters that act on the data plane and on the node around it. */
 export function listPlaneParameters(
   plane: PlaneSettings,
   options: NodeOptions,
-  { log, check }: { readonly log: LogSettings; readonly check: { periodMs: number } },
+  { log, check, series }: NodeSettings,
 ): Parameter[] {
   const { keeper, room } = plane;
   return listOptionParameters<Exclude<LiveOption, ServerOption | "tlsMode" | keyof ScriptOptions>>(options, {
     fsync: (policy) => plane.useFsync(policy),
     logLevel: (level) => (log.level = level),
     dataCheckSeconds: (seconds) => (check.periodMs = 1000 * seconds),
+    metricsTables: (count) => (series.limit = count),
     followerLogBytes: (followerBytes) => (keeper.limits = { ...keeper.limits, followerBytes }),
     copyLogBytes: (copyBytes) => (keeper.limits = { ...keeper.limits, copyBytes }),
     segmentBytes: (bytes) => (plane.log.writer.segmentBytes = bytes),

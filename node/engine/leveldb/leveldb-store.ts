@@ -11,6 +11,8 @@ import { createLevelDatabase, type LevelDatabase } from "../../base/level-databa
 import { type CheckStep, type DiskStore, notOpenError, refuseDamagedLog, storeError } from "../disk-store.ts";
 import { LEVEL_TABLE_BYTES, openTablesWithin } from "../engine-options.ts";
 import type { StoreBatch, StoreIterator, StorePin, StoreRange, StoreSnapshot } from "../store.ts";
+import { StatisticsSum, type StoreStatistics } from "../store-statistics.ts";
+import { InfoLog } from "./info-log.ts";
 import { type IteratorEvents, LevelIterator } from "./level-iterator.ts";
 import { TableCheck } from "./table-check.ts";
 
@@ -135,7 +137,10 @@ class LevelStoreSnapshot implements StoreSnapshot {
 export class LevelStore implements DiskStore {
   readonly #check: TableCheck;
   readonly #options: LevelStoreOptions;
+  readonly #statistics = new StatisticsSum();
   #db: LevelDatabase | undefined;
+  /** Of the open database. */
+  #infoLog: InfoLog | undefined;
   /** Of the open database. */
   #spareBatches: NativeBatch[] = [];
   /** Why the open database takes no writes any more. */
@@ -160,11 +165,13 @@ export class LevelStore implements DiskStore {
     await this.#convert("opening it", () => db.open());
     this.#refusal = undefined;
     this.#db = db;
+    this.#infoLog = new InfoLog(this.#options.location);
   }
 
   async close(): Promise<void> {
     const db = this.#db;
     this.#db = undefined;
+    this.#infoLog = undefined;
     this.#spareBatches = [];
     await this.#writing;
     if (db) await this.#convert("closing it", () => db.close());
@@ -266,6 +273,17 @@ export class LevelStore implements DiskStore {
 
   check(from: string | undefined): Promise<CheckStep> {
     return this.#check.step(from);
+  }
+
+  statistics(): Promise<StoreStatistics> {
+    return this.#convert("reading its statistics", async () => {
+      const log = this.#infoLog;
+      const reading = await log?.read();
+      // After a `close`, the file may already be that of the next opening.
+      if (log === undefined || reading === undefined || log !== this.#infoLog)
+        throw notOpenError(this.#options.location);
+      return this.#statistics.update(log, reading);
+    });
   }
 
   #opened(): LevelDatabase {

@@ -9,6 +9,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { CheckStep } from "../disk-store.ts";
 import { bufferOf, type Chunks, freeChunks } from "../packed-batch.ts";
 import type { WriteOptions } from "../store.ts";
+import type { StoreStatistics } from "../store-statistics.ts";
 import {
   loadBinding,
   type NativeDatabase,
@@ -21,6 +22,7 @@ import { Compactor } from "./compactor.ts";
 import { forceClose } from "./forced-close.ts";
 import { RangeReader } from "./range-reader.ts";
 import { stage } from "./staging.ts";
+import { parseStatistics } from "./statistics-text.ts";
 import { chooseOpenFiles, type IndexNeed, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
 
 /** A step of a check keeps batches and iterators waiting, so it is short. */
@@ -180,6 +182,15 @@ export class DatabaseHost {
     const fileBytes = readProperty(database, "live-sst-files-size");
     const indexBytes = Math.max(readProperty(database, "estimate-table-readers-mem"), this.#indexShare * fileBytes);
     return { indexBytes, fileBytes };
+  }
+
+  statistics(): StoreStatistics {
+    const { database } = this.#opened;
+    const textOf = (name: string) => database.getDBProperty(`rocksdb.${name}`) ?? "";
+    return {
+      ...parseStatistics(textOf("cfstats-no-file-histogram"), textOf("dbstats")),
+      pendingCompactionBytes: readProperty(database, "estimate-pending-compaction-bytes"),
+    };
   }
 
   blobBytes(): number {

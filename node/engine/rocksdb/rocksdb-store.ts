@@ -21,6 +21,7 @@ import type {
   StoreSnapshot,
   WriteOptions,
 } from "../store.ts";
+import { StatisticsSum, type StoreStatistics } from "../store-statistics.ts";
 import { loadBinding, type NativeDatabase, readMany } from "./binding.ts";
 import type { SentRange } from "./database-host.ts";
 import { StoreThread } from "./store-thread.ts";
@@ -68,6 +69,7 @@ interface RocksSnapshot extends StoreSnapshot {
 export class RocksStore implements DiskStore {
   readonly #options: RocksStoreOptions;
   readonly #newBufferFlag = loadBinding().constants.ALWAYS_CREATE_NEW_BUFFER_FLAG;
+  readonly #statistics = new StatisticsSum();
   #opening: Opening | undefined;
   #writing: Promise<unknown> = Promise.resolve();
   #lastId = 0;
@@ -191,6 +193,12 @@ export class RocksStore implements DiskStore {
 
   check(from: string | undefined): Promise<CheckStep> {
     return this.#read(this.#opening, "checking it", ({ thread }) => thread.call("check", [from]));
+  }
+
+  statistics(): Promise<StoreStatistics> {
+    return this.#read(this.#opening, "reading its statistics", async (opening) =>
+      this.#statistics.update(opening, await opening.thread.call("statistics", [])),
+    );
   }
 
   indexUse(): Promise<IndexUse> {

@@ -6,6 +6,7 @@
 
 import { type Clock, every, nextTurn, type Timer } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
+import { finishSteps, type Steps } from "../../base/steps.ts";
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
 import { BOUND_MS, DEFAULT_DETECTION_MS, RENEW_MS } from "../../meta/lease-rules.ts";
 import { REPLICA_ELECTED, REPLICA_SETTLED } from "../../meta/manager-api.ts";
@@ -31,6 +32,8 @@ import { LedGroup } from "./led-group.ts";
 import { Links } from "./links.ts";
 import { LogWitness } from "./log-witness.ts";
 import { StreamGrants } from "./stream-grants.ts";
+
+const STEP_GROUPS = 1024;
 
 export interface ConsensusDeps {
   readonly self: NodeId;
@@ -164,18 +167,27 @@ export class Consensus {
   }
 
   statistics(): ConsensusStatistics {
-    const groups = [...this.#groups.values()];
-    const queues = groups.flatMap(({ led }) => led?.queue ?? []);
-    const nowMs = this.#deps.clock.monotonicMs();
-    return {
-      ...this.#world.counts,
-      groupCount: groups.length,
-      ledCount: queues.length,
-      leaderlessCount: groups.filter(({ isLeaderless }) => isLeaderless).length,
-      uncommittedEntries: queues.reduce((sum, { entryCount }) => sum + entryCount, 0),
-      uncommittedBytes: queues.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
-      commitLagMs: queues.reduce((longest, { sinceMs = nowMs }) => Math.max(longest, nowMs - sinceMs), 0),
-    };
+    return finishSteps(this.measure(() => {}));
+  }
+
+  /** `statistics` in steps. It calls `onUncommitted` for each group led here that waits for a majority. */
+  *measure(onUncommitted: (table: TableId, entryCount: number, lagMs: number) => void): Steps<ConsensusStatistics> {
+    const sums = { groupCount: 0, ledCount: 0, leaderlessCount: 0, uncommittedEntries: 0, uncommittedBytes: 0 };
+    let commitLagMs = 0;
+    for (const group of this.#groups.values()) {
+      const queue = group.led?.queue;
+      if (group.isLeaderless) sums.leaderlessCount++;
+      if (queue !== undefined) sums.ledCount++;
+      if (queue?.sinceMs !== undefined) {
+        const lagMs = Math.max(0, this.#deps.clock.monotonicMs() - queue.sinceMs);
+        sums.uncommittedEntries += queue.entryCount;
+        sums.uncommittedBytes += queue.sizeBytes;
+        commitLagMs = Math.max(commitLagMs, lagMs);
+        onUncommitted(group.name.table as TableId, queue.entryCount, lagMs);
+      }
+      if (++sums.groupCount % STEP_GROUPS === 0) yield;
+    }
+    return { ...this.#world.counts, ...sums, commitLagMs };
   }
 
   /** The topology on the disk has changed. */

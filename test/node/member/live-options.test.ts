@@ -50,6 +50,7 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
     slowlogMicros: "-1",
     busyReplyMs: "100",
     scriptLimitMs: "200",
+    metricsTables: "7",
     logLevel: "warn",
     tlsMode: "required",
   });
@@ -65,6 +66,7 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
     "follower-log-bytes 1073741824",
     "loglevel warning",
     "maxclients 5",
+    "metrics-tables 7",
     "script-time-limit 200",
     "segment-bytes 8388608",
     "slowlog-log-slower-than -1",
@@ -79,6 +81,7 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
     "disk-watermark-bytes 0",
     "follower-log-bytes 2147483648",
     "loglevel notice",
+    "metrics-tables 100",
     "script-time-limit 30000",
     "segment-bytes 67108864",
     "slowlog-log-slower-than 77",

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { Metrics } from "../../../node/base/metrics.ts";
 import type { Quotas } from "../../../node/quota/quotas.ts";
-import { observeTables } from "../../../node/status/table-metrics.ts";
+import { observeQuotas } from "../../../node/status/quota-metrics.ts";
 import type { ListeningClient } from "../../support/listening-client.ts";
 import { QuotaNodes, sendMany } from "../../support/quota-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -152,7 +152,7 @@ test("INFO, CONFIG GET and the metrics show the table's limit, and CONFIG SET ch
   const nodes = await QuotaNodes.open({ maxBytes });
   const client = nodes.client(0);
   const metrics = new Metrics();
-  observeTables(metrics, nodes.quotas[0] as Quotas);
+  observeQuotas(metrics, nodes.quotas[0] as Quotas);
   expect(await client.call("CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru")).toBe("OK");
   await fill(client);
   expect(await client.call("DBSIZE")).toBe(100);

@@ -18,7 +18,7 @@ async function setUp() {
   const options = readOptions(nodeOptions, [{ describe: (name) => name, values: { fsync: "no" } }]);
   const log: LogSettings = { level: "info" };
   const check = { periodMs: 1 };
-  const config = new Config(listPlaneParameters(plane, options, { log, check }));
+  const config = new Config(listPlaneParameters(plane, options, { log, check, series: { limit: 0 } }));
   const set = (name: string, value: string) => config.set([[name, value]]);
   const get = (name: string) => config.get([name]).get(name);
   return { plane, run, endTurn, log, check, set, get };

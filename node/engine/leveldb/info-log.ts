@@ -1,0 +1,85 @@
+/**
+ * Counts LevelDB's compactions and stalls from its info log, the file LOG, which it starts again at each opening.
+ * Its properties have no stalls, and reading them would take the database's mutex on this thread.
+ *
+ *   2026/01/31-12:00:00.000100 7f3c Compacting 4@0 + 1@1 files             a compaction begins
+ *   2026/01/31-12:00:00.000200 7f3d Too many L0 files; waiting...          a stall begins; so does "Current memtable full"
+ *   2026/01/31-12:00:00.000300 7f3c compacted to: files[ 0 2 0 0 0 0 0 ]   the compaction ends
+ *   2026/01/31-12:00:00.000400 7f3c Level-0 table #9: started              the stall has ended: the writer has a new memtable
+ *
+ * LevelDB does not log the millisecond by which it delays a write before it stops writes.
+ */
+
+import { open } from "node:fs/promises";
+import { join } from "node:path";
+import { NO_STATISTICS, type StoreStatistics } from "../store-statistics.ts";
+
+/** Read and parsed in one go: about 400 lines. */
+const CHUNK_BYTES = 32 * 1024;
+const EVENT =
+  /^(\d{4})\/(\d\d)\/(\d\d)-(\d\d:\d\d:\d\d)(\.\d+) \w+ (Compacting|compacted to|Current memtable full|Too many L0 files|Level-0 table #\d+: started)/gm;
+
+/** Follows the log of one opening. */
+export class InfoLog {
+  readonly #path: string;
+  readonly #counts = { ...NO_STATISTICS };
+  #offset = 0;
+  #compactingSinceMs: number | undefined;
+  #stalledSinceMs: number | undefined;
+  #reading: Promise<StoreStatistics> | undefined;
+
+  constructor(location: string) {
+    this.#path = join(location, "LOG");
+  }
+
+  /** Reads the lines that are new since the last call. */
+  read(): Promise<StoreStatistics> {
+    this.#reading ??= this.#readNew().finally(() => {
+      this.#reading = undefined;
+    });
+    return this.#reading;
+  }
+
+  async #readNew(): Promise<StoreStatistics> {
+    const file = await open(this.#path);
+    try {
+      const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+      for (let isFull = true; isFull; ) {
+        const { bytesRead } = await file.read(chunk, 0, CHUNK_BYTES, this.#offset);
+        const text = chunk.toString("latin1", 0, bytesRead);
+        isFull = bytesRead === CHUNK_BYTES;
+        // An unfinished line waits for the next call. One that is longer than a chunk is no event.
+        const length = text.lastIndexOf("\n") + 1 || (isFull ? bytesRead : 0);
+        this.#offset += length;
+        for (const [, year, month, day, time, fraction, event = ""] of text.slice(0, length).matchAll(EVENT)) {
+          this.#note(event, Date.parse(`${year}-${month}-${day}T${time}`) + 1000 * Number(fraction));
+        }
+      }
+    } finally {
+      await file.close();
+    }
+    return { ...this.#counts };
+  }
+
+  #note(event: string, atMs: number): void {
+    const counts = this.#counts;
+    if (event === "Compacting") this.#compactingSinceMs = atMs;
+    else if (event === "compacted to") {
+      counts.compactionCount++;
+      counts.compactionMs += elapsedMs(this.#compactingSinceMs ?? atMs, atMs);
+      this.#compactingSinceMs = undefined;
+    } else if (event.endsWith("started")) {
+      counts.stallMs += elapsedMs(this.#stalledSinceMs ?? atMs, atMs);
+      this.#stalledSinceMs = undefined;
+    } else if (this.#stalledSinceMs === undefined) {
+      // A writer that is woken too early logs its line again, which is the same stall.
+      counts.stallCount++;
+      this.#stalledSinceMs = atMs;
+    }
+  }
+}
+
+/** 0 if the clock was set back, or a time cannot be read. */
+function elapsedMs(fromMs: number, toMs: number): number {
+  return toMs > fromMs ? toMs - fromMs : 0;
+}

@@ -1,0 +1,129 @@
+/**
+ * Adds up, by table, the size and the lag of the slots that this node leads. A node may hold many thousands of replicas, so the
+ * census runs in steps between commands. A slot that changes its role meanwhile may be counted in either role.
+ */
+
+import type { Clock } from "../base/clock.ts";
+import { finishInTurns } from "../base/finish-in-turns.ts";
+import type { Steps } from "../base/steps.ts";
+import type { TableId } from "../meta/ids.ts";
+import type { Topology } from "../meta/topology.ts";
+import type { Consensus, ConsensusStatistics } from "../replication/consensus/consensus.ts";
+import type { FollowerTrack } from "../replication/core/follower-track.ts";
+import { LagMarks } from "../replication/core/lag-marks.ts";
+import { isLearnerIn } from "../replication/core/learners.ts";
+import type { ReplicationLeader } from "../replication/leader.ts";
+import type { SlotReplica } from "../shard/slot-replica.ts";
+
+export const STEP_REPLICAS = 512;
+
+/** The slots of one table that this node leads. Learners are left out of the lag, because a move is no fault. */
+export class LedSlots {
+  slotCount = 0;
+  keyCount = 0;
+  sizeBytes = 0;
+  /** What the slowest follower of each slot lacks, added up. */
+  lagEntries = 0;
+  /** The longest time that a follower has lacked an entry. See LagMarks: it is as exact as censuses are frequent. */
+  lagMs = 0;
+  outOfSyncFollowers = 0;
+  uncommittedEntries = 0;
+  /** The age of the oldest uncommitted entry. */
+  commitLagMs = 0;
+
+  add(other: LedSlots): void {
+    this.slotCount += other.slotCount;
+    this.keyCount += other.keyCount;
+    this.sizeBytes += other.sizeBytes;
+    this.lagEntries += other.lagEntries;
+    this.lagMs = Math.max(this.lagMs, other.lagMs);
+    this.outOfSyncFollowers += other.outOfSyncFollowers;
+    this.uncommittedEntries += other.uncommittedEntries;
+    this.commitLagMs = Math.max(this.commitLagMs, other.commitLagMs);
+  }
+}
+
+export class Census {
+  /** Only tables of which this node leads a slot. */
+  readonly tables = new Map<TableId, LedSlots>();
+  replicaCount = 0;
+  leadingCount = 0;
+  /** Of all followers, including learners. */
+  followersLagEntries = 0;
+  /** Undefined on a node without a cluster. */
+  consensus: ConsensusStatistics | undefined;
+
+  ledOf(table: TableId): LedSlots {
+    const led = this.tables.get(table) ?? new LedSlots();
+    this.tables.set(table, led);
+    return led;
+  }
+}
+
+export interface SlotCensusDeps {
+  readonly clock: Clock;
+  readonly replicas: { all(): Iterable<SlotReplica> };
+  /** Undefined on a node without a cluster. */
+  readonly replication:
+    | { readonly leader: Pick<ReplicationLeader, "followersOf">; readonly consensus: Pick<Consensus, "measure"> }
+    | undefined;
+  readonly topology: () => Topology | undefined;
+}
+
+export class SlotCensus {
+  readonly #deps: SlotCensusDeps;
+  /** Only followers that lagged at the last census. */
+  readonly #marks = new WeakMap<FollowerTrack, LagMarks>();
+
+  constructor(deps: SlotCensusDeps) {
+    this.#deps = deps;
+  }
+
+  take(): Promise<Census> {
+    return finishInTurns(this.#steps());
+  }
+
+  *#steps(): Steps<Census> {
+    const { clock, replicas, replication } = this.#deps;
+    const census = new Census();
+    let nowMs = clock.monotonicMs();
+    for (const replica of replicas.all()) {
+      if (replica.role === "leader") this.#countLeader(census, replica, nowMs);
+      if (++census.replicaCount % STEP_REPLICAS !== 0) continue;
+      yield;
+      nowMs = clock.monotonicMs();
+    }
+    if (replication === undefined) return census;
+    census.consensus = yield* replication.consensus.measure((table, entryCount, lagMs) => {
+      const led = census.ledOf(table);
+      led.uncommittedEntries += entryCount;
+      led.commitLagMs = Math.max(led.commitLagMs, lagMs);
+    });
+    return census;
+  }
+
+  #countLeader(census: Census, leader: SlotReplica, nowMs: number): void {
+    const { table, slot, shard } = leader;
+    const led = census.ledOf(table);
+    census.leadingCount++;
+    led.slotCount++;
+    led.keyCount += shard.recordCount;
+    led.sizeBytes += shard.data.usedBytes ?? leader.sizeBytes;
+    const lastIndex = leader.last.index;
+    let mostEntries = 0;
+    for (const { replica, track } of this.#deps.replication?.leader.followersOf(leader)?.values() ?? []) {
+      const lagEntries = Math.max(0, lastIndex - track.appendedIndex);
+      census.followersLagEntries += lagEntries;
+      if (lagEntries === 0) this.#marks.delete(track);
+      if (lagEntries === 0 && track.isInSync) continue;
+      if (isLearnerIn(this.#deps.topology(), { table, slot, replica })) continue;
+      if (!track.isInSync) led.outOfSyncFollowers++;
+      if (lagEntries === 0) continue;
+      const marks = this.#marks.get(track) ?? new LagMarks();
+      this.#marks.set(track, marks);
+      led.lagMs = Math.max(led.lagMs, marks.measure(lastIndex, track.appendedIndex, nowMs));
+      mostEntries = Math.max(mostEntries, lagEntries);
+    }
+    led.lagEntries += mostEntries;
+  }
+}

@@ -1,0 +1,75 @@
+/** The figures of a node that take a while to gather. They are refreshed before each reading of the metrics, between commands. */
+
+import type { Clock } from "../base/clock.ts";
+import { finishInTurns } from "../base/finish-in-turns.ts";
+import type { ClientServer } from "../clients/client-server.ts";
+import type { DataPlane } from "../data-plane.ts";
+import type { DiskStore } from "../engine/disk-store.ts";
+import { NO_STATISTICS, type StoreStatistics } from "../engine/store-statistics.ts";
+import { Census, SlotCensus, type SlotCensusDeps } from "../member/slot-census.ts";
+import type { TableSample, TableSeries } from "./table-series.ts";
+
+/** Metrics are needed most while the disk hangs, so a reading waits no longer for the storage engine. */
+export const STORE_WAIT_MS = 500;
+
+export interface NodeFiguresDeps extends Pick<SlotCensusDeps, "replication" | "topology"> {
+  readonly clock: Clock;
+  readonly server: Pick<ClientServer, "tables" | "clients">;
+  readonly plane: DataPlane;
+  readonly store: Pick<DiskStore, "statistics">;
+  readonly series: TableSeries;
+}
+
+export class NodeFigures {
+  census = new Census();
+  /** The last ones that the engine gave. */
+  store: StoreStatistics = NO_STATISTICS;
+  readonly series: TableSeries;
+  readonly #deps: NodeFiguresDeps;
+  readonly #slots: SlotCensus;
+  #storeReading: Promise<void> | undefined;
+
+  constructor(deps: NodeFiguresDeps) {
+    this.#deps = deps;
+    this.series = deps.series;
+    this.#slots = new SlotCensus({ ...deps, replicas: deps.plane.replicas });
+  }
+
+  /** Calls must not overlap. */
+  async refresh(): Promise<void> {
+    await this.#readStore();
+    this.census = await this.#slots.take();
+    await finishInTurns(this.series.update(this.#sampleTables(), this.#deps.clock.monotonicMs()));
+  }
+
+  *#sampleTables(): Iterable<TableSample> {
+    const { server, plane } = this.#deps;
+    const clientCounts = server.clients.countByTable();
+    for (const { id, name, counts } of server.tables.all()) {
+      yield {
+        name,
+        commands: counts,
+        keyspace: plane.executors.keyspaceOf(id),
+        led: this.census.tables.get(id),
+        clientCount: clientCounts.get(id) ?? 0,
+      };
+    }
+  }
+
+  async #readStore(): Promise<void> {
+    if (this.#storeReading !== undefined) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#deps.clock.after(STORE_WAIT_MS, resolve);
+    this.#storeReading = this.#deps.store
+      .statistics()
+      // The database is closed for a moment, or has failed. Its readers and writers report that.
+      .catch(() => this.store)
+      .then((statistics) => {
+        this.store = statistics;
+        this.#storeReading = undefined;
+        timer.cancel();
+        resolve();
+      });
+    await promise;
+  }
+}

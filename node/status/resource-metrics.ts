@@ -1,0 +1,66 @@
+/** The metrics of what all tables of a node share: its thread, memory, cache, disk and storage engine. */
+
+import type { Durations } from "../base/durations.ts";
+import type { Metrics } from "../base/metrics.ts";
+import { measureAnonymousBytes } from "../base/process-memory.ts";
+import { measureBusyMs } from "../clients/admin/event-loop-use.ts";
+import type { DataPlane } from "../data-plane.ts";
+import type { NodeStorage } from "../storage/node-storage.ts";
+import type { NodeFigures } from "./node-figures.ts";
+
+export interface ObservedResources {
+  readonly plane: DataPlane;
+  readonly storage: NodeStorage;
+  readonly figures: NodeFigures;
+  readonly memoryLimitBytes: number;
+  readonly cacheLimitBytes: number;
+  readonly eventLoopDelays: Durations;
+}
+
+export function observeResources(metrics: Metrics, node: ObservedResources): void {
+  const { plane, storage, figures } = node;
+  const observe = (name: string, help: string, read: () => number) =>
+    metrics.observe({ name: `pika_node_${name}`, help }, read);
+  metrics.observeDurations(
+    { name: "pika_node_event_loop_delay_seconds", help: "how late a timer of the command thread fires, every 100 ms" },
+    () => [[[], node.eventLoopDelays]],
+  );
+  observe("event_loop_busy_seconds_total", "time that the command thread was not idle", () => measureBusyMs() / 1000);
+  observe(
+    "memory_used_bytes",
+    "resident memory without mapped files, which the kernel can drop",
+    measureAnonymousBytes,
+  );
+  observe(
+    "memory_limit_bytes",
+    "memoryBytes, or else the limit of the container or machine",
+    () => node.memoryLimitBytes,
+  );
+  observe("cache_limit_bytes", "configured size of the record cache", () => node.cacheLimitBytes);
+  observe("cache_hits_total", "reads of records and pages that were in the cache", () => plane.engine.stats.hits);
+  observe(
+    "cache_misses_total",
+    "reads of records and pages that were not in the cache",
+    () => plane.engine.stats.misses,
+  );
+  observe("cache_evictions_total", "entries dropped from the cache to make room", () => plane.engine.stats.evictions);
+  observe("data_bytes", "size of the data directory, including the binlog", () => storage.diskBytes);
+  observe("binlog_bytes", "size of the binlog", () => plane.log.sizeBytes());
+  observe("engine_compactions_total", "compactions of the storage engine", () => figures.store.compactionCount);
+  observe(
+    "engine_compaction_seconds_total",
+    "duration of finished compactions",
+    () => figures.store.compactionMs / 1000,
+  );
+  observe(
+    "engine_compaction_pending_bytes",
+    "bytes that RocksDB still has to compact, estimated; 0 with LevelDB",
+    () => figures.store.pendingCompactionBytes,
+  );
+  observe(
+    "engine_write_stalls_total",
+    "times that the storage engine held up writes for a flush or a compaction",
+    () => figures.store.stallCount,
+  );
+  observe("engine_write_stall_seconds_total", "duration of finished write stalls", () => figures.store.stallMs / 1000);
+}

@@ -1,0 +1,159 @@
+/**
+ * What the metrics show of each table. Only `limit` tables get their own series, and the rest are added up under one name.
+ *
+ * Invariants
+ * 1. What a table has counted between two updates is added to exactly one series: its own if it is chosen, else the shared one.
+ *    So no counter goes back when the choice changes, and the rates of all series add up to the node's.
+ * 2. A deleted table is forgotten at the next update.
+ */
+
+import type { Steps } from "../base/steps.ts";
+import { CommandCounts } from "../calls/command-counts.ts";
+import { LedSlots } from "../member/slot-census.ts";
+import { KeyspaceCounts } from "../shard/keyspace-counts.ts";
+import { type RankedTable, rankTables } from "./core/table-ranking.ts";
+
+/** No table can have this name. */
+export const OTHER_TABLES = "(other)";
+export const STEP_TABLES = 128;
+/** Scrapes in quick succession must not make a few commands look like a high rate. */
+const LEAST_ROUND_MS = 10_000;
+
+/** A table now. Its counters are the same objects at each update, until another table takes its name. */
+export interface TableSample {
+  readonly name: string;
+  readonly commands: CommandCounts;
+  readonly keyspace: KeyspaceCounts;
+  readonly led: LedSlots | undefined;
+  readonly clientCount: number;
+}
+
+class Counters {
+  readonly commands = new CommandCounts();
+  readonly keyspace = new KeyspaceCounts();
+
+  addDifference(after: Pick<Counters, "commands" | "keyspace">, before: Counters): void {
+    this.commands.addDifference(after.commands, before.commands);
+    this.keyspace.hits += after.keyspace.hits - before.keyspace.hits;
+    this.keyspace.misses += after.keyspace.misses - before.keyspace.misses;
+    this.keyspace.expiredKeys += after.keyspace.expiredKeys - before.keyspace.expiredKeys;
+  }
+
+  copyFrom(other: Pick<Counters, "commands" | "keyspace">): void {
+    this.commands.copyFrom(other.commands);
+    Object.assign(this.keyspace, other.keyspace);
+  }
+}
+
+/** The values under one label. */
+export class TableRow extends Counters {
+  readonly name: string;
+  led = new LedSlots();
+  clientCount = 0;
+
+  constructor(name: string) {
+    super();
+    this.name = name;
+  }
+}
+
+interface KnownTable extends RankedTable {
+  sample: TableSample;
+  measures: readonly number[];
+  /** Its counters at the last update, and the three totals of them that rank it. */
+  seen: Counters;
+  seenTotals: readonly [commands: number, errors: number, busyMs: number];
+  /** Made when it is first chosen. */
+  row: TableRow | undefined;
+}
+
+export class TableSeries {
+  /** The option `metricsTables`. */
+  limit: number;
+  /** Of the last update. The shared row comes last, if any table is in it. */
+  rows: readonly TableRow[] = [];
+  aggregatedCount = 0;
+  readonly #other = new TableRow(OTHER_TABLES);
+  #known = new Map<string, KnownTable>();
+  #updatedMs: number | undefined;
+
+  constructor(limit: number) {
+    this.limit = limit;
+  }
+
+  /** Updates must not overlap. */
+  *update(samples: Iterable<TableSample>, nowMs: number): Steps {
+    const known = new Map<string, KnownTable>();
+    for (const sample of samples) {
+      known.set(sample.name, this.#measure(sample));
+      if (known.size % STEP_TABLES === 0) yield;
+    }
+    const tables = [...known.values()];
+    const elapsedMs = nowMs - (this.#updatedMs ?? nowMs);
+    rankTables(tables, { limit: this.limit, elapsedMs, leastTotals: leastTotalsOf(elapsedMs) });
+    this.#known = known;
+    this.#updatedMs = nowMs;
+    const rows: TableRow[] = [];
+    this.#other.led = new LedSlots();
+    this.#other.clientCount = 0;
+    for (const [i, table] of tables.entries()) {
+      if (i % STEP_TABLES === 0 && tables.length >= STEP_TABLES) yield;
+      const row = table.isChosen ? ownRowOf(table) : this.#other;
+      if (table.isChosen) rows.push(row);
+      addTo(row, table);
+    }
+    this.aggregatedCount = tables.length - rows.length;
+    this.rows = this.aggregatedCount > 0 ? [...rows, this.#other] : rows;
+  }
+
+  #measure(sample: TableSample): KnownTable {
+    const before = this.#known.get(sample.name);
+    // A table that was deleted and created again between two updates continues the series of its name.
+    const table: KnownTable =
+      before?.sample.commands === sample.commands
+        ? before
+        : { score: 0, isChosen: false, row: undefined, ...before, sample, measures: [], ...nothingSeen() };
+    const [commands, errors, busyMs] = totalsOf(sample.commands);
+    const [seenCommands, seenErrors, seenBusyMs] = table.seenTotals;
+    const { led, clientCount } = sample;
+    table.sample = sample;
+    table.seenTotals = [commands, errors, busyMs];
+    table.measures = [
+      commands - seenCommands,
+      errors - seenErrors,
+      busyMs - seenBusyMs,
+      led?.sizeBytes ?? 0,
+      clientCount,
+      Math.max(led?.lagMs ?? 0, led?.commitLagMs ?? 0),
+    ];
+    return table;
+  }
+}
+
+/** In the order of the measures: 100 commands, 10 errors and 100 ms of latency a second, 1 MiB, 100 clients, and a lag of 10 s. */
+function leastTotalsOf(elapsedMs: number): readonly number[] {
+  const seconds = Math.max(LEAST_ROUND_MS, elapsedMs) / 1000;
+  return [100 * seconds, 10 * seconds, 100 * seconds, 1024 * 1024, 100, 10_000];
+}
+
+function nothingSeen(): Pick<KnownTable, "seen" | "seenTotals"> {
+  return { seen: new Counters(), seenTotals: [0, 0, 0] };
+}
+
+function totalsOf(counts: CommandCounts): KnownTable["seenTotals"] {
+  return [counts.commands(), counts.errors() - counts.errors("redirect"), counts.latency().sumMs];
+}
+
+function ownRowOf(table: KnownTable): TableRow {
+  table.row ??= new TableRow(table.sample.name);
+  table.row.led = new LedSlots();
+  table.row.clientCount = 0;
+  return table.row;
+}
+
+function addTo(row: TableRow, { sample, seen }: KnownTable): void {
+  row.addDifference(sample, seen);
+  seen.copyFrom(sample);
+  if (sample.led !== undefined) row.led.add(sample.led);
+  row.clientCount += sample.clientCount;
+}
