@@ -13,12 +13,12 @@ import type { ClientRouting } from "../../node/meta/topology.ts";
 import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../api/v1alpha1/consistency.ts";
 import { failoverOf, minInSyncOf } from "../api/v1alpha1/failover.ts";
 import { findHeldBelow, heldLevelOf } from "../api/v1alpha1/held-level.ts";
+import { findLevelFaults, LEVEL_IS_HELD } from "../api/v1alpha1/level-faults.ts";
 import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifest.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../api/v1alpha1/node-config.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../api/v1alpha1/pika-table.ts";
 import { clusterPlacementOf, tablePlacementOf } from "../api/v1alpha1/placement.ts";
-import { findUnbuiltOfCluster, LEVEL_IS_HELD } from "../api/v1alpha1/unbuilt.ts";
 import {
   type LocalBackup,
   type LocalRestore,
@@ -120,7 +120,7 @@ export function planLocalCluster(manifest: Manifest, options: LocalPlanOptions):
   for (const other of manifest.clusters.slice(1)) {
     problems.push(other.problem(["metadata", "name"], "is a second PikaCluster; run one `pika up` for each"));
   }
-  problems.push(...refuseUnbuilt(cluster, options));
+  problems.push(...refuseUnsupported(cluster, options));
   const tables: LocalTable[] = [];
   for (const located of manifest.tables) {
     const table = planTable(located, cluster.object, manifest);
@@ -218,14 +218,14 @@ function missingCluster(manifest: Manifest): ManifestProblem {
   };
 }
 
-/** What the cluster asks for that this release does not do. */
-function refuseUnbuilt(located: Located<PikaCluster>, options: LocalPlanOptions): ManifestProblem[] {
+/** What the cluster asks for that a local cluster cannot do. */
+function refuseUnsupported(located: Located<PikaCluster>, options: LocalPlanOptions): ManifestProblem[] {
   const { spec } = located.object;
   const problems: ManifestProblem[] = [];
   const refuse = (path: readonly string[], reason: string) => {
     problems.push(located.problem(["spec", ...path], `not supported: ${reason}`));
   };
-  for (const { path, reason } of findUnbuiltOfCluster(spec)) refuse(path, reason);
+  for (const { field, reason } of findLevelFaults(spec)) refuse([field], reason);
   if (spec.etcd?.external && !options.hasEtcd) {
     refuse(["etcd", "external"], "locally the store is embedded; give the endpoints with --etcd URL");
   }
@@ -253,6 +253,7 @@ function kubernetesOnly(cluster: PikaCluster): string[] {
     ["spec.nodes.storage.storageClassName", spec.nodes.storage.storageClassName !== undefined],
     ["spec.etcd.managed", spec.etcd?.managed !== undefined],
     ["spec.service.type", spec.service.type !== "ClusterIP"],
+    ["spec.service.announce", spec.service.announce !== undefined],
     ["spec.networkPolicy.clients", spec.networkPolicy.clients !== undefined],
     ["spec.monitoring", spec.monitoring.serviceMonitor || spec.monitoring.prometheusRule || spec.monitoring.dashboard],
   ];

@@ -11,8 +11,16 @@ import type { ChildWriter, Owner } from "../kube/child-writer.ts";
 import { apiVersionOf, controllerUidOf, type KubeObject, keyOf, type Resource } from "../kube/core/api-object.ts";
 import type { Metadata } from "../kube/core/inherited-keys.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
+import { NODE_LABEL } from "../resources/child-names.ts";
 import type { PlannedChild } from "../resources/cluster-blueprint.ts";
-import { CONFIG_MAPS, DISRUPTION_BUDGETS, NETWORK_POLICIES, PIKA_CLUSTERS, STATEFUL_SETS } from "../resources/kinds.ts";
+import {
+  CONFIG_MAPS,
+  DISRUPTION_BUDGETS,
+  NETWORK_POLICIES,
+  PIKA_CLUSTERS,
+  SERVICES,
+  STATEFUL_SETS,
+} from "../resources/kinds.ts";
 import { BY_CLUSTER, type NamespaceCaches } from "./caches.ts";
 import { fail, retry, type Unfinished } from "./core/task.ts";
 import { forbiddenOf } from "./forbidden.ts";
@@ -83,7 +91,12 @@ export function isAnyMissing(children: readonly PlannedChild[], caches: Namespac
 }
 
 /** Kinds of which a cluster may have fewer than before; they hold nothing. */
-const REMOVABLE = [NETWORK_POLICIES, DISRUPTION_BUDGETS];
+const REMOVABLE = [NETWORK_POLICIES, DISRUPTION_BUDGETS, SERVICES];
+
+/** Of Services, only those of single nodes come and go. */
+function mayGo(resource: Resource, { metadata }: KubeObject): boolean {
+  return resource !== SERVICES || metadata.labels?.[NODE_LABEL] !== undefined;
+}
 
 /** Removes what was planned once and is not any more: a policy that were left would go on to bar clients. */
 export async function removeStrays(
@@ -103,7 +116,7 @@ export async function removeStrays(
     const kept = new Set(planned.filter((child) => child.resource === resource).map(({ object }) => keyOf(object)));
     for (const child of store?.byIndex(BY_CLUSTER, keyOf(cluster)) ?? []) {
       const isOurs = controllerUidOf(child) === owner.uid && child.metadata.deletionTimestamp === undefined;
-      if (!store || !isOurs || kept.has(keyOf(child))) continue;
+      if (!store || !isOurs || kept.has(keyOf(child)) || !mayGo(resource, child)) continue;
       try {
         await writer.remove(child, { owner, resource, store, signal });
       } catch (error) {

@@ -1,5 +1,6 @@
 /** Says what a Secret with a certificate for clients, or with the CAs of their certificates, holds. Each version of a Secret is parsed once. */
 
+import { isIP } from "node:net";
 import { messageOf } from "../../node/base/errors.ts";
 import { createServerCredentials, readClientAuthorities } from "../../node/base/tls-credentials.ts";
 import type { SecretKeyRef } from "../api/v1alpha1/passwords.ts";
@@ -30,6 +31,16 @@ export class ClientCertificateReader {
     // Clients go by the alternative names alone.
     const host = clientHosts(place).find((name) => leaf.checkHost(name, { subject: "never" }) !== undefined);
     return { kind: "Good", validity, host, texts };
+  }
+
+  /** The hosts that a good certificate is not valid for. */
+  findUncovered(secret: Secret, hosts: readonly string[]): string[] {
+    const parsed = this.#parsed.get(secret) ?? parse(secret);
+    if (typeof parsed === "string") return [];
+    const { leaf } = parsed;
+    // checkIP throws for what is no address.
+    const check = (host: string) => (isIP(host) ? leaf.checkIP(host) : leaf.checkHost(host, { subject: "never" }));
+    return hosts.filter((host) => check(host) === undefined);
   }
 }
 

@@ -13,7 +13,7 @@ import { managerUrls } from "../resources/addresses.ts";
 import { certificateRoles, sourceSecretName } from "../resources/certificates.ts";
 import { nameOf, nodeSetName, secretNames } from "../resources/child-names.ts";
 import { ADMIN_KEY, CLUSTER_SECRET_KEY } from "../resources/configuration.ts";
-import { CONFIG_MAPS, STATEFUL_SETS } from "../resources/kinds.ts";
+import { CONFIG_MAPS, SERVICES, STATEFUL_SETS } from "../resources/kinds.ts";
 import { BY_CLUSTER, type Caches } from "./caches.ts";
 import { CertificateReader, textsOf } from "./certificate-reader.ts";
 import { ClientCertificateReader } from "./client-certificate-reader.ts";
@@ -26,6 +26,7 @@ import type {
   StatefulSet,
   UserSecret,
 } from "./core/cluster-observation.ts";
+import { announcedAddresses } from "./core/external-addresses.ts";
 import { isBackupPod, isReady, podsOf } from "./core/node-sets.ts";
 import { awaitsRestore, tableNameOf } from "./core/table-observation.ts";
 import { neededSecrets } from "./core/validate-cluster.ts";
@@ -63,7 +64,22 @@ export class ClusterObserver {
     const after = this.#declaredTables(live);
     const orphanedTables = before && after && tables?.filter(({ name }) => !before.has(name) && !after.has(name));
     const seen = { ...still, manager, orphanedTables };
-    return { ...seen, machineZones: await this.#deps.machineZones?.read(seen, signal) };
+    const machineZones = await this.#deps.machineZones?.read(seen, signal);
+    return { ...seen, machineZones, ...(spec.service.announce && this.#observeExternal(seen, tables)) };
+  }
+
+  /** What only `spec.service.announce` needs. */
+  #observeExternal(seen: ClusterObservation, tables: ManagerLook["tables"] | undefined): Partial<ClusterObservation> {
+    const { live, clientTls } = seen;
+    const store = this.#deps.caches.of(live.metadata.namespace ?? "").children.get(SERVICES.plural);
+    const services = store?.byIndex(BY_CLUSTER, keyOf(live)) ?? [];
+    const hosts = new Set([...announcedAddresses(seen).values()].map(({ host }) => host));
+    return {
+      services: services.filter((service) => controllerUidOf(service) === live.metadata.uid),
+      machineAddresses: this.#deps.machineZones?.externalAddresses(),
+      openTables: tables?.filter(({ spec }) => spec.passwordHashes.length === 0).map(({ name }) => name),
+      uncertifiedHosts: clientTls?.kept && this.#clientCertificates.findUncovered(clientTls.kept.secret, [...hosts]),
+    };
   }
 
   /** Undefined while the PikaTables cannot be listed. */

@@ -9,7 +9,7 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import { randomHex, sha256 } from "../../node/base/mac.ts";
-import { clusterSpec } from "../api/v1alpha1/pika-cluster.ts";
+import { storedClusterSpec } from "../api/v1alpha1/stored-spec.ts";
 import { type KubeObject, keyOf, namespaceOf, objectKey } from "../kube/core/api-object.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
@@ -33,6 +33,8 @@ import { findUnusedCopy } from "./core/client-tls.ts";
 import type { ClusterObservation, ClusterSpec, ClusterStatus, LiveCluster } from "./core/cluster-observation.ts";
 import { clusterStatusOf, progressOf } from "./core/cluster-status.ts";
 import { deadlineLeftMs, isPassing, progressConditions } from "./core/conditions.ts";
+import { listCertifiedHosts } from "./core/external-addresses.ts";
+import type { MonitoringFacts } from "./core/monitoring-status.ts";
 import { newsOfCluster } from "./core/news.ts";
 import { planRelease } from "./core/plan-claims.ts";
 import { type ClusterPlan, planCluster } from "./core/plan-cluster.ts";
@@ -45,6 +47,7 @@ import { keepIssuance } from "./issuance-keeper.ts";
 import type { ManagerLooks } from "./manager-looks.ts";
 import type { ManagerConnections } from "./manager-port.ts";
 import { patchMetadata } from "./metadata-patcher.ts";
+import { MonitoringKeeper } from "./monitoring-keeper.ts";
 import { stepNodes } from "./node-stepper.ts";
 import type { OrphanVolumes } from "./orphan-volumes.ts";
 import { PauseTeller } from "./pause-teller.ts";
@@ -70,11 +73,13 @@ const SECRET_SIZE_BYTES = 32;
 export class ClusterReconciler implements Reconciler {
   readonly #deps: ClusterReconcilerDeps;
   readonly #pauses: PauseTeller;
+  readonly #monitoring: MonitoringKeeper;
   readonly #missing = new MissingPods();
 
   constructor(deps: ClusterReconcilerDeps) {
     this.#deps = deps;
     this.#pauses = new PauseTeller(deps.runtime.events);
+    this.#monitoring = new MonitoringKeeper(deps);
   }
 
   async reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
@@ -86,6 +91,7 @@ export class ClusterReconciler implements Reconciler {
       connections.forget(key);
       this.#pauses.forget(key);
       this.#missing.forget(key);
+      this.#monitoring.forget(key);
       looks.forget(key);
       this.#deps.metrics.forget({ namespace, name: key.slice(namespace.length + 1) });
       return {};
@@ -117,7 +123,7 @@ export class ClusterReconciler implements Reconciler {
 
   async #reconcileLive(live: LiveCluster, signal: AbortSignal): Promise<ReconcileResult> {
     const caches = this.#deps.caches.of(live.metadata.namespace ?? "");
-    const parsed = clusterSpec.safeParse(live.spec);
+    const parsed = storedClusterSpec.safeParse(live.spec);
     if (!parsed.success) {
       return this.#refuse(live, { unfinished: strangeSpec(parsed.error), deadlineMs: 0 }, signal);
     }
@@ -139,7 +145,8 @@ export class ClusterReconciler implements Reconciler {
       const { runtime } = this.#deps;
       const refusals = await this.#missing.explain(keyOf(live), seen, { client: runtime.client, signal });
       // Before the plan, which has no children until the Certificate's Secret exists.
-      const issuance = await keepIssuance(seen, { runtime, clusterDomain: settings.clusterDomain, signal });
+      const names = { clusterDomain: settings.clusterDomain, externalHosts: listCertifiedHosts(seen) };
+      const issuance = await keepIssuance(seen, { runtime, ...names, signal });
       observation = { ...seen, refusals, issuance };
     } catch (error) {
       const unfinished = forbiddenOf(error);
@@ -173,7 +180,11 @@ export class ClusterReconciler implements Reconciler {
     }
     const unfinished = firstUnfinished(plan.outcomes, trouble);
     const archiver = trouble === OWNER_GONE ? undefined : await this.#keepArchiver(observation, plan, signal);
-    const requeueAfterMs = await this.#writeStatus({ observation, plan, unfinished, trouble, archiver }, signal);
+    const monitoring = trouble === OWNER_GONE ? undefined : await this.#monitoring.keep(observation, signal);
+    const requeueAfterMs = await this.#writeStatus(
+      { observation, plan, unfinished, trouble, archiver, monitoring },
+      signal,
+    );
     if (failure !== undefined) throw failure;
     return { requeueAfterMs };
   }
@@ -316,6 +327,7 @@ export class ClusterReconciler implements Reconciler {
       /** What stood in the way of the plan. */
       readonly trouble: Unfinished | undefined;
       readonly archiver: ArchiverFacts | undefined;
+      readonly monitoring: MonitoringFacts | undefined;
     },
     signal: AbortSignal,
   ): Promise<number> {

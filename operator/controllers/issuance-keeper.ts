@@ -22,6 +22,8 @@ import { isRightMissing } from "./forbidden.ts";
 export interface IssuanceCall {
   readonly runtime: Pick<OperatorRuntime, "children" | "reader">;
   readonly clusterDomain: string;
+  /** The hosts of `spec.service.announce`. */
+  readonly externalHosts: readonly string[];
   readonly signal: AbortSignal;
 }
 
@@ -30,7 +32,7 @@ const FIELD = "spec.tls.certManager";
 /** Undefined if the cluster neither has nor wants a Certificate. What the API server refuses is returned, and not thrown. */
 export async function keepIssuance(
   { live, spec }: Pick<ClusterObservation, "live" | "spec">,
-  { runtime, clusterDomain, signal }: IssuanceCall,
+  { runtime, clusterDomain, externalHosts, signal }: IssuanceCall,
 ): Promise<Issuance | undefined> {
   const { certManager } = spec.tls;
   const known = live.status?.tls?.certificateName;
@@ -45,7 +47,7 @@ export async function keepIssuance(
       if (found && controllerUidOf(found) === live.metadata.uid) await runtime.children.remove(found, call);
       return undefined;
     }
-    const wanted = issuedCertificate({ namespace, name: cluster, clusterDomain }, certManager);
+    const wanted = issuedCertificate({ namespace, name: cluster, clusterDomain }, certManager, externalHosts);
     const result = await runtime.children.apply(wanted, { ...call, inherited: inheritedOf(spec) });
     if ("object" in result) return { name, fault: findIssuanceFault(result.object) };
     return result.kind === "FieldConflict"

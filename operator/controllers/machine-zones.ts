@@ -1,6 +1,6 @@
 /**
- * Reads the zone labels of the Kubernetes nodes that a cluster's pods run on. The right to get Nodes is optional: without it no
- * zone is known, and nothing else changes. Nodes are read by name, so the operator needs no cache of all of them.
+ * Reads the zone labels and external addresses of the Kubernetes nodes that a cluster's pods run on. The right to get Nodes is
+ * optional: without it neither is known, and nothing else changes. Nodes are read by name, so the operator needs no cache of all of them.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -8,7 +8,7 @@ import { messageOf } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
 import { MACHINES_LEVEL, type MachineZones } from "../../node/meta/machines-api.ts";
 import { statusOf } from "../kube/api-error.ts";
-import type { Resource } from "../kube/core/api-object.ts";
+import type { KubeObject, Resource } from "../kube/core/api-object.ts";
 import type { KubeClient } from "../kube/kube-client.ts";
 import type { ClusterObservation } from "./core/cluster-observation.ts";
 import { podsOf } from "./core/node-sets.ts";
@@ -24,7 +24,13 @@ const TIMEOUT_MS = 3000;
 interface Reading {
   /** "" if the Node has no label or may not be read; undefined if the Node is gone or the call failed. */
   readonly zone: string | undefined;
+  /** Empty if it has none or may not be read; undefined if the Node is gone or the call failed. */
+  readonly externalIps?: readonly string[] | undefined;
   readonly untilMs: number;
+}
+
+interface KubeNode extends KubeObject {
+  readonly status?: { readonly addresses?: readonly { readonly type: string; readonly address: string }[] };
 }
 
 export interface MachineZoneDeps {
@@ -67,13 +73,21 @@ export class MachineZoneReader {
     return labelled.length === 0 ? undefined : Object.fromEntries(labelled);
   }
 
+  /** The addresses of the type ExternalIP, by machine, as `read` found them. */
+  externalAddresses(): ReadonlyMap<string, readonly string[] | undefined> {
+    return new Map([...this.#readings].map(([name, { externalIps }]) => [name, externalIps]));
+  }
+
   async #readNode(name: string, signal: AbortSignal): Promise<Reading> {
     const { client, clock, logger } = this.#deps;
     const untilMs = clock.monotonicMs() + REREAD_MS;
     try {
-      const node = await client.get(NODES, { name }, { signal, timeoutMs: TIMEOUT_MS });
+      const node: KubeNode | undefined = await client.get(NODES, { name }, { signal, timeoutMs: TIMEOUT_MS });
       this.#isForbidden = false;
-      return { zone: node && (node.metadata.labels?.[ZONE_LABEL] ?? ""), untilMs };
+      if (!node) return { zone: undefined, untilMs };
+      const external = node.status?.addresses?.filter(({ type }) => type === "ExternalIP") ?? [];
+      const externalIps = external.map(({ address }) => address);
+      return { zone: node.metadata.labels?.[ZONE_LABEL] ?? "", externalIps, untilMs };
     } catch (error) {
       signal.throwIfAborted();
       if (statusOf(error) !== 403) {
@@ -84,7 +98,7 @@ export class MachineZoneReader {
         "the operator may not get Nodes, so placement ignores their zone labels (chart value rbac.readNodes)";
       if (!this.#isForbidden) logger.info({}, text);
       this.#isForbidden = true;
-      return { zone: "", untilMs };
+      return { zone: "", externalIps: [], untilMs };
     }
   }
 }

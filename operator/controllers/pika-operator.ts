@@ -30,6 +30,8 @@ export interface PikaOperatorOptions {
   readonly omitsUserIds?: boolean;
   /** False: it never asks for Kubernetes nodes, so a role without that permission causes no refused requests. */
   readonly readsNodes?: boolean;
+  /** The start of each alert's `runbook_url`. */
+  readonly runbookBaseUrl?: string;
   /** Of this process alone. */
   readonly identity: string;
   readonly leaseNamespace: string;
@@ -54,7 +56,7 @@ export class PikaOperator implements Service {
   readonly #connections: ManagerConnections;
 
   constructor(options: PikaOperatorOptions, deps: PikaOperatorDeps) {
-    const { image, etcdImage, clusterDomain, omitsUserIds, programVersion } = options;
+    const { image, etcdImage, clusterDomain, omitsUserIds, programVersion, runbookBaseUrl } = options;
     const { clock, nodeOptions } = deps;
     this.runtime = new OperatorRuntime(
       {
@@ -83,7 +85,7 @@ export class PikaOperator implements Service {
     const observer = new ClusterObserver({ caches, reader, connections, looks, machineZones, clock, clusterDomain });
     const metrics = new ClusterMetrics(deps.metrics);
     const orphans = new OrphanVolumes(clock);
-    const settings = { programVersion, image, etcdImage, clusterDomain, omitsUserIds, nodeOptions };
+    const settings = { programVersion, image, etcdImage, clusterDomain, omitsUserIds, nodeOptions, runbookBaseUrl };
     const hasCluster = (key: string) => caches.of(namespaceOf(key)).clusters.byKey(key) !== undefined;
     const clusters = runtime.control(
       { name: "pikacluster", concurrency: CONCURRENCY },

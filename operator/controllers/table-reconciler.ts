@@ -7,8 +7,8 @@ import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { sha256 } from "../../node/base/mac.ts";
 import type { PutTableRequest } from "../../node/meta/manager-api.ts";
-import { clusterSpec } from "../api/v1alpha1/pika-cluster.ts";
 import { tableSpec } from "../api/v1alpha1/pika-table.ts";
+import { storedClusterSpec } from "../api/v1alpha1/stored-spec.ts";
 import { type KubeObject, keyOf, namespaceOf, objectKey } from "../kube/core/api-object.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
 import { PIKA_TABLES } from "../resources/kinds.ts";
@@ -164,7 +164,7 @@ export class TableReconciler implements Reconciler {
   async #askManager(cluster: LiveCluster | undefined, asker: Asker, signal: AbortSignal): Promise<TablesView> {
     const away = { kind: "Away", message: "the cluster has no manager yet" } as const;
     if (!cluster) return away;
-    const parsed = clusterSpec.safeParse(cluster.spec);
+    const parsed = storedClusterSpec.safeParse(cluster.spec);
     if (!parsed.success) return STRANGE;
     if (parsed.data.suspend) return RESTING;
     // No manager ever led.
@@ -192,7 +192,7 @@ export class TableReconciler implements Reconciler {
   }
 
   async #connect(cluster: LiveCluster, signal: AbortSignal): Promise<ManagerPort | undefined> {
-    const parsed = clusterSpec.safeParse(cluster.spec);
+    const parsed = storedClusterSpec.safeParse(cluster.spec);
     return parsed.success ? this.#deps.observer.reach(cluster, parsed.data, signal) : undefined;
   }
 

@@ -118,15 +118,19 @@ export function issuedCertificateName(cluster: string): string {
 export function issuedCertificate(
   place: ClusterPlace,
   { issuerRef }: NonNullable<TlsSpec["certManager"]>,
+  externalHosts: readonly string[],
 ): ChildIntent {
   const { name } = place;
+  const ipAddresses = externalHosts.filter(isIpAddress);
+  const externalNames = externalHosts.filter((host) => !isIpAddress(host));
   return {
     metadata: childMetadata(place, issuedCertificateName(name), labelsOf(name)),
     spec: {
       secretName: secretNames.issued(name),
       // Java refuses a self-signed certificate without a subject.
       commonName: name,
-      dnsNames: [...clientHosts(place), ...hostsOf(place, "node").map((host) => `*.${host}`)],
+      dnsNames: [...clientHosts(place), ...hostsOf(place, "node").map((host) => `*.${host}`), ...externalNames],
+      ...(ipAddresses.length > 0 && { ipAddresses }),
       usages: ["digital signature", "key encipherment", "server auth"],
       privateKey: { rotationPolicy: "Always" },
       issuerRef,
@@ -138,6 +142,10 @@ export function issuedCertificate(
 export function bindingSecret(place: Place, name: string, texts: SecretTexts): PlannedChild {
   const metadata = childMetadata(place, name, labelsOf(place.name));
   return { resource: SECRETS, object: { metadata, type: `servicebinding.io/${BINDING_TYPE}`, data: encoded(texts) } };
+}
+
+function isIpAddress(host: string): boolean {
+  return host.includes(":") || /^\d+(\.\d+){3}$/.test(host);
 }
 
 function timeText(ms: number): string {

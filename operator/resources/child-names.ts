@@ -13,6 +13,8 @@ export type CertificateRole = Role | "operator";
 
 export const PORTS = {
   client: 6379,
+  /** For clients outside Kubernetes. Nodes listen on it only with `spec.service.announce`. */
+  external: 9224,
   peer: 9222,
   nodeHttp: 9223,
   manager: 9230,
@@ -28,6 +30,8 @@ export const PORTS = {
 export const CLUSTER_LABEL = "pika.io/cluster";
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
 export const ZONE_LABEL = "pika.io/zone";
+/** On the Service of a single node: the name of its pod. */
+export const NODE_LABEL = "pika.io/node";
 /** On a restore's Job and pod: the name of its PikaTable. */
 export const TABLE_LABEL = "pika.io/table";
 /** On the pods of the archiver and of restores: a hash of the store's credentials, so that new ones restart the pod. */

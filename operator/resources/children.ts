@@ -4,6 +4,8 @@ import type { Role } from "./child-names.ts";
 import { type ClusterBlueprint, etcdIsManaged, type PlannedChild } from "./cluster-blueprint.ts";
 import { managerConfig, type SecretChoice, secrets } from "./configuration.ts";
 import { disruptionBudgets, networkPolicies, serviceAccounts, services } from "./network.ts";
+import { nodeServices } from "./node-services.ts";
+import type { NodePlace } from "./node-spread.ts";
 import { etcdSet, managerSet, nodeSet, type SetChoice } from "./stateful-sets.ts";
 
 /** What of the objects depends on more than the blueprint. */
@@ -14,6 +16,8 @@ export interface ChildChoices {
   readonly manager: SetChoice;
   /** By zone, "" where there are none; empty while there shall be no nodes yet. */
   readonly nodes: ReadonlyMap<string, SetChoice>;
+  /** The nodes that have a Service of their own. Absent: none. */
+  readonly announced?: readonly NodePlace[];
   readonly memberCounts: Readonly<Record<Role, number>>;
   /** Whether every slot has another replica in sync. */
   readonly mayLoseNode: boolean;
@@ -30,5 +34,6 @@ export function clusterChildren(blueprint: ClusterBlueprint, choices: ChildChoic
     ...(etcdIsManaged(blueprint) ? [etcdSet(blueprint, choices.etcd)] : []),
     managerSet(blueprint, choices.manager),
     ...[...choices.nodes].map(([zone, choice]) => nodeSet(blueprint, zone, choice)),
+    ...nodeServices(blueprint, choices.announced ?? []),
   ];
 }

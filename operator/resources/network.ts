@@ -42,6 +42,7 @@ function clientService(blueprint: ClusterBlueprint): PlannedChild {
   const { name, spec } = blueprint;
   const { type, annotations, externalTrafficPolicy } = spec.service;
   const metadata = childMetadata(blueprint, name, labelsOf(name));
+  const targetPort = blueprint.isServiceExternal ? PORTS.external : PORTS.client;
   return {
     resource: SERVICES,
     object: {
@@ -49,7 +50,7 @@ function clientService(blueprint: ClusterBlueprint): PlannedChild {
       spec: {
         type,
         selector: selectorOf(name, "node"),
-        ports: servicePorts([CLIENT_PORT]),
+        ports: servicePorts([CLIENT_PORT]).map((port) => ({ ...port, targetPort })),
         ...(externalTrafficPolicy && type !== "ClusterIP" ? { externalTrafficPolicy } : {}),
       },
     },
@@ -153,7 +154,8 @@ function ingressOf(blueprint: ClusterBlueprint, role: Role | "archiver"): Fields
       const named = spec.networkPolicy.clients;
       const clients = named && blueprint.hasRestores ? [...named, pods("restore")] : named;
       const mayConnect = clients?.length === 0 ? [] : [allow(PORTS.client, clients)];
-      return [...mayConnect, allow(PORTS.peer, [pods("node"), ...archiver]), allow(PORTS.nodeHttp)];
+      const external = spec.service.announce && named?.length !== 0 ? [allow(PORTS.external, named)] : [];
+      return [...mayConnect, ...external, allow(PORTS.peer, [pods("node"), ...archiver]), allow(PORTS.nodeHttp)];
     }
     case "manager":
       return [

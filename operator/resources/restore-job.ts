@@ -75,7 +75,10 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
     "target-cert-file": certificate && `${CERTIFICATE_FOLDER}/tls.crt`,
     "target-key-file": certificate && `${CERTIFICATE_FOLDER}/tls.key`,
   };
-  const host = `${place.name}.${place.namespace}.svc.${place.clusterDomain}`;
+  // The Service that faces outside tells external addresses, which a pod may be unable to reach.
+  const { type, announce } = place.spec.service;
+  const service = announce && type !== "ClusterIP" ? nameOf(place.name, "node") : place.name;
+  const host = `${service}.${place.namespace}.svc.${place.clusterDomain}`;
   const target = `${tls ? "rediss" : "redis"}://${tableName}${password ? "" : ":any"}@${host}:${PORTS.client}`;
   const mounts: PodParts["mounts"][number][] = [{ name: "scratch", mountPath: SCRATCH_FOLDER }];
   const volumes = [scratchVolume(restore)];

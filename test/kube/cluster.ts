@@ -190,6 +190,8 @@ export class Cluster {
       mode: "nftables",
       hostnameOverride: "n1",
       clusterCIDR: POD_RANGE,
+      // One kube-proxy serves all three nodes.
+      nodePortAddresses: NODES.map(({ address }) => `${address}/32`),
       conntrack: { maxPerCore: 0, tcpEstablishedTimeout: "0s", tcpCloseWaitTimeout: "0s" },
     };
     writeFileSync(join(this.#folder, "proxy.yaml"), stringify(proxy));

@@ -3,8 +3,11 @@
 import { z } from "zod";
 import { conditions, dateTime, slotCounts, usageTime } from "./conditions.ts";
 import { listMap } from "./fields.ts";
+import { monitoringStatus } from "./monitoring.ts";
 
 export const MAX_ZONES = 16;
+/** While zones are replaced, a cluster has up to twice its nodes. */
+export const MAX_EXTERNAL_ADDRESSES = 512;
 
 const zoneStatus = z.strictObject({
   name: z.string().max(63).describe("Name of the zone."),
@@ -96,6 +99,18 @@ export const clusterStatus = z
       })
       .optional()
       .describe("Whether the StorageClasses can still be changed."),
+    externalAddresses: z
+      .array(
+        z.strictObject({
+          node: z.string().max(253).describe("Name of the node's pod and Service."),
+          host: z.string().max(253).describe("Host name or IP address."),
+          port: z.int().min(0).max(65_535).describe("Port of the load balancer, or the node port."),
+        }),
+      )
+      .max(MAX_EXTERNAL_ADDRESSES)
+      .meta(listMap("node"))
+      .optional()
+      .describe("The addresses that clients outside Kubernetes are told, for spec.service.announce."),
     tls: z
       .strictObject({
         notAfter: z.iso
@@ -139,6 +154,7 @@ export const clusterStatus = z
       })
       .optional()
       .describe("What the archive can restore. `pika backup list` shows it for each table."),
+    monitoring: monitoringStatus.optional(),
     conditions: conditions.optional(),
   })
   .describe("The state that the operator last observed.");

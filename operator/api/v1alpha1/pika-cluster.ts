@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
+import { announceSpec } from "./announce.ts";
 import { backupSpec } from "./backup.ts";
 import { CLIENT_CERTIFICATES_NEED_TLS, CLUSTER_SPEC_RULES, ETCD_RULES, TLS_RULES } from "./cluster-rules.ts";
 import {
@@ -19,6 +20,7 @@ import {
   withRules,
 } from "./fields.ts";
 import { inheritedMetadata } from "./inherited-metadata.ts";
+import { monitoringSpec } from "./monitoring.ts";
 import { podTemplate } from "./pod-template.ts";
 
 /** Of each etcd member's volume, also where a spec says nothing of etcd. */
@@ -188,12 +190,9 @@ const service = z
     type: z.enum(["ClusterIP", "NodePort", "LoadBalancer"]).default("ClusterIP").describe("Type of the Service."),
     annotations: boundedMap(z.string().max(4096), 64).optional().describe("Annotations of the Service."),
     externalTrafficPolicy: z.enum(["Cluster", "Local"]).optional().describe("As in a Kubernetes Service."),
-    announce: z
-      .record(z.string().max(64), z.unknown())
-      .optional()
-      .describe("Not supported yet. How nodes announce their addresses to clients outside Kubernetes."),
+    announce: announceSpec.optional(),
   })
-  .describe("The Service that clients connect to.");
+  .describe("The Services that clients connect to.");
 
 const placement = z
   .strictObject({
@@ -260,24 +259,10 @@ const networkPolicy = z
       .meta(ATOMIC_LIST)
       .optional()
       .describe(
-        "NetworkPolicy peers that may connect to the client port. If unset, everybody may connect. An empty list allows nobody.",
+        "NetworkPolicy peers that may connect to the client ports. If unset, everybody may connect. An empty list allows nobody.",
       ),
   })
   .describe("Who may reach the pods.");
-
-const monitoring = z
-  .strictObject({
-    serviceMonitor: z
-      .boolean()
-      .default(false)
-      .describe("Not supported yet. Use the chart value monitoring.podMonitor."),
-    prometheusRule: z
-      .boolean()
-      .default(false)
-      .describe("Not supported yet. Use the chart value monitoring.prometheusRule."),
-    dashboard: z.boolean().default(false).describe("Not supported yet. Use the chart value monitoring.dashboard."),
-  })
-  .describe("Objects for the Prometheus operator and Grafana.");
 
 /** `spec` of a PikaCluster. */
 export const clusterSpec = z
@@ -329,7 +314,7 @@ export const clusterSpec = z
     backup: backupSpec.optional(),
     update: update.prefault({}),
     networkPolicy: networkPolicy.prefault({}),
-    monitoring: monitoring.prefault({}),
+    monitoring: monitoringSpec.prefault({}),
     progressDeadlineSeconds: z
       .int()
       .min(10)

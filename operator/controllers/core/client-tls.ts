@@ -14,6 +14,7 @@ import type { PlannedChild } from "../../resources/cluster-blueprint.ts";
 import type { GoodCertificate } from "./client-certificate-facts.ts";
 import type { ClusterObservation, ClusterStatus } from "./cluster-observation.ts";
 import { makeCondition } from "./conditions.ts";
+import { listNames } from "./name-list.ts";
 import { podsOf, setsOf } from "./node-sets.ts";
 import { type Unfinished, waitFor } from "./task.ts";
 
@@ -159,6 +160,14 @@ export function judgeClientCertificate(observation: ClusterObservation): Conditi
       ? `put a new one into Secret ${spec.tls.secretRef.name}`
       : `kubectl describe certificate ${issuedCertificateName(live.metadata.name ?? "")} says why cert-manager has not renewed it`;
     return risk(reason, `the certificate for clients ${verb} at ${timeText(untilMs)}: ${remedy}`);
+  }
+  const { uncertifiedHosts = [] } = observation;
+  if (uncertifiedHosts.length > 0) {
+    const remedy = spec.tls.secretRef
+      ? `add them to Secret ${spec.tls.secretRef.name}`
+      : "cert-manager is asked to add them";
+    const hosts = `the external hosts ${listNames(uncertifiedHosts)}`;
+    return risk("CertificateNameMismatch", `the certificate for clients is not valid for ${hosts}: ${remedy}`);
   }
   if (certificate.host !== undefined) return [];
   const service = `${live.metadata.name}.${live.metadata.namespace}.svc`;

@@ -3,7 +3,13 @@
  * Immutable; objects are those of the caches.
  */
 
-import type { V1PersistentVolumeClaim, V1PodSpec, V1PodStatus, V1StatefulSet } from "@kubernetes/client-node";
+import type {
+  V1PersistentVolumeClaim,
+  V1PodSpec,
+  V1PodStatus,
+  V1Service,
+  V1StatefulSet,
+} from "@kubernetes/client-node";
 import type { z } from "zod";
 import type { NamedBackupsReply } from "../../../node/meta/backup-api.ts";
 import type { MachineZones } from "../../../node/meta/machines-api.ts";
@@ -30,6 +36,7 @@ export interface LiveCluster extends KubeObject {
 
 type Typed<T> = KubeObject & Omit<Wire<T>, "metadata">;
 export type StatefulSet = Typed<V1StatefulSet>;
+export type Service = Typed<V1Service>;
 export type Claim = Typed<V1PersistentVolumeClaim>;
 
 /** Of a pod what is decided from: the rest would be most of what a cache holds. `trimPod` leaves just this. */
@@ -41,7 +48,7 @@ export interface Pod extends KubeObject {
   };
   readonly status?: { readonly [F in (typeof POD_STATUS)[number]]?: Wire<V1PodStatus>[F] };
 }
-const POD_STATUS = ["phase", "conditions", "containerStatuses", "initContainerStatuses"] as const;
+const POD_STATUS = ["phase", "hostIP", "conditions", "containerStatuses", "initContainerStatuses"] as const;
 
 export function trimPod({ spec, status, ...pod }: Pod): Pod {
   return {
@@ -134,6 +141,14 @@ export interface ClusterObservation {
   readonly hasRestores?: boolean;
   /** The zone labels of the machines that nodes run on (machine-zones.ts). */
   readonly machineZones?: MachineZones | undefined;
+  /** The cluster's Services. This and the next three are observed only with `spec.service.announce`. */
+  readonly services?: readonly Service[];
+  /** The external addresses of machines, undefined for one that cannot be read now. Absent if the operator reads no Nodes. */
+  readonly machineAddresses?: ReadonlyMap<string, readonly string[] | undefined> | undefined;
+  /** The tables without a password. */
+  readonly openTables?: readonly string[] | undefined;
+  /** The external hosts that the nodes' certificate is not valid for. */
+  readonly uncertifiedHosts?: readonly string[] | undefined;
   /** Why Kubernetes makes no pod of a StatefulSet that lacks one, by its name. */
   readonly refusals?: ReadonlyMap<string, string>;
   /** Milliseconds since 1970. */

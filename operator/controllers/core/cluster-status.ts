@@ -11,9 +11,12 @@ import { clientsStatusOf, findClientTlsFault, judgeClientCertificate } from "./c
 import { type ClusterObservation, type ClusterStatus, lastSyncMs, type Pod } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
 import { countEngines, engineConditions } from "./engine-status.ts";
+import { externalConditions, externalPartOf } from "./external-status.ts";
 import { failoverConditions, judgeAvailable } from "./failover-conditions.ts";
 import { judgeMemory } from "./judge-memory.ts";
 import { judgeRebuild } from "./metadata-rebuild.ts";
+import { type MonitoringFacts, monitoringConditions, monitoringPartOf } from "./monitoring-status.ts";
+import { listNames } from "./name-list.ts";
 import { memberNamed } from "./node-places.ts";
 import { isReady, podsOf } from "./node-sets.ts";
 import { judgeOrphans } from "./orphaned-tables.ts";
@@ -40,6 +43,7 @@ export interface StatusInput {
   /** What decides `Ready`. */
   readonly unfinished: Unfinished | undefined;
   readonly archiver?: ArchiverFacts | undefined;
+  readonly monitoring?: MonitoringFacts | undefined;
 }
 
 /** Every move changes the epoch and the count of moving slots, so during moves these are written only with other news. */
@@ -70,8 +74,10 @@ function describeCluster(input: StatusInput): ClusterStatus {
     ...about,
     ...usageOf(observation),
     volumes: volumesStatusOf(observation),
+    ...externalPartOf(observation),
     ...tlsPart(input),
     ...backupPartOf(observation),
+    ...monitoringPartOf(input.monitoring),
     conditions: progressConditions(progressOf(input), [
       ...aspects(input),
       ...failoverConditions(observation),
@@ -81,7 +87,9 @@ function describeCluster(input: StatusInput): ClusterStatus {
       ...judgeOrphans(observation),
       ...doubtOfCluster(observation),
       ...judgeClientCertificate(observation),
+      ...externalConditions(observation, plan.spread?.spread),
       ...backupConditions(observation, input.archiver),
+      ...monitoringConditions(input.monitoring),
     ]),
   };
 }
@@ -341,11 +349,4 @@ function judgeSizes(observation: ClusterObservation, { clusterId, spread }: Clus
     reason: "Resized",
     message: "no volume is smaller than the spec says",
   });
-}
-
-const MAX_NAMES = 5;
-
-function listNames(names: readonly string[]): string {
-  const shown = names.slice(0, MAX_NAMES).join(", ");
-  return names.length > MAX_NAMES ? `${shown} and ${names.length - MAX_NAMES} more` : shown;
 }

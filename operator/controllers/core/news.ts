@@ -9,6 +9,7 @@ import { MAJORITY_LOST } from "./conditions.ts";
 import { ENGINE_BLOCKED } from "./engine-status.ts";
 import { INCIDENT_CONDITIONS } from "./failover-conditions.ts";
 import { REBUILD_ALLOWED } from "./metadata-rebuild.ts";
+import { MONITORING_APPLIED } from "./monitoring-status.ts";
 import { TABLES_ORPHANED } from "./orphaned-tables.ts";
 import { ENGINE_APPLIED } from "./plan-engine.ts";
 import { ACCESS_AT_RISK, FIELDS_REFUSED, QUOTA_REACHED } from "./table-conditions.ts";
@@ -141,9 +142,10 @@ export function newsOfCluster(before: ToldCluster | undefined, after: ToldCluste
     const [told, lines = []] = [before, after].map((status) => find(status, type)?.message.split("\n"));
     for (const line of lines) if (!told?.includes(line)) add(type, line, "Warning");
   }
-  const spread = find(after, "ReplicasSpread");
-  if (spread?.status === "False" && spread.reason !== find(before, "ReplicasSpread")?.reason)
-    add(spread.reason, spread.message, "Warning");
+  for (const type of ["ReplicasSpread", MONITORING_APPLIED]) {
+    const is = find(after, type);
+    if (is?.status === "False" && is.reason !== find(before, type)?.reason) add(is.reason, is.message, "Warning");
+  }
   const level = find(after, "FailoverEnabled");
   // A new cluster passes through level 1, too, before it leads any slot.
   const hasRisen = Number(after.featureLevel) > Number(before?.featureLevel || Number.NaN);

@@ -3,7 +3,7 @@
 import { loginOf } from "../../../node/meta/table-users.ts";
 import { bindingEntries } from "../../api/v1alpha1/binding.ts";
 import { previousKeyOf, type SecretKeyRef } from "../../api/v1alpha1/passwords.ts";
-import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
+import { storedClusterSpec } from "../../api/v1alpha1/stored-spec.ts";
 import { bindingSecret, type SecretTexts } from "../../resources/certificates.ts";
 import { listOwnSecrets, PORTS, secretNames } from "../../resources/child-names.ts";
 import type { PlannedChild } from "../../resources/cluster-blueprint.ts";
@@ -70,7 +70,7 @@ function guardOf({
   cluster,
 }: TableObservation): (name: string, ref: SecretKeyRef | undefined) => string | undefined {
   const own = listOwnSecrets(spec.clusterRef.name);
-  const { auth, etcd, tls, backup } = clusterSpec.safeParse(cluster?.spec).data ?? {};
+  const { auth, etcd, tls, backup } = storedClusterSpec.safeParse(cluster?.spec).data ?? {};
   const named = [
     etcd?.external?.authSecretRef,
     etcd?.external?.tlsSecretRef,

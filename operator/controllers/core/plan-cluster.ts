@@ -29,6 +29,8 @@ import { type Claim, type ClusterObservation, weakSlots } from "./cluster-observ
 import { diagnosePods } from "./diagnose-pods.ts";
 import { findEngineWait } from "./engine-status.ts";
 import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
+import { isServiceExternal, listAnnounced, planExternalAccess } from "./external-addresses.ts";
+import { judgeExternalAccess } from "./external-status.ts";
 import { identify, isBootstrapped } from "./identity.ts";
 import { judgeRebuild } from "./metadata-rebuild.ts";
 import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "./node-sets.ts";
@@ -142,7 +144,7 @@ export function planCluster(input: PlanInput): ClusterPlan {
   if (!isSound) return { ...nothing, certificates, children: [...forClients, ...planned.filter(isUpkeep)] };
   const unbound = planUnbound(observation);
   outcomes.push({ task: "secrets", result: certificates.result }, { task: "storage class", result: unbound.result });
-  const desired = planDesired(input, clusterId);
+  const desired = planDesired(input, clusterId, spread);
   const removals = planClaimRemovals(observation, clusterId);
   outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals }));
   // Pods start with certificates, and what etcd's are renewed for is told by what its Secret has.
@@ -195,6 +197,7 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     isBootstrapped: isBootstrapped(observation, clusterId),
     isRebuilding: judgeRebuild(observation, settings)?.status === "True",
     hasRestores: observation.hasRestores,
+    isServiceExternal: isServiceExternal(observation),
     version,
     image: spec.image || images.pika,
     etcdImage: spec.etcd?.managed?.image || images.etcd,
@@ -252,6 +255,7 @@ function planChildren(
     etcd: choose("etcd"),
     manager: choose("manager"),
     nodes: nodeChoices(observation, plan, openSets),
+    announced: listAnnounced(observation, plan.spread),
     memberCounts,
     mayLoseNode: mayLoseNode(observation),
   });
@@ -266,6 +270,7 @@ function mayLoseNode({ live, manager }: ClusterObservation): boolean {
 function planDesired(
   { observation, settings, hashPassword }: PlanInput,
   clusterId: string,
+  { spread }: SpreadPlan,
 ): PutClusterRequest | undefined {
   const { live, spec, manager } = observation;
   if (manager.kind === "Away") return undefined;
@@ -277,6 +282,7 @@ function planDesired(
   // A manager that drops these fields would be told again and again.
   const newer = (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? levelTwoFields(spec) : {};
   const backup = (manager.status.maxFeatureLevel ?? 1) >= BACKUP_LEVEL ? spec.backup : undefined;
+  const external = planExternalAccess(observation, spread);
   const wanted = {
     nodes: spec.nodes.replicas,
     adminPasswordHashes: passwords.map((password) => hashPassword(password)),
@@ -285,6 +291,7 @@ function planDesired(
     ...newer,
     ...(backup && { backup: { ...dropAbsent({ tables: backup.tables }), expectsHeld: true as const } }),
     ...(observation.machineZones && { machineZones: observation.machineZones }),
+    ...(external && { external }),
   };
   const known = manager.cluster;
   if (known.clusterId !== clusterId) return undefined;
@@ -297,6 +304,7 @@ function planDesired(
     isSameData(known.spec.placement, wanted.placement) &&
     isSameData(known.spec.backup, wanted.backup) &&
     isSameData(known.spec.machineZones, wanted.machineZones) &&
+    isSameData(known.spec.external, wanted.external) &&
     isSameData(known.spec.adminPasswordHashes, wanted.adminPasswordHashes) &&
     isSameData(known.spec.nodeConfig ?? {}, wanted.nodeConfig);
   return isKnown ? undefined : { owner, generation, adopt: known.clusterId, spec: wanted };
@@ -338,6 +346,7 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
     ["scale in", judgeScaleIn(judged)],
     ["slots", judgeSlots(observation)],
     ["client certificate", findClientTlsFault(observation) ?? COMPLETE],
+    ["external access", judgeExternalAccess(observation, judged.spread.spread)],
     ["feature level", judgeLevel(observation)],
   ];
   return results.map(([task, result]) => ({ task, result }));

@@ -8,8 +8,8 @@ import {
 } from "../../api/v1alpha1/consistency.ts";
 import { minInSyncOf } from "../../api/v1alpha1/failover.ts";
 import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";
-import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
 import { tablePlacementOf } from "../../api/v1alpha1/placement.ts";
+import { storedClusterSpec } from "../../api/v1alpha1/stored-spec.ts";
 import type { TableFeatures } from "../../api/v1alpha1/table-features.ts";
 import { canonicalJson } from "../../kube/core/intent.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
@@ -130,7 +130,7 @@ function judgeLevel(observation: TableObservation, features: TableFeatures): Unf
   const later = findFieldAbove(Number(cluster?.status?.featureLevel ?? 1), spec);
   if (later === undefined) return undefined;
   const { field, level } = later;
-  const held = findHeldBelow(level, clusterSpec.safeParse(cluster?.spec).data?.featureLevel ?? "");
+  const held = findHeldBelow(level, storedClusterSpec.safeParse(cluster?.spec).data?.featureLevel ?? "");
   if (held !== undefined) return fail("NotSupported", `spec.${field}: ${held}`);
   const isAccepted = manager.kind === "Leads" && (manager.acceptedLevel ?? 1) >= level;
   return isAccepted ? undefined : waitForLevel(`spec.${field}`, level);
@@ -181,7 +181,7 @@ function findBar(observation: TableObservation): Unfinished | undefined {
 }
 
 function findCapacityFault({ spec, cluster }: TableObservation): Unfinished | undefined {
-  const parsed = clusterSpec.safeParse(cluster?.spec);
+  const parsed = storedClusterSpec.safeParse(cluster?.spec);
   const nodes = parsed.success ? parsed.data.nodes.replicas : undefined;
   if (nodes !== undefined && (spec.replicas ?? 1) > nodes) {
     const message = `spec.replicas is ${spec.replicas}; the cluster has ${nodes} nodes, one replica each at most`;

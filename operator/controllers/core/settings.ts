@@ -10,6 +10,8 @@ export interface OperatorSettings {
   readonly clusterDomain: string;
   /** Whether pods leave their user and groups to the platform. */
   readonly omitsUserIds?: boolean | undefined;
+  /** The start of each alert's `runbook_url`. */
+  readonly runbookBaseUrl?: string | undefined;
   /** The options that `spec.nodes.config` may have, and those that are the operator's own. */
   readonly nodeOptions: OptionTable;
 }

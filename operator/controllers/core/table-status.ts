@@ -3,7 +3,7 @@
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import { findCrowding, findSoleLeader } from "../../api/v1alpha1/crowding.ts";
 import { findFragility } from "../../api/v1alpha1/failover.ts";
-import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
+import { storedClusterSpec } from "../../api/v1alpha1/stored-spec.ts";
 import { type Condition, isWritten } from "../../kube/core/status-change.ts";
 import { PORTS } from "../../resources/child-names.ts";
 import { judgePlaced } from "./balance.ts";
@@ -24,7 +24,7 @@ const DEADLINE_MS = 600_000;
 
 /** A table has no deadline of its own: its cluster's. Suspended it waits for as long as somebody wants. */
 export function tableDeadlineMs(cluster: LiveCluster | undefined): number {
-  const parsed = clusterSpec.safeParse(cluster?.spec);
+  const parsed = storedClusterSpec.safeParse(cluster?.spec);
   if (!parsed.success) return DEADLINE_MS;
   return parsed.data.suspend ? Number.POSITIVE_INFINITY : parsed.data.progressDeadlineSeconds * 1000;
 }

@@ -18,6 +18,7 @@ export type TaskName =
   | "scale in"
   | "slots"
   | "client certificate"
+  | "external access"
   | "feature level";
 
 export type TaskResult =

@@ -1,19 +1,23 @@
 /**
- * What of a PikaCluster cannot be done: what this release does not do is `NotSupported` with the field, a version that the
+ * What of a PikaCluster cannot be done: what its version or feature level lacks is `NotSupported` with the field, a version that the
  * operator cannot know is `UnsupportedVersion`, a wrong option is `InvalidSpec`, a Secret that is missing or malformed is
  * waited for. Pure.
  */
 
+import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/external-access.ts";
+import { ANNOUNCE_FIELD, ANNOUNCE_SINCE } from "../../api/v1alpha1/announce.ts";
 import { CLIENT_CERTIFICATES_SINCE, hasCertificateSource } from "../../api/v1alpha1/client-tls.ts";
+import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";
+import { findLevelFaults } from "../../api/v1alpha1/level-faults.ts";
 import { addedOptions, findConfigFault } from "../../api/v1alpha1/node-config.ts";
 import { findPasswordFault } from "../../api/v1alpha1/secret.ts";
 import { ENGINE_FIELD, ENGINE_SINCE } from "../../api/v1alpha1/storage-engines.ts";
-import { findUnbuiltOfCluster } from "../../api/v1alpha1/unbuilt.ts";
 import { secretNames } from "../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../resources/configuration.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
 import { findClientTlsBlocker } from "./client-tls.ts";
 import type { ClusterObservation, ClusterSpec, UserSecret } from "./cluster-observation.ts";
+import { findSpecFault } from "./external-addresses.ts";
 import { findPemFault } from "./pem-fault.ts";
 import { findVersionFault, hasSince, releaseOf } from "./release.ts";
 import type { OperatorSettings } from "./settings.ts";
@@ -25,11 +29,12 @@ export function validateCluster(observation: ClusterObservation, settings: Opera
     findUnsupported(spec) ??
     findTlsTooNew(observation, settings) ??
     findClientCertificatesTooNew(observation, settings) ??
-    findEngineTooNew(observation, settings);
+    findEngineTooNew(observation, settings) ??
+    findAnnounceTooNew(observation, settings);
   if (refused) return fail("NotSupported", refused);
   const tooNew = findVersionFault(observation, settings);
   if (tooNew) return fail("UnsupportedVersion", tooNew);
-  const wrong = findWrongOption(observation, settings);
+  const wrong = findWrongOption(observation, settings) ?? findSpecFault(observation);
   if (wrong) return fail("InvalidSpec", wrong);
   if (spec.tls.mode !== "Disabled" && !hasCertificateSource(spec.tls)) {
     return fail(
@@ -65,13 +70,20 @@ function findEngineTooNew(observation: ClusterObservation, settings: OperatorSet
   return `spec.${ENGINE_FIELD}: the choice of an engine came with version ${ENGINE_SINCE}, and nodes of ${version} have only LevelDB: set spec.version, or leave it out`;
 }
 
-function findUnsupported(spec: ClusterSpec): string | undefined {
-  const [unbuilt] = findUnbuiltOfCluster(spec);
-  if (unbuilt) return `spec.${unbuilt.path.join(".")}: ${unbuilt.reason}`;
-  const { serviceMonitor, prometheusRule, dashboard } = spec.monitoring;
-  if (serviceMonitor || prometheusRule || dashboard) {
-    return "spec.monitoring: this release creates no Prometheus objects; the chart provides them for all clusters";
+function findAnnounceTooNew(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
+  const { service, featureLevel } = observation.spec;
+  if (!service.announce) return undefined;
+  if (!hasSince(observation, settings, ANNOUNCE_SINCE)) {
+    const { version } = releaseOf(observation, settings);
+    return `${ANNOUNCE_FIELD} came with version ${ANNOUNCE_SINCE}, and nodes of ${version} have no external addresses: set spec.version, or leave it out`;
   }
+  const held = findHeldBelow(EXTERNAL_ACCESS_LEVEL, featureLevel);
+  return held && `${ANNOUNCE_FIELD}: ${held}`;
+}
+
+function findUnsupported(spec: ClusterSpec): string | undefined {
+  const [held] = findLevelFaults(spec);
+  if (held) return `spec.${held.field}: ${held.reason}`;
   return undefined;
 }
 

@@ -14,6 +14,7 @@ export interface ConditionMeaning {
 export const READY_REASONS: Readonly<Record<string, string>> = {
   Ready: "True. The object matches its spec, every slot has a leader, and every follower is in sync.",
   Suspended: "True. `spec.suspend` is set and no pods run. The data is kept.",
+  AddressPending: "A node has no external address yet, because its Service is missing or its pod is not running.",
   AdoptionMismatch: "Existing volumes or metadata belong to another cluster, or do not fit this spec.",
   Applying: "The managers or a node have not applied the current spec, options or passwords yet.",
   BackupFailed: "A PikaBackup could not be taken, or is no longer in the archive. Create another one.",
@@ -42,12 +43,13 @@ export const READY_REASONS: Readonly<Record<string, string>> = {
   Immutable: "A field that cannot change differs from the existing table or volumes.",
   InsufficientCapacity: "The table needs more nodes, zones or disk space than the cluster has.",
   InvalidSpec: "A field has a value that the operator or Kubernetes refuses.",
+  LoadBalancerPending: "The load balancer of a node's Service has no address yet. Other nodes forward for that node.",
   MajorityLost: "Slots of a consistent table have no majority of their replicas, and are not served.",
   ManagerUnavailable: "No manager leads, or the operator cannot reach the leader. Nodes keep serving.",
   MetadataLost: "etcd is empty although the cluster had metadata.",
   MoveBlocked: "A move that the table needs has failed, was cancelled or waits for a node.",
   Moving: "The table is served, and its replicas are moving to satisfy `placement` or `leaders: Together`.",
-  NotSupported: "The spec uses a feature that this release or the held feature level does not have.",
+  NotSupported: "The spec uses a feature that the cluster's version or the held feature level does not have.",
   Outdated: "The managers know a newer generation of the spec than the operator sees.",
   DataDamaged: "A node has found damaged data that no other replica can replace, so commands that need them fail.",
   PeerUnreachable: "For 90 s a node has had no link to a node that leads slots, so commands forwarded there fail.",
@@ -186,6 +188,21 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
       CertificateNotReady: "False. cert-manager has not issued the Certificate. Nodes keep the last good certificate.",
       CertManagerMissing: "False. cert-manager's CRD is not installed.",
       Forbidden: "False. The operator may not manage Certificates. See the chart value `rbac.certManager`.",
+    },
+  },
+  MonitoringApplied: {
+    on: "PikaCluster",
+    meaning:
+      "Whether the objects of [`spec.monitoring`](../operations/monitoring.md#for-one-cluster) exist. Present only with that field, and does not affect `Ready`.",
+    reasons: {
+      Applied: "True. The message names the objects.",
+      DefinitionMissing: "False. A CRD of the Prometheus operator is not installed.",
+      Forbidden:
+        "False. The operator lacks a permission (chart value `rbac.monitoring`), or a quota or policy refused a write.",
+      FieldConflict: "False. An object of that name has another owner.",
+      InvalidSpec: "False. Kubernetes refuses an object. The message quotes it.",
+      Terminating: "False. An earlier object of that name is still being deleted.",
+      Failed: "False. A request failed, and the operator retries.",
     },
   },
   BackupHealthy: {
@@ -349,7 +366,7 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
     reasons: {
       CertificateExpiring: "It expires within 14 days and within the last quarter of its lifetime.",
       CertificateExpired: "It has expired.",
-      CertificateNameMismatch: "It is valid for no name of the Service.",
+      CertificateNameMismatch: "It is valid for no name of the Service, or not for an announced external host.",
     },
   },
   FieldsRefused: {
@@ -364,9 +381,26 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
     },
   },
   AccessAtRisk: {
-    on: "PikaTable",
-    meaning: "Present while clients can avoid the rules of the table's users. It does not affect `Ready`.",
-    reasons: { NoTablePassword: "The table has no password, so anybody can log in as the table with all rights." },
+    on: "both",
+    meaning:
+      "Present while a missing password lets in more clients than the spec suggests. It does not affect `Ready`.",
+    reasons: {
+      NoTablePassword: "The table has users but no password, so anybody can log in as the table with all rights.",
+      ExposedWithoutPassword: "The cluster has `service.announce`, and the tables in the message have no password.",
+    },
+  },
+  AddressesAnnounced: {
+    on: "PikaCluster",
+    meaning:
+      "Whether every node has an address for [clients outside Kubernetes](../operations/external-access.md). Present only with `service.announce`.",
+    reasons: {
+      Announced: "True. `status.externalAddresses` lists the addresses, and all nodes know them.",
+      LoadBalancerPending: "False. A node's load balancer has no address yet.",
+      AddressPending: "False. A node's Service is missing, or its pod does not run on a machine yet.",
+      Applying: "False. The managers or a node do not have the current addresses yet.",
+      WaitingForFeatureLevel: "False. The Services exist, and their addresses are announced from feature level 3 on.",
+      BlockedByNetworkPolicy: "False. `networkPolicy.clients` has no `ipBlock`. This does not affect `Ready`.",
+    },
   },
   QuotaReached: {
     on: "PikaTable",

@@ -45,8 +45,7 @@ export function resourcesText(): string {
   });
   return `# Resource fields
 ${GENERATED_NOTE} \`kubectl explain pikacluster.spec\` shows the same descriptions.
-A required field is required only if its parent is set. The schema also has fields for features that are not built:
-a spec that uses one is refused with the reason \`NotSupported\` ([known issues](../open-points.md#not-built)).
+A required field is required only if its parent is set.
 
 ${[...definitions.map(resourceSection), ...shared].join("\n")}`;
 }

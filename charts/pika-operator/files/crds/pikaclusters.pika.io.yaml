@@ -847,7 +847,7 @@ spec:
                               maxLength: 253
                 service:
                   type: object
-                  description: The Service that clients connect to.
+                  description: The Services that clients connect to.
                   properties:
                     type:
                       type: string
@@ -872,8 +872,48 @@ spec:
                         - Local
                     announce:
                       type: object
-                      description: Not supported yet. How nodes announce their addresses to clients outside Kubernetes.
-                      x-kubernetes-preserve-unknown-fields: true
+                      description: Creates a Service for each node, so that cluster and Sentinel clients outside Kubernetes get addresses that they can reach. A change restarts no pod. Needs version 0.3.0 and feature level 3.
+                      x-kubernetes-validations:
+                        - rule: "!has(self.hostTemplate) || self.hostTemplate == '' || self.hostTemplate.matches('^([-a-z0-9.]|[{](pod|ordinal|zone|cluster|namespace|machine)[}])+$')"
+                          message: must be a host name without a port, in lower case, with the placeholders {pod}, {ordinal}, {zone}, {cluster}, {namespace}, {machine} only, such as {pod}.redis.example.com
+                          fieldPath: .hostTemplate
+                      properties:
+                        type:
+                          type: string
+                          description: Type of each node's Service. The operator refuses announce without it.
+                          enum:
+                            - LoadBalancer
+                            - NodePort
+                        hostTemplate:
+                          type: string
+                          description: Host name that a node announces, such as {pod}.redis.example.com. It may contain {pod}, {ordinal}, {zone}, {cluster}, {namespace} and, for NodePort, {machine}. If unset, a node announces the address of its load balancer or machine.
+                          maxLength: 253
+                        annotations:
+                          type: object
+                          description: Annotations of each node's Service, for example for external-dns. Values may contain the placeholders of hostTemplate, except {machine}.
+                          maxProperties: 64
+                          additionalProperties:
+                            type: string
+                            maxLength: 4096
+                        externalTrafficPolicy:
+                          type: string
+                          description: As in a Kubernetes Service. Local keeps the clients' source addresses.
+                          enum:
+                            - Cluster
+                            - Local
+                        loadBalancerClass:
+                          type: string
+                          description: As in a Kubernetes Service, where it cannot be changed. Only for LoadBalancer.
+                          minLength: 1
+                          maxLength: 317
+                        loadBalancerSourceRanges:
+                          type: array
+                          description: CIDR ranges that may connect to the load balancers. Only for LoadBalancer.
+                          maxItems: 64
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            maxLength: 64
                 placement:
                   type: object
                   description: When and how fast replicas move. Needs feature level 2.
@@ -1166,7 +1206,7 @@ spec:
                       default: true
                     clients:
                       type: array
-                      description: NetworkPolicy peers that may connect to the client port. If unset, everybody may connect. An empty list allows nobody.
+                      description: NetworkPolicy peers that may connect to the client ports. If unset, everybody may connect. An empty list allows nobody.
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
@@ -1178,16 +1218,27 @@ spec:
                   properties:
                     serviceMonitor:
                       type: boolean
-                      description: Not supported yet. Use the chart value monitoring.podMonitor.
+                      description: Creates a ServiceMonitor that scrapes the cluster's pods. Needs the Prometheus operator.
                       default: false
                     prometheusRule:
                       type: boolean
-                      description: Not supported yet. Use the chart value monitoring.prometheusRule.
+                      description: Creates a PrometheusRule with the alerts for this cluster. Needs the Prometheus operator.
                       default: false
                     dashboard:
                       type: boolean
-                      description: Not supported yet. Use the chart value monitoring.dashboard.
+                      description: Creates a ConfigMap with a Grafana dashboard for this cluster.
                       default: false
+                    labels:
+                      type: object
+                      description: Labels for these objects, for a Prometheus or Grafana that selects them by label.
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
+                          message: each key must be a name of at most 63 letters, digits, '-', '_' and '.', with an optional DNS prefix, such as example.com/team
+                      additionalProperties:
+                        type: string
+                        maxLength: 63
+                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                 progressDeadlineSeconds:
                   type: integer
                   description: Seconds without progress after which a change counts as stalled.
@@ -1411,6 +1462,33 @@ spec:
                           type: string
                           description: The StorageClass in use; absent for the default one.
                           maxLength: 253
+                externalAddresses:
+                  type: array
+                  description: The addresses that clients outside Kubernetes are told, for spec.service.announce.
+                  maxItems: 512
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - node
+                  items:
+                    type: object
+                    required:
+                      - node
+                      - host
+                      - port
+                    properties:
+                      node:
+                        type: string
+                        description: Name of the node's pod and Service.
+                        maxLength: 253
+                      host:
+                        type: string
+                        description: Host name or IP address.
+                        maxLength: 253
+                      port:
+                        type: integer
+                        description: Port of the load balancer, or the node port.
+                        minimum: 0
+                        maximum: 65535
                 tls:
                   type: object
                   description: The cluster's certificates.
@@ -1466,6 +1544,18 @@ spec:
                       format: date-time
                       description: Every archived slot has a base copy of this time or later.
                       pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+                monitoring:
+                  type: object
+                  description: The objects of the Prometheus operator that the operator maintains.
+                  properties:
+                    serviceMonitorName:
+                      type: string
+                      description: The ServiceMonitor of spec.monitoring.serviceMonitor.
+                      maxLength: 253
+                    prometheusRuleName:
+                      type: string
+                      description: The PrometheusRule of spec.monitoring.prometheusRule.
+                      maxLength: 253
                 conditions:
                   type: array
                   description: Conditions of the resource.

@@ -1,0 +1,27 @@
+/** The fields of a PikaCluster that its own `spec.featureLevel` rules out. Pure. */
+
+import type { z } from "zod";
+import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { failoverOf } from "./failover.ts";
+import { describeHeldLevel, isKnownLevel } from "./held-level.ts";
+import type { clusterSpec } from "./pika-cluster.ts";
+import { clusterPlacementOf } from "./placement.ts";
+
+export interface LevelFault {
+  /** Of `spec`. */
+  readonly field: string;
+  /** What is wrong, and what to do. */
+  readonly reason: string;
+}
+
+export const LEVEL_IS_HELD = describeHeldLevel(FAILOVER_LEVEL, "1");
+
+export function findLevelFaults(spec: z.infer<typeof clusterSpec>): LevelFault[] {
+  const { featureLevel } = spec;
+  if (featureLevel !== "" && !isKnownLevel(featureLevel)) {
+    const reason = `this release knows feature levels up to ${MAX_FEATURE_LEVEL}; leave it out, or hold one of them`;
+    return [{ field: "featureLevel", reason }];
+  }
+  const fields = featureLevel === "1" ? Object.keys({ ...clusterPlacementOf(spec), ...failoverOf(spec) }) : [];
+  return fields.map((field) => ({ field, reason: LEVEL_IS_HELD }));
+}
