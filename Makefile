@@ -107,8 +107,8 @@ build: install ## bundle the program and the console's page into dist/ for the i
 	npm run --silent build
 
 .PHONY: krew
-krew: build ## pack the kubectl plugin for this platform into dist/krew, with its krew manifest: URL=where the archive will be published
-	$(NODE) test/krew/write-krew.ts $(URL)
+krew: build ## pack the kubectl plugin and its krew manifest into dist/krew: URL=where you will publish the archives PLATFORMS="linux/amd64 darwin/arm64"
+	$(NODE) test/krew/write-krew.ts "$(URL)" $(PLATFORMS)
 
 .PHONY: install-yaml
 install-yaml: install ## render the chart to dist/install.yaml (needs helm, or make test-tools); IMAGE=… names another image

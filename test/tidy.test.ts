@@ -81,7 +81,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/runtime",
     "operator/resources",
   ],
-  "operator/cli": ["node/base", "node/meta", "operator/api", "operator/manager"],
+  "operator/cli": ["node/base", "node/meta", "node/resp", "operator/api", "operator/manager"],
   "operator/plugin": [
     "node/base",
     "node/meta",

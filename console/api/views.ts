@@ -115,7 +115,6 @@ export interface NodeView {
   readonly clients: number | null;
   readonly busyPercent: number | null;
   readonly memoryBytes: number | null;
-  readonly memoryLimitBytes: number | null;
   /** What its data take, and that plus what it may still write. */
   readonly diskBytes: number | null;
   readonly diskLimitBytes: number | null;
@@ -135,7 +134,7 @@ export interface TableRow {
   readonly opsPerSecond: number | null;
   readonly errorsPerSecond: number | null;
   readonly p99Ms: number | null;
-  /** Log entries that the slowest follower of any slot lacks. */
+  /** Log entries that the slowest follower of any slot lacks. Only a TableView has it. */
   readonly lagEntries: number | null;
   /** `bytes` over `quota.maxBytes`; null without that limit. */
   readonly quotaShare: number | null;
@@ -239,22 +238,22 @@ export interface SlowCommandView {
 }
 
 export interface KeyView {
+  /** Its first 256 bytes. `isCut` says that it has more. */
   readonly key: string;
+  readonly isCut: boolean;
   readonly database: number;
   readonly slot: number;
 }
 
 export interface HotKeyView extends KeyView {
-  /** An estimate from samples. */
+  /** Estimates from samples. `share` is of all uses of the table's keys, from 0 to 1. */
   readonly opsPerSecond: number;
+  readonly share: number;
 }
 
 export interface LargeKeyView extends KeyView {
   readonly type: string;
-  /** An estimate. */
   readonly bytes: number;
-  /** null for a string. */
-  readonly elements: number | null;
 }
 
 export interface TableView extends Frame {

@@ -1,0 +1,204 @@
+/**
+ * Previews and runs the console's actions, and writes the YAML for changes that it never makes itself.
+ * Invariants: nothing changes without a confirmation. A confirmation is valid once, for one session, and only while a new
+ * preview has no blocker and no effect that the confirmed one lacked.
+ */
+
+import { randomUUID } from "node:crypto";
+import type { Clock } from "../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import type { StatusReply } from "../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
+import { atEpoch } from "../../operator/cli/at-epoch.ts";
+import { formatCount } from "../../operator/cli/output.ts";
+import type { ManagerClient } from "../../operator/manager/api/client.ts";
+import type { Action, Manifest, ManifestChange, Outcome, Preview } from "../api/views.ts";
+import { type ResourceName, writeNodeCount, writeTableChange } from "./core/manifests.ts";
+import {
+  DRAIN_OWNER,
+  type Plan,
+  planBackup,
+  planCancel,
+  planDrain,
+  planHandOver,
+  planRebalance,
+  planUndoDrain,
+  planUndoHandOver,
+} from "./core/plans.ts";
+import type { Target } from "./core/snapshot.ts";
+import { adaptCommands, formatCommand } from "./core/wording.ts";
+import { Tickets } from "./tickets.ts";
+
+export const PREVIEW_LIFE_MS = 5 * 60_000;
+const MAX_PREVIEWS = 64;
+
+export interface ConsoleTarget extends Target {
+  /** The PikaTable of a table. Without it, or without an answer, the resource is taken to have the table's name. */
+  readonly findResource?: ((table: string) => Promise<ResourceName | undefined>) | undefined;
+}
+
+interface Prepared {
+  readonly plan: Plan;
+  /** Says what was done. */
+  readonly run: () => Promise<string>;
+}
+
+interface Offer {
+  readonly session: string;
+  readonly action: Action;
+  readonly effects: ReadonlySet<string>;
+}
+
+export class Actions {
+  readonly #target: ConsoleTarget;
+  readonly #isReadOnly: boolean;
+  readonly #managers: ManagerClient;
+  readonly #offers: Tickets<Offer>;
+
+  constructor(
+    options: { readonly target: ConsoleTarget; readonly isReadOnly: boolean },
+    deps: { readonly managers: ManagerClient; readonly clock: Clock },
+  ) {
+    this.#target = options.target;
+    this.#isReadOnly = options.isReadOnly;
+    this.#managers = deps.managers;
+    this.#offers = new Tickets({ limit: MAX_PREVIEWS, lifeMs: PREVIEW_LIFE_MS }, deps.clock);
+  }
+
+  /** @throws OperatingError of the managers. */
+  async preview(action: Action, session: string): Promise<Preview> {
+    const { plan } = await this.#prepare(action);
+    const adapt = (text: string) => adaptCommands(this.#target, text);
+    const isOffered = plan.blockers.length === 0 && !this.#isReadOnly;
+    return {
+      title: plan.title,
+      summary: plan.summary,
+      steps: plan.steps,
+      warnings: plan.warnings.map(adapt),
+      blockers: plan.blockers.map(adapt),
+      command: formatCommand(this.#target, plan.verb),
+      manifest: plan.manifest ?? null,
+      confirmation: isOffered ? this.#offers.issue({ session, action, effects: new Set(plan.effects) }) : null,
+    };
+  }
+
+  /** @throws OperatingError `ReadOnly`, `PreviewExpired`, `PreviewOutdated`, or that of the managers. */
+  async confirm(confirmation: string, session: string): Promise<Outcome> {
+    if (this.#isReadOnly)
+      throw new OperatingError("ReadOnly", "this console changes nothing: start it without --read-only");
+    const offer = this.#offers.redeem(confirmation);
+    if (offer?.session !== session)
+      throw new OperatingError("PreviewExpired", "this preview has expired or was used: preview the action again");
+    const { plan, run } = await this.#prepare(offer.action);
+    if (plan.blockers.length > 0 || !plan.effects.every((effect) => offer.effects.has(effect))) {
+      const text = "the cluster has changed since the preview, so nothing was done: preview the action again";
+      throw new OperatingError("PreviewOutdated", text);
+    }
+    try {
+      return { message: await run() };
+    } catch (error) {
+      if (codeOf(error) !== "ManagerUnavailable") throw error;
+      const text = `the action may or may not have started, so check before you repeat it: ${messageOf(error)}`;
+      throw new OperatingError("ManagerUnavailable", text, { cause: error });
+    }
+  }
+
+  /** @throws OperatingError `BadRequest`, or that of the managers. */
+  async writeManifest(change: ManifestChange): Promise<Manifest> {
+    const target = this.#target;
+    if (change.kind === "nodes") return writeNodeCount(change.count, target);
+    const table = await this.#managers.table(change.table);
+    const resource = (await target.findResource?.(table.name)) ?? { name: table.name, namespace: target.namespace };
+    return writeTableChange(change, { table, resource }, target);
+  }
+
+  async #prepare(action: Action): Promise<Prepared> {
+    const status = await this.#managers.status();
+    if (action.kind !== "backUp" && status.featureLevel < FAILOVER_LEVEL) {
+      const text = `this needs feature level ${FAILOVER_LEVEL}, and the cluster is at ${status.featureLevel}`;
+      throw new OperatingError("NotSupported", `${text}: see docs/operations/upgrade.md`);
+    }
+    if (status.isSettling)
+      throw new OperatingError("ManagerSettling", "a manager was just elected: try again in a few seconds");
+    const { plan, run } = await prepare(action, { managers: this.#managers, status, target: this.#target });
+    return { plan: { ...plan, effects: [...plan.effects, `cluster ${status.clusterId}`] }, run };
+  }
+}
+
+interface Situation {
+  readonly managers: ManagerClient;
+  readonly status: StatusReply;
+  readonly target: Target;
+}
+
+async function prepare(action: Action, situation: Situation): Promise<Prepared> {
+  const { managers, status, target } = situation;
+  switch (action.kind) {
+    case "rebalance": {
+      const run = async () =>
+        `The rebalance has started, with ${formatCount((await managers.rebalance()).count, "move")}.`;
+      return { plan: planRebalance(await managers.moves()), run };
+    }
+    case "cancelMoves": {
+      const [moves, preview] = await Promise.all([managers.moves(), unlessTooOld(managers.previewCancel())]);
+      const run = async () => {
+        const { cancelled, finishing } = await managers.cancelMoves();
+        return `${formatCount(cancelled, "move")} cancelled${finishing > 0 ? `; ${finishing} will finish` : ""}.`;
+      };
+      return { plan: planCancel(moves, preview), run };
+    }
+    case "backUp": {
+      const { name } = action;
+      const tables = action.tables && [...new Set(action.tables)];
+      const backups = status.backup ? (await managers.backups()).backups : [];
+      const run = async () => {
+        await managers.createBackup({ id: randomUUID(), name, tables });
+        return `Backup ${name} is requested.`;
+      };
+      return { plan: planBackup({ ...action, tables }, { status, backups }, target), run };
+    }
+    default:
+      return await prepareNodeAction(action, situation);
+  }
+}
+
+/** The step names the node by its id, so that it never reaches a replacement with the same name. */
+async function prepareNodeAction(
+  action: Extract<Action, { node: string }>,
+  { managers, status, target }: Situation,
+): Promise<Prepared> {
+  const node = await managers.node(action.node);
+  const { id, name } = node;
+  if (node.state === "retired") throw new OperatingError("NodeRetired", `${name} is retired`);
+  const drain = (isDraining: boolean) =>
+    atEpoch(managers, (expectedEpoch) => managers.drain(id, { expectedEpoch, isDraining, owner: DRAIN_OWNER }));
+  const offer = (plan: Plan, step: () => Promise<unknown>, message: string): Prepared => ({
+    plan: { ...plan, effects: [...plan.effects, `node ${id}`] },
+    run: () => step().then(() => message),
+  });
+  switch (action.kind) {
+    case "handOver": {
+      const plan = planHandOver(node, await unlessTooOld(managers.previewHandOver(id)));
+      return offer(plan, () => managers.handOver(id, { isRelieved: true }), `${name} is handing over its slots.`);
+    }
+    case "undoHandOver": {
+      const step = () => managers.handOver(id, { isRelieved: false });
+      return offer(planUndoHandOver(node), step, `${name} will lead its share of slots again.`);
+    }
+    case "drain": {
+      const preview = await unlessTooOld(managers.previewDrain(id));
+      return offer(planDrain(node, { preview, status }, target), () => drain(true), `${name} is draining.`);
+    }
+    case "undoDrain":
+      return offer(planUndoDrain(node), () => drain(false), `${name} takes replicas again.`);
+  }
+}
+
+async function unlessTooOld<T>(answer: Promise<T>): Promise<T | undefined> {
+  try {
+    return await answer;
+  } catch (error) {
+    if (codeOf(error) === "ManagerTooOld") return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,167 @@
+/** Reads the managers when a tab asks, and puts the page's views together. Managers that do not answer are part of a view. */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import type { EventsReply, KeysReply, LiveReply, SlotsReply, SlowCommandsReply } from "../../node/meta/insight-api.ts";
+import type { TableReply } from "../../node/meta/manager-api.ts";
+import type { Topology } from "../../node/meta/topology.ts";
+import { isAtRest } from "../../operator/cli/move-wait.ts";
+import type { ManagerClient } from "../../operator/manager/api/client.ts";
+import type { ClusterInfo, EventsView, Frame, Overview, TableView } from "../api/views.ts";
+import { describeEvents, describeIncidents } from "./core/event-views.ts";
+import { HistoryBook } from "./core/history.ts";
+import { describeOutage, explainGaps, type Gap } from "./core/limitations.ts";
+import { viewOverview, viewTable } from "./core/page-views.ts";
+import type { ClusterReplies, Snapshot, Target } from "./core/snapshot.ts";
+import { presentValueOf, type Reading, SharedRead } from "./shared-read.ts";
+
+/** These are a little under the page's own intervals, so that each of its polls gets a new answer. */
+const LIVE_MS = 400;
+const STATE_MS = 900;
+const SAMPLES_MS = 2900;
+/** The tables whose last answers are kept. */
+const MAX_WATCHED_TABLES = 16;
+
+interface TableReads {
+  readonly slots: SharedRead<SlotsReply>;
+  readonly keys: SharedRead<KeysReply>;
+  readonly slowCommands: SharedRead<SlowCommandsReply>;
+}
+
+export interface ViewOptions {
+  readonly target: Target;
+  readonly cluster: ClusterInfo;
+}
+
+export class ClusterViews {
+  readonly #options: ViewOptions;
+  readonly #managers: ManagerClient;
+  readonly #clock: Clock;
+  readonly #replies: SharedRead<ClusterReplies>;
+  readonly #live: SharedRead<LiveReply>;
+  readonly #events: SharedRead<EventsReply>;
+  readonly #topology: SharedRead<Topology>;
+  readonly #tables = new Map<string, TableReads>();
+  readonly #history = new HistoryBook();
+
+  constructor(options: ViewOptions, { managers, clock }: { readonly managers: ManagerClient; readonly clock: Clock }) {
+    this.#options = options;
+    this.#managers = managers;
+    this.#clock = clock;
+    this.#replies = new SharedRead(() => askCluster(managers), STATE_MS, clock);
+    this.#live = new SharedRead(() => managers.live(), LIVE_MS, clock);
+    this.#events = new SharedRead(() => managers.events(), STATE_MS, clock);
+    this.#topology = new SharedRead(() => managers.topology(), SAMPLES_MS, clock);
+  }
+
+  async overview(): Promise<Overview> {
+    const { snapshot, frame } = await this.#observe();
+    return viewOverview(snapshot, { frame: frame(), history: this.#history.read() }, this.#options.target);
+  }
+
+  /** @throws OperatingError `NotFound`, or `ManagerUnavailable` if the managers have never answered. */
+  async table(name: string): Promise<TableView> {
+    const reads = this.#readsOf(name);
+    const [{ snapshot, frame }, slots, keys, slow] = await Promise.all([
+      this.#observe(),
+      reads.slots.read(),
+      reads.keys.read(),
+      reads.slowCommands.read(),
+    ]);
+    if (snapshot === undefined) throw new OperatingError("ManagerUnavailable", frame().outage?.reason ?? "");
+    const table = findTable(snapshot, name);
+    const topology = isTooOld(slots) ? (await this.#topology.read()).last?.value : undefined;
+    const gaps = [
+      gapOf("the figures of slots", slots),
+      gapOf("hot and large keys", keys),
+      gapOf("slow commands", slow),
+    ];
+    const shown = frame(...gaps);
+    const latest = <T>(reading: Reading<T>) => (shown.outage ? reading.last?.value : presentValueOf(reading));
+    const details = { table, topology, slots: latest(slots), keys: latest(keys), slowCommands: latest(slow) };
+    return viewTable(
+      snapshot,
+      { ...details, frame: shown, history: this.#history.read(table.id) },
+      this.#options.target,
+    );
+  }
+
+  async events(): Promise<EventsView> {
+    const { target } = this.#options;
+    const [{ snapshot, frame }, reading] = await Promise.all([this.#observe(), this.#events.read()]);
+    const shown = frame(gapOf("events other than failovers", reading));
+    if (isTooOld(reading)) return { ...shown, events: describeIncidents(snapshot?.status.incidents ?? [], target) };
+    const { events = [], isStored = true } = reading.last?.value ?? {};
+    const unstored = isStored ? [] : ["Below feature level 3, events are forgotten when another manager is elected."];
+    return { ...shown, limitations: [...shown.limitations, ...unstored], events: describeEvents(events, target) };
+  }
+
+  /** After an action, so that the next view shows it. */
+  expire(): void {
+    for (const read of [this.#replies, this.#events, this.#topology]) read.expire();
+    for (const { slots } of this.#tables.values()) slots.expire();
+  }
+
+  /** Every view passes through here, so the charts go on whichever view is open. */
+  async #observe(): Promise<{ snapshot: Snapshot | undefined; frame: (...gaps: Gap[]) => Frame }> {
+    const { target, cluster } = this.#options;
+    const [replies, live] = await Promise.all([this.#replies.read(), this.#live.read()]);
+    const { last, failure } = replies;
+    const nowMs = this.#clock.wallMs();
+    const snapshot = last && { ...last.value, live: failure ? live.last?.value : presentValueOf(live) };
+    if (snapshot && !failure) this.#history.add(snapshot, nowMs);
+    const outage = failure ? describeOutage(failure, last?.atMs, target) : null;
+    const frame = (...gaps: Gap[]): Frame => {
+      const limitations = outage ? [] : explainGaps([gapOf("latency and traffic by table", live), ...gaps]);
+      return { nowMs, cluster, outage, limitations };
+    };
+    return { snapshot, frame };
+  }
+
+  #readsOf(name: string): TableReads {
+    const reads = this.#tables.get(name) ?? {
+      slots: new SharedRead(() => this.#managers.tableSlots(name), STATE_MS, this.#clock),
+      keys: new SharedRead(() => this.#managers.tableKeys(name), SAMPLES_MS, this.#clock),
+      slowCommands: new SharedRead(() => this.#managers.slowCommands(name), SAMPLES_MS, this.#clock),
+    };
+    this.#tables.delete(name);
+    this.#tables.set(name, reads);
+    for (const oldest of this.#tables.keys()) if (this.#tables.size > MAX_WATCHED_TABLES) this.#tables.delete(oldest);
+    return reads;
+  }
+}
+
+async function askCluster(managers: ManagerClient): Promise<ClusterReplies> {
+  const [status, nodes, tables] = await Promise.all([managers.status(), managers.nodes(), managers.tables()]);
+  // Listing the moves runs the planner, so it is left out at rest.
+  const isMoving = status.moves !== undefined && !isAtRest(status.moves);
+  const [moves, backups] = await Promise.all([
+    isMoving ? managers.moves().catch(ignoreSettling) : undefined,
+    status.backup && managers.backups(),
+  ]);
+  const members = nodes.filter(({ state }) => state !== "retired");
+  return { status, nodes: members, tables, moves: moves?.moves ?? [], backups: backups?.backups ?? [] };
+}
+
+function ignoreSettling(error: unknown): undefined {
+  if (codeOf(error) !== "ManagerSettling") throw error;
+  return undefined;
+}
+
+function findTable({ tables }: Snapshot, name: string): TableReply {
+  const table = tables.find((one) => one.name === name);
+  if (table === undefined) throw new OperatingError("NotFound", `there is no table ${name}`);
+  return table;
+}
+
+function isTooOld({ failure }: Reading<unknown>): boolean {
+  return failure?.code === "ManagerTooOld";
+}
+
+function gapOf(
+  what: string,
+  reading: Reading<LiveReply | SlotsReply | KeysReply | SlowCommandsReply | EventsReply>,
+): Gap {
+  const value = presentValueOf(reading);
+  return { what, failure: reading.failure, missing: value && "missing" in value ? value.missing : [] };
+}

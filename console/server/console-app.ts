@@ -1,0 +1,161 @@
+/**
+ * The console's routes (console/api/views.ts) and the guards before them.
+ * Invariants: no request from another origin passes. Without a session there are only the page's files, which hold no
+ * data, and the exchange of a token.
+ */
+
+import { extname } from "node:path";
+import { type Context, Hono } from "hono";
+import { bodyLimit } from "hono/body-limit";
+import { secureHeaders } from "hono/secure-headers";
+import type { ContentfulStatusCode } from "hono/utils/http-status";
+import type { ZodType } from "zod";
+import { decodeJson, decodeWith } from "../../node/base/decode.ts";
+import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { tableNameSchema } from "../../node/meta/schemas.ts";
+import type { Refusal, SessionReply } from "../api/views.ts";
+import type { Actions } from "./actions.ts";
+import type { ClusterViews } from "./cluster-views.ts";
+import { findForeignSign } from "./core/request-guard.ts";
+import { actionSchema, confirmationSchema, manifestChangeSchema, sessionRequestSchema } from "./core/requests.ts";
+import type { Target } from "./core/snapshot.ts";
+import { adaptCommands } from "./core/wording.ts";
+
+/** Enough for a backup that names every table. */
+export const MAX_BODY_BYTES = 320 * 1024;
+
+export interface AppDeps {
+  readonly target: Target;
+  readonly page: ReadonlyMap<string, string>;
+  readonly views: ClusterViews;
+  readonly actions: Actions;
+  /** The new session; undefined if the token is not valid. */
+  readonly openSession: (token: string) => string | undefined;
+  readonly isSession: (session: string) => boolean;
+  /** For the terminal: what was done, and errors of the program. */
+  readonly report: (line: string) => void;
+}
+
+const SECURITY_HEADERS = secureHeaders({
+  contentSecurityPolicy: {
+    defaultSrc: ["'none'"],
+    scriptSrc: ["'self'"],
+    styleSrc: ["'self'"],
+    imgSrc: ["'self'"],
+    connectSrc: ["'self'"],
+    baseUri: ["'none'"],
+    formAction: ["'none'"],
+    frameAncestors: ["'none'"],
+    requireTrustedTypesFor: ["'script'"],
+  },
+  crossOriginEmbedderPolicy: true,
+  // Under no-referrer a browser may send `Origin: null` for the page's own requests.
+  referrerPolicy: "same-origin",
+  strictTransportSecurity: false,
+  xFrameOptions: "DENY",
+});
+
+const CONTENT_TYPES = new Map([
+  [".html", "text/html"],
+  [".js", "text/javascript"],
+  [".css", "text/css"],
+  [".svg", "image/svg+xml"],
+]);
+
+const STATUSES = new Map<string, ContentfulStatusCode>([
+  ["BadRequest", 400],
+  ["NoSession", 401],
+  ["BadToken", 401],
+  ["Forbidden", 403],
+  ["ReadOnly", 403],
+  ["NotFound", 404],
+  ["PreviewExpired", 409],
+  ["PreviewOutdated", 409],
+  ["TooLarge", 413],
+  ["ManagerUnavailable", 503],
+]);
+
+const NEW_LINK = "press Enter in the terminal where the console runs, and open the new link";
+
+export function createApp(deps: AppDeps): Hono {
+  const { views, actions, page } = deps;
+  const app = new Hono();
+  app.onError((error, context) => refuse(error, context, deps));
+  app.use(SECURITY_HEADERS, async (context, next) => {
+    const { method, path } = context.req;
+    context.header("Cache-Control", "no-store");
+    const sign = findForeignSign({ method, path, header: (name) => context.req.header(name) });
+    if (sign !== undefined) throw new OperatingError("Forbidden", sign);
+    await next();
+  });
+  app.use(bodyLimit({ maxSize: MAX_BODY_BYTES, onError: refuseBody }));
+  app.post("/api/session", async (context) => {
+    const session = deps.openSession((await readBody(context, sessionRequestSchema)).token);
+    if (session === undefined) throw new OperatingError("BadToken", `this link was used or replaced: ${NEW_LINK}`);
+    return context.json({ session } satisfies SessionReply);
+  });
+  app.use("/api/*", async (context, next) => {
+    if (!deps.isSession(sessionOf(context))) throw new OperatingError("NoSession", `there is no session: ${NEW_LINK}`);
+    await next();
+  });
+  app.get("/api/overview", async (context) => context.json(await views.overview()));
+  app.get("/api/events", async (context) => context.json(await views.events()));
+  app.get("/api/tables/:name", async (context) => {
+    const name = decodeWith(tableNameSchema, context.req.param("name"));
+    if (!name.ok) throw new OperatingError("NotFound", `there is no such table: its name ${name.message}`);
+    return context.json(await views.table(name.value));
+  });
+  app.post("/api/actions/preview", async (context) =>
+    context.json(await actions.preview(await readBody(context, actionSchema), sessionOf(context))),
+  );
+  app.post("/api/actions/confirm", async (context) => {
+    const { confirmation } = await readBody(context, confirmationSchema);
+    const outcome = await actions.confirm(confirmation, sessionOf(context));
+    views.expire();
+    deps.report(outcome.message);
+    return context.json(outcome);
+  });
+  app.post("/api/manifest", async (context) =>
+    context.json(await actions.writeManifest(await readBody(context, manifestChangeSchema))),
+  );
+  app.all("*", (context) => {
+    const { method, path } = context.req;
+    const name = path.slice(1) || "index.html";
+    const text = method === "GET" || method === "HEAD" ? page.get(name) : undefined;
+    if (text === undefined) throw new OperatingError("NotFound", "the console has no such route");
+    const type = CONTENT_TYPES.get(extname(name)) ?? "text/plain";
+    return context.body(text, 200, { "Content-Type": `${type}; charset=utf-8` });
+  });
+  return app;
+}
+
+function sessionOf(context: Context): string {
+  return /^Bearer (\S+)$/.exec(context.req.header("authorization") ?? "")?.[1] ?? "";
+}
+
+function refuseBody(): never {
+  throw new OperatingError("TooLarge", `a request's body may have at most ${MAX_BODY_BYTES} bytes`);
+}
+
+/** A form of another site cannot send this content type. */
+async function readBody<T>(context: Context, schema: ZodType<T>): Promise<T> {
+  if (!/^application\/json\s*(;|$)/i.test(context.req.header("content-type") ?? ""))
+    throw new OperatingError("BadRequest", "the body must be sent as application/json");
+  const decoded = decodeJson(schema, await context.req.text());
+  if (decoded.ok) return decoded.value;
+  throw new OperatingError("BadRequest", `${decoded.path || "the body"}: ${decoded.message}`);
+}
+
+function refuse(error: Error, context: Context, { target, report }: AppDeps): Response {
+  if (!(error instanceof OperatingError)) {
+    // A tab that is closed in the middle of a request is no fault.
+    if (!context.req.raw.signal.aborted) report(`error: ${error.stack ?? messageOf(error)}`);
+    const text = "the console has failed: its terminal shows the error";
+    return context.json({ code: "Internal", error: text } satisfies Refusal, 500);
+  }
+  // The managers' codes must not pass for ours. A 401 of theirs would end the page's session.
+  const isOurs = error.data.status === undefined || error.code === "NotFound";
+  const status = isOurs ? STATUSES.get(error.code) : undefined;
+  const refusal: Refusal = { code: status ? error.code : "Refused", error: adaptCommands(target, error.message) };
+  return context.json(refusal, status ?? 409);
+}

@@ -1,0 +1,56 @@
+/** The managers' events as the page's time line. Pure. */
+
+import type { ClusterEvent, EventKind } from "../../../node/meta/insight-api.ts";
+import type { Incident } from "../../../node/meta/manager-api.ts";
+import type { EventView } from "../../api/views.ts";
+import type { Target } from "./snapshot.ts";
+import { adaptCommands } from "./wording.ts";
+
+const LANES: Readonly<Record<EventKind, EventView["kind"]>> = {
+  Failover: "failover",
+  LostWrites: "failover",
+  HandOver: "failover",
+  Election: "election",
+  MajorityLost: "election",
+  ManagerElected: "election",
+  Move: "move",
+  Drain: "move",
+  Backup: "backup",
+  BackupGap: "backup",
+  Restore: "backup",
+  NodeJoined: "node",
+  NodeDown: "node",
+  NodeUp: "node",
+  NodeRetired: "node",
+  Table: "other",
+};
+const LANE_BY_KIND = new Map(Object.entries(LANES));
+
+export function describeEvents(events: readonly ClusterEvent[], target: Target): EventView[] {
+  return events.map(({ id, atMs, kind, severity, text, tables, tableCount, node }) => ({
+    id: `${id}-${atMs}`,
+    atMs,
+    kind: LANE_BY_KIND.get(kind) ?? "other",
+    severity,
+    text: adaptCommands(target, text),
+    table: tableCount === 1 ? (tables[0] ?? null) : null,
+    node: node ?? null,
+  }));
+}
+
+/** Managers before 0.3.0 keep only these, for an hour. Their texts begin with the time. */
+export function describeIncidents(incidents: readonly Incident[], target: Target): EventView[] {
+  return incidents
+    .map(
+      ({ kind, atMs, text }, index): EventView => ({
+        id: `${kind}-${atMs}-${incidents.slice(index).filter((other) => other.atMs === atMs).length}`,
+        atMs,
+        kind: LANE_BY_KIND.get(kind) ?? "other",
+        severity: kind === "LostWrites" ? "error" : "warning",
+        text: adaptCommands(target, text.replace(/^\d{4}-\d\d-\d\d\S*\s+/, "")),
+        table: null,
+        node: null,
+      }),
+    )
+    .sort((a, b) => b.atMs - a.atMs);
+}

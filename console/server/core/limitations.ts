@@ -1,0 +1,54 @@
+/** Says why a view lacks something: managers that do not answer, or processes that are down or too old. Pure. */
+
+import type { MissingNode } from "../../../node/meta/insight-api.ts";
+import type { Outage } from "../../api/views.ts";
+import type { Target } from "./snapshot.ts";
+import { joinNames, toSentence } from "./wording.ts";
+
+interface Failure {
+  readonly code: string | undefined;
+  readonly message: string;
+}
+
+/** One part of a view, and what became of the question for it. */
+export interface Gap {
+  readonly what: string;
+  readonly failure: Failure | undefined;
+  readonly missing: readonly MissingNode[];
+}
+
+const MISSING_REASONS: Readonly<Record<MissingNode["reason"], string>> = {
+  down: "down",
+  silent: "no answer in time",
+  tooOld: "a version before 0.3.0",
+};
+
+export function explainGaps(gaps: readonly Gap[]): string[] {
+  const failed = gaps.flatMap(({ what, failure }) => {
+    if (failure === undefined) return [];
+    const isOld = failure.code === "ManagerTooOld";
+    return [{ what, why: isOld ? "The managers run a version before 0.3.0." : toSentence(failure.message) }];
+  });
+  const missing = gaps.flatMap((gap) => gap.missing);
+  return [
+    ...[...Map.groupBy(failed, ({ why }) => why)].map(
+      ([why, group]) => `Not shown: ${group.map(({ what }) => what).join("; ")}. ${why}`,
+    ),
+    ...[...Map.groupBy(missing, ({ reason }) => reason)].map(([reason, group]) => {
+      const names = joinNames([...new Set(group.map(({ node }) => node))]);
+      return `Traffic, keys and slow commands leave out ${names} (${MISSING_REASONS[reason]}).`;
+    }),
+  ];
+}
+
+export function describeOutage(failure: Failure, lastAnswerMs: number | undefined, target: Target): Outage {
+  const check =
+    target.namespace === undefined
+      ? "Check that the cluster's managers run."
+      : `Check the pods of the managers and of etcd in namespace ${target.namespace}.`;
+  const remedy =
+    failure.code === "ProofWrong"
+      ? "The cluster's secret may have been rotated. Start the console again."
+      : `${check} Nodes keep serving without them, but nothing fails over or moves. The console keeps trying.`;
+  return { reason: toSentence(failure.message), remedy, lastAnswerMs: lastAnswerMs ?? null };
+}

@@ -1,0 +1,81 @@
+/** YAML to copy, for changes that belong in a manifest. The resources' own schemas check the values. Pure. */
+
+import { stringify } from "yaml";
+import type { ZodType } from "zod";
+import { decodeWith } from "../../../node/base/decode.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { TableReply } from "../../../node/meta/manager-api.ts";
+import { API_VERSION } from "../../../operator/api/v1alpha1/fields.ts";
+import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
+import { tableSpec } from "../../../operator/api/v1alpha1/pika-table.ts";
+import type { Manifest, ManifestChange } from "../../api/views.ts";
+import type { Target } from "./snapshot.ts";
+
+export interface ResourceName {
+  readonly name: string;
+  readonly namespace?: string | undefined;
+}
+
+export type TableChange = Exclude<ManifestChange, { kind: "nodes" }>;
+
+/** Applying a part would remove the fields that it lacks. */
+const PART_WARNING = "# Merge this into the existing manifest. Do not apply it by itself.\n";
+
+/** @throws OperatingError `BadRequest`. */
+export function writeNodeCount(count: number, target: Target): Manifest {
+  const spec = { nodes: { replicas: count } };
+  check(clusterSpec, spec);
+  return writePart({ kind: "PikaCluster", resource: target, spec }, target);
+}
+
+/** @throws OperatingError `BadRequest` if the table's spec would not be valid with the change. */
+export function writeTableChange(
+  change: TableChange,
+  { table, resource }: { readonly table: TableReply; readonly resource: ResourceName },
+  target: Target,
+): Manifest {
+  const { consistency, minInSyncReplicas, quota } = table.spec;
+  const present = { clusterRef: { name: target.name }, consistency, minInSyncReplicas };
+  if (change.kind === "replicas") {
+    const spec = { replicas: change.replicas };
+    check(tableSpec, { ...present, ...spec });
+    return writePart({ kind: "PikaTable", resource, spec }, target);
+  }
+  const { kind: _kind, table: _table, ...given } = change;
+  if (Object.keys(given).length === 0)
+    throw new OperatingError("BadRequest", "give at least one of maxBytes, maxOpsPerSecond and evictionPolicy");
+  check(tableSpec, { ...present, quota: { maxBytes: quota?.maxBytes?.toString(), ...given } });
+  return writePart({ kind: "PikaTable", resource, spec: { quota: given } }, target);
+}
+
+export function writeBackup(name: string, tables: readonly string[] | undefined, target: Target): Manifest {
+  const spec = { clusterRef: { name: target.name }, tables };
+  return {
+    advice: "To keep a backup beyond the retention period, add this PikaBackup to your manifests instead.",
+    yaml: toYaml({ kind: "PikaBackup", resource: { name, namespace: target.namespace }, spec }),
+  };
+}
+
+interface Resource {
+  readonly kind: string;
+  readonly resource: ResourceName;
+  readonly spec: object;
+}
+
+function writePart(part: Resource, { program }: Target): Manifest {
+  const apply = program === "pika" ? "run `pika apply -f FILE`" : "commit or apply it";
+  return {
+    advice: `Set this in the manifest of ${part.kind} ${part.resource.name}, then ${apply}.`,
+    yaml: PART_WARNING + toYaml(part),
+  };
+}
+
+/** Kubernetes reads YAML 1.1, in which names such as `no` and `on` need quotes. */
+function toYaml({ kind, resource: { name, namespace }, spec }: Resource): string {
+  return stringify({ apiVersion: API_VERSION, kind, metadata: { name, namespace }, spec }, { version: "1.1" });
+}
+
+function check(schema: ZodType, spec: object): void {
+  const decoded = decodeWith(schema, spec);
+  if (!decoded.ok) throw new OperatingError("BadRequest", `spec.${decoded.path}: ${decoded.message}`);
+}

@@ -1,0 +1,113 @@
+/** The overview and the view of a table, from what the managers have said. Pure. */
+
+import {
+  type HotKey,
+  type KeysReply,
+  type LargeKey,
+  MAX_KEY_BYTES,
+  type SlotsReply,
+  type SlowCommand,
+  type SlowCommandsReply,
+} from "../../../node/meta/insight-api.ts";
+import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { Topology } from "../../../node/meta/topology.ts";
+import type { Frame, Health, History, KeyView, Overview, SlowCommandView, TableView } from "../../api/views.ts";
+import { listNodeViews } from "./node-views.ts";
+import { diagnoseCluster, diagnoseTable } from "./problems.ts";
+import { viewClusterBackup, viewMoves, viewTableBackup } from "./progress-views.ts";
+import { mapSlots, mapTopology } from "./slot-map.ts";
+import type { Snapshot, Target } from "./snapshot.ts";
+import { describeQuota, describeTableRow, indexRates } from "./table-rows.ts";
+import { compareNames } from "./wording.ts";
+
+interface Surroundings {
+  readonly frame: Frame;
+  readonly history: History;
+}
+
+interface TableDetails extends Surroundings {
+  readonly table: TableReply;
+  readonly slots: SlotsReply | undefined;
+  /** In place of `slots`, from managers before 0.3.0. */
+  readonly topology: Topology | undefined;
+  readonly keys: KeysReply | undefined;
+  readonly slowCommands: SlowCommandsReply | undefined;
+}
+
+const UNKNOWN: Health = { level: "unknown", sentence: "The managers do not answer, so the health is not known." };
+
+/** @param snapshot undefined if the managers have never answered. */
+export function viewOverview(
+  snapshot: Snapshot | undefined,
+  { frame, history }: Surroundings,
+  target: Target,
+): Overview {
+  if (snapshot === undefined) {
+    const nothing = { problems: [], managers: [], nodes: [], tables: [], moves: null, backup: null };
+    return { ...frame, ...nothing, health: UNKNOWN, epoch: null, desiredNodes: null, history };
+  }
+  const { status, tables } = snapshot;
+  const ratesOf = indexRates(snapshot.live);
+  return {
+    ...frame,
+    ...diagnoseCluster(snapshot, target),
+    ...(frame.outage && { health: UNKNOWN }),
+    epoch: status.epoch,
+    managers: status.managers.map((url) => ({ url, isLeader: url === status.leader.url })),
+    nodes: listNodeViews(snapshot),
+    desiredNodes: status.nodes.desired,
+    tables: tables
+      .map((table) => describeTableRow(table, ratesOf(table.name)))
+      .sort((a, b) => compareNames(a.name, b.name)),
+    moves: viewMoves(status.moves, snapshot.moves, target),
+    backup: viewClusterBackup(snapshot, target),
+    history,
+  };
+}
+
+export function viewTable(snapshot: Snapshot, details: TableDetails, target: Target): TableView {
+  const { frame, history, table, slots, topology, keys, slowCommands } = details;
+  const nodes = listNodeViews(snapshot);
+  const map = (slots ? mapSlots(slots, table) : topology && mapTopology(topology, table, nodes)) ?? null;
+  const listed = snapshot.moves.filter((move) => move.table === table.name);
+  const moves = slots ? [...slots.moves, ...listed.filter(({ stage }) => stage === "planned")] : listed;
+  // The two lists are from different moments, so a move that has just started can be in both.
+  const distinct = new Map(moves.toReversed().map((move) => [`${move.slot} ${move.from}`, move]));
+  return {
+    ...frame,
+    ...diagnoseTable(snapshot, { table, holders: map?.nodes ?? nodes.map(({ name }) => name) }, target),
+    ...(frame.outage && { health: UNKNOWN }),
+    table: {
+      ...describeTableRow(table, indexRates(snapshot.live)(table.name)),
+      lagEntries: map?.lagEntries?.reduce((most, lag) => Math.max(most, lag), 0) ?? null,
+    },
+    nodes,
+    slots: map,
+    moves: viewMoves(
+      snapshot.status.moves,
+      moves.filter((move) => distinct.get(`${move.slot} ${move.from}`) === move),
+      target,
+    ),
+    quota: describeQuota(table),
+    backup: viewTableBackup(snapshot, table.name, target),
+    slowCommands: slowCommands?.commands.map(viewSlowCommand) ?? null,
+    hotKeys: keys?.hot.map((key) => ({ ...viewKey(key), opsPerSecond: key.opsPerSecond, share: key.share })) ?? null,
+    largeKeys: keys?.large.map((key) => ({ ...viewKey(key), type: key.type, bytes: key.sizeBytes })) ?? null,
+    history,
+  };
+}
+
+/** The nodes have escaped keys and arguments already. */
+function viewKey({ key, keyBytes, database, slot }: HotKey | LargeKey): KeyView {
+  return { key, isCut: keyBytes > MAX_KEY_BYTES, database, slot };
+}
+
+function viewSlowCommand({ atMs, durationMicros, node, args, client, clientName }: SlowCommand): SlowCommandView {
+  return {
+    atMs,
+    durationMs: durationMicros / 1000,
+    node,
+    args,
+    client: clientName ? `${clientName} (${client})` : client,
+  };
+}

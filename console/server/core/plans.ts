@@ -1,0 +1,208 @@
+/**
+ * What each action would do now, from the managers' previews. Pure.
+ * A plan's `effects` are what a confirmation is bound to: the action runs only if it has no effect that the person did not see.
+ */
+
+import { formatBytes } from "../../../node/base/format-bytes.ts";
+import type { NamedBackup } from "../../../node/meta/backup-api.ts";
+import type { DrainPreview, HandOverPreview } from "../../../node/meta/insight-api.ts";
+import type { NodeReply, StatusReply } from "../../../node/meta/manager-api.ts";
+import type { CancelReply, MovesReply } from "../../../node/meta/moves-api.ts";
+import { formatCount } from "../../../operator/cli/output.ts";
+import type { Action, Manifest } from "../../api/views.ts";
+import { writeBackup, writeNodeCount } from "./manifests.ts";
+import type { Target } from "./snapshot.ts";
+import { joinNames, toSentence } from "./wording.ts";
+
+export interface Plan {
+  readonly title: string;
+  readonly summary: string;
+  /** The verb of the command line, with its arguments. */
+  readonly verb: string;
+  readonly steps: readonly string[];
+  readonly warnings: readonly string[];
+  readonly blockers: readonly string[];
+  readonly effects: readonly string[];
+  readonly manifest?: Manifest | undefined;
+}
+
+/** The owner of a drain that a person has asked for, here or with `pika drain`. */
+export const DRAIN_OWNER = "cli";
+
+const MAX_ROUTES = 30;
+const NO_PREVIEW = "Managers before version 0.3.0 cannot say beforehand where the slots will go.";
+
+type Moves = Pick<MovesReply, "count" | "bytes" | "moves" | "nodes">;
+
+/** @param preview undefined from managers before 0.3.0. */
+export function planHandOver(node: NodeReply, preview: HandOverPreview | undefined): Plan {
+  const { name } = node;
+  const { leads = node.leads, kept = 0, successors = [], tables = [] } = preview ?? {};
+  const keeping = tables.filter((table) => table.kept > 0).map(({ table }) => table);
+  const stuck = `No follower can take ${formatCount(kept, "slot")} of ${joinNames(keeping)} now. They pause if ${name} stops.`;
+  return {
+    title: `Hand over the slots of ${name}`,
+    summary: `${name} leads ${formatCount(leads, "slot")}. Followers take them over without losing a write, and no data is copied. It then leads nothing until it restarts or you undo this.`,
+    verb: `handover ${name}`,
+    steps: successors.map((successor) => `${name} → ${successor.node}: ${formatCount(successor.slots, "leader")}`),
+    warnings: [...when(preview === undefined, NO_PREVIEW), ...when(kept > 0 && kept < leads, stuck)],
+    blockers: node.isAlive
+      ? [
+          ...when(node.isRelieved, `Leaders are already evicted from ${name}.`),
+          ...when(kept > 0 && kept === leads, stuck),
+        ]
+      : [`${name} is down and cannot hand over: use \`pika failover ${name}\`.`],
+    effects: [...successors.map((successor) => `to ${successor.node}`), ...keeping.map((table) => `keeps ${table}`)],
+  };
+}
+
+export function planUndoHandOver({ name, isRelieved }: NodeReply): Plan {
+  return {
+    title: `Let ${name} lead again`,
+    summary: `${name} gets its share of the leaders back, by hand-overs that lose no write.`,
+    verb: `handover ${name} --undo`,
+    steps: [],
+    warnings: [],
+    blockers: when(!isRelieved, `Leaders are not evicted from ${name}.`),
+    effects: [],
+  };
+}
+
+/** @param preview undefined from managers before 0.3.0. */
+export function planDrain(
+  node: NodeReply,
+  { preview, status }: { readonly preview: DrainPreview | undefined; readonly status: StatusReply },
+  target: Target,
+): Plan {
+  const { name } = node;
+  const { replicas = node.replicas, kept = 0, obstacles = [] } = preview ?? {};
+  const reasons = obstacles.map(({ text }) => toSentence(text));
+  const stuck = kept === 0 ? [] : [`${kept} of its ${formatCount(replicas, "replica")} cannot move now.`, ...reasons];
+  const isHopeless = kept === replicas;
+  const { desired } = status.nodes;
+  const advice =
+    "To shrink the cluster for good, lower the number of nodes instead. That chooses, drains and removes a node.";
+  return {
+    title: `Drain ${name}`,
+    summary: `${name} holds ${formatCount(replicas, "replica")}. They move to other nodes, and it gets no new ones.${preview ? ` ${sumUp(preview)}` : ""}`,
+    verb: `drain ${name}`,
+    steps: preview ? listMoves(preview) : [],
+    warnings: [...when(preview === undefined, NO_PREVIEW), ...(isHopeless ? [] : stuck)],
+    blockers: node.state === "draining" ? [`${name} is already draining.`] : isHopeless ? stuck : [],
+    effects: [...(preview ? effectsOf(preview) : []), ...when(kept > 0, "keeps replicas")],
+    manifest: desired > 1 ? { ...writeNodeCount(desired - 1, target), advice } : undefined,
+  };
+}
+
+export function planUndoDrain({ name, state, drainedBy }: NodeReply): Plan {
+  const isDeclared = drainedBy !== null && drainedBy !== DRAIN_OWNER;
+  const declared = `This drain was started by ${drainedBy}, which may start it again. If the cluster is shrinking, raise spec.nodes.replicas instead.`;
+  return {
+    title: `Cancel the drain of ${name}`,
+    summary: `${name} takes replicas again. Moves away from it are rolled back, unless they are past their hand-over.`,
+    verb: `drain ${name} --cancel`,
+    steps: [],
+    warnings: when(isDeclared, declared),
+    blockers: when(state !== "draining", `${name} is not draining.`),
+    effects: [`drained by ${drainedBy}`],
+  };
+}
+
+export function planRebalance(moves: MovesReply): Plan {
+  const { obstacles } = moves.summary;
+  // A rebalance is the remedy of these.
+  const lasting = obstacles.filter(({ reason }) => reason !== "Cancelled" && reason !== "Restored");
+  const idle = obstacles.length === 0 ? "The replicas are already spread evenly." : "No replica can move now.";
+  return {
+    title: "Rebalance the cluster",
+    summary: `${sumUp(moves)} Slots are served while they move.`,
+    verb: "rebalance",
+    steps: listMoves(moves),
+    warnings: lasting.map(({ text }) => toSentence(text)),
+    blockers: when(moves.count === 0, idle),
+    effects: effectsOf(moves),
+  };
+}
+
+/** @param preview undefined from managers before 0.3.0. */
+export function planCancel(moves: MovesReply, preview: CancelReply | undefined): Plan {
+  const { running, pending } = moves.summary;
+  const { cancelled = running + pending, finishing = 0 } = preview ?? {};
+  const copying = moves.moves.filter(({ stage }) => stage === "copying" || (stage === "planned" && pending > 0));
+  return {
+    title: "Cancel the moves",
+    summary: `${formatCount(cancelled, "move")} will be cancelled, and what they have copied is discarded. No move starts until a rebalance, a drain, or a change of the placement in a spec.`,
+    verb: "cancel",
+    steps: listRoutes(copying).map((route) => `Cancel ${route}`),
+    warnings: when(finishing > 0, `${formatCount(finishing, "move")} past the hand-over will finish.`),
+    blockers: when(cancelled === 0, "There is no move to cancel."),
+    effects: effectsOf(moves),
+  };
+}
+
+export function planBackup(
+  { name, tables }: Extract<Action, { kind: "backUp" }>,
+  { status: { backup }, backups }: { readonly status: StatusReply; readonly backups: readonly NamedBackup[] },
+  target: Target,
+): Plan {
+  const archived = backup?.tables.map((table) => table.name) ?? [];
+  const included = tables ?? archived;
+  const missing = included.filter((table) => !archived.includes(table));
+  const isTaken = backups.some((one) => one.name === name && (one.isHeld || one.state !== "failed"));
+  const blockers = [
+    ...when(included.length === 0, "No table is archived: check spec.backup.tables."),
+    ...when(missing.length > 0, `Not archived: ${joinNames(missing)}. Check spec.backup.tables.`),
+    ...when(isTaken, `Backup ${name} exists already: choose another name.`),
+  ];
+  return {
+    title: `Back up as ${name}`,
+    summary: `The present moment of the archive gets the name ${name}, by which it can be restored within the retention period.`,
+    verb: ["backup create", name, ...(tables ?? []).map((table) => `--table ${table}`)].join(" "),
+    steps: when(
+      backup && included.length > 0,
+      `Back up ${formatCount(included.length, "table")}: ${joinNames(included)}`,
+    ),
+    warnings: when(backup?.problem, toSentence(`the backup is ${backup?.health}: ${backup?.problem?.message}`)),
+    blockers: backup ? blockers : ["This cluster has no backup: set spec.backup (docs/operations/backup.md)."],
+    effects: included,
+    manifest: backup && writeBackup(name, tables, target),
+  };
+}
+
+function when(condition: unknown, text: string): string[] {
+  return condition ? [text] : [];
+}
+
+function sumUp({ count, bytes }: Moves): string {
+  return `${formatCount(count, "move")} will copy ${formatBytes(bytes)}.`;
+}
+
+function listMoves({ count, moves, nodes }: Moves): string[] {
+  const changes = nodes
+    .filter(({ before, after }) => before.replicas !== after.replicas)
+    .map(({ name, before, after }) => {
+      const sizes = `${formatBytes(before.bytes)} → ${formatBytes(after.bytes)}`;
+      return `${name} goes from ${before.replicas} to ${formatCount(after.replicas, "replica")} (${sizes})`;
+    });
+  const unlisted = when(count > moves.length, `and ${formatCount(count - moves.length, "more move")}`);
+  return [...listRoutes(moves), ...unlisted, ...changes];
+}
+
+function listRoutes(moves: Moves["moves"]): string[] {
+  const routes = [...Map.groupBy(moves, ({ from, to }) => `${from} → ${to ?? "removed"}`)].map(([route, group]) => {
+    const bytes = group.reduce((sum, move) => sum + move.bytes, 0);
+    const tables = joinNames([...new Set(group.map(({ table }) => table))]);
+    return `${route}: ${formatCount(group.length, "replica")} of ${tables} (${formatBytes(bytes)})`;
+  });
+  const more = when(routes.length > MAX_ROUTES, `and ${routes.length - MAX_ROUTES} more pairs of nodes`);
+  return [...routes.slice(0, MAX_ROUTES), ...more];
+}
+
+/** Which slot goes where shifts with the load. The tables that move, and the nodes that gain and lose, do not. */
+function effectsOf({ count, moves, nodes }: Moves): string[] {
+  const trends = nodes.flatMap(({ name, before, after }) =>
+    before.replicas === after.replicas ? [] : [`${name} ${after.replicas > before.replicas ? "gains" : "loses"}`],
+  );
+  const tables = count > moves.length ? [] : moves.map(({ table }) => `moves ${table}`);
+  return [...new Set([...trends, ...tables])];
+}

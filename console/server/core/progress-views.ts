@@ -1,0 +1,67 @@
+/** Moves and backups as the page shows them, for the cluster or for one table. Pure. */
+
+import type { NamedBackup } from "../../../node/meta/backup-api.ts";
+import type { MoveSummary, ShownMove } from "../../../node/meta/moves-api.ts";
+import { describeMoves } from "../../../operator/cli/move-wait.ts";
+import type { BackupView, MovesView, NamedBackupView } from "../../api/views.ts";
+import type { Snapshot, Target } from "./snapshot.ts";
+import { adaptCommands } from "./wording.ts";
+
+const MAX_MOVES = 100;
+const MAX_NAMED_BACKUPS = 20;
+
+export function viewMoves(
+  summary: MoveSummary | undefined,
+  moves: readonly ShownMove[],
+  target: Target,
+): MovesView | null {
+  if (summary === undefined) return null;
+  const { running, pending, percent, isBalanced } = summary;
+  // The managers also list what only a rebalance would start.
+  const due = moves.filter(({ stage }) => stage !== "planned" || pending > 0);
+  const sentence = adaptCommands(target, `Moves: ${describeMoves(summary)}.`);
+  return { sentence, running, pending, percent, isBalanced, moves: due.slice(0, MAX_MOVES) };
+}
+
+export function viewClusterBackup({ status: { backup }, backups }: Snapshot, target: Target): BackupView | null {
+  if (backup === undefined) return null;
+  const { restorableFromMs: fromMs, restorableUntilMs: untilMs } = backup;
+  return {
+    health: backup.health,
+    problem: backup.problem ? adaptCommands(target, backup.problem.message) : null,
+    windows: fromMs === undefined || untilMs === undefined ? [] : [{ fromMs, untilMs }],
+    lastBaseCopyMs: backup.lastBaseCopyMs ?? null,
+    copy: null,
+    named: listNamed(backups, target),
+  };
+}
+
+export function viewTableBackup({ status, backups }: Snapshot, table: string, target: Target): BackupView | null {
+  const archived = status.backup?.tables.find(({ name }) => name === table);
+  if (status.backup === undefined || archived === undefined) return null;
+  const { windows, lastBaseCopyMs, copy, problem = status.backup.problem } = archived;
+  return {
+    health: status.backup.health,
+    problem: problem ? adaptCommands(target, problem.message) : null,
+    windows,
+    lastBaseCopyMs: lastBaseCopyMs ?? null,
+    copy: copy ? { doneSlots: copy.doneSlots, totalSlots: copy.totalSlots } : null,
+    named: listNamed(
+      backups.filter(({ tables }) => tables?.includes(table) ?? true),
+      target,
+    ),
+  };
+}
+
+function listNamed(backups: readonly NamedBackup[], target: Target): NamedBackupView[] {
+  return backups
+    .slice(-MAX_NAMED_BACKUPS)
+    .reverse()
+    .map(({ name, state, timeMs, sizeBytes, problem }) => ({
+      name,
+      state,
+      timeMs: timeMs ?? null,
+      sizeBytes: sizeBytes ?? null,
+      problem: problem ? adaptCommands(target, problem.message) : null,
+    }));
+}

@@ -1,0 +1,95 @@
+/** `pika console`: serves the page on loopback with the caller's credentials, and prints the links that open it. */
+
+import { once } from "node:events";
+import type { Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { createInterface } from "node:readline";
+import { getRequestListener } from "@hono/node-server";
+import { aborted, type Clock } from "../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { createServer } from "../../node/base/node-http.ts";
+import type { Output } from "../../operator/cli/output.ts";
+import type { ManagerClient } from "../../operator/manager/api/client.ts";
+import { Actions, type ConsoleTarget } from "./actions.ts";
+import { ClusterViews } from "./cluster-views.ts";
+import { createApp } from "./console-app.ts";
+import { loadPage } from "./page-files.ts";
+import { Tickets } from "./tickets.ts";
+
+export interface ConsoleOptions {
+  /** 0: any free one. */
+  readonly port: number;
+  readonly isReadOnly: boolean;
+  readonly version: string;
+  readonly target: ConsoleTarget;
+}
+
+export interface ConsoleDeps {
+  /** The caller closes it. */
+  readonly managers: ManagerClient;
+  readonly output: Output;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** Each line asks for a new link. Once it has ended, a new link is printed whenever one is used. */
+  readonly input: NodeJS.ReadableStream;
+  /** The page's files by name. Absent: the real ones. */
+  readonly page?: ReadonlyMap<string, string>;
+}
+
+const HOST = "127.0.0.1";
+const MAX_SESSIONS = 32;
+const MAX_CONNECTIONS = 256;
+const REQUEST_TIMEOUT_MS = 10_000;
+
+/** Serves until `signal` aborts. @throws OperatingError `CannotListen` or `PageMissing`. */
+export async function runConsole(options: ConsoleOptions, deps: ConsoleDeps): Promise<void> {
+  const { target, isReadOnly, version } = options;
+  const { output, clock, signal } = deps;
+  const links = new Tickets<true>({ limit: 1 }, clock);
+  const sessions = new Tickets<true>({ limit: MAX_SESSIONS }, clock);
+  const { name, place, program } = target;
+  let hasInput = true;
+  const printLink = (): void => {
+    const { port } = server.address() as AddressInfo;
+    output.line(`  http://${HOST}:${port}/#token=${links.issue(true)}`);
+  };
+  const app = createApp({
+    target,
+    page: deps.page ?? (await loadPage()),
+    views: new ClusterViews({ target, cluster: { name, place, program, consoleVersion: version, isReadOnly } }, deps),
+    actions: new Actions(options, deps),
+    openSession: (token) => {
+      if (!links.redeem(token)) return undefined;
+      output.line(hasInput ? "A browser has used the link." : "A browser has used the link. The next one is:");
+      if (!hasInput) printLink();
+      return sessions.issue(true);
+    },
+    isSession: (session) => sessions.find(session) === true,
+    report: (line) => output.line(line),
+  });
+  const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS }, getRequestListener(app.fetch));
+  server.maxConnections = MAX_CONNECTIONS;
+  await listen(server, options.port);
+  output.line(`The console of cluster ${name} (${place})${isReadOnly ? ", read-only," : ""} is at:`);
+  printLink();
+  output.line("The link works once. Press Enter for a new one, and Ctrl-C to stop.");
+  const lines = createInterface({ input: deps.input, terminal: false });
+  const endInput = (): void => {
+    hasInput = false;
+  };
+  lines.on("line", printLink).on("close", endInput).on("error", endInput);
+  await aborted(signal);
+  lines.close();
+  server.close().closeAllConnections();
+  await once(server, "close");
+}
+
+async function listen(server: Server, port: number): Promise<void> {
+  try {
+    await once(server.listen(port, HOST), "listening");
+  } catch (error) {
+    const why = codeOf(error) === "EADDRINUSE" ? "it is in use" : messageOf(error);
+    const text = `the console cannot listen on port ${port} (${why}): choose another --port, or omit it`;
+    throw new OperatingError("CannotListen", text, { cause: error });
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * Random secrets that stand for a value: links, sessions and confirmations.
+ * Invariants: at most `limit` are valid, and the least recently used goes first. They are looked up by their hash, so the
+ * time of a look-up says nothing about a valid one.
+ */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { randomHex, sha256 } from "../../node/base/mac.ts";
+
+const SECRET_BYTES = 24;
+
+export interface TicketRules {
+  readonly limit: number;
+  /** Absent: until the process ends. */
+  readonly lifeMs?: number;
+}
+
+export class Tickets<T> {
+  readonly #rules: TicketRules;
+  readonly #clock: Clock;
+  readonly #entries = new Map<string, { readonly value: T; readonly untilMs: number }>();
+
+  constructor(rules: TicketRules, clock: Clock) {
+    this.#rules = rules;
+    this.#clock = clock;
+  }
+
+  issue(value: T): string {
+    const { limit, lifeMs = Number.POSITIVE_INFINITY } = this.#rules;
+    const secret = randomHex(SECRET_BYTES);
+    this.#entries.set(sha256(secret), { value, untilMs: this.#clock.monotonicMs() + lifeMs });
+    for (const hash of this.#entries.keys()) if (this.#entries.size > limit) this.#entries.delete(hash);
+    return secret;
+  }
+
+  /** The ticket stays valid. */
+  find(secret: string): T | undefined {
+    const entry = this.#remove(secret);
+    if (entry !== undefined) this.#entries.set(sha256(secret), entry);
+    return entry?.value;
+  }
+
+  /** The ticket is used up. */
+  redeem(secret: string): T | undefined {
+    return this.#remove(secret)?.value;
+  }
+
+  #remove(secret: string) {
+    const hash = sha256(secret);
+    const entry = this.#entries.get(hash);
+    this.#entries.delete(hash);
+    return entry !== undefined && this.#clock.monotonicMs() < entry.untilMs ? entry : undefined;
+  }
+}
