@@ -27,4 +27,12 @@ export class DurationHistogram implements Durations {
     (this.counts[findDurationBucket(elapsedMs)] as number)++;
     this.sumMs += elapsedMs;
   }
+
+  /** Adds what was counted from `before` to `after`. */
+  addDifference(after: Durations, before: Durations): void {
+    for (let i = 0; i < DURATION_BUCKETS; i++) {
+      (this.counts[i] as number) += (after.counts[i] as number) - (before.counts[i] as number);
+    }
+    this.sumMs += after.sumMs - before.sumMs;
+  }
 }

@@ -65,7 +65,10 @@ export interface SlotCensusDeps {
   readonly replicas: { all(): Iterable<SlotReplica> };
   /** Undefined on a node without a cluster. */
   readonly replication:
-    | { readonly leader: Pick<ReplicationLeader, "followersOf">; readonly consensus: Pick<Consensus, "measure"> }
+    | {
+        readonly leader: Pick<ReplicationLeader, "followersOf">;
+        readonly consensus: Pick<Consensus, "measure" | "commitDurationsOf">;
+      }
     | undefined;
   readonly topology: () => Topology | undefined;
 }

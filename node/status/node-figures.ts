@@ -43,13 +43,14 @@ export class NodeFigures {
   }
 
   *#sampleTables(): Iterable<TableSample> {
-    const { server, plane } = this.#deps;
+    const { server, plane, replication } = this.#deps;
     const clientCounts = server.clients.countByTable();
     for (const { id, name, counts } of server.tables.all()) {
       yield {
         name,
         commands: counts,
         keyspace: plane.executors.keyspaceOf(id),
+        commits: replication?.consensus.commitDurationsOf(id),
         led: this.census.tables.get(id),
         clientCount: clientCounts.get(id) ?? 0,
       };

@@ -37,12 +37,12 @@ export function observeResources(metrics: Metrics, node: ObservedResources): voi
     () => node.memoryLimitBytes,
   );
   observe("cache_limit_bytes", "configured size of the record cache", () => node.cacheLimitBytes);
-  observe("cache_hits_total", "reads of records and pages that were in the cache", () => plane.engine.stats.hits);
   observe(
-    "cache_misses_total",
-    "reads of records and pages that were not in the cache",
-    () => plane.engine.stats.misses,
+    "cache_hits_total",
+    "reads of records and pages that did not need the database",
+    () => plane.engine.stats.hits,
   );
+  observe("cache_misses_total", "reads of records and pages from the database", () => plane.engine.stats.misses);
   observe("cache_evictions_total", "entries dropped from the cache to make room", () => plane.engine.stats.evictions);
   observe("data_bytes", "size of the data directory, including the binlog", () => storage.diskBytes);
   observe("binlog_bytes", "size of the binlog", () => plane.log.sizeBytes());

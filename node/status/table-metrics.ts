@@ -86,4 +86,12 @@ function observeCommands(metrics: Metrics, series: TableSeries): void {
     },
     () => rows().map(({ name, commands }) => [[name], commands.latency()]),
   );
+  metrics.observeDurations(
+    {
+      name: "pika_table_commit_duration_seconds",
+      help: "time that each batch of a consistent table's writes waited for a majority; sum over nodes",
+      labels: ["table"],
+    },
+    () => rows().flatMap(({ name, commits }) => (commits === undefined ? [] : [[[name], commits]])),
+  );
 }

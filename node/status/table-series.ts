@@ -7,6 +7,7 @@
  * 2. A deleted table is forgotten at the next update.
  */
 
+import { DurationHistogram, type Durations } from "../base/durations.ts";
 import type { Steps } from "../base/steps.ts";
 import { CommandCounts } from "../calls/command-counts.ts";
 import { LedSlots } from "../member/slot-census.ts";
@@ -18,12 +19,15 @@ export const OTHER_TABLES = "(other)";
 export const STEP_TABLES = 128;
 /** Scrapes in quick succession must not make a few commands look like a high rate. */
 const LEAST_ROUND_MS = 10_000;
+const NO_DURATIONS: Durations = new DurationHistogram();
 
 /** A table now. Its counters are the same objects at each update, until another table takes its name. */
 export interface TableSample {
   readonly name: string;
   readonly commands: CommandCounts;
   readonly keyspace: KeyspaceCounts;
+  /** Of a consistent table. */
+  readonly commits: Durations | undefined;
   readonly led: LedSlots | undefined;
   readonly clientCount: number;
 }
@@ -31,17 +35,24 @@ export interface TableSample {
 class Counters {
   readonly commands = new CommandCounts();
   readonly keyspace = new KeyspaceCounts();
+  commits: DurationHistogram | undefined;
 
-  addDifference(after: Pick<Counters, "commands" | "keyspace">, before: Counters): void {
+  addDifference(after: TableSample, before: Counters): void {
     this.commands.addDifference(after.commands, before.commands);
     this.keyspace.hits += after.keyspace.hits - before.keyspace.hits;
     this.keyspace.misses += after.keyspace.misses - before.keyspace.misses;
     this.keyspace.expiredKeys += after.keyspace.expiredKeys - before.keyspace.expiredKeys;
+    if (after.commits === undefined) return;
+    this.commits ??= new DurationHistogram();
+    this.commits.addDifference(after.commits, before.commits ?? NO_DURATIONS);
   }
 
-  copyFrom(other: Pick<Counters, "commands" | "keyspace">): void {
+  copyFrom(other: TableSample): void {
     this.commands.copyFrom(other.commands);
     Object.assign(this.keyspace, other.keyspace);
+    if (other.commits === undefined) return;
+    this.commits = new DurationHistogram();
+    this.commits.addDifference(other.commits, NO_DURATIONS);
   }
 }
 

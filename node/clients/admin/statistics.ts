@@ -130,8 +130,12 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   /** Counts an error reply by its first word, which it returns. */
   countError(reply: Buffer, client: Client, plan: CommandPlan | undefined): string {
     this.onError(reply, client, plan);
+    return this.countErrorText(reply.toString("latin1", 1, 1 + ERROR_NAME_BYTES), client);
+  }
+
+  /** As `countError`. Also for an error that replaces a reply, because the command's turn was not logged or not committed. */
+  countErrorText(text: string, client: Client): string {
     this.errorCount++;
-    const text = reply.toString("latin1", 1, 1 + ERROR_NAME_BYTES);
     const name = /^[A-Z0-9_-]+/i.exec(text)?.[0] ?? "ERR";
     const count = this.errors.get(name);
     if (count !== undefined || this.errors.size < MAX_ERROR_NAMES) this.errors.set(name, (count ?? 0) + 1);

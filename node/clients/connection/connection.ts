@@ -207,6 +207,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     return this.#state === "ready" ? memory.mustWait() : this.#decoder.bufferedBytes > memory.stalledInputBytes;
   }
 
+  onRevoked(error: string, count = 1): void {
+    for (let i = 0; i < count; i++) this.#deps.statistics.countErrorText(error, this);
+  }
+
   onHeadReady(): void {
     this.#deps.turn.whenIdle(() => this.#sendReady());
   }
@@ -252,7 +256,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     const hadShare = this.#isOverTime || output.turnBytes > TURN_OUTPUT_BYTES;
     this.#turnMs = 0;
     if (lapse !== undefined) this.queue.putBack(output.takeHeld(reply, lapse));
-    output.write(reply, error);
+    const revokedCount = output.write(reply, error);
+    if (error !== undefined) this.onRevoked(error, revokedCount);
     if (this.queue.hasUnlogged) this.queue.settle(error, lapse);
     if (!this.#checkOutput()) return;
     this.#memory.note();

@@ -96,28 +96,32 @@ export class Output {
     this.#long.push(this.#pushes);
   }
 
-  /** The turn has ended. With an error its effects were undone, and each of its replies is that error. */
-  write(reply: ReplyWriter, error: string | undefined): void {
+  /** The turn has ended. With an error its effects were undone, and each of its replies is that error: returns how many. */
+  write(reply: ReplyWriter, error: string | undefined): number {
     const ranges = this.#ranges;
     const usedCount = this.#usedCount;
-    if (usedCount === 0) return;
+    if (usedCount === 0) return 0;
     this.#statistics.outputBytes += this.turnBytes;
     this.#usedCount = 0;
     this.#pushes = undefined;
     this.turnBytes = 0;
-    if (this.#isDiscarding) return;
+    if (this.#isDiscarding) return 0;
+    let revokedCount = 0;
     for (let i = 0; i < usedCount; i += 3) {
       const count = ranges[i + 2] as number;
       if (count === LONG) this.#enqueue(this.#long.shift() as Reply);
       else if (count === PUSHES) this.#writePushes(this.#long.shift() as Reply);
-      else if (error !== undefined && count > 0) this.#enqueue(new Array(count).fill(errorReply(error)));
-      else {
+      else if (error !== undefined && count > 0) {
+        this.#enqueue(new Array(count).fill(errorReply(error)));
+        revokedCount += count;
+      } else {
         const start = ranges[i] as number;
         // Ranges between which nobody else has written go out with one call.
         while (error === undefined && i + 3 < usedCount && ranges[i + 3] === ranges[i + 1]) i += 3;
         this.#writeRange(reply, start, ranges[i + 1] as number);
       }
     }
+    return revokedCount;
   }
 
   /** Takes back all that was added in this turn, if any of it must be held. */

@@ -22,6 +22,8 @@ export interface ReplyQueueOwner {
   onHeadReady(): void;
   /** Takes the head's reply `buf[start, end)` in this call; false, with nothing done, where it cannot now. */
   takeHead(buf: Buffer, start: number, end: number): boolean;
+  /** A reply that was already counted has been replaced by this error. */
+  onRevoked(error: string): void;
   close(why: string): void;
 }
 
@@ -157,6 +159,7 @@ export class ReplyQueue {
 
   #settleOne(place: PendingReply, bytes: Buffer, error: string | undefined): void {
     this.#heldBytes -= bytes.length;
+    if (error !== undefined) this.#owner.onRevoked(error);
     place.answer([error === undefined ? bytes : errorReply(error)]);
   }
 

@@ -5,6 +5,7 @@
  */
 
 import { type Clock, every, nextTurn, type Timer } from "../../base/clock.ts";
+import type { Durations } from "../../base/durations.ts";
 import type { Logger } from "../../base/log.ts";
 import { finishSteps, type Steps } from "../../base/steps.ts";
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
@@ -97,6 +98,7 @@ export class Consensus {
       witness: new LogWitness(host.history, Math.floor(clock.wallMs())),
       abstentions: new Abstentions(self, host.history, logger),
       counts: { electionCount: 0, wonCount: 0, stepDownCount: 0 },
+      commitDurations: new Map(),
       newBallot: () => ++this.#ballot,
     };
   }
@@ -164,6 +166,11 @@ export class Consensus {
 
   listAbstaining(): ReplicaId[] {
     return this.#world.abstentions.list();
+  }
+
+  /** Undefined for a table of which this node has never led a group. */
+  commitDurationsOf(table: TableId): Durations | undefined {
+    return this.#world.commitDurations.get(table);
   }
 
   statistics(): ConsensusStatistics {

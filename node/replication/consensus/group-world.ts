@@ -1,8 +1,9 @@
 /** What the groups of one node share. consensus.ts puts it together. */
 
 import type { Clock } from "../../base/clock.ts";
+import type { DurationHistogram } from "../../base/durations.ts";
 import type { Logger } from "../../base/log.ts";
-import type { NodeId } from "../../meta/ids.ts";
+import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { ReplicationFollower } from "../follower.ts";
 import type { ReplicationLeader } from "../leader.ts";
@@ -39,6 +40,8 @@ export interface GroupWorld {
   readonly witness: LogWitness;
   readonly abstentions: Abstentions;
   readonly counts: ElectionCounts;
+  /** How long the turns of groups led here have waited for a majority, since the start. */
+  readonly commitDurations: Map<TableId, DurationHistogram>;
   /** Leaders that wait for a grant. */
   readonly ungranted: Set<{ advance(): void }>;
   /** A number that no request for votes of this process has had. */

@@ -8,6 +8,7 @@
  */
 
 import { nextTurn } from "../../base/clock.ts";
+import { DurationHistogram } from "../../base/durations.ts";
 import type { GroupLink } from "../../binlog/group-link.ts";
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import { RENEW_MS } from "../../meta/lease-rules.ts";
@@ -42,6 +43,7 @@ export class LedGroup implements Leadership {
   /** See REPLICA_SETTLED. */
   isEstablished = false;
   readonly #world: GroupWorld;
+  readonly #commitDurations: DurationHistogram;
   readonly #firstSlot: number;
   readonly #onOver: LedTerm["onOver"];
   readonly #countedBytes: number[];
@@ -64,6 +66,8 @@ export class LedGroup implements Leadership {
   constructor(world: GroupWorld, { term, logs, electorate, onOver }: LedTerm) {
     const first = logs[0] as ReplicaLog;
     this.#world = world;
+    this.#commitDurations = world.commitDurations.get(first.table) ?? new DurationHistogram();
+    world.commitDurations.set(first.table, this.#commitDurations);
     this.table = first.table;
     this.#firstSlot = first.slot;
     this.term = term;
@@ -156,8 +160,11 @@ export class LedGroup implements Leadership {
   advance(): void {
     if (this.#isEnded) return;
     const { queue } = this;
-    const { host, notices, ungranted, manager } = this.#world;
-    for (let ends = queue.takeCommitted(this.#hasMajority); ends; ends = queue.takeCommitted(this.#hasMajority)) {
+    const { clock, host, notices, ungranted, manager } = this.#world;
+    for (let { sinceMs } = queue; sinceMs !== undefined; sinceMs = queue.sinceMs) {
+      const ends = queue.takeCommitted(this.#hasMajority);
+      if (ends === undefined) break;
+      this.#commitDurations.add(clock.monotonicMs() - sinceMs);
       for (const [slot, index] of ends) {
         this.#logOf(slot).commit(index);
         notices.note(this.#logOf(slot));

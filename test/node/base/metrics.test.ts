@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
-import { Metrics } from "../../../node/base/metrics.ts";
+import { nextTurn } from "../../../node/base/clock.ts";
+import { DurationHistogram } from "../../../node/base/durations.ts";
+import { Metrics, STEP_CHARACTERS } from "../../../node/base/metrics.ts";
 
 test("what is observed is asked for at each reading; a name that ends with _total is a counter", async () => {
   const metrics = new Metrics();
@@ -34,4 +36,46 @@ test("gauges and histograms have labels", async () => {
   expect(text).toContain('pika_call_seconds_bucket{le="0.1",verb="get"} 0\n');
   expect(text).toContain('pika_call_seconds_bucket{le="1",verb="get"} 1\n');
   expect(metrics.described.map(({ kind }) => kind)).toEqual(["gauge", "histogram"]);
+});
+
+test("observed series read as prom-client writes them, with any text in a label", async () => {
+  const [ours, theirs] = [new Metrics(), new Metrics()];
+  const options = { name: "pika_things", help: "things", labels: ["a", "b"] };
+  const series = [1.5, -1e21, Infinity, -Infinity].map((value) => [[`"\\\n${value}`, "é"], value] as const);
+  ours.observeEach(options, () => series);
+  const gauge = theirs.gauge(options);
+  for (const [[a, b], value] of series) gauge.set({ a, b }, value);
+  expect((await ours.text()).trim()).toBe((await theirs.text()).trim());
+});
+
+test("observed durations are cumulative, in seconds, and a bound belongs to its bucket", async () => {
+  const metrics = new Metrics();
+  const durations = new DurationHistogram();
+  for (const elapsedMs of [0, 1, 1.5, 7997.5]) durations.add(elapsedMs);
+  metrics.observeDurations({ name: "pika_seconds", help: "time" }, () => [[[], durations]]);
+  const text = await metrics.text();
+  expect(text).toContain('# TYPE pika_seconds histogram\npika_seconds_bucket{le="0.00001"} 1\n');
+  expect(text).toContain('{le="0.001"} 2\npika_seconds_bucket{le="0.0025"} 3\n');
+  expect(text).toContain('{le="5"} 3\npika_seconds_bucket{le="+Inf"} 4\npika_seconds_sum 8\npika_seconds_count 4\n');
+});
+
+test("many series are formatted in steps, and readings do not overlap, also after one has failed", async () => {
+  const metrics = new Metrics();
+  const events: string[] = [];
+  let [count, mostCount] = [0, 0];
+  metrics.beforeReading(async () => {
+    if (events.push("begin") === 1) throw new Error("failed");
+  });
+  metrics.observeEach({ name: "pika_things", help: "things", labels: ["a"] }, function* () {
+    for (let i = 0; i < 10_000; i++, count++) yield [["x"], 1];
+    events.push("end");
+  });
+  const readings = Promise.allSettled([metrics.text(), metrics.text(), metrics.text()]);
+  while (events.length < 5) {
+    await nextTurn();
+    [count, mostCount] = [0, Math.max(count, mostCount)];
+  }
+  expect((await readings).map(({ status }) => status)).toEqual(["rejected", "fulfilled", "fulfilled"]);
+  expect(events).toEqual(["begin", "begin", "end", "begin", "end"]);
+  expect(mostCount * 'pika_things{a="x"} 1\n'.length).toBeLessThan(2 * STEP_CHARACTERS);
 });

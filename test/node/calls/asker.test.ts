@@ -150,7 +150,7 @@ describe.each(TRANSPORTS)("over %s", (_name, tls) => {
     loaded.resolve();
     await atLeader.send(command("PING")).expect("+PONG\r\n");
     const answered: string[] = [];
-    server.statistics.count = (plan) => void answered.push(plan.command.name);
+    server.statistics.count = (plan) => answered.push(plan.command.name) > 0;
     release();
     await other.expect(`:${value.length}\r\n`, 30_000);
     await client.expect(bulk(value), 30_000);

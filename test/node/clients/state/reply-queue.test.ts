@@ -7,6 +7,7 @@ function makeQueue(options: { readonly isBusy?: boolean } = {}) {
   const owner = { isBusy: options.isBusy ?? false };
   const queue: ReplyQueue = new ReplyQueue({
     close: () => undefined,
+    onRevoked: () => {},
     onHeadReady: () => {
       for (let place = queue.takeReady(); place !== undefined; place = queue.takeReady()) sent.push(`${place.reply}`);
     },
