@@ -35,7 +35,7 @@ test: check test-tools build ## everything that must pass, a whole Kubernetes to
 	$(VITEST) run --project cluster
 
 .PHONY: test-tools
-test-tools: redis-tools browser-tools kube-tools ## install and build, once a machine, what the tests run beside us, where this machine can
+test-tools: redis-tools browser-tools prometheus-tools kube-tools ## install and build, once a machine, what the tests run beside us, where this machine can
 
 .PHONY: redis-tools
 redis-tools: install
@@ -44,6 +44,10 @@ redis-tools: install
 .PHONY: browser-tools
 browser-tools: install
 	@test/support/install-tools.sh chromium
+
+.PHONY: prometheus-tools
+prometheus-tools: install
+	@test/support/install-tools.sh prometheus promtool:prometheus
 
 .PHONY: kube-tools
 kube-tools: install ## install and build, once a machine, what the test cluster runs (needs root, Go and micromamba)
@@ -73,6 +77,10 @@ kube-long: kube-tools build ## test on a whole Kubernetes what takes minutes: ou
 .PHONY: kube-backup
 kube-backup: test-tools build ## test on a whole Kubernetes a restore from S3 after FLUSHALL and a deleted namespace, and a rebuilt etcd
 	$(VITEST) run --project cluster-backup
+
+.PHONY: prometheus-test
+prometheus-test: test-tools ## run the dashboard's queries and the alerts in a real Prometheus, on a local cluster under load and faults
+	$(VITEST) run --project prometheus
 
 .PHONY: kill-sweep
 kill-sweep: test-tools ## kill the operator before and after each of its writes, nodes at random; count writes at rest for minutes
@@ -115,7 +123,7 @@ install-yaml: install ## render the chart to dist/install.yaml (needs helm, or m
 	$(NODE) test/chart/write-install-manifest.ts $(IMAGE)
 
 .PHONY: docs
-docs: install ## write docs/reference/ and the chart's CRDs (crds/ links to them) from the program
+docs: install ## write docs/reference/ and the chart's CRDs (crds/ links to them), alerts and dashboard from the program
 	$(NODE) test/support/write-references.ts
 
 .PHONY: bench

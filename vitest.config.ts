@@ -34,6 +34,9 @@ const SWEEP = "test/sweep/**/*.test.ts";
 /** The Dockerfile by a real builder: run by `make image-check`, not by `make test`. */
 const IMAGE = "test/image/**/*.test.ts";
 
+/** A real Prometheus scrapes a local cluster under load and faults: run by `make prometheus-test`. */
+const PROMETHEUS = "test/prometheus/**/*.test.ts";
+
 // Workers, and the programs that tests start, keep what Node compiled in the same place as bin/pika does.
 process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, "node_modules/.cache/pika");
 
@@ -66,7 +69,7 @@ export default defineConfig({
     projects: [
       project("unit", {
         include: ["test/**/*.test.ts"],
-        exclude: [E2E, CONTROL_PLANE, CLUSTER, SWEEP, IMAGE],
+        exclude: [E2E, CONTROL_PLANE, CLUSTER, SWEEP, IMAGE, PROMETHEUS],
         provide: { seed },
         setupFiles: ["test/support/unit-setup.ts"],
         testTimeout: hangLimitMs(),
@@ -82,6 +85,7 @@ export default defineConfig({
       project("cluster-more", { include: [CLUSTER_MORE], ...ON_WHOLE_KUBERNETES }),
       project("cluster-long", { include: [CLUSTER_LONG], ...ON_WHOLE_KUBERNETES }),
       project("cluster-backup", { include: [CLUSTER_BACKUP], ...ON_WHOLE_KUBERNETES }),
+      project("prometheus", { include: [PROMETHEUS], testTimeout: 180_000, hookTimeout: 180_000, ...ON_BUILT_PROGRAM }),
       project("image", { include: [IMAGE], hookTimeout: 600_000 }),
     ],
   },
