@@ -281,7 +281,9 @@ export interface EventView {
   readonly kind: "failover" | "election" | "move" | "backup" | "node" | "other";
   readonly severity: Severity;
   readonly text: string;
-  readonly table: string | null;
+  /** The first few of the `tableCount` tables that it concerns. */
+  readonly tables: readonly string[];
+  readonly tableCount: number;
   readonly node: string | null;
 }
 

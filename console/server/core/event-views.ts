@@ -33,7 +33,8 @@ export function describeEvents(events: readonly ClusterEvent[], target: Target):
     kind: LANE_BY_KIND.get(kind) ?? "other",
     severity,
     text: adaptCommands(target, text),
-    table: tableCount === 1 ? (tables[0] ?? null) : null,
+    tables,
+    tableCount,
     node: node ?? null,
   }));
 }
@@ -48,7 +49,8 @@ export function describeIncidents(incidents: readonly Incident[], target: Target
         kind: LANE_BY_KIND.get(kind) ?? "other",
         severity: kind === "LostWrites" ? "error" : "warning",
         text: adaptCommands(target, text.replace(/^\d{4}-\d\d-\d\d\S*\s+/, "")),
-        table: null,
+        tables: [],
+        tableCount: 0,
         node: null,
       }),
     )
