@@ -1,0 +1,109 @@
+/** An action's preview, its confirmation and its outcome. Only the preview that is on the screen can be confirmed. */
+
+import { useState } from "preact/hooks";
+import type { Action, Outcome, Preview } from "../../api/views.ts";
+import { Notice, Prose } from "../parts/elements.tsx";
+import { frame } from "../state/polling.ts";
+import { DISCONNECTED, type Reply, request } from "../state/server.ts";
+import { ACTION_LABELS } from "./buttons.tsx";
+import { Dialog, Field, Snippet, useAnswer } from "./dialog.tsx";
+
+/** Such as `manual-20261227-093000`, in UTC. */
+function suggestName(): string {
+  const time = new Date(frame.peek()?.nowMs ?? 0).toISOString();
+  return `manual-${time.slice(0, 19).replace(/[-:]/g, "").replace("T", "-")}`;
+}
+
+export function ActionDialog({ action }: { action: Action }) {
+  const [name, setName] = useState(suggestName);
+  const [attempt, setAttempt] = useState(0);
+  const [outcome, setOutcome] = useState<Reply<Outcome> | "pending" | null>(null);
+  const body = action.kind === "backUp" ? { ...action, name } : action;
+  const { reply, isCurrent } = useAnswer<Preview>("/api/actions/preview", body, attempt);
+  const preview = reply === null || reply.refusal ? null : reply.value;
+  const title = preview?.title ?? ACTION_LABELS[action.kind];
+  if (outcome !== null && outcome !== "pending" && !outcome.refusal) {
+    return (
+      <Dialog title={title} closeLabel="Done">
+        <Notice level="ok">
+          <Prose text={outcome.value.message} />
+        </Notice>
+      </Dialog>
+    );
+  }
+  const isBusy = outcome === "pending";
+  const confirmation = isCurrent && !isBusy ? (preview?.confirmation ?? null) : null;
+  const confirm = async () => {
+    if (confirmation === null) return;
+    setOutcome("pending");
+    const answer = await request<Outcome>("/api/actions/confirm", { confirmation });
+    setOutcome(answer);
+    if (answer.refusal) setAttempt(attempt + 1);
+  };
+  const button = (
+    <button type="button" class="button primary" aria-disabled={confirmation === null} onClick={confirm}>
+      {isBusy ? "Working…" : ACTION_LABELS[action.kind]}
+    </button>
+  );
+  const failure = isBusy ? undefined : outcome?.refusal;
+  return (
+    <Dialog title={title} closeLabel="Close" isBusy={isBusy} button={button}>
+      {action.kind === "backUp" && <Field label="Name of the backup" value={name} onChange={setName} />}
+      {failure && (
+        <Notice level="error">
+          <Prose text={failure.error} />
+          {failure.code === DISCONNECTED && " The action may have started. Check the events before you repeat it."}
+        </Notice>
+      )}
+      {reply === null && <p class="muted">Preparing the preview…</p>}
+      {reply?.refusal && (
+        <Notice level="error">
+          <Prose text={reply.refusal.error} />{" "}
+          <button type="button" class="link" onClick={() => setAttempt(attempt + 1)}>
+            Try again
+          </button>
+        </Notice>
+      )}
+      {preview && <PreviewBody preview={preview} />}
+    </Dialog>
+  );
+}
+
+function PreviewBody({ preview }: { preview: Preview }) {
+  const notices = (level: "error" | "warning", texts: readonly string[]) =>
+    texts.map((text) => (
+      <Notice key={text} level={level}>
+        <Prose text={text} />
+      </Notice>
+    ));
+  return (
+    <>
+      <p>
+        <Prose text={preview.summary} />
+      </p>
+      {notices("error", preview.blockers)}
+      {notices("warning", preview.warnings)}
+      {frame.value?.cluster.isReadOnly && (
+        <Notice level="info">This console is read-only. Run the command in a shell.</Notice>
+      )}
+      {preview.steps.length > 0 && (
+        <ul class="steps" aria-label="What will happen">
+          {preview.steps.map((step, index) => (
+            <li key={index}>
+              <Prose text={step} />
+            </li>
+          ))}
+        </ul>
+      )}
+      <Snippet label="Shell command" text={preview.command} />
+      {preview.manifest && (
+        <>
+          <p class="muted">
+            <Prose text={preview.manifest.advice} />
+          </p>
+          <Snippet label="YAML" text={preview.manifest.yaml} />
+        </>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,81 @@
+/** Figures and times as people read them. A figure that is not known is a dash, never a zero. */
+
+const UNKNOWN = "–";
+const WHOLE = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
+const SHORT = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
+const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const DAY = new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", year: "numeric" });
+const DATE = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
+const BYTE_UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+
+function threeDigits(value: number): string {
+  return `${Number(value.toPrecision(3))}`;
+}
+
+export function formatWhole(value: number | null): string {
+  return value === null ? UNKNOWN : WHOLE.format(value);
+}
+
+/** Such as `0.4`, `950` or `12.3K`. */
+export function formatCount(value: number | null): string {
+  if (value === null) return UNKNOWN;
+  if (value > 0 && value < 0.1) return "<0.1";
+  return SHORT.format(value < 10 ? Math.round(value * 10) / 10 : Math.round(value));
+}
+
+export function formatRate(perSecond: number | null): string {
+  return perSecond === null ? UNKNOWN : `${formatCount(perSecond)}/s`;
+}
+
+export function formatBytes(bytes: number | null): string {
+  if (bytes === null) return UNKNOWN;
+  let [value, unit] = [Math.round(bytes), 0];
+  for (; value >= 999.5 && unit < BYTE_UNITS.length - 1; unit++) value /= 1024;
+  return `${value < 1 ? Number(value.toFixed(2)) : threeDigits(value)} ${BYTE_UNITS[unit]}`;
+}
+
+export function formatLatency(ms: number | null): string {
+  if (ms === null) return UNKNOWN;
+  if (ms === 0) return "0 ms";
+  if (ms < 0.9995) return `${Math.max(1, Math.round(ms * 1000))} µs`;
+  return ms < 999.5 ? `${threeDigits(ms)} ms` : `${threeDigits(ms / 1000)} s`;
+}
+
+/** Rounds down, so that only what is complete or full reads 100%. */
+export function formatShare(share: number | null): string {
+  if (share === null) return UNKNOWN;
+  return share > 0 && share < 0.01 ? "<1%" : `${Math.floor(share * 100 + 1e-9)}%`;
+}
+
+export function formatSpan(ms: number): string {
+  const seconds = Math.max(0, Math.round(ms / 1000));
+  if (seconds < 90) return `${seconds} s`;
+  if (seconds < 90 * 60) return `${Math.round(seconds / 60)} min`;
+  return seconds < 48 * 3600 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
+}
+
+/** This and the next two are in the browser's time zone. */
+export function formatClock(timeMs: number): string {
+  return CLOCK.format(timeMs);
+}
+
+export function formatDay(timeMs: number): string {
+  return DAY.format(timeMs);
+}
+
+export function formatMoment(timeMs: number): string {
+  return `${DATE.format(timeMs)}, ${CLOCK.format(timeMs)}`;
+}
+
+export function countOf(count: number, noun: string, plural = `${noun}s`): string {
+  return `${formatWhole(count)} ${count === 1 ? noun : plural}`;
+}
+
+export function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** Arguments as one line. Quotes show where an argument with a space, or an empty one, ends. */
+export function formatArguments(args: readonly string[]): string {
+  return args.map((arg) => (arg === "" || (arg.includes(" ") && !/^".*"$/.test(arg)) ? `"${arg}"` : arg)).join(" ");
+}

@@ -1,0 +1,45 @@
+/**
+ * The page's addresses. All of a view's state is in the fragment, so a link reopens the same view:
+ * `#/`, `#/tables?sort=bytes`, `#/tables/orders?slot=12&color=load` and `#/events?kind=failover`.
+ */
+
+export type Params = Readonly<Record<string, string>>;
+
+export type Route =
+  | { readonly view: "overview" | "tables" | "events" | "missing"; readonly params: Params }
+  | { readonly view: "table"; readonly table: string; readonly params: Params };
+
+/** Accepts any text. What names no view is `missing`. */
+export function parseRoute(fragment: string): Route {
+  const [, path = "", query = ""] = /^#?\/?([^?]*)\??(.*)$/s.exec(fragment) ?? [];
+  const params = Object.fromEntries(new URLSearchParams(query));
+  if (path === "") return { view: "overview", params };
+  if (path === "tables" || path === "events") return { view: path, params };
+  const table = /^tables\/([^/]+)$/.exec(path)?.[1];
+  try {
+    if (table !== undefined) return { view: "table", table: decodeURIComponent(table), params };
+  } catch {
+    // A broken escape names no table.
+  }
+  return { view: "missing", params };
+}
+
+/** Leaves out empty parameters. */
+export function printRoute(route: Route): string {
+  const query = new URLSearchParams(Object.entries(route.params).filter(([, value]) => value !== "")).toString();
+  const path = route.view === "table" ? `tables/${encodeURIComponent(route.table)}` : route.view;
+  return `#/${path === "overview" ? "" : path}${query === "" ? "" : `?${query}`}`;
+}
+
+export function tableLink(table: string, params: Params = {}): string {
+  return printRoute({ view: "table", table, params });
+}
+
+export function eventsLink(params: Params): string {
+  return printRoute({ view: "events", params });
+}
+
+/** A parameter as a whole number below `limit`, or null. */
+export function indexParam(text: string | undefined, limit: number): number | null {
+  return text !== undefined && /^\d{1,9}$/.test(text) && Number(text) < limit ? Number(text) : null;
+}

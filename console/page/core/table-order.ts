@@ -1,0 +1,53 @@
+/** Which tables a list shows, and in what order. */
+
+import type { HealthLevel, TableRow } from "../../api/views.ts";
+
+const URGENCY: Readonly<Record<HealthLevel, number>> = { error: 3, warning: 2, unknown: 1, ok: 0 };
+
+const FIGURES = {
+  state: (row) => URGENCY[row.level],
+  ops: (row) => row.opsPerSecond,
+  errors: (row) => row.errorsPerSecond,
+  p99: (row) => row.p99Ms,
+  keys: (row) => row.keys,
+  bytes: (row) => row.bytes,
+  quota: (row) => row.quotaShare,
+  slots: (row) => row.slots,
+} satisfies Record<string, (row: TableRow) => number | null>;
+
+export type SortKey = "name" | keyof typeof FIGURES;
+
+/** Unless reversed, names ascend and figures descend. */
+export interface TableOrder {
+  readonly key: SortKey;
+  readonly isReversed: boolean;
+}
+
+/** Reads `bytes` or `-bytes`. The default puts tables with problems first. */
+export function parseOrder(text = ""): TableOrder {
+  const key = text.replace(/^-/, "");
+  const isKnown = key === "name" || Object.hasOwn(FIGURES, key);
+  return isKnown ? { key: key as SortKey, isReversed: key !== text } : { key: "state", isReversed: false };
+}
+
+const NAMES = new Intl.Collator("en", { numeric: true });
+
+/** Unknown figures come last in both directions. Ties go by name, so rows stay in place from one poll to the next. */
+export function sortTables(rows: readonly TableRow[], { key, isReversed }: TableOrder): TableRow[] {
+  const sign = isReversed ? -1 : 1;
+  return rows.toSorted((a, b) => {
+    if (key === "name") return sign * NAMES.compare(a.name, b.name);
+    const [left, right] = [FIGURES[key](a), FIGURES[key](b)];
+    if (left === right) return NAMES.compare(a.name, b.name);
+    if (left === null || right === null) return left === null ? 1 : -1;
+    return sign * (right - left);
+  });
+}
+
+/** Keeps the tables whose name, state or mode contains each word of the query. */
+export function filterTables(rows: readonly TableRow[], query: string): TableRow[] {
+  const words = query.toLowerCase().split(/\s+/);
+  return rows.filter((row) =>
+    words.every((word) => `${row.name} ${row.state} ${row.mode}`.toLowerCase().includes(word)),
+  );
+}

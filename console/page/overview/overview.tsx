@@ -1,0 +1,45 @@
+/** The first view: what is wrong, and which node or table causes it. */
+
+import type { Overview } from "../../api/views.ts";
+import { ActionButton } from "../actions/buttons.tsx";
+import { countOf, formatBytes, formatCount } from "../core/format.ts";
+import { Backup } from "../parts/backup.tsx";
+import { Charts } from "../parts/charts.tsx";
+import { HealthPanel } from "../parts/health.tsx";
+import { Moves } from "../parts/moves.tsx";
+import { Nodes } from "./nodes.tsx";
+import { TableList } from "./table-list.tsx";
+
+function factsOf({ nodes, tables, managers, epoch }: Overview): string[] {
+  const total = (field: "keys" | "bytes") => tables.reduce((sum, table) => sum + table[field], 0);
+  return [
+    countOf(nodes.length, "node"),
+    countOf(managers.length, "manager"),
+    countOf(tables.length, "table"),
+    `${formatCount(total("keys"))} keys`,
+    formatBytes(total("bytes")),
+    ...(epoch === null ? [] : [`epoch ${epoch}`]),
+  ];
+}
+
+export function OverviewPage({ view }: { view: Overview }) {
+  // Empty lists would claim that the cluster has no nodes and no tables.
+  if (view.outage?.lastAnswerMs === null)
+    return <HealthPanel health={view.health} problems={[]} facts={[]} tools={null} />;
+  const tools = (
+    <>
+      <ActionButton action={{ kind: "rebalance" }} />
+      {view.backup && <ActionButton action={{ kind: "backUp", name: "" }} />}
+    </>
+  );
+  return (
+    <>
+      <HealthPanel health={view.health} problems={view.problems} facts={factsOf(view)} tools={tools} />
+      <Charts history={view.history} scope="cluster" />
+      <Nodes nodes={view.nodes} desired={view.desiredNodes} />
+      <Moves moves={view.moves} />
+      <TableList tables={view.tables} pageSize={10} />
+      <Backup backup={view.backup} nowMs={view.nowMs} />
+    </>
+  );
+}

@@ -1,0 +1,101 @@
+/** The tables, to sort and to filter. Those with problems come first. */
+
+import type { TableRow } from "../../api/views.ts";
+import { countOf, formatBytes, formatCount, formatLatency, formatShare, formatWhole } from "../core/format.ts";
+import { tableLink } from "../core/route.ts";
+import { filterTables, parseOrder, type SortKey, sortTables, type TableOrder } from "../core/table-order.ts";
+import { Badge, Card, Empty, Search, Share } from "../parts/elements.tsx";
+import { Icon } from "../parts/icon.tsx";
+import { usePages } from "../parts/pages.tsx";
+import { route, setParams } from "../state/location.ts";
+
+const COLUMNS: readonly { readonly key: SortKey; readonly title: string; readonly look: string }[] = [
+  { key: "name", title: "Name", look: "name" },
+  { key: "state", title: "State", look: "state" },
+  { key: "ops", title: "Ops/s", look: "number" },
+  { key: "errors", title: "Errors/s", look: "number" },
+  { key: "p99", title: "p99", look: "number" },
+  { key: "keys", title: "Keys", look: "number wide-only" },
+  { key: "bytes", title: "Size", look: "number" },
+  { key: "quota", title: "Quota", look: "number" },
+  { key: "slots", title: "Slots × replicas", look: "number wide-only slots" },
+];
+
+export function TableList({ tables, pageSize }: { tables: readonly TableRow[]; pageSize: number }) {
+  const { q = "", sort } = route.value.params;
+  const order = parseOrder(sort);
+  const rows = sortTables(filterTables(tables, q), order);
+  const { shown, pager } = usePages(rows, pageSize, `${sort} ${q}`);
+  const troubled = tables.filter(({ level }) => level === "warning" || level === "error").length;
+  const note = countOf(tables.length, "table") + (troubled === 0 ? "" : `, ${formatWhole(troubled)} with problems`);
+  const search = <Search label="Filter by name or state" value={q} onChange={(text) => setParams({ q: text })} />;
+  return (
+    <Card title="Tables" note={note} tools={(tables.length > 1 || q !== "") && search}>
+      {tables.length === 0 && <Empty title="No tables">Apply a PikaTable that names this cluster.</Empty>}
+      {tables.length > 0 && rows.length === 0 && (
+        <Empty title="No table matches the filter">
+          <button type="button" class="link" onClick={() => setParams({ q: "" })}>
+            Clear the filter
+          </button>
+        </Empty>
+      )}
+      {rows.length > 0 && (
+        <table class="grid table-list">
+          <thead>
+            <tr>
+              {COLUMNS.map((column) => (
+                <Heading key={column.key} column={column} order={order} />
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {shown.map((row) => (
+              <Row key={row.name} row={row} />
+            ))}
+          </tbody>
+        </table>
+      )}
+      {pager}
+    </Card>
+  );
+}
+
+function Heading({ column: { key, title, look }, order }: { column: (typeof COLUMNS)[number]; order: TableOrder }) {
+  const isSorted = order.key === key;
+  const direction = (key === "name") === order.isReversed ? "descending" : "ascending";
+  return (
+    <th scope="col" class={look} aria-sort={isSorted ? direction : undefined}>
+      <button type="button" onClick={() => setParams({ sort: isSorted && !order.isReversed ? `-${key}` : key })}>
+        {title}
+        {isSorted && <Icon name={direction} />}
+      </button>
+    </th>
+  );
+}
+
+function Row({ row }: { row: TableRow }) {
+  const quietIfZero = (value: number | null) => (value ? "number" : "number muted");
+  return (
+    <tr>
+      <th scope="row">
+        <a href={tableLink(row.name)}>{row.name}</a>
+        {row.mode !== "asynchronous" && <span class="chip">{row.mode}</span>}
+        {row.movingSlots > 0 && <span class="chip">{formatWhole(row.movingSlots)} moving</span>}
+      </th>
+      <td>
+        <Badge level={row.level} text={row.state} />
+      </td>
+      <td class={quietIfZero(row.opsPerSecond)}>{formatCount(row.opsPerSecond)}</td>
+      <td class={row.errorsPerSecond ? "number alarming" : "number muted"}>{formatCount(row.errorsPerSecond)}</td>
+      <td class={quietIfZero(row.p99Ms)}>{formatLatency(row.p99Ms)}</td>
+      <td class={`${quietIfZero(row.keys)} wide-only`}>{formatCount(row.keys)}</td>
+      <td class={quietIfZero(row.bytes)}>{formatBytes(row.bytes)}</td>
+      <td class={quietIfZero(row.quotaShare)}>
+        {row.quotaShare === null ? formatShare(null) : <Share share={row.quotaShare} isLimit />}
+      </td>
+      <td class="number wide-only muted">
+        {formatWhole(row.slots)} × {row.replicas}
+      </td>
+    </tr>
+  );
+}

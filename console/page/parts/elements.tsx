@@ -1,0 +1,126 @@
+/** The small elements that all views are made of. */
+
+import type { ComponentChildren } from "preact";
+import { useId } from "preact/hooks";
+import type { HealthLevel, Severity } from "../../api/views.ts";
+import { capitalize, formatShare } from "../core/format.ts";
+import { Icon } from "./icon.tsx";
+
+interface Parent {
+  readonly children: ComponentChildren;
+}
+
+export function Card(props: Parent & { title: string; note?: ComponentChildren; tools?: ComponentChildren }) {
+  const id = useId();
+  return (
+    <section class="card" aria-labelledby={id}>
+      <header class="card-head">
+        <h2 id={id}>{props.title}</h2>
+        {props.note && <p class="muted">{props.note}</p>}
+        {props.tools && <div class="tools">{props.tools}</div>}
+      </header>
+      {props.children}
+    </section>
+  );
+}
+
+export function Badge({ level, text }: { level: HealthLevel | Severity; text: string }) {
+  return (
+    <span class={`badge level-${level}`}>
+      <Icon name={level} />
+      {capitalize(text)}
+    </span>
+  );
+}
+
+export function Notice({ level, children }: Parent & { level: Severity | "ok" }) {
+  return (
+    <div class={`notice level-${level}`} role={level === "error" ? "alert" : "status"}>
+      <Icon name={level} />
+      <div>{children}</div>
+    </div>
+  );
+}
+
+/** A sentence of the server, in which backticks mark a command. Keys and arguments never go through it. */
+export function Prose({ text }: { text: string }) {
+  return (
+    <>{text.split(/`([^`]+)`/).map((part, index) => (index % 2 === 1 ? <code key={index}>{part}</code> : part))}</>
+  );
+}
+
+export function Empty({ title, children }: Partial<Parent> & { title: string }) {
+  return (
+    <div class="empty">
+      <p class="strong">{title}</p>
+      {children && <p class="muted">{children}</p>}
+    </div>
+  );
+}
+
+/** A bar beside a figure that says the same. With `isLimit`, it warns as it fills up. */
+export function Bar({ share, isLimit = false }: { share: number; isLimit?: boolean }) {
+  const level = !isLimit || share < 0.8 ? "info" : share < 0.95 ? "warning" : "error";
+  return (
+    <span class={`bar level-${level}`} aria-hidden="true">
+      <span style={{ width: `${Math.min(Math.max(share, 0), 1) * 100}%` }} />
+    </span>
+  );
+}
+
+export function Share({ share, isLimit = false }: { share: number; isLimit?: boolean }) {
+  return (
+    <span class="share">
+      <Bar share={share} isLimit={isLimit} />
+      <span>{formatShare(share)}</span>
+    </span>
+  );
+}
+
+export function Fact({ name, children }: Parent & { name: string }) {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+    </div>
+  );
+}
+
+export function Segments<T extends string>(props: {
+  label: string;
+  value: T;
+  options: readonly { readonly value: T; readonly label: ComponentChildren; readonly title?: string }[];
+  onChange: (value: T) => void;
+}) {
+  return (
+    <fieldset class="segments" aria-label={props.label}>
+      {props.options.map(({ value, label, title }) => (
+        <button
+          key={value}
+          type="button"
+          title={title}
+          aria-label={title}
+          aria-pressed={value === props.value}
+          onClick={() => props.onChange(value)}
+        >
+          {label}
+        </button>
+      ))}
+    </fieldset>
+  );
+}
+
+export function Search({ label, value, onChange }: { label: string; value: string; onChange: (text: string) => void }) {
+  return (
+    <span class="search">
+      <Icon name="search" />
+      <input
+        type="search"
+        aria-label={label}
+        placeholder={label}
+        value={value}
+        onInput={(event) => onChange(event.currentTarget.value)}
+      />
+    </span>
+  );
+}

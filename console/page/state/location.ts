@@ -1,0 +1,36 @@
+/** The address bar as a signal. A token is taken out of it at once, so that no copied link has one. */
+
+import { signal } from "@preact/signals";
+import { after } from "../clock.ts";
+import { type Params, parseRoute, printRoute, type Route } from "../core/route.ts";
+import { openSession } from "./server.ts";
+
+/** Browsers refuse a page that rewrites its address as fast as a key repeats. */
+const WRITE_DELAY_MS = 150;
+
+export const route = signal<Route>(parseRoute(""));
+
+let cancelWrite = () => {};
+
+/** Changes the state of the view, and adds no step to the browser's history. */
+export function setParams(params: Params): void {
+  route.value = { ...route.value, params: { ...route.value.params, ...params } };
+  cancelWrite();
+  cancelWrite = after(WRITE_DELAY_MS, () => history.replaceState(null, "", printRoute(route.value)));
+}
+
+function takeToken(): string | null {
+  const token = /^#token=(.*)$/.exec(location.hash)?.[1] ?? null;
+  if (token !== null) history.replaceState(null, "", "#/");
+  cancelWrite();
+  route.value = parseRoute(location.hash);
+  return token;
+}
+
+export function followLocation(): void {
+  void openSession(takeToken());
+  addEventListener("hashchange", () => {
+    const token = takeToken();
+    if (token !== null) void openSession(token);
+  });
+}

@@ -1,0 +1,47 @@
+/** Keeps a view up to date. One request is in flight at a time, and a hidden tab sends none. */
+
+import { signal } from "@preact/signals";
+import { useEffect, useState } from "preact/hooks";
+import type { Frame, Refusal } from "../../api/views.ts";
+import { after, monotonicMs } from "../clock.ts";
+import { DISCONNECTED, request } from "./server.ts";
+
+const INTERVAL_MS = 1000;
+const LEAST_PAUSE_MS = 250;
+
+/** The newest reply of any view. */
+export const frame = signal<Frame | null>(null);
+export const isDisconnected = signal(false);
+
+export interface Polled<T> {
+  /** The last good reply, which stays while later requests fail. */
+  readonly view: T | null;
+  readonly refusal: Refusal | null;
+}
+
+/** A component that changes the path must also change its key, or it shows the old view meanwhile. */
+export function usePolled<T extends Frame>(path: string): Polled<T> {
+  const [polled, setPolled] = useState<Polled<T>>({ view: null, refusal: null });
+  useEffect(() => {
+    let isStopped = false;
+    let cancel = () => {};
+    const poll = async (isFirst = false) => {
+      const startMs = monotonicMs();
+      const reply = document.hidden && !isFirst ? null : await request<T>(path);
+      if (isStopped) return;
+      if (reply) isDisconnected.value = reply.refusal?.code === DISCONNECTED;
+      if (reply?.refusal) setPolled(({ view }) => ({ view, refusal: reply.refusal }));
+      else if (reply) {
+        frame.value = reply.value;
+        setPolled({ view: reply.value, refusal: null });
+      }
+      cancel = after(Math.max(LEAST_PAUSE_MS, INTERVAL_MS - (monotonicMs() - startMs)), poll);
+    };
+    void poll(true);
+    return () => {
+      isStopped = true;
+      cancel();
+    };
+  }, [path]);
+  return polled;
+}

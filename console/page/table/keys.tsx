@@ -1,0 +1,153 @@
+/** A table's hottest and largest keys, and its slow commands. Keys and arguments are only ever text nodes. */
+
+import type { ComponentChildren } from "preact";
+import type { HotKeyView, KeyView, LargeKeyView, SlowCommandView } from "../../api/views.ts";
+import { formatArguments, formatBytes, formatLatency, formatMoment, formatRate } from "../core/format.ts";
+import { Card, Empty, Share } from "../parts/elements.tsx";
+import { usePages } from "../parts/pages.tsx";
+import { openSlot } from "./slot-map.tsx";
+
+const PAGE_SIZE = 8;
+
+function Listing<T>(props: {
+  title: string;
+  note: string;
+  /** null: not known. */
+  items: readonly T[] | null;
+  whenEmpty: string;
+  /** Each is a heading and its class. */
+  columns: readonly (readonly [string, string])[];
+  children: (item: T) => ComponentChildren;
+}) {
+  const { shown, pager } = usePages(props.items ?? [], PAGE_SIZE);
+  return (
+    <Card title={props.title} note={props.note}>
+      {props.items === null && <Empty title="Not available">The cluster does not report this now.</Empty>}
+      {props.items?.length === 0 && <Empty title="Nothing to show">{props.whenEmpty}</Empty>}
+      {shown.length > 0 && (
+        <table class="grid">
+          <thead>
+            <tr>
+              {props.columns.map(([heading, look]) => (
+                <th key={heading} scope="col" class={look}>
+                  {heading}
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {shown.map((item, index) => (
+              <tr key={index}>{props.children(item)}</tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      {pager}
+    </Card>
+  );
+}
+
+/** Long text is cut after two lines. Its title and a selection have all of it. */
+function Verbatim({ text }: { text: string }) {
+  return (
+    <code class="verbatim" title={text}>
+      {text}
+    </code>
+  );
+}
+
+function KeyCells({ item }: { item: KeyView }) {
+  return (
+    <>
+      <td class="fill">
+        <div class="key">
+          {item.key === "" ? <span class="muted">empty name</span> : <Verbatim text={item.key} />}
+          {item.isCut && <span class="chip">shortened</span>}
+          {item.database !== 0 && <span class="chip">db {item.database}</span>}
+        </div>
+      </td>
+      <td class="number">
+        <button type="button" class="link" aria-label={`Show slot ${item.slot}`} onClick={() => openSlot(item.slot)}>
+          {item.slot}
+        </button>
+      </td>
+    </>
+  );
+}
+
+const KEY_COLUMNS = [
+  ["Key", ""],
+  ["Slot", "number"],
+] as const;
+
+export function HotKeys({ keys }: { keys: readonly HotKeyView[] | null }) {
+  return (
+    <Listing
+      title="Hottest keys"
+      note="Estimated from samples"
+      items={keys}
+      whenEmpty="Keys appear here while clients use them."
+      columns={[...KEY_COLUMNS, ["Commands", "number"], ["Share", "number"]]}
+    >
+      {(item) => (
+        <>
+          <KeyCells item={item} />
+          <td class="number">{formatRate(item.opsPerSecond)}</td>
+          <td class="number">
+            <Share share={item.share} />
+          </td>
+        </>
+      )}
+    </Listing>
+  );
+}
+
+export function LargeKeys({ keys }: { keys: readonly LargeKeyView[] | null }) {
+  return (
+    <Listing
+      title="Largest keys"
+      note="Estimated from samples"
+      items={keys}
+      whenEmpty="Large keys appear here once clients have used them."
+      columns={[...KEY_COLUMNS, ["Type", ""], ["Size", "number"]]}
+    >
+      {(item) => (
+        <>
+          <KeyCells item={item} />
+          <td class="muted">{item.type}</td>
+          <td class="number">{formatBytes(item.bytes)}</td>
+        </>
+      )}
+    </Listing>
+  );
+}
+
+export function SlowCommands({ commands }: { commands: readonly SlowCommandView[] | null }) {
+  return (
+    <Listing
+      title="Slow commands"
+      note="From the slow logs of all nodes"
+      items={commands}
+      whenEmpty="No command of this table is in a slow log."
+      columns={[
+        ["Time", ""],
+        ["Duration", "number"],
+        ["Command", ""],
+        ["Node", ""],
+        ["Client", "wide-only"],
+      ]}
+    >
+      {(item) => (
+        <>
+          <td class="muted">{formatMoment(item.atMs)}</td>
+          <td class="number strong">{formatLatency(item.durationMs)}</td>
+          <td class="fill">
+            <Verbatim text={formatArguments(item.args)} />
+          </td>
+          <td class="muted">{item.node}</td>
+          <td class="muted wide-only">{item.client}</td>
+        </>
+      )}
+    </Listing>
+  );
+}

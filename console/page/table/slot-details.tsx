@@ -1,0 +1,70 @@
+/** What one slot, or one range of slots, holds and where it lives. */
+
+import type { SlotMap } from "../../api/views.ts";
+import { formatBytes, formatCount, formatRate, formatWhole } from "../core/format.ts";
+import { countStates, type SlotRange, summarizeFigures } from "../core/slot-grid.ts";
+import { Fact } from "../parts/elements.tsx";
+
+const NAMED_LEADERS = 3;
+
+export function nameRange({ first, end }: SlotRange): string {
+  return end - first === 1 ? `Slot ${first}` : `Slots ${first}–${end - 1}`;
+}
+
+/** Pairs of a name and a value, for the panel and for a screen reader. */
+export function describeRange(map: SlotMap, range: SlotRange): [string, string][] {
+  const isOne = range.end - range.first === 1;
+  const figure = (figures: readonly number[] | null, format: (value: number | null) => string) =>
+    format(figures === null ? null : summarizeFigures(figures, range).total);
+  const states = Object.entries(countStates(map, range)).filter(([, count]) => count > 0);
+  const lag = map.lagEntries === null ? "–" : `${formatCount(summarizeFigures(map.lagEntries, range).highest)} entries`;
+  const leaders = [...new Set(map.leader.slice(range.first, range.end))].flatMap((index) => map.nodes[index] ?? []);
+  const followers = (map.followers[range.first] ?? []).map((index) => map.nodes[index]);
+  const facts: [string, string][] = [
+    ["State", states.map(([state, count]) => (isOne ? state : `${formatWhole(count)} ${state}`)).join(", ")],
+    ["Size", figure(map.bytes, formatBytes)],
+    ["Load", figure(map.opsPerSecond, formatRate)],
+    [isOne ? "Lag" : "Highest lag", lag],
+    [
+      isOne ? "Leader" : "Leaders",
+      leaders.length > NAMED_LEADERS ? `${leaders.length} nodes` : leaders.sort().join(", ") || "none",
+    ],
+  ];
+  return isOne ? [...facts, ["Followers", followers.join(", ") || "none"]] : facts;
+}
+
+export function SlotDetails({
+  map,
+  range,
+  onOpen,
+}: {
+  map: SlotMap;
+  range: SlotRange;
+  onOpen: (slot: number) => void;
+}) {
+  const top = (name: string, figures: readonly number[] | null) => {
+    const summary = figures === null || range.end - range.first === 1 ? null : summarizeFigures(figures, range);
+    if (summary === null || summary.highest === 0) return null;
+    return (
+      <Fact name={name}>
+        <button type="button" class="link" onClick={() => onOpen(summary.slot)}>
+          slot {summary.slot}
+        </button>
+      </Fact>
+    );
+  };
+  return (
+    <section class="slot-details" aria-label="Slot details">
+      <h3>{nameRange(range)}</h3>
+      <dl class="facts">
+        {describeRange(map, range).map(([name, value]) => (
+          <Fact key={name} name={name}>
+            {value}
+          </Fact>
+        ))}
+        {top("Largest", map.bytes)}
+        {top("Busiest", map.opsPerSecond)}
+      </dl>
+    </section>
+  );
+}

@@ -1,0 +1,100 @@
+/** What surrounds the slot map's canvas: the nodes' names, the slot numbers and the legend. */
+
+import type { NodeView } from "../../api/views.ts";
+import { capitalize, formatWhole } from "../core/format.ts";
+import { SHADES, type SlotGrid, slotsOfColumn } from "../core/slot-grid.ts";
+import { Badge } from "../parts/elements.tsx";
+import { MARKS, sizesOf } from "./paint-slots.ts";
+
+export function LaneLabels({ grid, nodes }: { grid: SlotGrid; nodes: readonly NodeView[] }) {
+  const sizes = sizesOf(grid);
+  const byName = new Map(nodes.map((node) => [node.name, node]));
+  const rows = `${sizes.leader - 2}px ${sizes.follower + 2}px`;
+  return (
+    <ul class="lanes" style={{ paddingTop: `${sizes.marks}px`, height: `${sizes.total}px` }}>
+      {grid.lanes.map(({ node, leads, follows }) => {
+        const { condition = "unknown", zone = null } = byName.get(node) ?? {};
+        const isLost = condition === "down" || condition === "unreachable";
+        return (
+          <li key={node} style={{ height: `${sizes.lane}px`, gridTemplateRows: rows }}>
+            <span class="strong" title={node}>
+              {node}
+            </span>
+            <span class="role">leads {formatWhole(leads)}</span>
+            {isLost ? (
+              <Badge level="error" text={condition} />
+            ) : (
+              <span class="muted">{zone !== null && `zone ${zone}`}</span>
+            )}
+            <span class="role muted">follows {formatWhole(follows)}</span>
+          </li>
+        );
+      })}
+    </ul>
+  );
+}
+
+export function SlotAxis({ grid, width }: { grid: SlotGrid; width: number }) {
+  const columns = grid.states.length;
+  const labelWidth = 14 + 8 * `${grid.range.end}`.length;
+  const every = 2 ** Math.max(0, Math.ceil(Math.log2((labelWidth * columns) / Math.max(1, width))));
+  const step = grid.slotsPerColumn > 1 ? Math.max(every, 8) : every;
+  const labelled = grid.states.map((_, column) => column).filter((column) => column % step === 0);
+  return (
+    <div class={step === 1 ? "slot-axis centered" : "slot-axis"} aria-hidden="true">
+      {labelled.map((column) => (
+        <span key={column} style={{ width: `${(Math.min(step, columns - column) / columns) * 100}%` }}>
+          {slotsOfColumn(grid, column).first}
+        </span>
+      ))}
+    </div>
+  );
+}
+
+export function SlotLegend(props: {
+  grid: SlotGrid;
+  measure: string;
+  format: (value: number) => string;
+  isKnown: boolean;
+}) {
+  const { grid, measure, format } = props;
+  const name = grid.slotsPerColumn > 1 ? `Highest ${measure} of a slot` : capitalize(measure);
+  return (
+    <div class="legend muted">
+      {props.isKnown ? (
+        <span>
+          {name}: 0
+          <span class="ramp" aria-hidden="true">
+            {Array.from({ length: SHADES }, (_, shade) => (
+              <i key={shade} style={{ background: `var(--shade-${shade})` }} />
+            ))}
+          </span>
+          {format(grid.highest)}
+        </span>
+      ) : (
+        <span>This cluster does not report the {measure} of slots.</span>
+      )}
+      <span>
+        <i class="vacant" />
+        Not on this node
+      </span>
+      {Object.entries(MARKS).map(([state, { path, color }]) => (
+        <span key={state}>
+          <svg viewBox="0 0 10 10" aria-hidden="true" style={{ fill: `var(--${color})` }}>
+            <path d={path} />
+          </svg>
+          {capitalize(state)}
+        </span>
+      ))}
+      <span class="keys wide-only">
+        <kbd>←</kbd>
+        <kbd>→</kbd> select
+        {grid.slotsPerColumn > 1 && (
+          <>
+            <kbd>Enter</kbd> zoom in
+          </>
+        )}
+      </span>
+    </div>
+  );
+}

@@ -1,0 +1,138 @@
+/** The view of one table. */
+
+import type { QuotaView, SlotMap, TableRow, TableView } from "../../api/views.ts";
+import { ManifestButton } from "../actions/buttons.tsx";
+import { countOf, formatBytes, formatCount, formatRate, formatShare, formatWhole } from "../core/format.ts";
+import { eventsLink } from "../core/route.ts";
+import { countStates, summarizeFigures } from "../core/slot-grid.ts";
+import { Backup } from "../parts/backup.tsx";
+import { Charts } from "../parts/charts.tsx";
+import { Badge, Bar, Card, Empty, Fact } from "../parts/elements.tsx";
+import { HealthPanel } from "../parts/health.tsx";
+import { Moves } from "../parts/moves.tsx";
+import { HotKeys, LargeKeys, SlowCommands } from "./keys.tsx";
+import { openSlot, SlotMapCard } from "./slot-map.tsx";
+
+export function TablePage({ view }: { view: TableView }) {
+  const { table } = view;
+  const facts = [
+    countOf(table.slots, "slot"),
+    countOf(table.replicas, "replica"),
+    table.mode,
+    `${formatCount(table.keys)} keys`,
+    formatBytes(table.bytes),
+  ];
+  const tools = (
+    <a class="button" href={eventsLink({ table: table.name })}>
+      Show events
+    </a>
+  );
+  return (
+    <>
+      <HealthPanel health={view.health} problems={view.problems} facts={facts} tools={tools} />
+      <Charts history={view.history} scope="table" />
+      {view.slots?.state.length ? (
+        <SlotMapCard map={view.slots} nodes={view.nodes} />
+      ) : (
+        <Card title="Slots">
+          <Empty title="No slots to show">
+            The table is not placed yet, or the managers have not reported its slots.
+          </Empty>
+        </Card>
+      )}
+      <Moves moves={view.moves} />
+      <div class="columns three">
+        <Replication table={table} map={view.slots} />
+        <Quota table={table.name} quota={view.quota} />
+        <Backup backup={view.backup} nowMs={view.nowMs} table={table.name} />
+      </div>
+      <div class="columns">
+        <HotKeys keys={view.hotKeys} />
+        <LargeKeys keys={view.largeKeys} />
+      </div>
+      <SlowCommands commands={view.slowCommands} />
+    </>
+  );
+}
+
+function Replication({ table, map }: { table: TableRow; map: SlotMap | null }) {
+  const all = { first: 0, end: map?.state.length ?? 0 };
+  const states = map && countStates(map, all);
+  const lag = map?.lagEntries && summarizeFigures(map.lagEntries, all);
+  const tools = <ManifestButton change={{ kind: "replicas", table: table.name, replicas: table.replicas }} isSmall />;
+  return (
+    <Card title="Replication" tools={tools}>
+      <div class="card-body">
+        <p class="reading">
+          <b>{formatWhole(table.lagEntries)}</b>
+          {table.replicas === 1 ? "This table has no followers." : "entries of lag on the slowest follower"}
+          {lag && lag.highest > 0 && (
+            <button type="button" class="link" onClick={() => openSlot(lag.slot)}>
+              slot {lag.slot}
+            </button>
+          )}
+        </p>
+        <dl class="facts">
+          <Fact name="Healthy slots">{formatWhole(states?.ok ?? null)}</Fact>
+          <Fact name="Moving">{formatWhole(states?.moving ?? null)}</Fact>
+          <Fact name="Degraded">{formatWhole(states?.degraded ?? null)}</Fact>
+          <Fact name="Offline">{formatWhole(states?.offline ?? null)}</Fact>
+        </dl>
+      </div>
+    </Card>
+  );
+}
+
+/** The shortest quantity of a manifest that is exactly these bytes. */
+function quantityOf(bytes: number): string {
+  const units = ["", "Ki", "Mi", "Gi", "Ti"];
+  const power = units.findLastIndex((_, index) => bytes % 1024 ** index === 0);
+  return `${bytes / 1024 ** power}${units[power]}`;
+}
+
+function Quota({ table, quota }: { table: string; quota: QuotaView | null }) {
+  const change = {
+    kind: "quota",
+    table,
+    maxBytes: quota === null ? "10Gi" : quota.maxBytes === null ? undefined : quantityOf(quota.maxBytes),
+    maxOpsPerSecond: quota?.maxOpsPerSecond ?? undefined,
+    evictionPolicy: quota?.maxBytes ? quota.evictionPolicy : undefined,
+  } as const;
+  const state = quota?.isFull ? "full" : quota?.isThrottled ? "throttled" : null;
+  return (
+    <Card
+      title="Quota"
+      note={state && <Badge level="warning" text={state} />}
+      tools={<ManifestButton change={change} isSmall />}
+    >
+      {quota === null ? (
+        <Empty title="This table has no quota">It can use all the disk and time of its nodes.</Empty>
+      ) : (
+        <div class="card-body">
+          <Limit name="Size" used={quota.usedBytes} limit={quota.maxBytes} format={formatBytes} />
+          <Limit name="Commands" used={quota.opsPerSecond} limit={quota.maxOpsPerSecond} format={formatRate} />
+          <dl class="facts">
+            <Fact name="Eviction policy">{quota.evictionPolicy}</Fact>
+            <Fact name="Evicted keys">{formatWhole(quota.evictedKeys)}</Fact>
+          </dl>
+        </div>
+      )}
+    </Card>
+  );
+}
+
+function Limit(props: { name: string; used: number; limit: number | null; format: (value: number) => string }) {
+  const { used, limit, format } = props;
+  return (
+    <div class="limit">
+      <p class="ends">
+        <span class="muted">{props.name}</span>
+        <span>
+          {format(used)}
+          <span class="muted">{limit ? ` of ${format(limit)} (${formatShare(used / limit)})` : ", no limit"}</span>
+        </span>
+      </p>
+      {limit ? <Bar share={used / limit} isLimit /> : null}
+    </div>
+  );
+}

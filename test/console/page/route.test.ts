@@ -1,0 +1,40 @@
+/** The page's addresses. */
+
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { indexParam, parseRoute, tableLink } from "../../../console/page/core/route.ts";
+import { budget } from "../../support/random-budget.ts";
+
+test.each([
+  ["", "overview"],
+  ["#/?q=a", "overview"],
+  ["#/tables", "tables"],
+  ["#/events?kind=move", "events"],
+  ["#/tables/events", "table"],
+  ["#/tables/a/b", "missing"],
+  ["#/tables/%E0%A4%A", "missing"],
+  ["#/nodes", "missing"],
+])("%j is the view %s", (fragment, view) => {
+  expect(parseRoute(fragment).view).toBe(view);
+});
+
+test("a link reopens its table with its parameters, whatever their characters", () => {
+  const text = fc.string({ minLength: 1, unit: "grapheme" });
+  const property = fc.property(text, text, (table, q) => {
+    expect(parseRoute(tableLink(table, { q, empty: "" }))).toEqual({ view: "table", table, params: { q } });
+  });
+  fc.assert(property, { numRuns: budget(300) });
+});
+
+test("any fragment is some view", () => {
+  const fragment = fc.string({ unit: fc.constantFrom("#", "/", "?", "%", "=", "&", "tables", "\n", "\ud800", "E0") });
+  fc.assert(
+    fc.property(fragment, (text) => typeof parseRoute(text).view === "string"),
+    { numRuns: budget(1000) },
+  );
+});
+
+test("a slot in the address counts only if the table has it", () => {
+  const texts = ["0", "63", "64", "-1", "1.5", "1e1", "", undefined];
+  expect(texts.map((text) => indexParam(text, 64))).toEqual([0, 63, null, null, null, null, null, null]);
+});
