@@ -19,7 +19,7 @@ import { ProvenCaller } from "../../node/base/proven-caller.ts";
 import type { TlsSource } from "../../node/base/tls-credentials.ts";
 import { type ClusterId, parseClusterId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
-import { countAllNodes, countAllSlots } from "./api/answers.ts";
+import { countAllNodes, countAllSlots, countBrokenLinks } from "./api/answers.ts";
 import { ApiServer, PASSED_ON_HEADER, type PassedCall } from "./api/server.ts";
 import { observeBackup } from "./backup-metrics.ts";
 import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
@@ -406,6 +406,15 @@ export class Manager implements Service {
     );
     observe("nodes_alive", "Nodes with a recent heartbeat", (session) => countAllNodes(session).alive);
     observe("nodes_desired", "Nodes that the cluster should have", (session) => countAllNodes(session).desired);
+    observe(
+      "peer_links_broken",
+      "Links from a ready node to a ready leader that have been down for 90 s",
+      (session) => {
+        const { state } = session;
+        const { clock } = this.#deps;
+        return state ? countBrokenLinks({ session, state, nowMs: clock.monotonicMs(), wallMs: clock.wallMs() }) : 0;
+      },
+    );
   }
 }
 

@@ -24,7 +24,7 @@ import type { LeaderSession } from "../leader-session.ts";
 import { sumQuotas } from "../quota-status.ts";
 import { NO_LOAD } from "../table-load-book.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
-import { findWriteFaults } from "./write-faults.ts";
+import { findWriteFaults, type LinkReports, listBrokenLinks } from "./write-faults.ts";
 
 /** Notes in one status; each table has its own in its answer. */
 const MAX_NOTES = 100;
@@ -208,11 +208,21 @@ export function answerCluster({ state }: Question): ApiReply {
   return answer(reply);
 }
 
-function writeFaultsOf({ session, nowMs }: Question, members: readonly NodeReply[]): WriteFault[] {
-  return findWriteFaults(members, {
+function writeFaultsOf(question: Question, members: readonly NodeReply[]): WriteFault[] {
+  return findWriteFaults(members, linkReportsOf(question));
+}
+
+/** The links that the status reports as `PeerUnreachable`. */
+export function countBrokenLinks(question: Question): number {
+  const members = allNodes(question).filter((node) => node.state !== "retired");
+  return listBrokenLinks(members, linkReportsOf(question)).length;
+}
+
+function linkReportsOf({ session, nowMs }: Question): LinkReports {
+  return {
     peersOf: (node) => session.heartbeats.of(node)?.peers ?? [],
     readyForMs: (node) => nowMs - (session.heartbeats.of(node)?.readySinceMs ?? nowMs),
-  });
+  };
 }
 
 export function answerStatus(question: Question): ApiReply {

@@ -33,15 +33,19 @@ function findDamage(members: readonly NodeReply[]): WriteFault[] {
 }
 
 /** A node that cannot reach a leader answers CLUSTERDOWN for its slots. No failover follows while others reach that leader. */
-function findBrokenLinks(members: readonly NodeReply[], { peersOf, readyForMs }: LinkReports): WriteFault[] {
+export function listBrokenLinks(members: readonly NodeReply[], { peersOf, readyForMs }: LinkReports): string[] {
   const serving = members.filter(({ isAlive, isReady }) => isAlive && isReady);
   const settled = serving.filter(({ id, leads }) => leads > 0 && readyForMs(id) >= BROKEN_LINK_MS);
   const leaders = new Map(settled.map(({ id, name }) => [id, name]));
-  const broken = serving.flatMap(({ id, name }) =>
+  return serving.flatMap(({ id, name }) =>
     peersOf(id)
       .filter(({ node, isReachable, silentMs }) => !isReachable && silentMs >= BROKEN_LINK_MS && leaders.has(node))
       .map(({ node }) => `${name} cannot reach ${leaders.get(node)}`),
   );
+}
+
+function findBrokenLinks(members: readonly NodeReply[], reports: LinkReports): WriteFault[] {
+  const broken = listBrokenLinks(members, reports);
   if (broken.length === 0) return [];
   const more = broken.length > MAX_LINKS ? ` and ${broken.length - MAX_LINKS} more links are down` : "";
   const links = `${broken.toSorted().slice(0, MAX_LINKS).join(", ")}${more}`;
