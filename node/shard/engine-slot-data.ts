@@ -71,6 +71,10 @@ export class EngineSlotData implements SlotData {
     return this.#engine.readAhead(this.space, database, key);
   }
 
+  peekBytes(database: number, key: KeyBytes): number {
+    return this.#engine.sampler.peekBytes(this.space, database, key);
+  }
+
   hasChanges(): boolean {
     return this.tx.hasWrites;
   }

@@ -23,6 +23,7 @@ import { Leaderships } from "./leaderships.ts";
 import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
 import type { RunSlot } from "./run-slot.ts";
+import { KeySampler } from "./sampling/key-sampler.ts";
 import { SteadyTime } from "./steady-time.ts";
 
 /** A DataContext that is filled anew for each command. */
@@ -30,6 +31,8 @@ export interface MutableContext extends DataContext {
   argv: Argv;
   reply: ReplyWriter;
   tx: Transaction;
+  /** The table of `tx`. Only commands of clients set it. */
+  table: TableId;
 }
 
 /** What an entry and its transaction are made with. */
@@ -81,22 +84,27 @@ export class ShardNode {
   /** Undefined until the node has a client server. */
   announcer: Announcer | undefined;
   readonly events = new KeyspaceEvents(this);
+  readonly sampler = new KeySampler((table, slot) => this.findSlot(table, slot)?.data);
   readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
   /** `tx` is set before each use. */
   readonly context: MutableContext = {
     argv: new Argv(),
     reply: new ReplyWriter(),
     tx: undefined as never,
+    table: 0 as TableId,
     part: WHOLE_REPLY,
     stamp: this.stamp,
+    frequencyOf: (position) => this.sampler.frequencyOf(this.context.table, this.context.argv, position),
   };
   /** The context of a command that runs alone, and so may turn out to be long. */
   readonly shortContext: MutableContext = {
     argv: new Argv(),
     reply: this.context.reply,
     tx: undefined as never,
+    table: 0 as TableId,
     part: new ReplyPart("short"),
     stamp: this.stamp,
+    frequencyOf: (position) => this.sampler.frequencyOf(this.shortContext.table, this.shortContext.argv, position),
   };
   /** The replica of a slot on this node. Set by who keeps them. */
   findSlot: (table: TableId, slot: number) => RunSlot | undefined = () => undefined;
@@ -183,6 +191,7 @@ export class ShardNode {
     this.#wallMs = this.#steadyTime.advance(wallMs, this.#monotonicMs);
     this.#leaseNowMs = this.lease.nowMs(wallMs, this.#monotonicMs);
     this.#isTurnTimed = true;
+    this.sampler.noteTurn(this.#monotonicMs);
     // Also where nobody ends the turn (a question of a timer): time must not stand still until the next one.
     setImmediate(this.#forgetTime);
   }

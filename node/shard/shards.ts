@@ -54,6 +54,10 @@ export class Shards implements Executors {
     return this.#node.changes;
   }
 
+  get sampler(): ShardNode["sampler"] {
+    return this.#node.sampler;
+  }
+
   get diskReadCount(): number {
     return this.#node.deps.diskReadCount?.() ?? 0;
   }
@@ -84,8 +88,11 @@ export class Shards implements Executors {
     // Data that are ahead of their log are being taken back.
     if (shard?.role !== "follower" || shard.state.index > Math.min(shard.log.index, shard.commitIndex))
       return "refused";
+    if (read.command.traits.includes("leaderOnly")) return "refused";
     shard.quota?.noteFollowerUse(slot, read.command, read.argv);
-    return readOnFollower(this.#node, shard, read);
+    const outcome = readOnFollower(this.#node, shard, read);
+    if (outcome === "done" && --this.sampler.countdown <= 0) this.sampler.sample(shard, read);
+    return outcome;
   }
 
   *leading(table: TableId): Iterable<SlotShard> {
@@ -122,7 +129,10 @@ export class Shards implements Executors {
     this.#listenerCount -= shard.writtenListeners.length;
     shard.writtenListeners.length = 0;
     const slots = this.#tables.get(shard.table);
-    if (slots?.[shard.slot] === shard) slots[shard.slot] = undefined;
+    if (slots?.[shard.slot] !== shard) return;
+    slots[shard.slot] = undefined;
+    while (slots.length > 0 && slots.at(-1) === undefined) slots.pop();
+    if (slots.length === 0) this.sampler.forget(shard.table);
   }
 
   /** Calls `listener` after each turn that put entries of the slot into the log, or failed to. */

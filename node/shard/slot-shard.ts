@@ -38,6 +38,7 @@ import { ReplayLock } from "./replay-lock.ts";
 import { ReplayPause } from "./replay-pause.ts";
 import type { ReplicaRole } from "./replica-log.ts";
 import type { RunSlot } from "./run-slot.ts";
+import { LARGE_COMMAND_BYTES } from "./sampling/key-sampler.ts";
 import type { FinishedRun, ShardNode } from "./shard-node.ts";
 import { MAX_ENTRY_BYTES, MAX_MISSES, type SlotData, type SlotState, TOO_LARGE } from "./slot-data.ts";
 import type { SlotQuota } from "./slot-quota.ts";
@@ -142,6 +143,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     this.#begin(command.isRandom ? this.#drawSeed([argv]) : 0);
     context.argv = argv;
     context.reply = reply;
+    context.table = this.log.table;
     context.tx = this.data.tx;
     context.tx.database = argv.database;
     const { isOn: hasEvents } = node.events;
@@ -168,6 +170,10 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     this.commandCount++;
     this.quota?.noteUse(command, argv);
     if (command.countsLookups) node.countLookups(this.keyspace);
+    const { sampler } = node;
+    if (--sampler.countdown <= 0) sampler.sample(this, { command, argv });
+    const movedBytes = hasChanges ? argv.end(argv.count - 1) - argv.start(0) : reply.length - mark;
+    if (movedBytes >= LARGE_COMMAND_BYTES) sampler.noteLarge(this, { command, argv }, movedBytes);
     if (hasEvents) node.events.announceLast();
     if (hasChanges) this.#commit();
     else this.data.rollback();
@@ -189,6 +195,10 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
 
   beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun {
     this.quota?.noteUse(command, argv);
+    const { sampler } = this.#node;
+    const sampled = { command, argv, slotCount: reach?.slots };
+    if (--sampler.countdown <= 0) sampler.sample(this, sampled);
+    sampler.noteLong(this, sampled);
     if (reach !== undefined || steppingOf(command) !== undefined) {
       return new SteppedRun(this, this.#node, { command, argv, slotCount: reach?.slots });
     }

@@ -41,6 +41,7 @@ import { isErrorReply } from "../resp/reply-scan.ts";
 import { seedInBatch, writeTimeout } from "./entry-replay.ts";
 import type { BatchStep } from "./executor.ts";
 import type { RunSlot } from "./run-slot.ts";
+import { LARGE_COMMAND_BYTES } from "./sampling/key-sampler.ts";
 import type { LastingRun } from "./script-runs.ts";
 import type { MutableStamp, ShardNode } from "./shard-node.ts";
 import { type LastingTransaction, MAX_ENTRY_BYTES, type SlotData, TOO_LARGE } from "./slot-data.ts";
@@ -186,6 +187,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     if (slot === ALL_SLOTS) result = this.#walkOn({ command, argv }, reply);
     else if (slot === SEVERAL_SLOTS) result = this.#runAcross(command, argv, reply);
     else result = this.runIn(slot >= 0 ? slot : this.#home.log.slot, { command, argv }, reply);
+    this.#sample(command, argv);
     if (!command.countsLookups || argv.database === INTERNAL_DATABASE) {
       lookups.found = found;
       lookups.absent = absent;
@@ -195,6 +197,15 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
       this.#home.lasting.endCommand();
     }
     return result;
+  }
+
+  #sample(command: DataCommand, argv: Argv): void {
+    const { sampler } = this.#node;
+    const { slot } = this.#home;
+    if (--sampler.countdown <= 0) sampler.sample(slot, { command, argv, slotCount: this.reach.slots });
+    const sentBytes = command.isWrite ? argv.end(argv.count - 1) - argv.start(0) : 0;
+    if (sentBytes >= LARGE_COMMAND_BYTES)
+      sampler.noteLarge(slot, { command, argv, slotCount: this.reach.slots }, sentBytes);
   }
 
   beginScript(flags: readonly string[] | undefined): string | undefined {
@@ -253,6 +264,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     const { context, stamp } = this.#node;
     context.argv = step.argv;
     context.reply = reply;
+    context.table = share.log.table;
     context.tx = share.slot.data.tx;
     context.tx.database = step.argv.database;
     const { isWrite } = step.command;

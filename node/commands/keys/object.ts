@@ -1,7 +1,7 @@
 /**
  * OBJECT: what Redis would say of a value's insides. Encodings are computed from the value by Redis 7.0's default
  * thresholds, not remembered: a string that APPEND made long is `embstr` or `int` here where Redis keeps saying `raw`.
- * Reference counts and idle times are not kept: 1 and 0.
+ * Reference counts and idle times are not kept: 1 and 0. clients/dispatch/object-freq.ts turns some OBJECT FREQ into PIKA FREQ.
  */
 
 import { LiveRecord } from "../../datatypes/record.ts";
@@ -33,6 +33,11 @@ function executeIdletime({ argv, reply, tx }: DataContext): void {
 
 function executeFreq({ argv, reply, tx }: DataContext): void {
   if (record.findArgument(tx, argv, 2)) reply.error(ERRORS.noFrequency);
+  else reply.nil();
+}
+
+function executeSampledFreq({ argv, reply, tx, frequencyOf }: DataContext): void {
+  if (record.findArgument(tx, argv, 2)) reply.integer(frequencyOf?.(2) ?? 0);
   else reply.nil();
 }
 
@@ -88,9 +93,25 @@ export const objectCommands: readonly DataCommand[] = [
       execute: executeFreq,
       misses: missesNothing,
       traits: ["noTouch"],
-      docs: "4.0.0 | O(1) | Answers that access frequencies are not tracked.",
+      docs: "4.0.0 | O(1) | Answers as PIKA FREQ directly after a SCAN, and with an LFU policy. Otherwise it answers that frequencies are not tracked.",
     },
   ]),
+  ...defineCommands(
+    "generic",
+    [
+      {
+        name: "pika|freq",
+        arity: 3,
+        flags: ["readonly"],
+        keys: oneKey(INSPECT, 2),
+        execute: executeSampledFreq,
+        misses: missesNothing,
+        traits: ["noTouch", "leaderOnly"],
+        docs: "7.0.0 | O(1) | Returns how often a key was used lately, on a logarithmic scale from 0 to 255.",
+      },
+    ],
+    3,
+  ),
   ...defineCommands("server", [
     {
       name: "debug|object",

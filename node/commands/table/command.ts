@@ -37,6 +37,8 @@ export interface DataContext {
    * the steps of a long read or a sliced write, so a command that asks for it must be neither.
    */
   readonly stamp?: { readonly level: number };
+  /** How often the key at that argument was used lately, from 0 to 255. Absent where no commands are sampled. */
+  readonly frequencyOf?: (position: number) => number;
 }
 
 /** The node's scripts and functions: the programs of the commands in scripts.ts, by their names. */

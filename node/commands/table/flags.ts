@@ -31,6 +31,8 @@ export type CommandTrait =
   | "uncountedLookups"
   /** It only asks about a key, which does not count as a use of it for eviction. */
   | "noTouch"
+  /** A read that no follower answers, even after READONLY. */
+  | "leaderOnly"
   /** It may write a key in another database than its own. */
   | "acrossDatabases"
   /** It empties databases, which tracking clients are told. */

@@ -1,0 +1,188 @@
+/**
+ * Samples the commands that this node executes, to find each table's hot and large keys (docs/operations/hot-keys.md).
+ *
+ * Invariants
+ * 1. A command that is not sampled costs a decrement and two comparisons. The gaps between samples are random, and widen with
+ *    the node's load so that it takes a few hundred samples a second at most. A sample weighs as much as the mean gap.
+ * 2. It reads no disk, and changes nothing that a command or a replay can see.
+ * 3. All tables share one budget of hot keys.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { hash32 } from "../../base/hash.ts";
+import { Prng } from "../../base/prng.ts";
+import type { DataCommand } from "../../commands/table/command.ts";
+import { findKeyPositions } from "../../commands/table/keys.ts";
+import { DATABASE_COUNT } from "../../meta/databases.ts";
+import type { TableId } from "../../meta/ids.ts";
+import { MAX_KEY_BYTES } from "../../meta/insight-api.ts";
+import { slotOf } from "../../meta/slot.ts";
+import type { SlotData } from "../slot-data.ts";
+import { HotKeys } from "./core/hot-keys.ts";
+import { LargeKeys } from "./core/large-keys.ts";
+
+/** A command that carries or returns so much names a large key, whether or not it is sampled. */
+export const LARGE_COMMAND_BYTES = 16 * 1024;
+/** The size that the keys of a command in steps are taken to have until they are measured. */
+const LONG_RUN_BYTES = 1024 * 1024;
+/** Smaller keys are found only by drawing records. */
+const MIN_LARGE_BYTES = 1024;
+
+/** The mean gap is set once a window, to give so many samples. It doubles within a window that has had them. */
+const WINDOW_MS = 250;
+const WINDOW_SAMPLES = 64;
+const GAP = { min: 2, max: 4096 };
+const MAX_KEYS_A_SAMPLE = 4;
+const HOT_KEYS = { ofNode: 16_384, min: 16, max: 256 };
+const SWEEP_MS = 10_000;
+const NAME_HASH_KEY = { k0: 0x70696b61, k1: 0x6b657973 };
+
+/** Where a command has run. */
+export interface SampledSlot {
+  readonly log: { readonly table: TableId; readonly slot: number };
+  readonly data: SlotData;
+}
+
+interface SampledCommand {
+  readonly command: DataCommand;
+  readonly argv: Argv;
+  /** The table's slots, where the command's keys may lie in others than the one that it has run in. */
+  readonly slotCount?: number | undefined;
+}
+
+/** A key as the hot keys name it. */
+export interface NamedKey {
+  readonly database: number;
+  /** Its first MAX_KEY_BYTES bytes. */
+  readonly head: Buffer;
+  readonly keyBytes: number;
+}
+
+export class KeySampler {
+  /** Commands until the next sample. Whoever runs a command lowers it, and calls `sample` at 0. */
+  countdown = 1;
+  readonly #findData: (table: TableId, slot: number) => SlotData | undefined;
+  /** Not the node's seeds: sampling must not change what commands draw. */
+  readonly #random = new Prng(1);
+  readonly #hot = new Map<TableId, HotKeys>();
+  readonly #large = new Map<TableId, LargeKeys>();
+  #gap = GAP.min;
+  #window = { startMs: Number.NEGATIVE_INFINITY, sampleCount: 0, commandCount: 0 };
+  #nowMs = 0;
+  #sweptMs = 0;
+
+  constructor(findData: (table: TableId, slot: number) => SlotData | undefined) {
+    this.#findData = findData;
+  }
+
+  /** Called at the start of each turn that runs commands, with the monotonic time. */
+  noteTurn(nowMs: number): void {
+    this.#nowMs = nowMs;
+    const elapsedMs = nowMs - this.#window.startMs;
+    if (elapsedMs < WINDOW_MS) return;
+    const expectedCount = (this.#window.commandCount * WINDOW_MS) / elapsedMs;
+    this.#gap = Math.min(GAP.max, Math.max(GAP.min, expectedCount / WINDOW_SAMPLES));
+    this.#window = { startMs: nowMs, sampleCount: 0, commandCount: 0 };
+    this.#drawGap();
+    if (nowMs - this.#sweptMs >= SWEEP_MS) this.#sweep();
+  }
+
+  sample(place: SampledSlot, { command, argv, slotCount }: SampledCommand): void {
+    const gap = this.#gap;
+    this.#window.commandCount += gap;
+    if (++this.#window.sampleCount % WINDOW_SAMPLES === 0) this.#gap = Math.min(GAP.max, 2 * gap);
+    this.#drawGap();
+    const positions = findUsedKeys(command, argv);
+    if (positions.length === 0) return;
+    const { table } = place.log;
+    const hot = this.#hot.get(table) ?? new HotKeys(this.#nowMs);
+    this.#hot.set(table, hot);
+    const step = Math.max(1, positions.length / MAX_KEYS_A_SAMPLE);
+    for (let at = step > 1 ? this.#random.nextFloat() * step : 0; at < positions.length; at += step) {
+      const position = positions[Math.floor(at)] as number;
+      const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
+      const slot = slotCount === undefined ? place.log.slot : slotOf(key.buf, key.start, key.end, slotCount);
+      hot.add({ name: nameOf(argv, position), slot, weight: gap * step, nowMs: this.#nowMs }, this.#capacity);
+      const data = slot === place.log.slot ? place.data : this.#findData(table, slot);
+      const sizeBytes = data?.peekBytes?.(argv.database, key) ?? 0;
+      if (sizeBytes >= MIN_LARGE_BYTES)
+        this.largeOf(table).offer({ slot, database: argv.database, key: argv.text(position), sizeBytes });
+    }
+  }
+
+  /** A command runs in steps, so its arguments or its keys are large. */
+  noteLong(place: SampledSlot, sampled: SampledCommand): void {
+    this.noteLarge(place, sampled, Math.max(LONG_RUN_BYTES, sampled.argv.sizeBytes()));
+  }
+
+  /** A command has carried or returned `sizeBytes`. Its keys are taken to share that size. */
+  noteLarge(place: SampledSlot, { command, argv, slotCount }: SampledCommand, sizeBytes: number): void {
+    const large = this.largeOf(place.log.table);
+    if (!large.admits(sizeBytes)) return;
+    const positions = findUsedKeys(command, argv);
+    const shareBytes = Math.ceil(sizeBytes / positions.length);
+    if (shareBytes < MIN_LARGE_BYTES) return;
+    for (const position of positions.slice(0, MAX_KEYS_A_SAMPLE)) {
+      const slot = slotCount ? slotOf(argv.buf, argv.start(position), argv.end(position), slotCount) : place.log.slot;
+      large.offer({ slot, database: argv.database, key: argv.text(position), sizeBytes: shareBytes });
+    }
+  }
+
+  /** What PIKA FREQ answers: 10 for each doubling of the key's recent uses, up to Redis's 255. */
+  frequencyOf(table: TableId, argv: Argv, position: number): number {
+    const uses = this.#hot.get(table)?.usesOf(nameOf(argv, position), this.#nowMs) ?? 0;
+    return Math.min(255, Math.round(10 * Math.log2(1 + uses)));
+  }
+
+  hotOf(table: TableId): HotKeys | undefined {
+    return this.#hot.get(table);
+  }
+
+  largeOf(table: TableId): LargeKeys {
+    const large = this.#large.get(table) ?? new LargeKeys();
+    this.#large.set(table, large);
+    return large;
+  }
+
+  /** The table has no replica here any more. */
+  forget(table: TableId): void {
+    this.#hot.delete(table);
+    this.#large.delete(table);
+  }
+
+  get #capacity(): number {
+    return Math.min(HOT_KEYS.max, Math.max(HOT_KEYS.min, Math.floor(HOT_KEYS.ofNode / this.#hot.size)));
+  }
+
+  /** Each command is a sample with the same chance, so no rhythm of a client hides a key. */
+  #drawGap(): void {
+    this.countdown = 1 + Math.floor(Math.log(1 - this.#random.nextFloat()) / Math.log(1 - 1 / this.#gap));
+  }
+
+  #sweep(): void {
+    this.#sweptMs = this.#nowMs;
+    for (const [table, hot] of this.#hot) {
+      if (hot.totalUses(this.#nowMs) < 1) this.#hot.delete(table);
+      else hot.shrink(this.#capacity);
+    }
+  }
+}
+
+function findUsedKeys(command: DataCommand, argv: Argv): readonly number[] {
+  if (argv.database >= DATABASE_COUNT || command.traits.includes("noTouch")) return [];
+  return findKeyPositions(command.keys, argv) ?? [];
+}
+
+/** The database as one character, and then the key. A long key is cut, and followed by its length and its hash. */
+function nameOf(argv: Argv, position: number): string {
+  const [start, end] = [argv.start(position), argv.end(position)];
+  const head =
+    String.fromCharCode(argv.database) + argv.buf.toString("latin1", start, Math.min(end, start + MAX_KEY_BYTES));
+  return end - start <= MAX_KEY_BYTES ? head : `${head}${end - start} ${hash32(NAME_HASH_KEY, argv.buf, start, end)}`;
+}
+
+export function parseKeyName(name: string): NamedKey {
+  const head = Buffer.from(name.slice(1, 1 + MAX_KEY_BYTES), "latin1");
+  const tail = name.slice(1 + MAX_KEY_BYTES);
+  return { database: name.charCodeAt(0), head, keyBytes: tail === "" ? head.length : Number.parseInt(tail, 10) };
+}
