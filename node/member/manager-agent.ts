@@ -104,6 +104,8 @@ const FATAL_CODES: readonly string[] = ["WrongCluster", "ProtocolVersion"];
 
 export class ManagerAgent implements Service, TopologySource {
   readonly keeper: TopologyKeeper;
+  /** Called after each heartbeat while somebody watches the cluster. */
+  onWatched: (() => void) | undefined;
   readonly #options: ManagerAgentOptions;
   readonly #deps: ManagerAgentDeps;
   readonly #link: ManagerLink;
@@ -276,6 +278,7 @@ export class ManagerAgent implements Service, TopologySource {
     this.#link.learn(reply.managers, reply.leaderUrl);
     if (reply.state === "retired") this.#fail("NodeRetired", this.#retiredText());
     if (reply.mustRegister) this.#registering = undefined;
+    if (reply.isWatched) this.onWatched?.();
     this.#watchPoll(reply.epoch);
     await delay(clock, this.#heartbeatMs, this.#hurried.signal).catch(() => undefined);
   }

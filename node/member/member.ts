@@ -26,6 +26,8 @@ import { createStallProbe } from "../peers/busy-peers.ts";
 import type { Quotas } from "../quota/quotas.ts";
 import { ElectedTopology } from "../replication/consensus/elected-topology.ts";
 import { HeldReplicas } from "./held-replicas.ts";
+import { InsightAgent } from "./insight/insight-agent.ts";
+import { NodeAnswers } from "./insight/node-answers.ts";
 import { topologyOf } from "./known-topology.ts";
 import { LeadershipCalls } from "./leadership-calls.ts";
 import { LiveOptions } from "./live-options.ts";
@@ -33,6 +35,7 @@ import { ManagerAgent } from "./manager-agent.ts";
 import { NodeReporter } from "./node-report.ts";
 import { Peering } from "./peering.ts";
 import { RelayedUsers } from "./relayed-users.ts";
+import { SlotLoads } from "./slot-loads.ts";
 import { readTopologyFile } from "./topology-file.ts";
 import { VerifyAgent } from "./verify/verify-agent.ts";
 
@@ -84,6 +87,7 @@ export interface MemberHost {
 export class Member {
   readonly #options: NodeOptions;
   readonly #node: MemberHost;
+  readonly #loads = new SlotLoads();
   #peering: Peering | undefined;
 
   constructor(options: NodeOptions, node: MemberHost) {
@@ -194,12 +198,19 @@ export class Member {
     await this.#node.wait.until("the replicas to get their roles", roles);
     await this.#node.wait.until("its peers to report their clients' subscriptions", greeted);
     await this.#node.run(server);
+    await this.#node.run(this.#createInsight(agent, { plane, calls, server }));
     await this.#node.run({
       start: async () => {},
       stop: async () => (this.#node.hasFailed() ? undefined : manager.relieve()),
     });
     const { signal } = this.#node;
     await this.#node.wait.until(() => held.missing() ?? "no more", held.back(REPLICAS_WAIT_MS, signal));
+  }
+
+  #createInsight(agent: ManagerAgent, parts: { plane: DataPlane; calls: Calls; server: ClientServer }): InsightAgent {
+    const { clock, log } = this.#node;
+    const { answer } = new NodeAnswers({ ...parts, clock, rateOf: (replica) => this.#loads.rateOf(replica) });
+    return new InsightAgent({ agent, log, answer });
   }
 
   #createAgent(
@@ -238,6 +249,7 @@ export class Member {
           peering: () => this.#peering,
           server: this.#node.server,
           quotas: this.#node.quotas,
+          loads: this.#loads,
           featureLevel: () => agent.current()?.featureLevel ?? 1,
           isReady: () => this.#node.wait.isDone,
           diskBytes: this.#node.diskBytes,

@@ -41,6 +41,8 @@ export interface ReportSources {
   readonly peering: () => Peering | undefined;
   readonly server: () => ClientServer | undefined;
   readonly quotas?: () => Quotas | undefined;
+  /** Absent: nobody else reads the slots' rates. */
+  readonly loads?: SlotLoads;
   readonly featureLevel: () => number;
   readonly isReady: () => boolean;
   /** Bytes that the data directory takes. */
@@ -54,13 +56,14 @@ export class NodeReporter implements NodeReport {
   readonly #sources: ReportSources;
   /** Since when each peer has no link. */
   readonly #silentSince = new Map<NodeId, number>();
-  readonly #loads = new SlotLoads();
+  readonly #loads: SlotLoads;
   readonly #thread = new ThreadLoad();
   #lostSeen = { entries: 0, sinceMs: 0 };
   #lostTold: NodeLoad["lostWrites"];
 
   constructor(sources: ReportSources) {
     this.#sources = sources;
+    this.#loads = sources.loads ?? new SlotLoads();
   }
 
   isReady(): boolean {

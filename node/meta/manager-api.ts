@@ -193,6 +193,8 @@ export const heartbeatReplySchema = z.object({
   mustRegister: z.boolean(),
   /** Send all positions next time. */
   wantsFull: z.boolean(),
+  /** Somebody watches the cluster: poll for questions (insight-relay.ts). */
+  isWatched: z.boolean().optional(),
   /** For so long from the sending of the request the manager helps nobody to replace this node. 0 from feature level 2 on. */
   grantMs: countSchema,
   ...managerListSchema,

@@ -43,6 +43,8 @@ import { FoundTopologies } from "./found-topologies.ts";
 import { HandOverGrace } from "./hand-over-grace.ts";
 import { HeartbeatBook } from "./heartbeats.ts";
 import { Incidents } from "./incidents.ts";
+import type { EventStep } from "./insight/core/event-log.ts";
+import { Insight } from "./insight/insight.ts";
 import { LeadPauses } from "./lead-pauses.ts";
 import { type Failover, Leadership } from "./leadership.ts";
 import { LevelRaiser } from "./level-raiser.ts";
@@ -120,6 +122,7 @@ export class LeaderSession {
   readonly consensus: ConsensusKeeper;
   readonly mover: Mover;
   readonly incidents: Incidents;
+  readonly insight: Insight;
   readonly verifyRelay: VerifyRelay;
   readonly backups: BackupBook;
   /** What is observed, as the status shows it. */
@@ -145,7 +148,13 @@ export class LeaderSession {
     this.#deps = deps;
     this.feed = new TopologyFeed(deps.clock);
     this.clock = deps.clock;
-    this.incidents = new Incidents(deps.clock);
+    this.insight = new Insight({
+      ...deps,
+      token: options.token,
+      mayBeAlive: (node) => this.mayBeAlive(node),
+      backupOf: (state) => this.backups.status(state),
+    });
+    this.incidents = new Incidents(deps.clock, (step) => this.#noteIncident(step));
     this.shown = new HandOverGrace(this.observed, deps.clock);
     const { store, keys, members, logger } = deps;
     this.members = new MemberReplacer({ store, keys, members, logger, token: options.token });
@@ -213,12 +222,17 @@ export class LeaderSession {
     if (gaps.epochs.length === 0 && nodes.size > 0)
       this.#executor.mutate((state) => ({ ...state })).catch(() => undefined);
     this.#hearsSinceMs = this.#deps.clock.monotonicMs();
+    this.insight.timeline.note({
+      kind: "ManagerElected",
+      text: `the manager at ${this.options.selfUrl} began to lead`,
+    });
     this.#tickLater();
   }
 
   close(): void {
     this.#isClosed = true;
     this.verifyRelay.close();
+    this.insight.close();
     this.#tick?.cancel();
     this.leadership.close();
     this.#executor.close();
@@ -345,6 +359,7 @@ export class LeaderSession {
       state: record?.node.state ?? "active",
       mustRegister: !isCurrent,
       wantsFull: isMember && !isComplete,
+      ...(this.insight.relay.isWatched && { isWatched: true }),
       grantMs,
       managers: [...this.#deps.managerUrls()],
       leaderUrl: this.options.selfUrl,
@@ -444,13 +459,22 @@ export class LeaderSession {
           disks: this.mover.disksOf(state),
         });
         const next = this.consensus.planVoters(state, this.mover.plan(state, placed, isSettled), isSettled);
-        this.#tableLoads.read(state, this.leadership.viewOf(state));
+        const view = this.leadership.viewOf(state);
+        this.#tableLoads.read(state, view);
+        this.insight.watch(state, view);
         this.#restMs = TICK_SHARE * (clock.monotonicMs() - startMs);
         return next;
       });
     } catch (error) {
       this.#failed(error, "planning failed");
     }
+  }
+
+  /** A node goes down before its slots fail over, so its event comes first. */
+  #noteIncident(step: EventStep): void {
+    const { state, insight } = this;
+    if (state !== undefined && step.kind === "Failover") insight.nodes.watch(state, this.leadership.viewOf(state));
+    insight.timeline.note(step);
   }
 
   #isWhole(state: ClusterState): boolean {
@@ -485,6 +509,7 @@ export class LeaderSession {
     this.shown.follow(state);
     this.consensus.follow(state);
     this.backups.follow(state);
+    this.insight.timeline.follow(state);
     this.feed.publish(toTopology(state, this.#deps.managerUrls()));
   }
 

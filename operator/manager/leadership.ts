@@ -45,6 +45,8 @@ export interface LeadershipDeps {
 export interface Failover {
   readonly node: TopologyNode;
   readonly slots: number;
+  /** The names of their tables. */
+  readonly tables: readonly string[];
   /** Entries that the node had reported and its successors lack. What it wrote after its last report is not known. */
   readonly missingEntries: number;
 }
@@ -230,6 +232,7 @@ export class Leadership {
       return (leader && observed.positionOf(leader.id)?.index) ?? 0;
     };
     const slots = findSlots(before, () => true).map(({ table, index, slot }) => ({
+      table,
       slot,
       now: after.assignments.get(table)?.[index],
     }));
@@ -241,7 +244,8 @@ export class Leadership {
         { node: node.name, slots: its.length, missingEntries },
         "followers have taken over the slots of a node",
       );
-      onFailover({ node, slots: its.length, missingEntries });
+      const tables = [...new Set(its.map(({ table }) => before.tables.get(table)?.table.name ?? ""))];
+      onFailover({ node, slots: its.length, tables, missingEntries });
     }
   }
 

@@ -230,8 +230,17 @@ export class ScriptedNodes {
   }
 
   /** The body of the reply. Time passes until it is there. */
-  async post(path: string, body: object = {}): Promise<object> {
-    const match = matchRoute("POST", path);
+  post(path: string, body: object = {}): Promise<object> {
+    return this.#call("POST", path, { query: {}, body: { expectedEpoch: this.state.epoch, ...body } });
+  }
+
+  /** As `post`. */
+  get(path: string, query: object = {}): Promise<object> {
+    return this.#call("GET", path, { query, body: undefined });
+  }
+
+  async #call(method: string, path: string, input: { query: object; body: object | undefined }): Promise<object> {
+    const match = matchRoute(method, path);
     if (match.kind !== "found") throw new Error(`no route ${path}`);
     const { session, state, clock } = this;
     const call = {
@@ -242,7 +251,7 @@ export class ScriptedNodes {
       params: match.params,
       signal: new AbortController().signal,
     };
-    const reply = Promise.resolve(match.route.run(call, { query: {}, body: { expectedEpoch: state.epoch, ...body } }));
+    const reply = Promise.resolve(match.route.run(call, input));
     while ((await Promise.race([reply, nextTurn()])) === undefined) await this.pass(STEP_MS);
     return (await reply).body;
   }

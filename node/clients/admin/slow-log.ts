@@ -79,6 +79,11 @@ export class SlowLog {
     };
   }
 
+  /** The newest first. */
+  listOf(table: TableId, limit: number): SlowEntry[] {
+    return this.#tables.get(table)?.entries.slice(-limit).reverse() ?? [];
+  }
+
   keepTables(isKept: (table: TableId) => boolean): void {
     for (const [table, log] of this.#tables) {
       if (isKept(table)) continue;

@@ -11,7 +11,8 @@ import { type ApiReply, answer, fault } from "./api-reply.ts";
 export function answerBackupReport({ session, state }: Question, report: BackupReport): ApiReply {
   for (const table of report.tables) {
     const span = listLostSpans(table).at(-1);
-    if (span !== undefined) session.incidents.noteBackupGap(span.untilMs, describeLostSpan(table.name, span));
+    if (span !== undefined)
+      session.incidents.noteBackupGap(span.untilMs, describeLostSpan(table.name, span), table.name);
   }
   return answer(session.backups.noteReport(report, state));
 }

@@ -33,7 +33,7 @@ const LOOK_MS = 25;
 /** For so long the even spread leaves a slot where a person has put it. */
 const CHOSEN_MS = 10 * 60 * 1000;
 
-function levelFault({ settings }: ClusterState): ApiReply | undefined {
+export function levelFault({ settings }: ClusterState): ApiReply | undefined {
   if (settings.leases !== undefined) return undefined;
   const text = `leaders change from feature level ${FAILOVER_LEVEL} on, and the cluster is at ${settings.featureLevel}`;
   return fault("NotSupported", `${text}: upgrade all processes and let it rise (docs/operations/upgrade.md)`);

@@ -5,8 +5,8 @@ import type { CancelReply, MoveSlotRequest, MovesReply, ShownMove } from "../../
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type ClusterState, findTable, withMoves } from "../core/cluster-state.ts";
 import { canBeCancelled, cancelMoves, findMoving, stageOf } from "../core/move-marks.ts";
-import { planMoves } from "../core/plan-moves.ts";
-import { findSlots } from "../core/slot-changes.ts";
+import { type MovePlan, planMoves } from "../core/plan-moves.ts";
+import { findSlots, type PlacedSlot } from "../core/slot-changes.ts";
 import { nodeOf, wantsTogether } from "../core/together.ts";
 import { beginWishedMove } from "../core/wished-move.ts";
 import type { Question } from "./answers.ts";
@@ -14,7 +14,7 @@ import { type ApiReply, answer, fault } from "./api-reply.ts";
 
 const MAX_SHOWN = 1000;
 
-function refusalOf({ session, state }: Question): ApiReply | undefined {
+export function refusalOf({ session, state }: Question): ApiReply | undefined {
   const { settlingReason } = session;
   const { featureLevel } = state.settings;
   if (featureLevel >= FAILOVER_LEVEL)
@@ -28,6 +28,40 @@ export function answerMoves(question: Question): ApiReply {
   const { summary } = mover;
   if (summary === undefined)
     return refusalOf(question) ?? fault("ManagerSettling", "this manager has not planned any moves yet");
+  const { obstacles: _, ...moves } = describeMoves({ session: question.session, state });
+  return answer({ ...moves, summary } satisfies MovesReply);
+}
+
+/** The first thousand of the moves of these slots. */
+export function listRunningMoves(
+  question: Pick<Question, "session" | "state">,
+  moving: readonly PlacedSlot[],
+): ShownMove[] {
+  return moving.slice(0, MAX_SHOWN).map((placed) => describeRunningMove(question, placed));
+}
+
+function describeRunningMove({ session, state }: Pick<Question, "session" | "state">, placed: PlacedSlot): ShownMove {
+  const { progress } = session.mover;
+  const { slot, index } = placed;
+  const nameOf = (node: NodeId | undefined) => node && state.nodes.get(node)?.node.name;
+  const bytes = progress.bytesOf(placed);
+  return {
+    table: state.tables.get(placed.table)?.table.name ?? "",
+    slot: index,
+    from: nameOf(nodeOf(slot, slot.move?.from)) ?? "",
+    to: nameOf(nodeOf(slot, slot.move?.to)) ?? null,
+    bytes,
+    copiedBytes: bytes - progress.missingBytesOf(placed, slot.move?.to),
+    stage: stageOf(slot),
+  };
+}
+
+/** The moves that run in a state, those that a rebalance would add, and what is in their way. */
+export function describeMoves(
+  question: Pick<Question, "session" | "state">,
+): Omit<MovesReply, "summary"> & Pick<MovePlan, "obstacles"> {
+  const { state } = question;
+  const { mover } = question.session;
   const nameOf = (node: NodeId | undefined) => (node && state.nodes.get(node)?.node.name) ?? null;
   const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");
   const nodes = new Map(
@@ -47,26 +81,16 @@ export function answerMoves(question: Question): ApiReply {
   const moves: ShownMove[] = [];
   const view = { ...mover.viewOf(state), isShunned: () => false, isPinned: () => false };
   for (const placed of findSlots(state, () => true)) {
-    const { slot, index } = placed;
+    const { slot } = placed;
     const bytes = mover.progress.bytesOf(placed);
     for (const { id, node } of slot.replicas) {
       if (id !== slot.move?.to) count(node, "before", [1, bytes]);
       if (id !== slot.move?.from) count(node, "after", [1, bytes]);
     }
-    if (slot.move === undefined) continue;
-    const [from, to] = [nameOf(nodeOf(slot, slot.move.from)) ?? "", nameOf(nodeOf(slot, slot.move.to))];
-    const table = state.tables.get(placed.table)?.table.name ?? "";
-    moves.push({
-      table,
-      slot: index,
-      from,
-      to,
-      bytes,
-      copiedBytes: bytes - mover.progress.missingBytesOf(placed, slot.move.to),
-      stage: stageOf(slot),
-    });
+    if (slot.move !== undefined) moves.push(describeRunningMove(question, placed));
   }
-  for (const move of planMoves(state, view).moves) {
+  const { moves: planned, obstacles } = planMoves(state, view);
+  for (const move of planned) {
     const table = state.tables.get(move.table)?.table.name ?? "";
     for (let slot = move.slot; slot < move.slot + move.slotCount; slot++) {
       const bytes = view.loadsOf(move.table)?.bytes[slot] ?? 0;
@@ -83,14 +107,14 @@ export function answerMoves(question: Question): ApiReply {
       });
     }
   }
-  return answer({
+  return {
     ...changedOf(state),
-    summary,
+    obstacles,
     count: moves.length,
     bytes: moves.reduce((sum, { to, bytes }) => sum + (to === null ? 0 : bytes), 0),
     moves: moves.slice(0, MAX_SHOWN),
     nodes: [...nodes.values()].sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true })),
-  } satisfies MovesReply);
+  };
 }
 
 export async function answerRebalance(question: Question): Promise<ApiReply> {
@@ -108,14 +132,27 @@ export async function answerCancel(question: Question): Promise<ApiReply> {
   const { session } = question;
   const refusal = refusalOf(question);
   if (refusal !== undefined) return refusal;
-  const counts = { cancelled: 0, finishing: 0 };
+  let counts = { cancelled: 0, finishing: 0 };
   await session.step((state) => {
-    const moving = findMoving(state);
-    counts.finishing = moving.filter(({ slot }) => !canBeCancelled(slot)).length;
-    counts.cancelled = moving.length - counts.finishing + (session.mover.summary?.pending ?? 0);
+    counts = countCancelled({ session, state });
     return { ok: true, state: withMoves(cancelMoves(state), { wish: "cancel" }) };
   });
   return answer({ ...changedOf(session.state ?? question.state), ...counts } satisfies CancelReply);
+}
+
+export function answerCancelPreview(question: Question): ApiReply {
+  return (
+    refusalOf(question) ?? answer({ ...changedOf(question.state), ...countCancelled(question) } satisfies CancelReply)
+  );
+}
+
+function countCancelled({
+  session,
+  state,
+}: Pick<Question, "session" | "state">): Pick<CancelReply, "cancelled" | "finishing"> {
+  const moving = findMoving(state);
+  const finishing = moving.filter(({ slot }) => !canBeCancelled(slot)).length;
+  return { cancelled: moving.length - finishing + (session.mover.summary?.pending ?? 0), finishing };
 }
 
 export async function answerMoveSlot(

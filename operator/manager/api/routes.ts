@@ -16,6 +16,22 @@ import {
   restoreStepSchema,
 } from "../../../node/meta/backup-api.ts";
 import {
+  drainPreviewSchema,
+  eventsQuerySchema,
+  eventsReplySchema,
+  handOverPreviewSchema,
+  keysReplySchema,
+  liveReplySchema,
+  slotsReplySchema,
+  slowCommandsReplySchema,
+} from "../../../node/meta/insight-api.ts";
+import {
+  insightAnswerReplySchema,
+  insightAnswerRequestSchema,
+  insightPollReplySchema,
+  insightPollRequestSchema,
+} from "../../../node/meta/insight-relay.ts";
+import {
   changedReplySchema,
   failoverReplySchema,
   failoverRequestSchema,
@@ -72,9 +88,18 @@ import {
 } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { answerBackupReport, answerBackups, answerCreateBackup, answerHoldBackups } from "./backup-steps.ts";
+import {
+  answerEvents,
+  answerInsightPoll,
+  answerKeys,
+  answerLive,
+  answerSlots,
+  answerSlowCommands,
+} from "./insight-answers.ts";
 import { answerHandOver, answerNodeFailover, answerSlotFailover } from "./leadership-steps.ts";
-import { answerCancel, answerMoveSlot, answerMoves, answerRebalance } from "./move-steps.ts";
+import { answerCancel, answerCancelPreview, answerMoveSlot, answerMoves, answerRebalance } from "./move-steps.ts";
 import { answerDrain, answerRetire } from "./node-steps.ts";
+import { answerDrainPreview, answerHandOverPreview } from "./previews.ts";
 import { answerRestoreStep } from "./restore-steps.ts";
 import { answerChangeUsers } from "./user-steps.ts";
 import { answerVerifyPoll, answerVerifyStep } from "./verify-steps.ts";
@@ -420,6 +445,82 @@ export const ROUTES: readonly Route[] = [
     body: changeUsersRequestSchema,
     reply: changeUsersReplySchema,
     run: (call, _query, body) => answerChangeUsers(call, body),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/live",
+    summary: "Traffic by node and by table over the last second or two, and which nodes are down.",
+    reply: liveReplySchema,
+    run: answerLive,
+  }),
+  route({
+    method: "GET",
+    path: "/v1/tables/{name}/slots",
+    summary: "A table's slots: replicas by node and role, sizes, load, lag and moves.",
+    reply: slotsReplySchema,
+    run: (call) => answerSlots(call, call.params.name ?? ""),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/tables/{name}/keys",
+    summary: "A table's hottest and largest keys, found by sampling.",
+    reply: keysReplySchema,
+    run: (call) => answerKeys(call, call.params.name ?? ""),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/tables/{name}/slow-commands",
+    summary: "The latest slow commands of a table, from all nodes.",
+    reply: slowCommandsReplySchema,
+    run: (call) => answerSlowCommands(call, call.params.name ?? ""),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/events",
+    summary: "The time line: failovers, elections, hand-overs, moves, nodes and backups.",
+    query: eventsQuerySchema,
+    reply: eventsReplySchema,
+    run: (call, query) => answerEvents(call, query),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/nodes/{node}/hand-over/preview",
+    summary: "Which nodes would take a node's leaders. It changes nothing.",
+    reply: handOverPreviewSchema,
+    run: (call) => answerHandOverPreview(call, call.params.node ?? ""),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/nodes/{node}/drain/preview",
+    summary: "The moves that there would be if a node were draining. It changes nothing.",
+    reply: drainPreviewSchema,
+    run: (call) => answerDrainPreview(call, call.params.node ?? ""),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/moves/cancel/preview",
+    summary: "How many moves a cancellation would stop. It changes nothing.",
+    reply: cancelReplySchema,
+    run: answerCancelPreview,
+  }),
+  route({
+    method: "POST",
+    path: "/v1/insight/poll",
+    summary: "A node long-polls for questions while somebody watches the cluster.",
+    body: insightPollRequestSchema,
+    reply: insightPollReplySchema,
+    run: (call, _query, body) => answerInsightPoll(call, body.nodeId),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/insight/answer",
+    summary: "A node answers such a question.",
+    body: insightAnswerRequestSchema,
+    reply: insightAnswerReplySchema,
+    run: ({ session }, _query, body) => {
+      session.insight.relay.noteAnswer(body);
+      return answer({});
+    },
   }),
 ];
 

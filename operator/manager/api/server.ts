@@ -79,6 +79,7 @@ const LEADER_WAIT_MS = 500;
 /** How long a stop waits for calls that are being answered. */
 const DRAIN_MS = 1000;
 const MAX_CONNECTIONS = 2048;
+const NODE_POLLS = ["/v1/verify/poll", "/v1/insight/poll"];
 const NO_BODY: JsonBody = { ok: true, value: undefined };
 
 const FAULT_TEXTS: Readonly<Record<RequestFault, string>> = {
@@ -226,7 +227,7 @@ export class ApiServer implements Service {
     const gone = new AbortController();
     // Behind a whole reply nobody listens, and an abort makes an error with a stack for each heartbeat.
     outgoing.once("close", () => outgoing.writableEnded || gone.abort());
-    const isPoll = (path === "/v1/topology" && incoming.method === "GET") || path === "/v1/verify/poll";
+    const isPoll = (path === "/v1/topology" && incoming.method === "GET") || NODE_POLLS.includes(path);
     const signal = isPoll ? AbortSignal.any([gone.signal, this.#stopping.signal]) : gone.signal;
     const reply = checked.ok
       ? await this.#answerAcrossLeaders({ incoming, path, body, identity: checked.identity, signal })

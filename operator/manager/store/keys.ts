@@ -64,6 +64,13 @@ export class MetadataKeys {
   backup(id: string): string {
     return `${this.backups}${id}`;
   }
+  /** The pages of the time line, from feature level 3 on. */
+  get events(): string {
+    return `${this.#prefix}/events/`;
+  }
+  eventPage(page: number): string {
+    return `${this.events}${page}`;
+  }
   /** Manager addresses, each under its manager's lease. */
   get managers(): string {
     return `${this.#prefix}/managers/`;

@@ -9,6 +9,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { namedBackupSchema, restoreStatusSchema } from "../../../node/meta/backup-api.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
+import { clusterEventSchema } from "../../../node/meta/insight-api.ts";
 import { machineSchema } from "../../../node/meta/machines-api.ts";
 import { clusterSpecSchema, tableSpecSchema } from "../../../node/meta/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
@@ -76,6 +77,7 @@ const RECORDS = {
       .optional(),
   }),
   backup: namedBackupSchema,
+  events: z.object({ events: z.array(clusterEventSchema) }),
   member: z.object({ volumeId: startIdSchema, removedId: z.string(), addedId: z.string() }),
   manager: z.object({
     id: startIdSchema,

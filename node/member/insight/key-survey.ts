@@ -1,0 +1,142 @@
+/**
+ * A table's hot and large keys on this node. The large ones are those that commands have come across, and those among a
+ * random draw of records. Each is measured again, so a key that has shrunk or is gone is not shown with its old size.
+ * It reads a bounded number of records, on other threads, and yields after each slot and each key.
+ */
+
+import { type Clock, nextTurn } from "../../base/clock.ts";
+import { crc32 } from "../../base/crc32.ts";
+import { escapeBytes } from "../../base/escape-bytes.ts";
+import { typeName } from "../../commands/keys/type-name.ts";
+import type { Engine } from "../../engine/engine.ts";
+import { isRecordExpired, recordType } from "../../engine/record-format.ts";
+import { measureRecord } from "../../engine/record-sampler.ts";
+import { MISS, View } from "../../engine/transaction.ts";
+import type { TableId } from "../../meta/ids.ts";
+import { MAX_KEY_BYTES, MAX_SHOWN_KEYS } from "../../meta/insight-api.ts";
+import { type AnswerOf, MAX_REPORTED_HOT_KEYS } from "../../meta/insight-relay.ts";
+import { spaceOf } from "../../quota/quota-world.ts";
+import { type Candidate, isSameKey } from "../../shard/sampling/core/large-keys.ts";
+import { parseKeyName } from "../../shard/sampling/key-sampler.ts";
+import type { Shards } from "../../shard/shards.ts";
+import type { SlotShard } from "../../shard/slot-shard.ts";
+
+/** One draw takes about so many records from so many slots at most, and ends early on a slow disk. */
+const DRAW = { records: 2048, slotRecords: 1024, slots: 256, limitMs: 400 };
+/** A record that was loaded can be evicted before it is read. */
+const MAX_LOADS = 3;
+
+export interface SurveyWorld {
+  readonly clock: Clock;
+  readonly shards: Shards;
+  readonly engine: Engine;
+  /** From 0 to 1. */
+  readonly random: () => number;
+}
+
+type KeysAnswer = AnswerOf<"keys">;
+
+export async function surveyKeys(world: SurveyWorld, table: TableId, signal: AbortSignal): Promise<KeysAnswer> {
+  const { shards, clock } = world;
+  const led = [...shards.leading(table)].filter(({ recordCount, isLeading }) => isLeading && recordCount > 0);
+  const drawn = await drawRecords(world, led, signal);
+  const known = shards.sampler.largeOf(table);
+  const others = drawn.largest.filter((one) => !known.candidates.some((other) => isSameKey(one, other)));
+  const large: KeysAnswer["large"] = [];
+  for (const candidate of [...known.candidates, ...others]) {
+    signal.throwIfAborted();
+    const { slot, database } = candidate;
+    const measured = await measureKey(clock, shards.find(table, slot), candidate);
+    known.correct(candidate, measured?.sizeBytes ?? 0);
+    if (measured === undefined) continue;
+    const key = escapeBytes(Buffer.from(candidate.key.slice(0, MAX_KEY_BYTES), "latin1"));
+    large.push({ key, keyBytes: candidate.key.length, database, slot, ...measured });
+  }
+  return {
+    kind: "keys",
+    ...listHotKeys(world, table),
+    large: large.sort(bySize).slice(0, MAX_SHOWN_KEYS),
+    sampledKeys: drawn.count,
+    totalKeys: led.reduce((sum, { recordCount }) => sum + recordCount, 0),
+  };
+}
+
+function listHotKeys({ shards, clock }: SurveyWorld, table: TableId): Pick<KeysAnswer, "hot" | "usesPerSecond"> {
+  const summary = shards.sampler.hotOf(table);
+  const nowMs = clock.monotonicMs();
+  const hottest = summary?.list(nowMs).slice(0, MAX_REPORTED_HOT_KEYS) ?? [];
+  const hot = hottest.map(({ name, slot, perSecond, errorPerSecond }) => {
+    const { database, head, keyBytes } = parseKeyName(name);
+    const digest = crc32(Buffer.from(name, "latin1"), 0, name.length) >>> 0;
+    return { key: escapeBytes(head), keyBytes, database, slot, digest, opsPerSecond: perSecond, errorPerSecond };
+  });
+  return { hot, usesPerSecond: summary?.totalPerSecond(nowMs) ?? 0 };
+}
+
+async function drawRecords(
+  { clock, engine, random }: SurveyWorld,
+  led: readonly SlotShard[],
+  signal: AbortSignal,
+): Promise<{ readonly largest: readonly Candidate[]; readonly count: number }> {
+  const first = Math.floor(random() * led.length);
+  const chosen = [...led.slice(first), ...led.slice(0, first)].slice(0, DRAW.slots);
+  const share = DRAW.records / chosen.reduce((sum, { recordCount }) => sum + recordCount, 0);
+  const untilMs = clock.monotonicMs() + DRAW.limitMs;
+  let largest: Candidate[] = [];
+  let drawnCount = 0;
+  for (const shard of chosen) {
+    if (signal.aborted || clock.monotonicMs() > untilMs) break;
+    if (!shard.isLeading) continue;
+    const count = Math.min(DRAW.slotRecords, Math.ceil(share * shard.recordCount));
+    const request = { count, among: "all", nowMs: clock.wallMs(), random: random() } as const;
+    const records = await engine.sampler.sample(spaceOf(shard), request);
+    drawnCount += records.length;
+    const leastBytes = largest[MAX_SHOWN_KEYS - 1]?.sizeBytes ?? 0;
+    for (const { database, key, sizeBytes } of records) {
+      const record = { slot: shard.slot, database, key, sizeBytes };
+      if (sizeBytes > leastBytes) largest.push(record);
+    }
+    // A record that a flush is writing may be drawn twice.
+    largest = largest
+      .sort(bySize)
+      .slice(0, MAX_SHOWN_KEYS)
+      .filter((one, i, all) => all.findIndex((other) => isSameKey(one, other)) === i);
+    await nextTurn();
+  }
+  return { largest, count: drawnCount };
+}
+
+/** Undefined where the key is gone, or this node does not lead its slot. */
+async function measureKey(
+  clock: Clock,
+  shard: SlotShard | undefined,
+  { database, key }: Candidate,
+): Promise<{ readonly type: string; readonly sizeBytes: number } | undefined> {
+  const [bytes, value] = [Buffer.from(key, "latin1"), new View()];
+  await nextTurn();
+  for (let loadCount = 0; shard?.isLeading && loadCount <= MAX_LOADS; loadCount++) {
+    const { data } = shard;
+    const nowMs = Math.max(Math.floor(clock.wallMs()), shard.state.nowMs);
+    data.begin({ nowMs, seed: 0, level: 1, mayMiss: true });
+    let hasMissed = false;
+    try {
+      data.tx.database = database;
+      const isLive =
+        data.tx.readRecord(bytes, 0, bytes.length, value) && !isRecordExpired(value.buf, value.start, nowMs);
+      if (!isLive) return undefined;
+      return { type: typeName(recordType(value.buf, value.start)), sizeBytes: measureRecord(bytes.length, value) };
+    } catch (thrown) {
+      if (thrown !== MISS) throw thrown;
+      hasMissed = true;
+    } finally {
+      if (hasMissed) data.rollbackMiss();
+      else data.rollback();
+    }
+    await data.loaded();
+  }
+  return undefined;
+}
+
+function bySize(one: { readonly sizeBytes: number }, other: { readonly sizeBytes: number }): number {
+  return other.sizeBytes - one.sizeBytes;
+}

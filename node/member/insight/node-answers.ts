@@ -1,0 +1,79 @@
+/** Answers the managers' questions (meta/insight-relay.ts) from the parts of a node. */
+
+import type { Clock } from "../../base/clock.ts";
+import { escapeBytes } from "../../base/escape-bytes.ts";
+import type { Calls } from "../../calls/calls.ts";
+import type { ClientServer } from "../../clients/client-server.ts";
+import type { DataPlane } from "../../data-plane.ts";
+import type { ReplicaId, TableId } from "../../meta/ids.ts";
+import { MAX_SLOW_COMMANDS } from "../../meta/insight-api.ts";
+import type { AnswerOf, NodeAnswer, NodeQuestion } from "../../meta/insight-relay.ts";
+import { surveyKeys } from "./key-survey.ts";
+import { TrafficMeter } from "./traffic-meter.ts";
+
+const MAX_CLIENT_NAME_BYTES = 128;
+
+export interface AnswerSources {
+  readonly clock: Clock;
+  readonly plane: DataPlane;
+  readonly calls: Calls;
+  readonly server: ClientServer;
+  /** Commands a second of a replica that leads. */
+  readonly rateOf: (replica: ReplicaId) => number;
+}
+
+export class NodeAnswers {
+  readonly #sources: AnswerSources;
+  readonly #traffic: TrafficMeter;
+
+  constructor(sources: AnswerSources) {
+    const { clock, plane, calls, server } = sources;
+    this.#sources = sources;
+    this.#traffic = new TrafficMeter({
+      clock,
+      totals: server.statistics.totals,
+      tables: () => calls.tables.all(),
+      lookupsOf: (table) => plane.executors.keyspaceOf(table),
+      clientsByTable: () => server.clients.countByTable(),
+    });
+  }
+
+  readonly answer = async (question: NodeQuestion, signal: AbortSignal): Promise<NodeAnswer> => {
+    const { clock, plane } = this.#sources;
+    switch (question.kind) {
+      case "live":
+        return await this.#traffic.measure(signal);
+      case "slots":
+        return this.#listSlots(question.table);
+      case "slow":
+        return this.#listSlowCommands(question.table);
+      case "keys": {
+        const world = { clock, shards: plane.executors, engine: plane.engine, random: Math.random };
+        return await surveyKeys(world, question.table, signal);
+      }
+    }
+  };
+
+  #listSlots(wanted: TableId): AnswerOf<"slots"> {
+    const { plane, rateOf } = this.#sources;
+    const slots: AnswerOf<"slots">["slots"] = [];
+    for (const { table, role, replica, shard, sizeBytes } of plane.replicas.all()) {
+      if (table !== wanted || role !== "leader") continue;
+      const lagEntries = Math.max(0, shard.log.index + 1 - shard.followersNeedFrom);
+      slots.push([shard.slot, Math.max(0, shard.recordCount), sizeBytes, rateOf(replica), lagEntries]);
+    }
+    return { kind: "slots", slots };
+  }
+
+  #listSlowCommands(table: TableId): AnswerOf<"slow"> {
+    const commands = this.#sources.server.slowLog.listOf(table, MAX_SLOW_COMMANDS).map((entry) => ({
+      id: entry.id,
+      atMs: 1000 * entry.timeSeconds,
+      durationMicros: entry.durationMicros,
+      args: entry.args.map(escapeBytes),
+      client: entry.address,
+      clientName: escapeBytes(Buffer.from(entry.clientName.slice(0, MAX_CLIENT_NAME_BYTES), "latin1")),
+    }));
+    return { kind: "slow", commands };
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * The questions that a leading manager asks nodes while somebody watches the cluster, and their answers
+ * (docs/formats/metadata.md, "Asking the nodes"). A node polls for questions only after a heartbeat's reply had `isWatched`.
+ */
+
+import { z } from "zod";
+import { DURATION_BUCKETS } from "../base/durations.ts";
+import { MAX_KEY_BYTES, MAX_SHOWN_KEYS, MAX_SLOW_COMMANDS, slowEntrySchema } from "./insight-api.ts";
+import { countSchema, MAX_TABLES, nodeIdSchema, tableIdSchema } from "./schemas.ts";
+import { REDIS_SLOT_COUNT } from "./slot.ts";
+
+/** Nodes that know this feature level answer, whatever the cluster's level is. */
+export const INSIGHT_LEVEL = 3;
+/** How long a manager holds a node's poll. */
+export const INSIGHT_POLL_MS = 5000;
+/** Different questions that may be open at once. */
+export const MAX_QUESTIONS = 32;
+/** A node names more hot keys than are shown, because a key's reads may be spread over its replicas. */
+export const MAX_REPORTED_HOT_KEYS = 2 * MAX_SHOWN_KEYS;
+
+const questionSchema = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal("live") }),
+  z.object({ kind: z.enum(["slots", "keys", "slow"]), table: tableIdSchema }),
+]);
+export type NodeQuestion = z.infer<typeof questionSchema>;
+
+/** What was counted within `elapsedMs`, and the clients now. `durations` has the buckets of base/durations.ts. */
+const countsSchema = z.object({
+  commands: countSchema,
+  errors: countSchema,
+  hits: countSchema,
+  misses: countSchema,
+  clients: countSchema,
+  /** Without the empty buckets at the end. */
+  durations: z.array(countSchema).max(DURATION_BUCKETS),
+});
+export type TrafficCounts = z.infer<typeof countsSchema>;
+
+const liveAnswerSchema = z.object({
+  kind: z.literal("live"),
+  elapsedMs: z.number().positive(),
+  total: countsSchema,
+  tables: z.array(z.tuple([tableIdSchema, countsSchema])).max(MAX_TABLES),
+});
+
+const slotsAnswerSchema = z.object({
+  kind: z.literal("slots"),
+  /** `[slot, keys, bytes, commands a second, entries that the slowest follower lacks]` of the slots that it leads. */
+  slots: z.array(z.tuple([countSchema, countSchema, countSchema, countSchema, countSchema])).max(REDIS_SLOT_COUNT),
+});
+
+const keyShape = {
+  key: z.string().max(4 * MAX_KEY_BYTES),
+  keyBytes: countSchema,
+  database: countSchema,
+  slot: countSchema,
+};
+const rateSchema = z.number().min(0);
+
+const keysAnswerSchema = z.object({
+  kind: z.literal("keys"),
+  /** `digest` tells cut keys apart. */
+  hot: z
+    .array(z.object({ ...keyShape, digest: countSchema, opsPerSecond: rateSchema, errorPerSecond: rateSchema }))
+    .max(MAX_REPORTED_HOT_KEYS),
+  usesPerSecond: rateSchema,
+  large: z.array(z.object({ ...keyShape, type: z.string().max(16), sizeBytes: countSchema })).max(MAX_SHOWN_KEYS),
+  sampledKeys: countSchema,
+  totalKeys: countSchema,
+});
+
+const slowAnswerSchema = z.object({
+  kind: z.literal("slow"),
+  commands: z.array(slowEntrySchema).max(MAX_SLOW_COMMANDS),
+});
+
+const answerSchema = z.discriminatedUnion("kind", [
+  liveAnswerSchema,
+  slotsAnswerSchema,
+  keysAnswerSchema,
+  slowAnswerSchema,
+]);
+export type NodeAnswer = z.infer<typeof answerSchema>;
+export type AnswerOf<Kind extends NodeAnswer["kind"]> = Extract<NodeAnswer, { readonly kind: Kind }>;
+
+export const insightPollRequestSchema = z.object({ nodeId: nodeIdSchema });
+
+export const insightPollReplySchema = z.object({
+  /** False: nobody has asked for a while, so stop polling. */
+  isWatched: z.boolean(),
+  /** A node skips a question that it does not know. */
+  questions: z.array(z.object({ id: countSchema, question: questionSchema.nullable().catch(null) })).max(MAX_QUESTIONS),
+});
+export type InsightPollReply = z.infer<typeof insightPollReplySchema>;
+
+export const insightAnswerRequestSchema = z.object({ nodeId: nodeIdSchema, id: countSchema, answer: answerSchema });
+export type InsightAnswerRequest = z.infer<typeof insightAnswerRequestSchema>;
+
+export const insightAnswerReplySchema = z.object({});

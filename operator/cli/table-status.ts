@@ -1,0 +1,221 @@
+/** `pika status --table`: one table's slots by node, its quota and backup, its slow commands, and its hottest and largest keys. */
+
+import { codeOf } from "../../node/base/errors.ts";
+import { formatBytes } from "../../node/base/format-bytes.ts";
+import type { BackupStatus } from "../../node/meta/backup-api.ts";
+import {
+  type KeysReply,
+  MAX_KEY_BYTES,
+  type MissingNode,
+  type SlotsReply,
+  type SlowCommandsReply,
+  type Traffic,
+} from "../../node/meta/insight-api.ts";
+import type { TableReply } from "../../node/meta/manager-api.ts";
+import type { ManagerClient } from "../manager/api/client.ts";
+import { formatTime, listBackupLines, printArchive } from "./backup/backup-status.ts";
+import { formatCount, type Output } from "./output.ts";
+import { listQuotaFindings, printQuotas } from "./table-limits.ts";
+
+/** Of each list. The JSON has more. */
+const MAX_ROWS = 10;
+const MAX_COMMAND_LENGTH = 120;
+
+const IDLE: Traffic = {
+  commandsPerSecond: 0,
+  errorsPerSecond: 0,
+  hitsPerSecond: 0,
+  missesPerSecond: 0,
+  clients: 0,
+  latencyMs: null,
+};
+const MISSING_TEXTS: Readonly<Record<MissingNode["reason"], string>> = {
+  down: "is down",
+  silent: "did not answer in time",
+  tooOld: "runs a version before 0.3.0",
+};
+
+export type TableStatusSource = Pick<
+  ManagerClient,
+  "table" | "status" | "live" | "tableSlots" | "tableKeys" | "slowCommands"
+>;
+
+/** What managers before 0.3.0 cannot show. */
+interface TableDetails {
+  readonly traffic: Traffic;
+  readonly slots: SlotsReply;
+  readonly keys: KeysReply;
+  readonly slowCommands: SlowCommandsReply;
+}
+
+/** Asks and prints. @throws the client's OperatingError where no manager answers, or there is no such table. */
+export async function runTableStatus(
+  source: TableStatusSource,
+  options: { readonly table: string; readonly isJson: boolean },
+  output: Output,
+): Promise<void> {
+  const table = await source.table(options.table);
+  const [status, details] = await Promise.all([source.status(), readDetails(source, table.name)]);
+  const backup = status.backup && {
+    ...status.backup,
+    tables: status.backup.tables.filter(({ id }) => id === table.id),
+  };
+  if (options.isJson) {
+    output.line(JSON.stringify({ table, backup, ...details }, null, 2));
+    return;
+  }
+  printHead({ table, backup, details }, output);
+  if (details) printSlots(details.slots, output);
+  printQuotas([table], output);
+  if (backup) printArchive(backup, [], output);
+  if (details) {
+    printSlowCommands(details.slowCommands, output);
+    printKeys(details.keys, output);
+  }
+  const findings = [
+    ...listQuotaFindings(table),
+    ...listBackupLines(backup?.tables.length ? backup : undefined, [], [table]),
+    ...table.notes.map((note) => `note: ${note}`),
+    ...describeMissing(details),
+  ];
+  if (findings.length > 0) output.line();
+  for (const line of findings) output.line(line);
+}
+
+async function readDetails(source: TableStatusSource, name: string): Promise<TableDetails | undefined> {
+  try {
+    const [live, slots, keys, slowCommands] = await Promise.all([
+      source.live(),
+      source.tableSlots(name),
+      source.tableKeys(name),
+      source.slowCommands(name),
+    ]);
+    const { name: _, ...traffic } = live.tables.find((table) => table.name === name) ?? { name, ...IDLE };
+    return { traffic, slots, keys, slowCommands };
+  } catch (error) {
+    if (codeOf(error) === "ManagerTooOld") return undefined;
+    throw error;
+  }
+}
+
+function printHead(
+  what: {
+    readonly table: TableReply;
+    readonly backup: BackupStatus | undefined;
+    readonly details: TableDetails | undefined;
+  },
+  output: Output,
+): void {
+  const { table, backup, details } = what;
+  const { withLeader, total, underReplicated, lost } = table.slots;
+  const readiness = table.isSettling ? "not known yet" : table.isReady ? "ready" : "not ready";
+  const mode = (table.presentConsistency ?? table.spec.consistency).toLowerCase();
+  output.line(`table     ${table.name}   ${readiness}   ${mode}, ${formatCount(table.replicas, "replica")}`);
+  output.line(`data      ${formatCount(table.keys, "key")}, ${formatBytes(table.bytes)}`);
+  output.line(`slots     ${withLeader}/${total} with a leader, ${underReplicated} under-replicated, ${lost} lost`);
+  if (details) {
+    output.line(`lag       ${describeLag(details.slots)}`);
+    output.line(`traffic   ${describeTraffic(details.traffic)}`);
+  }
+  if (table.spec.quota === undefined) output.line("quota     none");
+  if (!backup?.tables.length)
+    output.line(`backup    ${backup?.health === "unknown" ? "not known yet" : "not archived"}`);
+}
+
+function describeLag({ lagEntries }: SlotsReply): string {
+  const most = lagEntries.reduce((highest, lag) => Math.max(highest, lag), 0);
+  if (most === 0) return "none";
+  const count = lagEntries.filter((lag) => lag > 0).length;
+  const entries = most === 1 ? "1 entry" : `${most} entries`;
+  return `followers are behind in ${formatCount(count, "slot")}, most in slot ${lagEntries.indexOf(most)} by ${entries}`;
+}
+
+function describeTraffic({ commandsPerSecond, errorsPerSecond, clients, latencyMs }: Traffic): string {
+  const latency = latencyMs ? `, p50 ${latencyMs.p50} ms, p99 ${latencyMs.p99} ms` : "";
+  return `${commandsPerSecond} commands/s, ${errorsPerSecond} errors/s, ${formatCount(clients, "client")}${latency}`;
+}
+
+function printSlots({ nodes, moves }: SlotsReply, output: Output): void {
+  if (nodes.length === 0) return;
+  output.line();
+  output.table(
+    ["NODE", "STATE", "LEADS", "FOLLOWS", "LEARNS", "OUT OF SYNC", "SIZE", "KEYS LED", "OPS/S"],
+    nodes.map((node) => [
+      node.name,
+      node.isUp ? "up" : "down",
+      ...[node.leads, node.follows, node.learns, node.outOfSync].map(String),
+      formatBytes(node.bytes),
+      `${node.keys ?? "-"}`,
+      `${node.opsPerSecond}`,
+    ]),
+  );
+  if (moves.length === 0) return;
+  output.line();
+  output.table(
+    ["MOVING SLOT", "FROM", "TO", "STAGE", "COPIED"],
+    moves
+      .slice(0, MAX_ROWS)
+      .map(({ slot, from, to, stage, bytes, copiedBytes }) => [
+        `${slot}`,
+        from,
+        to ?? "-",
+        stage,
+        `${formatBytes(copiedBytes)} of ${formatBytes(bytes)}`,
+      ]),
+  );
+  if (moves.length > MAX_ROWS) output.line(`and ${moves.length - MAX_ROWS} more`);
+}
+
+function printSlowCommands({ commands }: SlowCommandsReply, output: Output): void {
+  const rows = commands.map(({ atMs, durationMicros, node, client, args }) => {
+    const line = args.map((arg) => (/^[^ "]+$/.test(arg) ? arg : quote(arg))).join(" ");
+    const shown = line.length > MAX_COMMAND_LENGTH ? `${line.slice(0, MAX_COMMAND_LENGTH - 1).toWellFormed()}…` : line;
+    return [formatTime(atMs).replace(".000", ""), `${(durationMicros / 1000).toFixed(1)} ms`, node, client, shown];
+  });
+  printList({ title: "slow commands", headings: ["TIME", "TOOK", "NODE", "CLIENT", "COMMAND"], rows }, output);
+}
+
+function printKeys({ hot, large, sampledKeys, totalKeys }: KeysReply, output: Output): void {
+  const place = ({ database, slot, node, key, keyBytes }: KeysReply["hot" | "large"][number]) => [
+    `${database}`,
+    `${slot}`,
+    node,
+    keyBytes > MAX_KEY_BYTES ? `${quote(key)}… (${keyBytes} bytes)` : quote(key),
+  ];
+  const headings = ["DB", "SLOT", "NODE", "KEY"];
+  const hottest = hot.map((key) => [
+    `${key.opsPerSecond}`,
+    `±${key.errorPerSecond}`,
+    `${(100 * key.share).toFixed(1)}%`,
+    ...place(key),
+  ]);
+  printList(
+    { title: "hottest keys (sampled)", headings: ["OPS/S", "ERROR", "SHARE", ...headings], rows: hottest },
+    output,
+  );
+  const title = `largest keys (of those in recent use, and ${sampledKeys} of ${totalKeys} drawn at random)`;
+  const rows = large.map((key) => [formatBytes(key.sizeBytes), key.type, ...place(key)]);
+  printList({ title, headings: ["SIZE", "TYPE", ...headings], rows }, output);
+}
+
+function printList(
+  list: { readonly title: string; readonly headings: readonly string[]; readonly rows: readonly string[][] },
+  output: Output,
+): void {
+  output.line();
+  output.line(`${list.title}:${list.rows.length === 0 ? " none" : ""}`);
+  if (list.rows.length > 0) output.table(list.headings, list.rows.slice(0, MAX_ROWS));
+}
+
+/** As redis-cli reads it back. The managers have escaped all but the quotes. */
+function quote(escaped: string): string {
+  return `"${escaped.replaceAll('"', '\\"')}"`;
+}
+
+function describeMissing(details: TableDetails | undefined): string[] {
+  if (details === undefined)
+    return ["note: managers before 0.3.0 cannot show slots by node, traffic, slow commands, or hot and large keys"];
+  const missing = [details.slots, details.keys, details.slowCommands].flatMap((reply) => reply.missing);
+  const lines = missing.map(({ node, reason }) => `note: ${node} ${MISSING_TEXTS[reason]}, so its figures are missing`);
+  return [...new Set(lines)];
+}

@@ -1,0 +1,45 @@
+/** The events of the archive: base copies that have ended, and a backup that begins to fail or recovers. */
+
+import type { BackupStatus } from "../../../node/meta/backup-api.ts";
+import type { TableId } from "../../../node/meta/ids.ts";
+import type { Timeline } from "./timeline.ts";
+
+/** The base copies of one schedule end one after the other. */
+const COPIES_MS = 10 * 60_000;
+
+export class BackupWatch {
+  readonly #timeline: Timeline;
+  /** Of each table's last base copy; 0 before its first. */
+  #copiedMs = new Map<TableId, number>();
+  #isFailing = false;
+
+  constructor(timeline: Timeline) {
+    this.#timeline = timeline;
+  }
+
+  watch(status: BackupStatus | undefined): void {
+    if (status === undefined || status.health === "unknown") return;
+    const isFailing = status.health === "failing";
+    if (isFailing && !this.#isFailing)
+      this.#timeline.note({
+        kind: "Backup",
+        severity: "error",
+        text: `the backup is failing: ${status.problem?.message}`,
+      });
+    if (!isFailing && this.#isFailing) this.#timeline.note({ kind: "Backup", text: "the backup works again" });
+    this.#isFailing = isFailing;
+    const known = this.#copiedMs;
+    this.#copiedMs = new Map();
+    for (const { id, name, lastBaseCopyMs = 0 } of status.tables) {
+      const knownMs = known.get(id) ?? lastBaseCopyMs;
+      this.#copiedMs.set(id, Math.max(knownMs, lastBaseCopyMs));
+      if (lastBaseCopyMs <= knownMs) continue;
+      this.#timeline.note({
+        kind: "Backup",
+        tables: [name],
+        joins: { name: "base copy", withinMs: COPIES_MS },
+        text: ({ tables }) => `archived a base copy of ${tables}`,
+      });
+    }
+  }
+}

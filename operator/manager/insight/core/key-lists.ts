@@ -1,0 +1,37 @@
+/** Joins the nodes' lists of hot and large keys into those of the table. Pure. */
+
+import { type KeysReply, MAX_SHOWN_KEYS } from "../../../../node/meta/insight-api.ts";
+import type { AnswerOf } from "../../../../node/meta/insight-relay.ts";
+import { roundFigure } from "./traffic.ts";
+
+/** A node's answer, with its name. */
+export type NodeKeys = AnswerOf<"keys"> & { readonly node: string };
+
+export function joinKeyLists(answers: readonly NodeKeys[]): Omit<KeysReply, "table" | "missing"> {
+  const sum = (field: "usesPerSecond" | "sampledKeys" | "totalKeys") =>
+    answers.reduce((total, answer) => total + answer[field], 0);
+  const reported = answers.flatMap(({ node, hot }) => hot.map((key) => ({ ...key, node })));
+  // Followers that answer reads, and a former leader, have seen the same key.
+  const byKey = Map.groupBy(reported, ({ database, digest, key }) => `${database} ${digest} ${key}`);
+  const hot = [...byKey.values()].map((parts) => {
+    const { digest: _, ...most } = parts.reduce((one, other) => (other.opsPerSecond > one.opsPerSecond ? other : one));
+    const opsPerSecond = parts.reduce((total, part) => total + part.opsPerSecond, 0);
+    return {
+      ...most,
+      opsPerSecond: roundFigure(opsPerSecond),
+      errorPerSecond: roundFigure(Math.hypot(...parts.map(({ errorPerSecond }) => errorPerSecond))),
+      share: roundFigure(opsPerSecond / Math.max(opsPerSecond, sum("usesPerSecond"), Number.MIN_VALUE)),
+    };
+  });
+  // Two nodes may have led a slot one after the other while they answered.
+  const leaders = new Map(answers.flatMap(({ node, large }) => large.map(({ slot }) => [slot, node] as const)));
+  const large = answers.flatMap(({ node, large: own }) =>
+    own.filter(({ slot }) => leaders.get(slot) === node).map((key) => ({ ...key, node })),
+  );
+  return {
+    hot: hot.sort((a, b) => b.opsPerSecond - a.opsPerSecond).slice(0, MAX_SHOWN_KEYS),
+    large: large.sort((a, b) => b.sizeBytes - a.sizeBytes).slice(0, MAX_SHOWN_KEYS),
+    sampledKeys: Math.min(sum("sampledKeys"), sum("totalKeys")),
+    totalKeys: sum("totalKeys"),
+  };
+}

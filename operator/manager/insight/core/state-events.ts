@@ -1,0 +1,141 @@
+/** What a change of the metadata means for the time line. Pure. It looks only at what is another object than before. */
+
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import type { SlotAssignment } from "../../../../node/meta/topology.ts";
+import type { ClusterState } from "../../core/cluster-state.ts";
+import { holdingsOf } from "../../core/holdings.ts";
+import { leaderNodeOf } from "../../core/slot-changes.ts";
+import { nodeOf } from "../../core/together.ts";
+import { countOf, type EventStep, type Tally } from "./event-log.ts";
+
+const BURST_MS = 10_000;
+/** A slot's copy may take minutes. */
+const MOVES_MS = 5 * 60_000;
+const MOVE_FIGURES = ["started", "finished", "rolled back"] as const;
+
+type SlotFigure = (typeof MOVE_FIGURES)[number] | "handed";
+
+export function findStateEvents(before: ClusterState, after: ClusterState): EventStep[] {
+  // A rebuild only finds again what there was.
+  if (before.settings.isRebuilding) return [];
+  return [
+    ...(before.nodes === after.nodes ? [] : nodeSteps(before, after)),
+    ...(before.tables === after.tables ? [] : tableSteps(before, after)),
+    ...wishSteps(before, after),
+    ...(before.assignments === after.assignments ? [] : slotSteps(before, after)),
+    ...(before.backups === after.backups ? [] : backupSteps(before, after)),
+  ];
+}
+
+function* nodeSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {
+  for (const [id, record] of after.nodes) {
+    const { name: node, state } = record.node;
+    const was = before.nodes.get(id)?.node.state;
+    if (state === was) continue;
+    if (state === "retired") yield { kind: "NodeRetired", node, text: `${node} was retired` };
+    else if (was === undefined) yield { kind: "NodeJoined", node, text: `${node} joined the cluster` };
+    else if (state === "draining") yield { kind: "Drain", node, text: `${node} began to drain` };
+    else yield { kind: "Drain", node, text: `the drain of ${node} was cancelled` };
+  }
+}
+
+function* tableSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {
+  const step = (what: string, name: string): EventStep => ({
+    kind: "Table",
+    tables: [name],
+    joins: { name: what, withinMs: BURST_MS },
+    text: ({ tables }) => `${what} ${tables}`,
+  });
+  for (const [id, { table }] of before.tables) if (!after.tables.has(id)) yield step("deleted", table.name);
+  for (const [id, record] of after.tables) {
+    const was = before.tables.get(id);
+    if (was === record) continue;
+    const { name, isRestoring } = record.table;
+    const restore = { kind: "Restore", tables: [name] } as const;
+    if (was === undefined) yield step("created", name);
+    if (isRestoring && !was?.table.isRestoring) yield { ...restore, text: `the restore of table ${name} began` };
+    const problem = record.restore?.progress?.problem?.message;
+    if (problem !== undefined && problem !== was?.restore?.progress?.problem?.message)
+      yield { ...restore, severity: "error", text: `the restore of table ${name} failed: ${problem}` };
+    if (isRestoring || !was?.table.isRestoring) continue;
+    const hasFinished = record.restore?.finishedMs !== was.restore?.finishedMs;
+    yield { ...restore, text: `the restore of table ${name} ${hasFinished ? "finished" : "was aborted"}` };
+  }
+}
+
+function* wishSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {
+  const wish = after.settings.moves?.wish;
+  if (wish === undefined || wish === before.settings.moves?.wish) return;
+  yield { kind: "Move", text: wish === "rebalance" ? "a rebalance was requested" : "the moves were cancelled" };
+}
+
+function* slotSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {
+  const emptied = new Set<NodeId>();
+  for (const [id, slots] of after.assignments) {
+    const old = before.assignments.get(id);
+    if (old === undefined || old === slots) continue;
+    const tables = [after.tables.get(id)?.table.name ?? ""];
+    for (const [from, { handed, ...moves }] of countChanges(old, slots)) {
+      const node = before.nodes.get(from)?.node.name;
+      if (moves.finished && after.nodes.get(from)?.node.state === "draining") emptied.add(from);
+      if (handed !== undefined) {
+        const text = (tally: Tally) =>
+          `${node} handed over ${countOf(tally.count("handed"), "slot")} of ${tally.tables}`;
+        yield { kind: "HandOver", node, tables, counts: { handed }, joins: { name: "", withinMs: BURST_MS }, text };
+      }
+      if (Object.keys(moves).length > 0) {
+        const text = (tally: Tally) => `moves of ${tally.tables} off ${node}: ${describeMoves(tally)}`;
+        yield { kind: "Move", node, tables, counts: moves, joins: { name: "slots", withinMs: MOVES_MS }, text };
+      }
+    }
+  }
+  for (const id of emptied) {
+    const node = after.nodes.get(id)?.node.name;
+    if (holdingsOf(after, id).length === 0) yield { kind: "Drain", node, text: `${node} is drained` };
+  }
+}
+
+/** By the node that gives a slot or a replica away. */
+function countChanges(
+  before: readonly SlotAssignment[],
+  after: readonly SlotAssignment[],
+): Map<NodeId, Partial<Record<SlotFigure, number>>> {
+  const changes = new Map<NodeId, Partial<Record<SlotFigure, number>>>();
+  const count = (node: NodeId | undefined, figure: SlotFigure): void => {
+    if (node === undefined) return;
+    const counts = changes.get(node) ?? {};
+    counts[figure] = (counts[figure] ?? 0) + 1;
+    changes.set(node, counts);
+  };
+  for (let index = 0; index < after.length; index++) {
+    const [old, slot] = [before[index], after[index] as SlotAssignment];
+    if (old === undefined || old === slot) continue;
+    if (old.successor !== undefined && slot.replicas[slot.leader]?.id === old.successor)
+      count(leaderNodeOf(old), "handed");
+    const [wasFrom, from] = [old.move?.from, slot.move?.from];
+    if (wasFrom === from) continue;
+    if (wasFrom !== undefined)
+      count(nodeOf(old, wasFrom), nodeOf(slot, wasFrom) === undefined ? "finished" : "rolled back");
+    if (from !== undefined) count(nodeOf(slot, from), "started");
+  }
+  return changes;
+}
+
+function describeMoves({ count }: Tally): string {
+  return MOVE_FIGURES.flatMap((figure) => (count(figure) > 0 ? [`${count(figure)} ${figure}`] : [])).join(", ");
+}
+
+function* backupSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {
+  for (const [id, { name, state, tables = [], problem }] of after.backups ?? []) {
+    if (state === before.backups?.get(id)?.state) continue;
+    const backup = { kind: "Backup", tables } as const;
+    if (state === "pending") yield { ...backup, text: `backup ${name} was requested` };
+    else if (state === "ready") yield { ...backup, text: `backup ${name} is ready` };
+    else
+      yield {
+        ...backup,
+        severity: "error",
+        text: `backup ${name} failed: ${problem?.message ?? "no reason is known"}`,
+      };
+  }
+}

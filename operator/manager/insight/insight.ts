@@ -1,0 +1,50 @@
+/** What a leading manager keeps for people who watch the cluster. No decision depends on it. */
+
+import type { BackupStatus } from "../../../node/meta/backup-api.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
+import type { ClusterState } from "../core/cluster-state.ts";
+import type { FailoverView } from "../core/failover.ts";
+import { BackupWatch } from "./backup-watch.ts";
+import { NodeWatch } from "./node-watch.ts";
+import { QuestionRelay } from "./question-relay.ts";
+import { Timeline, type TimelineDeps } from "./timeline.ts";
+
+/** The backup's status takes a walk over all tables. */
+const BACKUP_WATCH_MS = 5000;
+
+export interface InsightDeps extends TimelineDeps {
+  readonly mayBeAlive: (node: NodeId) => boolean;
+  readonly backupOf: (state: ClusterState) => BackupStatus | undefined;
+}
+
+export class Insight {
+  readonly relay: QuestionRelay;
+  readonly timeline: Timeline;
+  readonly nodes: NodeWatch;
+  readonly #deps: InsightDeps;
+  readonly #backup: BackupWatch;
+  #backupWatchedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: InsightDeps) {
+    this.#deps = deps;
+    this.relay = new QuestionRelay(deps.clock);
+    this.timeline = new Timeline(deps);
+    this.nodes = new NodeWatch(this.timeline, deps.mayBeAlive);
+    this.#backup = new BackupWatch(this.timeline);
+  }
+
+  /** Notes the events that are no change of the metadata, and stores what is due. Each plan calls it. */
+  watch(state: ClusterState, view: FailoverView): void {
+    this.nodes.watch(state, view);
+    if (view.nowMs - this.#backupWatchedMs >= BACKUP_WATCH_MS) {
+      this.#backupWatchedMs = view.nowMs;
+      this.#backup.watch(this.#deps.backupOf(state));
+    }
+    this.timeline.save();
+  }
+
+  close(): void {
+    this.relay.close();
+    this.timeline.close();
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * Whether each node is up, for people, and the events of its going and coming. Nothing is decided by this view.
+ * A node is down as soon as most of its peers have lost it, which is sooner than its heartbeats are missed.
+ */
+
+import type { NodeId } from "../../../node/meta/ids.ts";
+import type { LiveNode } from "../../../node/meta/insight-api.ts";
+import type { ClusterState, NodeRecord } from "../core/cluster-state.ts";
+import type { FailoverView } from "../core/failover.ts";
+import type { Timeline } from "./timeline.ts";
+
+/** A node that has just become ready may have no links yet. */
+const LINKING_MS = 5000;
+/** After such a pause between two looks this manager may have stalled, so it first reads the heartbeats that wait for it. */
+const STALL_MS = 1500;
+const CATCH_UP_MS = 400;
+
+export type NodeCondition = LiveNode["state"];
+
+export class NodeWatch {
+  readonly #timeline: Timeline;
+  readonly #mayBeAlive: (node: NodeId) => boolean;
+  /** The start of each node that was last seen up. */
+  readonly #upStarts = new Map<NodeId, string>();
+  readonly #downSinceMs = new Map<NodeId, number>();
+  /** Until when a silence that was first seen after a stall does not count. */
+  readonly #excusedUntilMs = new Map<NodeId, number>();
+  #watchedMs = Number.POSITIVE_INFINITY;
+  /** The names of the nodes whose last event says that they are down. */
+  #down: Set<string> | undefined;
+
+  /** @param mayBeAlive whether a node that was never heard may still be looking for this manager. */
+  constructor(timeline: Timeline, mayBeAlive: (node: NodeId) => boolean) {
+    this.#timeline = timeline;
+    this.#mayBeAlive = mayBeAlive;
+  }
+
+  /** The condition of each member. Notes those that have changed. */
+  watch(state: ClusterState, view: FailoverView): Map<NodeId, NodeCondition> {
+    const conditions = new Map<NodeId, NodeCondition>();
+    for (const [id, record] of state.nodes) {
+      if (record.node.state === "retired") continue;
+      const condition = this.#judge(record, view);
+      conditions.set(id, condition);
+      if (this.#timeline.isLoaded) this.#noteChange(record, condition, view);
+      if (condition === "up") this.#upStarts.set(id, record.startId);
+      if (condition !== "down") this.#downSinceMs.delete(id);
+      else if (!this.#downSinceMs.has(id)) this.#downSinceMs.set(id, view.nowMs);
+    }
+    this.#watchedMs = view.nowMs;
+    return conditions;
+  }
+
+  #judge({ node: { id }, startId }: NodeRecord, view: FailoverView): NodeCondition {
+    const report = view.reportOf(id);
+    if (report === undefined && !view.isAbsent(id) && this.#mayBeAlive(id)) return "unknown";
+    // What peers say of a dead node may waver, so only its own heartbeat brings it back.
+    if (report === undefined || report.lastHeardMs <= (this.#downSinceMs.get(id) ?? Number.NEGATIVE_INFINITY))
+      return "down";
+    if (this.#isSilent(id, view)) return "down";
+    if (!Number.isFinite(report.readySinceMs)) return "starting";
+    if (!view.isAbsent(id)) return "up";
+    return this.#upStarts.get(id) === startId || view.nowMs - report.readySinceMs > LINKING_MS ? "down" : "starting";
+  }
+
+  #isSilent(node: NodeId, { isAlive, nowMs }: FailoverView): boolean {
+    if (isAlive(node)) {
+      this.#excusedUntilMs.delete(node);
+      return false;
+    }
+    const hasStalled = nowMs - this.#watchedMs >= STALL_MS;
+    const untilMs = this.#excusedUntilMs.get(node) ?? (hasStalled ? nowMs + CATCH_UP_MS : nowMs);
+    this.#excusedUntilMs.set(node, untilMs);
+    return nowMs >= untilMs;
+  }
+
+  #noteChange({ node: { id, name }, startId, isRelieved }: NodeRecord, now: NodeCondition, view: FailoverView): void {
+    this.#down ??= this.#findDown();
+    const hasRestarted = (this.#upStarts.get(id) ?? startId) !== startId;
+    if ((now === "down" || hasRestarted) && !this.#down.has(name)) {
+      this.#down.add(name);
+      const why = view.isAbsent(id) ? "its peers cannot reach it" : "it sends no heartbeats";
+      const what = hasRestarted ? "is restarting" : isRelieved ? "has stopped" : `is down: ${why}`;
+      const severity = hasRestarted || isRelieved ? "warning" : "error";
+      this.#timeline.note({ kind: "NodeDown", severity, node: name, text: `${name} ${what}` });
+    }
+    if (now === "up" && this.#down.delete(name))
+      this.#timeline.note({ kind: "NodeUp", node: name, text: `${name} is up again` });
+  }
+
+  #findDown(): Set<string> {
+    const down = new Set<string>();
+    for (const { kind, node = "" } of this.#timeline.list()?.toReversed() ?? []) {
+      if (kind === "NodeDown") down.add(node);
+      else if (kind === "NodeUp") down.delete(node);
+    }
+    return down;
+  }
+}

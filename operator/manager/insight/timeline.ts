@@ -1,0 +1,113 @@
+/**
+ * The events that a leading manager notes, after those that its predecessors stored. It has no timer: each plan calls `save`.
+ * From feature level 3 on, a new event is stored within about a second. A failure of the store delays nothing else.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { messageOf } from "../../../node/base/errors.ts";
+import type { Logger } from "../../../node/base/log.ts";
+import type { ClusterEvent } from "../../../node/meta/insight-api.ts";
+import { INSIGHT_LEVEL } from "../../../node/meta/insight-relay.ts";
+import type { ClusterState } from "../core/cluster-state.ts";
+import { EventLog, type EventStep } from "./core/event-log.ts";
+import { findStateEvents } from "./core/state-events.ts";
+import { type EventStoreDeps, readEvents, writePage } from "./event-store.ts";
+
+/** How long a change waits for others to share its write. Further steps of a known event, and a retry, wait longer. */
+const SAVE_DELAY_MS = { newEvent: 500, other: 5000 };
+/** Steps that wait for the stored events to be read. */
+const MAX_EARLY_STEPS = 4096;
+
+export interface TimelineDeps extends EventStoreDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class Timeline {
+  readonly #deps: TimelineDeps;
+  /** Undefined until the stored events are read. */
+  #log: EventLog | undefined;
+  readonly #early: { readonly step: EventStep; readonly atMs: number }[] = [];
+  #state: ClusterState | undefined;
+  readonly #unsaved = new Set<number>();
+  #dueMs = 0;
+  #isBusy = false;
+  #isClosed = false;
+
+  constructor(deps: TimelineDeps) {
+    this.#deps = deps;
+  }
+
+  /** The newest first. Undefined until the stored events are read. */
+  list(): ClusterEvent[] | undefined {
+    return this.#log?.list();
+  }
+
+  get isLoaded(): boolean {
+    return this.#log !== undefined;
+  }
+
+  get isStored(): boolean {
+    return (this.#state?.settings.featureLevel ?? 1) >= INSIGHT_LEVEL;
+  }
+
+  note(step: EventStep): void {
+    const atMs = Math.round(this.#deps.clock.wallMs());
+    if (this.#log !== undefined) this.#add(this.#log, step, atMs);
+    else if (this.#early.length < MAX_EARLY_STEPS) this.#early.push({ step, atMs });
+  }
+
+  /** Takes each state as it is committed or read. */
+  follow(state: ClusterState): void {
+    const before = this.#state;
+    this.#state = state;
+    if (before === undefined) this.save();
+    else for (const step of findStateEvents(before, state)) this.note(step);
+  }
+
+  /** Starts to read or to write, if either is due. */
+  save(): void {
+    const { clock, logger } = this.#deps;
+    const log = this.#log;
+    const hasWork = log === undefined || (this.#unsaved.size > 0 && this.isStored);
+    if (!hasWork || this.#isBusy || this.#isClosed || clock.monotonicMs() < this.#dueMs) return;
+    this.#isBusy = true;
+    void (log === undefined ? this.#load() : this.#write(log))
+      .catch((error: unknown) => {
+        this.#dueMs = clock.monotonicMs() + SAVE_DELAY_MS.other;
+        logger.debug({ reason: messageOf(error) }, "could not read or store the events");
+      })
+      .finally(() => {
+        this.#isBusy = false;
+      });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #load(): Promise<void> {
+    const log = new EventLog(this.isStored ? await readEvents(this.#deps) : []);
+    this.#log = log;
+    for (const { step, atMs } of this.#early.splice(0)) this.#add(log, step, atMs);
+  }
+
+  async #write(log: EventLog): Promise<void> {
+    for (const page of [...this.#unsaved]) {
+      if (this.#isClosed) return;
+      this.#unsaved.delete(page);
+      await writePage(this.#deps, page, log.page(page)).catch((error: unknown) => {
+        this.#unsaved.add(page);
+        throw error;
+      });
+    }
+  }
+
+  #add(log: EventLog, step: EventStep, atMs: number): void {
+    const added = log.add(step, atMs);
+    if (added === undefined) return;
+    const dueMs = this.#deps.clock.monotonicMs() + SAVE_DELAY_MS[added.isNew ? "newEvent" : "other"];
+    this.#dueMs = this.#unsaved.size === 0 ? dueMs : Math.min(this.#dueMs, dueMs);
+    this.#unsaved.add(added.page);
+  }
+}

@@ -1,0 +1,133 @@
+/** What the console and `pika status --table` read, from a cluster of processes, and what redis-cli finds in it. */
+
+import { Redis } from "ioredis";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { Output } from "../../operator/cli/output.ts";
+import { runTableStatus } from "../../operator/cli/table-status.ts";
+import { run } from "../support/local-cluster.ts";
+import { putTableRequest } from "../support/managers.ts";
+import { ProcessCluster } from "../support/process-cluster.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const BINARY_KEY = Buffer.from("<b>\x1b[2J\xff\n", "latin1");
+const SHOWN_KEY = "<b>\\x1b[2J\\xff\\n";
+
+const cluster = new ProcessCluster();
+let redis: Redis;
+
+function connect(node: number, login: object = {}): Redis {
+  return new Redis({ host: "127.0.0.1", port: cluster.nodes[node]?.port ?? 0, retryStrategy: () => null, ...login });
+}
+
+function repeat(client: Redis, count: number, ...command: (string | Buffer)[]): Promise<unknown> {
+  const [name, ...args] = command;
+  return Promise.all(Array.from({ length: count }, () => client.call(name as string, ...args)));
+}
+
+async function redisCli(...args: string[]): Promise<string> {
+  const result = await run("redis-cli", ["-h", "127.0.0.1", "-p", `${cluster.nodes[1]?.port}`, ...args]);
+  expect(result).toMatchObject({ code: 0, stderr: "" });
+  return result.stdout;
+}
+
+async function countPolls(): Promise<number> {
+  const text = await (await fetch(`${cluster.manager.httpUrl}/metrics`)).text();
+  return text.split("\n").filter((line) => line.includes('route="/v1/insight/')).length;
+}
+
+beforeAll(async () => {
+  await cluster.startManager(undefined);
+  for (let i = 0; i < 3; i++) await cluster.startNode(undefined);
+  await cluster.create({ slots: 16, replicas: 2 });
+  await cluster.ask((client) =>
+    client.putTable("ledger", putTableRequest({ slots: 4, replicas: 3, consistency: "Consistent" })),
+  );
+  await cluster.whenReady(3);
+  redis = connect(0);
+  await Promise.all(Array.from({ length: 200 }, (_, i) => redis.set(`key:${i}`, "value")));
+  await redis.set("large", "x".repeat(300_000));
+  await redis.sadd("members", ...Array.from({ length: 3000 }, (_, i) => `member-number-${i}`));
+  await redis.set(BINARY_KEY, "value");
+}, 120_000);
+
+afterAll(async () => {
+  redis?.disconnect();
+  await cluster.remove();
+});
+
+test("no node polls for questions before somebody watches", async () => {
+  expect(await countPolls()).toBe(0);
+  await cluster.ask((client) => client.live());
+  expect(await countPolls()).toBeGreaterThan(0);
+});
+
+test("redis-cli finds hot and large keys, and OBJECT FREQ alone answers as before", async () => {
+  await repeat(redis, 5000, "GET", "key:7");
+  await repeat(redis, 1000, "GET", "key:8");
+  const found = [...(await redisCli("--hotkeys")).matchAll(/hot key found with counter: \d+\s+keyname: "+(.*?)"/g)];
+  expect(found.slice(0, 2).map(([, key]) => key)).toEqual(["key:7", "key:8"]);
+  await expect(redis.call("OBJECT", "FREQ", "key:7")).rejects.toThrow("An LFU maxmemory policy is not selected");
+  expect(await redisCli("--bigkeys")).toMatch(/Biggest +set found '"members"' has 3000 members/);
+  expect(await redisCli("--memkeys")).toMatch(/Biggest string found '"large"' has 3\d{5} bytes/);
+});
+
+test("the status of a table has its slots, slow commands and keys, all as text", async () => {
+  await redis.config("SET", "slowlog-log-slower-than", "0");
+  await redis.call("AUTH", "nobody", "a password").catch(() => undefined);
+  await redis.get(BINARY_KEY);
+  await redis.config("SET", "slowlog-log-slower-than", "-1");
+  await repeat(redis, 3000, "GET", BINARY_KEY);
+  let text = "";
+  const output = new Output({ isTty: false, columns: 200, write: (part) => (text += part) });
+  await cluster.ask((client) => runTableStatus(client, { table: "default", isJson: false }, output));
+  expect(text).toMatch(/node-2 +up +[56] +[56] +0 +0/);
+  expect(text).toContain(`get ${SHOWN_KEY}`);
+  expect(text).toMatch(/% +0 +\d+ +node-\d +"<b>\\x1b\[2J\\xff\\n"/);
+  expect(text).toMatch(/of 203 drawn at random\):\n.*\n.* string .*"large"\n.* set .*"members"/);
+  expect(text).not.toContain("a password");
+  expect(text.replaceAll("\n", "")).not.toMatch(/\p{Cc}/u);
+  const slots = await cluster.ask((client) => client.tableSlots("default"));
+  expect(slots.keys.reduce((sum: number, count) => sum + (count ?? Number.NaN), 0)).toBe(203);
+});
+
+test("live figures count a consistent table's commands, errors and misses, and its keys are sampled", async () => {
+  const ledger = connect(2, { username: "ledger", password: "any" });
+  try {
+    await ledger.set("balance", "1");
+    await waitFor(async () => {
+      await repeat(ledger, 200, "GET", "absent");
+      await ledger.lpush("balance", "x").catch(() => undefined);
+      const { tables, nodes } = await cluster.ask((client) => client.live());
+      const { commandsPerSecond = 0, errorsPerSecond = 0, missesPerSecond = 0, ...rest } = tables[0] ?? {};
+      expect(rest).toMatchObject({ name: "ledger", clients: 1, latencyMs: { p99: expect.any(Number) } });
+      expect(Math.min(commandsPerSecond, errorsPerSecond, missesPerSecond)).toBeGreaterThan(0);
+      expect(nodes[2]?.traffic?.commandsPerSecond).toBe(commandsPerSecond);
+      return true;
+    });
+    const { hot, large } = await cluster.ask((client) => client.tableKeys("ledger"));
+    expect([hot[0]?.key, large.map(({ key }) => key)]).toEqual(["absent", ["balance"]]);
+  } finally {
+    ledger.disconnect();
+  }
+});
+
+test("a killed node is shown as down, the others still answer, and the time line has the failover", async () => {
+  await cluster.whenReady(3);
+  const [{ id: lastId = 0 } = {}] = (await cluster.ask((client) => client.events())).events.toSorted(
+    (a, b) => b.id - a.id,
+  );
+  cluster.nodes[2]?.process.signal("SIGKILL");
+  const live = await waitFor(async () => {
+    const reply = await cluster.ask((client) => client.live());
+    return reply.nodes[2]?.state === "down" ? reply : undefined;
+  });
+  expect(live.missing).toEqual([{ node: "node-2", reason: "down" }]);
+  expect(live.nodes.map(({ traffic }) => traffic !== null)).toEqual([true, true, false]);
+  await waitFor(async () => {
+    const { events } = await cluster.ask((client) => client.events());
+    const ofNode = events.filter(({ id, node }) => id > lastId && node === "node-2").toReversed();
+    expect(ofNode.map(({ kind }) => kind)).toEqual(["NodeDown", "Failover", "Failover"]);
+    expect(ofNode.flatMap(({ tables }) => tables).toSorted()).toEqual(["default", "ledger"]);
+    return true;
+  });
+});
