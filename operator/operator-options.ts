@@ -32,5 +32,10 @@ export const operatorOptions = {
     choices: ["auto", "true", "false"],
     help: "get Kubernetes nodes to read their zone labels; auto: unless --watch-namespace is set",
   },
+  runbookBaseUrl: {
+    kind: "text",
+    default: "",
+    help: "URL of the directory that holds docs/, for the runbook_url of the alerts of spec.monitoring",
+  },
   logLevel: LOG_LEVEL,
 } as const satisfies OptionTable;

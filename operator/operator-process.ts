@@ -19,6 +19,9 @@ import type { operatorOptions } from "./operator-options.ts";
 /** Where a pod finds its account's token and the name of its own namespace. */
 const ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount";
 
+/** Prometheus evaluates an annotation as a template, so braces must not get in. The chart's schema has the same pattern. */
+const RUNBOOK_BASE_URL = /^(https?:\/\/[-A-Za-z0-9._~:/?=&%@+]+)?$/;
+
 export interface RunOperatorDeps {
   readonly signal: AbortSignal;
   readonly programVersion: string;
@@ -34,6 +37,13 @@ export async function runOperator(options: OptionValues<typeof operatorOptions>,
   if (options.image === "") {
     throw new OperatingError("InvalidOption", "--image is missing: the image of nodes and managers");
   }
+  if (!RUNBOOK_BASE_URL.test(options.runbookBaseUrl)) {
+    const example = "https://git.example.com/pika/blob/v0.3.0";
+    throw new OperatingError(
+      "InvalidOption",
+      `--runbook-base-url must be a URL without a fragment, such as ${example}`,
+    );
+  }
   const clock = new SystemClock();
   const metrics = new Metrics();
   metrics.observeProcess("pika_operator_");
@@ -46,6 +56,7 @@ export async function runOperator(options: OptionValues<typeof operatorOptions>,
       clusterDomain: options.clusterDomain,
       omitsUserIds: options.omitUserIds,
       readsNodes: options.readNodes === "auto" ? options.watchNamespace.length === 0 : options.readNodes === "true",
+      runbookBaseUrl: options.runbookBaseUrl,
       identity: `${hostname()}_${randomHex(4)}`,
       leaseNamespace: options.leaseNamespace || ownNamespace(),
       leaseName: options.leaseName,

@@ -68,6 +68,9 @@ rbac:
   # Lets the operator manage cert-manager Certificates, for spec.tls.certManager. cert-manager need not be installed.
   # null: true unless watchNamespaces is set or secrets is named.
   certManager: null
+  # Lets the operator manage ServiceMonitors and PrometheusRules, for spec.monitoring. The Prometheus operator need not be
+  # installed. null: true unless watchNamespaces is set or secrets is named.
+  monitoring: null
   # Adds the Pika resources to the roles view, edit and admin, and lets Service Binding controllers read PikaTables.
   aggregateRoles: true
 
@@ -118,6 +121,9 @@ monitoring:
   serviceMonitor: {enabled: false, interval: 30s, labels: {}}
   # Scrapes the nodes, managers, etcd and archivers of all clusters.
   podMonitor: {enabled: false, interval: 30s, labels: {}}
-  # Alerts. The operator's alerts need serviceMonitor, and the clusters' alerts need podMonitor.
+  # Alerts. The operator's alerts need serviceMonitor, and the clusters' alerts need podMonitor or spec.monitoring.serviceMonitor.
   prometheusRule: {enabled: false, labels: {}}
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
+  # Where you have published the project's files, such as https://git.example.com/pika/blob/v0.3.0. The runbook_url of each
+  # alert, also of spec.monitoring, is this URL and a path below docs/. If empty, it is only the path.
+  runbookBaseUrl: ""

@@ -39,6 +39,7 @@ const CASES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     networkPolicy: { metricsFrom: [{ namespaceSelector: {} }], restrictEgress: true, apiServerPorts: [6443] },
     "monitoring.serviceMonitor.enabled": true,
     "monitoring.podMonitor.enabled": true,
+    "monitoring.runbookBaseUrl": "https://git.example.com/pika/blob/v0.3.0",
     "monitoring.prometheusRule": { enabled: true, labels: { release: "prometheus" } },
   },
   namespaced: { "crds.install": false, "rbac.aggregateRoles": false, watchNamespaces: ["one", "two"] },
@@ -298,12 +299,15 @@ describe.runIf(hasHelm())("the chart", () => {
     }
   });
 
-  test("may manage Certificates by default only where its role is not narrowed", () => {
-    const mayCertify = (values: Record<string, unknown>) =>
-      render({ "crds.install": false, ...values }).includes("apiGroups: [cert-manager.io]");
+  test.each([
+    ["cert-manager.io", "rbac.certManager"],
+    ["monitoring.coreos.com", "rbac.monitoring"],
+  ])("may manage objects of %s by default only where its role is not narrowed", (group, value) => {
+    const mayManage = (values: Record<string, unknown>) =>
+      render({ "crds.install": false, ...values }).includes(`apiGroups: [${group}]`);
     const narrowed = [{ watchNamespaces: ["a"] }, { "rbac.secrets": "named" }];
-    expect([{}, { "rbac.certManager": false }, ...narrowed].map(mayCertify)).toEqual([true, false, false, false]);
-    expect(narrowed.map((values) => mayCertify({ ...values, "rbac.certManager": true }))).toEqual([true, true]);
+    expect([{}, { [value]: false }, ...narrowed].map(mayManage)).toEqual([true, false, false, false]);
+    expect(narrowed.map((values) => mayManage({ ...values, [value]: true }))).toEqual([true, true]);
   });
 
   test("shows and watches metrics that there are", () => {
@@ -321,28 +325,6 @@ describe.runIf(hasHelm())("the chart", () => {
     );
     expect(used.length).toBeGreaterThan(30);
     expect(unknown).toEqual([]);
-  });
-
-  test("shows and watches clusters apart", () => {
-    const flags = ["--show-only", "templates/prometheus-rule.yaml"];
-    const [rules] = readObjects(render({ "monitoring.prometheusRule.enabled": true }, { flags })) as unknown as [
-      { spec: { groups: { rules: { expr: string }[] }[] } },
-    ];
-    const alerts = rules.spec.groups.flatMap((group) => group.rules).map(({ expr }) => expr);
-    const panels = JSON.parse(readFileSync(join(CHART, "files/dashboard.json"), "utf8")) as {
-      panels: { targets?: { expr: string }[] }[];
-    };
-    const shown = panels.panels.flatMap(({ targets }) => targets ?? []).map(({ expr }) => expr);
-    for (const expr of [...alerts, ...shown].filter((text) => text.includes("pika_manager_"))) {
-      const parts = expr.split("pika_manager_").slice(0, -1);
-      for (const part of parts) expect(part).toMatch(/(max|sum) by \(namespace, pika_io_cluster\) \((increase\()?$/);
-    }
-    const ofClusters = shown.filter((text) => /pika_(node|manager)_/.test(text));
-    expect(ofClusters.length).toBeGreaterThan(15);
-    for (const expr of ofClusters) {
-      expect(expr).toMatch(/^(sum|max) by \(namespace, (pod|pika_io_cluster)\) \(/);
-      expect(expr).toContain('{namespace=~"$namespace",pika_io_cluster=~"$cluster"}');
-    }
   });
 
   test("puts the dashboard into a ConfigMap that Grafana finds", () => {

@@ -43,6 +43,8 @@ const REFUSED: readonly (readonly [path: string, value: unknown, words: string])
   ["networkPolicy.apiServerPorts", [0], "apiServerPorts"],
   ["networkPolicy.apiServerPorts", ["https"], "apiServerPorts"],
   ["monitoring.serviceMonitor.interval", "often", "interval"],
+  ["monitoring.runbookBaseUrl", "https://example.com/{{ x }}", "runbookBaseUrl"],
+  ["rbac.monitoring", "yes", "monitoring"],
   ["monitoring.grafana", true, "grafana"],
 ];
 

@@ -50,6 +50,13 @@ namespace's administrator may not be allowed to grant the right. */}}
   resources: [certificates]
   verbs: [get, create, patch, delete]
 {{- end }}
+{{- /* Likewise: a ServiceMonitor can make Prometheus send any Secret of its namespace to a target. */}}
+{{- if ternary .Values.rbac.monitoring $isWide (kindIs "bool" .Values.rbac.monitoring) }}
+# For spec.monitoring.
+- apiGroups: [monitoring.coreos.com]
+  resources: [servicemonitors, prometheusrules]
+  verbs: [get, create, patch, delete]
+{{- end }}
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch, delete]

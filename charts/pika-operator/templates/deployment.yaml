@@ -71,6 +71,9 @@ spec:
             {{- if kindIs "bool" .Values.rbac.readNodes }}
             - --read-nodes={{ .Values.rbac.readNodes }}
             {{- end }}
+            {{- with .Values.monitoring.runbookBaseUrl }}
+            - --runbook-base-url={{ . }}
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ . | quote }}
             {{- end }}

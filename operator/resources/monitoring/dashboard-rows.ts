@@ -65,6 +65,7 @@ function hitRate(labels: string, hits: string, misses: string): string {
 
 const QUOTA_USE = maxBy(TABLE, `${table("used_bytes")} / ${table("quota_bytes")}`);
 const TABLE_P99 = quantile(0.99, TABLE, table("command_duration_seconds_bucket"));
+const COMMIT_P99 = quantile(0.99, TABLE, table("commit_duration_seconds_bucket"));
 
 function chart([title, unit]: readonly [string, string], description: string, ...queries: Query[]): Panel {
   return { title, unit, description, queries };
@@ -162,6 +163,7 @@ function tablesPanel(): Panel {
       [rateBy(TABLE, table("errors_total", IS_ERROR)), "All errors", "ops"],
       [rateBy(TABLE, table("commands_total")), "Commands", "ops"],
       [TABLE_P99, "Latency, p99", "s"],
+      [COMMIT_P99, "Commit, p99", "s"],
       [rateBy(TABLE, table("command_duration_seconds_sum")), "Time in commands", "percentunit"],
       [maxBy(TABLE, table("replication_lag_seconds")), "Lag", "s"],
       [sumBy(TABLE, table("bytes")), "Size", "bytes"],
@@ -231,10 +233,12 @@ function tableDetails(names: Names): Panel[] {
       "The share of time in which clients waited for quota.maxOpsPerSecond.",
       [top(maxBy(TABLE, rate(table("throttled_seconds_total")))), names.table],
     ),
-    chart(["Commit lag by table", "s"], "Consistent tables: the age of the oldest write that waits for a majority.", [
-      top(maxBy(TABLE, table("commit_lag_seconds"))),
-      names.table,
-    ]),
+    chart(
+      ["Commit lag by table", "s"],
+      "Consistent tables: how long writes wait for a majority, and the age of the oldest one that waits.",
+      [top(COMMIT_P99), `${names.table} p99`],
+      [top(maxBy(TABLE, table("commit_lag_seconds"))), `${names.table} oldest`],
+    ),
     chart(
       ["Log entries behind", "short"],
       "The ten highest. Entries that followers lack, and entries that wait for a majority.",
