@@ -18,8 +18,9 @@ import { memoryBudget } from "../node/limits/memory.ts";
 import { openFileBudget } from "../node/limits/open-files.ts";
 import { nodeOptions } from "../node/options/node-options.ts";
 import type { ManagerAccess } from "../operator/cli/cluster-flags.ts";
-import { Output } from "../operator/cli/output.ts";
-import { createProgram, type ProcessVerb } from "../operator/cli/program.ts";
+import { COMPLETE } from "../operator/cli/completion/completion-verb.ts";
+import { Output, type Terminal } from "../operator/cli/output.ts";
+import { createProgram, type ProcessVerb, type ProgramDeps } from "../operator/cli/program.ts";
 import type { ChildProcess, Launch, Variables } from "../operator/cli/supervisor.ts";
 import { connectManagers } from "../operator/connect-managers.ts";
 import { etcdMemberOptions } from "../operator/etcd-member-options.ts";
@@ -29,6 +30,8 @@ import { PROCESS_SUMMARIES } from "../operator/process-summaries.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const USAGE_ERROR = 2;
+/** The first argument if bin/pika was called as kubectl-pika. */
+const AS_PLUGIN = "__kubectl";
 
 const clock = new SystemClock({ keepsAlive: true });
 
@@ -86,17 +89,35 @@ function readProxies(environment: NodeJS.ProcessEnv) {
 }
 
 async function main(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
-  const version = readVersion();
-  const output = new Output({
+  const terminal: Terminal = {
     isTty: process.stdout.isTTY === true,
     columns: process.stdout.columns ?? 80,
     write: (text) => process.stdout.write(text),
-  });
+  };
+  const deps = createDeps(new Output(terminal), signal, environment);
+  const program = createProgram(deps);
+  const [first, ...rest] = process.argv.slice(2);
+  if (first === AS_PLUGIN) {
+    const { runPlugin } = await import("../operator/plugin/run-plugin.ts");
+    await runPlugin(rest, { ...deps, terminal, pika: program });
+  } else if (first === COMPLETE) {
+    const { completeLine } = await import("../operator/cli/completion/complete-line.ts");
+    deps.output.line(await completeLine(program, rest));
+  } else await program.parseAsync(process.argv);
+}
+
+function createDeps(output: Output, signal: AbortSignal, environment: NodeJS.ProcessEnv): ProgramDeps {
+  const version = readVersion();
   const verbDeps = { output, clock, random: Math.random, signal };
-  const program = createProgram({
+  return {
     ...verbDeps,
     version,
     environment,
+    stdio: process,
+    runConsole: async (options, deps) => {
+      const { runConsole } = await import("../console/server/run-console.ts");
+      await runConsole(options, { ...deps, input: process.stdin });
+    },
     setExitCode: (code) => {
       process.exitCode = code;
     },
@@ -128,8 +149,7 @@ async function main(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promis
     },
     setVariables: (variables) => changeVariables(environment, variables),
     processes: listProcesses(version, environment),
-  });
-  await program.parseAsync(process.argv);
+  };
 }
 
 function listProcesses(version: string, environment: NodeJS.ProcessEnv): ProcessVerb[] {

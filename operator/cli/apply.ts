@@ -47,7 +47,7 @@ export async function runApply(
       `no local cluster ${draft.cluster} runs from ${options.dataDir}; start it with ${state.commandFor("up")}`,
     );
   }
-  refuseUnbuilt(draft, record);
+  refuseScaleInAtLevelOne(draft, record);
   for (const notice of describeChange(draft, record)) deps.output.line(notice);
   state.writeManifest(files);
   process.kill(record.supervisor.pid, "SIGHUP");
@@ -59,7 +59,7 @@ export async function runApply(
   for (const line of describeBackups(plan, state, applied.restoring)) deps.output.line(line);
 }
 
-function refuseUnbuilt(plan: LocalPlan, record: ClusterRecord): void {
+function refuseScaleInAtLevelOne(plan: LocalPlan, record: ClusterRecord): void {
   if (plan.heldLevel.featureLevel === 1 && plan.nodes.length < record.nodes.length) {
     throw new OperatingError(
       "NotSupported",

@@ -1,7 +1,7 @@
 /** The command line of `pika export`. What it does is in backup/rdb, which is loaded only when it runs. */
 
 import type { Command } from "commander";
-import type { GivenEnd } from "./import/address.ts";
+import type { Address, GivenEnd } from "./import/address.ts";
 import type { ImportDeps } from "./import/patience.ts";
 import {
   addEndOptions,
@@ -10,10 +10,12 @@ import {
   type EndFlags,
   INCOMPLETE,
   readEnd,
+  type TableEnd,
+  URL_HELP,
 } from "./import-verb.ts";
 
 export interface ExportOptions {
-  readonly source: GivenEnd;
+  readonly source: GivenEnd | Address;
   readonly path: string;
   readonly skipsFunctions?: boolean;
   /** How long the source may be down. */
@@ -31,22 +33,22 @@ interface ExportFlags extends EndFlags {
 }
 
 const MORE_HELP = `
-A table is named as the user: redis://orders@host:9221, or redis://orders:any@host:9221 if it has no password.
 Keys are read one after another, so under writes the file is not a snapshot of one moment.
 Exit codes: 0 everything was written, 3 the file was written with the problems that the output names, 1 the export failed.`;
 
-export function addExport(program: Command, deps: ExportVerbDeps): void {
+export function addExport(program: Command, deps: ExportVerbDeps, table?: TableEnd): void {
   const command = program
     .command("export")
     .description("write a table's keys and functions to an RDB file that redis-server 7.0 and later loads")
-    .argument("<source>", "redis[s]://[user[:password]@]host[:port][/database]")
+    .argument(table ? "<table>" : "<source>", table?.help ?? "redis[s]://[user[:password]@]host[:port][/database]")
     .argument("<file>", "the RDB file; an existing one is replaced when the new one is complete")
     .option("--no-functions", "do not write function libraries")
     .addOption(createPatienceOption("the source"))
-    .addHelpText("after", MORE_HELP);
-  addEndOptions(command, ["source"]);
-  command.action(async (url: string, path: string, flags: ExportFlags) => {
-    const source = readEnd("source", url, { flags, deps });
+    .addHelpText("after", table ? MORE_HELP : URL_HELP + MORE_HELP);
+  if (table) table.addOptions(command);
+  else addEndOptions(command, ["source"]);
+  command.action(async (given: string, path: string, flags: ExportFlags) => {
+    const source = table ? await table.open("source", given, command) : readEnd("source", given, { flags, deps });
     const options = { source, path, skipsFunctions: !flags.functions, patienceSeconds: flags.patience };
     if (!(await deps.exportFile(options, deps))) deps.setExitCode(INCOMPLETE);
   });

@@ -4,12 +4,12 @@
  */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import type { GivenEnd, Side } from "./import/address.ts";
+import type { Address, GivenEnd, Side } from "./import/address.ts";
 import type { ImportDeps } from "./import/patience.ts";
 
 export interface FileImportOptions {
   readonly path: string;
-  readonly target: GivenEnd;
+  readonly target: GivenEnd | Address;
   /** The only database of the file that is imported. */
   readonly database?: number | undefined;
   /** Whether a damaged file is imported up to its damage. */
@@ -31,6 +31,15 @@ export interface ImportVerbDeps extends CopyVerbDeps {
   readonly importFile: (options: FileImportOptions, deps: ImportDeps) => Promise<boolean>;
 }
 
+/** Lets a verb take a table of a cluster instead of a URL. */
+export interface TableEnd {
+  /** For the argument. */
+  readonly help: string;
+  addOptions(command: Command): void;
+  /** @param command the verb that is running, with its options. */
+  open(side: Side, table: string, command: Command): Promise<Address>;
+}
+
 /** The flags that `addEndOptions` adds. */
 export type EndFlags = {
   readonly [Name in `${Side}${"PasswordFile" | "CaFile" | "TlsServerName" | "CertFile" | "KeyFile"}`]?: string;
@@ -49,8 +58,10 @@ interface ImportFlags extends EndFlags {
 export const INCOMPLETE = 3;
 const DEFAULT_PATIENCE_SECONDS = 120;
 
+export const URL_HELP = `
+A table is named as the user: redis://orders@host:9221, or redis://orders:any@host:9221 if it has no password.`;
+
 const MORE_HELP = `
-A table is named as the user: redis://orders@host:9221, or redis://orders:any@host:9221 if it has no password.
 Exit codes: 0 everything was copied, 3 the data that the output names was not copied, 1 the import failed.
 After Ctrl-C or a failure, run the same command again to resume.`;
 
@@ -64,23 +75,26 @@ function parseDatabase(text: string): number {
   return Number(text);
 }
 
-export function addImport(program: Command, deps: ImportVerbDeps): void {
+export function addImport(program: Command, deps: ImportVerbDeps, table?: TableEnd): void {
   const command: Command = program
     .command("import")
-    .description("copy keys and functions from an RDB file, Redis, Valkey, Kvrocks or Pika into a table, or back")
+    .description(
+      `copy keys and functions from an RDB file, Redis, Valkey, Kvrocks or Pika into a table${table ? "" : ", or back"}`,
+    )
     .argument("<source>", "an RDB file, or redis[s]://[user[:password]@]host[:port][/database]")
-    .argument("<target>", "a URL of that form")
+    .argument(table ? "<table>" : "<target>", table?.help ?? "a URL of that form")
     .option("--replace", "overwrite keys and function libraries that exist in the target", false)
     .option("--no-functions", "do not copy function libraries")
     .option("--state-file <file>", "file that saves the progress (default: ./pika-import-….json)")
     .addOption(createPatienceOption("the source or the target"))
     .option("--source-database <number>", "copy only this database of an RDB file", parseDatabase)
     .option("--salvage", "import a damaged RDB file as far as it can be read, instead of refusing it", false)
-    .addHelpText("after", MORE_HELP);
-  addEndOptions(command, ["source", "target"]);
-  command.action(async (source: string, targetUrl: string, flags: ImportFlags) => {
+    .addHelpText("after", table ? MORE_HELP : URL_HELP + MORE_HELP);
+  addEndOptions(command, table ? ["source"] : ["source", "target"]);
+  table?.addOptions(command);
+  command.action(async (source: string, target: string, flags: ImportFlags) => {
     const options = {
-      target: readEnd("target", targetUrl, { flags, deps }),
+      target: table ? await table.open("target", target, command) : readEnd("target", target, { flags, deps }),
       isReplacing: flags.replace,
       skipsFunctions: !flags.functions,
       stateFile: flags.stateFile,

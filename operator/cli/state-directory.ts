@@ -164,6 +164,13 @@ export function listClusters(dataDir: string): string[] {
   return readdirSync(dataDir).filter((name) => existsSync(join(dataDir, name, "cluster.json")));
 }
 
+/** The same, and those that are stopped. */
+export function listStoredClusters(dataDir: string): string[] {
+  if (!existsSync(dataDir)) return [];
+  const has = (name: string, file: string) => existsSync(join(dataDir, name, file));
+  return readdirSync(dataDir).filter((name) => has(name, "cluster.json") || has(name, "manifest.yaml"));
+}
+
 /** A word as a shell takes it. */
 export function quote(word: string): string {
   return /^[\w./:@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;

@@ -223,7 +223,7 @@ async function findArchive(flags: ArchiveFlags, deps: BackupVerbDeps): Promise<A
   return { url: base.url, endpoint, region, caFile };
 }
 
-function parseBackupName(text: string): string {
+export function parseBackupName(text: string): string {
   if (backupNameSchema.safeParse(text).success) return text;
   throw new InvalidArgumentError(
     "expected at most 200 lower-case letters, digits, '.' and '-', with a letter or digit at each end.",

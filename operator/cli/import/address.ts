@@ -31,6 +31,10 @@ export interface Address extends HostAndPort {
   readonly password: string;
   /** Undefined where the URL names none. */
   readonly database: number | undefined;
+  /** Whether `ca` may hold the server's own certificate instead of a root. */
+  readonly isPinned?: boolean;
+  /** Where to connect for a node, if the addresses that the nodes announce cannot be reached from here. */
+  readonly route?: (node: HostAndPort) => HostAndPort;
 }
 
 /** What the command line and the environment say of one end. */
@@ -47,7 +51,8 @@ export interface GivenEnd {
 const DEFAULT_PORT = 6379;
 
 /** A file's password comes before the URL's, and that before the variable's. @throws OperatingError `InvalidOption` */
-export function readAddress(side: Side, given: GivenEnd): Address {
+export function readAddress(side: Side, given: GivenEnd | Address): Address {
+  if ("side" in given) return given;
   const url = URL.parse(given.url);
   const user = decode(url?.username);
   const password = decode(url?.password);
@@ -64,6 +69,8 @@ export function readAddress(side: Side, given: GivenEnd): Address {
     throw invalid(`--${side}-tls-server-name needs a ${side} that begins with rediss://`);
   if (tlsServerName !== undefined && (!/^[\w.-]+$/.test(tlsServerName) || isIP(tlsServerName) !== 0))
     throw invalid(`--${side}-tls-server-name must be a DNS name without a port, such as demo.default.svc`);
+  if (given.certFile !== undefined && given.keyFile !== undefined && !isTls)
+    throw invalid(`--${side}-cert-file needs a ${side} that begins with rediss://`);
   const port = url.port === "" ? DEFAULT_PORT : Number(url.port);
   const database = url.pathname.length > 1 ? Number(url.pathname.slice(1)) : undefined;
   const path = database === undefined ? "" : `/${database}`;
@@ -82,19 +89,22 @@ export function readAddress(side: Side, given: GivenEnd): Address {
     isTls,
     ca: read(given.caFile, `--${side}-ca-file`),
     tlsServerName,
-    identity: readIdentity(side, given, isTls),
+    identity: readIdentity(given, `--${side}-`),
     user,
     password: chosen,
     database,
   };
 }
 
-function readIdentity(side: Side, { certFile, keyFile }: GivenEnd, isTls: boolean): Address["identity"] {
-  const [certFlag, keyFlag] = [`--${side}-cert-file`, `--${side}-key-file`];
+/** Reads a client certificate. @param prefix of the options that name its files: `--target-`. @throws OperatingError `InvalidOption` */
+export function readIdentity(
+  { certFile, keyFile }: Pick<GivenEnd, "certFile" | "keyFile">,
+  prefix: string,
+): Address["identity"] {
+  const [certFlag, keyFlag] = [`${prefix}cert-file`, `${prefix}key-file`];
   const [cert, key] = [read(certFile, certFlag), read(keyFile, keyFlag)];
   if (cert === undefined && key === undefined) return undefined;
   if (cert === undefined || key === undefined) throw invalid(`${certFlag} and ${keyFlag} must be given together`);
-  if (!isTls) throw invalid(`${certFlag} needs a ${side} that begins with rediss://`);
   const problem = `${certFlag} and ${keyFlag} must be a certificate and its unencrypted key, as PEM`;
   if (cert.length === 0 || key.length === 0) throw invalid(`${problem}: a file is empty`);
   try {

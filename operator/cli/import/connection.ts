@@ -37,6 +37,22 @@ function remedyOf(error: unknown, { side }: Address): string {
   }
 }
 
+/** Begins to connect to one node of the server at `address`. */
+export function dial(address: Address, node: HostAndPort): Socket {
+  const { host, port } = address.route?.(node) ?? node;
+  if (!address.isTls) return connect({ host, port }).setNoDelay();
+  // A cluster announces its nodes by their IP addresses, and its certificate names the host that was given.
+  const name = address.tlsServerName ?? [host, address.host].find((candidate) => isIP(candidate) === 0);
+  return connectTls({
+    host,
+    port,
+    ...(name === undefined ? {} : { servername: name }),
+    ...(address.ca && { ca: address.ca }),
+    ...(address.isPinned && { allowPartialTrustChain: true }),
+    ...address.identity,
+  }).setNoDelay();
+}
+
 export class Connection {
   /** An OperatingError with the code `Interrupted` where another connection may fare better. */
   failure: unknown;
@@ -53,13 +69,7 @@ export class Connection {
   /** Begins to connect. Commands may be sent at once. */
   constructor(address: Address, node: HostAndPort, clock: Clock) {
     this.#name = `the ${address.side} at ${node.host}:${node.port}`;
-    const { host, port } = node;
-    // A cluster announces its nodes by their IP addresses, and its certificate names the host that was given.
-    const name = address.tlsServerName ?? [host, address.host].find((candidate) => isIP(candidate) === 0);
-    const tls = { ...(name === undefined ? {} : { servername: name }), ...(address.ca && { ca: address.ca }) };
-    this.#socket = (
-      address.isTls ? connectTls({ host, port, ...tls, ...address.identity }) : connect({ host, port })
-    ).setNoDelay();
+    this.#socket = dial(address, node);
     const parser = new ReplyParser({
       maxBytes: () => this.#waiting[this.#answeredCount]?.maxBytes ?? 0,
       take: (reply) => this.#take(reply),

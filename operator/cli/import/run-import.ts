@@ -2,7 +2,7 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Output } from "../output.ts";
-import { type GivenEnd, readAddress } from "./address.ts";
+import { type Address, type GivenEnd, readAddress } from "./address.ts";
 import { copyFunctions } from "./functions.ts";
 import { hasDatabase, importDatabase, inDatabase, introduce, noteLossesIn, reportFunctions } from "./import-steps.ts";
 import { Journal, type Position, START } from "./journal.ts";
@@ -18,7 +18,7 @@ import { RoomWatch } from "./target-room.ts";
 
 export interface ImportOptions {
   readonly source: GivenEnd;
-  readonly target: GivenEnd;
+  readonly target: GivenEnd | Address;
   readonly isReplacing: boolean;
   readonly skipsFunctions?: boolean;
   readonly stateFile: string | undefined;

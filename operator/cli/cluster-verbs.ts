@@ -1,0 +1,205 @@
+/** The command lines of the verbs that need only a cluster's managers. `pika` and `kubectl pika` both have them. */
+
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import type { ManagerClient } from "../manager/api/client.ts";
+import { runAcceptLoss } from "./accept-loss.ts";
+import type { StepDeps } from "./at-epoch.ts";
+import type { ClusterFinder, FoundCluster } from "./cluster-finder.ts";
+import { runFailover, runHandOver } from "./leader-steps.ts";
+import { runCancel, runMove, runRebalance } from "./move-steps.ts";
+import { runDrain, runRetire } from "./node-steps.ts";
+import { runStatus } from "./status.ts";
+
+export interface ClusterVerbDeps extends StepDeps {
+  readonly setExitCode: (code: number) => void;
+}
+
+/** A verb, and the way to the managers that its options mean. */
+interface Verb {
+  readonly command: Command;
+  readonly connect: () => Promise<ManagerClient>;
+}
+
+type AddVerb = (name: string, description: string) => Verb;
+
+export const outputFormat = (help = "output format"): Option =>
+  new Option("-o, --output <format>", help).choices(["text", "json"]).default("text");
+const wait = () => new Option("--wait", "wait until the replicas have moved").default(false);
+
+export function addClusterVerbs(program: Command, finder: ClusterFinder, deps: ClusterVerbDeps): void {
+  addStatus(program, finder, deps);
+  const commands: Command[] = [];
+  const add: AddVerb = (name, description) => {
+    const command = program.command(name).description(description).option("--cluster <name>", finder.nameHelp);
+    commands.push(command);
+    const connect = async () => (await finder.find(command.getOptionValue("cluster"), command)).connectManagers();
+    return { command, connect };
+  };
+  const verbs = [addFailover, addHandOver, addRebalance, addMove, addCancel, addDrain, addRetire, addAcceptLoss];
+  for (const addVerb of [...verbs, addVerify]) addVerb(add, deps);
+  for (const command of commands) finder.addOptions(command, "managers");
+}
+
+function addStatus(program: Command, finder: ClusterFinder, deps: ClusterVerbDeps): void {
+  const command = program
+    .command("status")
+    .description("show nodes, tables and slots")
+    .argument("[cluster]", finder.nameHelp)
+    .option("--table <name>", "show this table in detail: its load, lag, slow commands, and hottest and largest keys");
+  finder
+    .addOptions(command, "managers")
+    .addOption(outputFormat())
+    .action(async (name: string | undefined, flags: { readonly output: string; readonly table?: string }) => {
+      const cluster = await finder.find(name, command);
+      const isJson = flags.output === "json";
+      try {
+        const managers = await cluster.connectManagers();
+        if (flags.table === undefined)
+          return await runStatus(managers, { isJson, localNotes: await cluster.listNotes() }, deps.output);
+        const { runTableStatus } = await import("./table-status.ts");
+        await runTableStatus(managers, { table: flags.table, isJson }, deps.output);
+      } catch (error) {
+        throw await explainOutage(error, cluster);
+      }
+    });
+}
+
+/** While no manager answers, the state of the processes is all that can be shown. */
+async function explainOutage(error: unknown, cluster: FoundCluster): Promise<unknown> {
+  const code = codeOf(error) ?? "";
+  if (!["ManagerUnavailable", "NoLeader", "StoreUnavailable"].includes(code)) return error;
+  const notes = (await cluster.listNotes()).map((note) => `note: ${note}`);
+  return new OperatingError(code, [messageOf(error), ...notes].join("\n"), { cause: error });
+}
+
+function readSlot(text: string, allowed: string) {
+  const [, table, slot] = /^([^/]+)\/(\d{1,5})$/.exec(text) ?? [];
+  if (table === undefined) throw new InvalidArgumentError(`${allowed} is allowed.`);
+  return { table, slot: Number(slot) };
+}
+
+function parseTarget(text: string) {
+  return /^[^/]+$/.test(text) ? { node: text } : readSlot(text, "a node, or a slot such as orders/3,");
+}
+
+function addFailover(add: AddVerb, deps: ClusterVerbDeps): void {
+  const { command, connect } = add(
+    "failover",
+    "promote followers for one slot, or for all slots that a node leads; a reachable leader hands over",
+  );
+  command
+    .argument("<target>", "TABLE/SLOT, or the name or id of a node", parseTarget)
+    .option("--to <node>", "promote only followers on this node")
+    .option(
+      "--accept-data-loss",
+      "allow promoting a follower that lacks acknowledged writes, or replacing the lost majority of a consistent table; you confirm that the unreachable nodes have stopped",
+    )
+    .action(async (target: ReturnType<typeof parseTarget>, flags: { to?: string; acceptDataLoss?: boolean }) =>
+      runFailover(await connect(), { target, to: flags.to, acceptsDataLoss: flags.acceptDataLoss ?? false }, deps),
+    );
+}
+
+function addHandOver(add: AddVerb, deps: ClusterVerbDeps): void {
+  const { command, connect } = add(
+    "handover",
+    "evict all leaders from a node without losing writes; it gets no new ones until it restarts",
+  );
+  command
+    .argument("<node>", "name or id")
+    .option("--undo", "let the node lead its share of slots again")
+    .action(async (node: string, flags: { undo?: boolean }) =>
+      runHandOver(await connect(), { node, isUndone: flags.undo ?? false }, deps),
+    );
+}
+
+function addRebalance(add: AddVerb, deps: ClusterVerbDeps): void {
+  const { command, connect } = add(
+    "rebalance",
+    "move replicas until the nodes are even; also retries cancelled and failed moves",
+  );
+  command
+    .option("--dry-run", "list the running and the planned moves, and change nothing")
+    .addOption(wait())
+    .addOption(outputFormat("output format; json prints only the plan and does not wait"))
+    .action(async (flags: { dryRun?: boolean; output: string; wait: boolean }) => {
+      const options = { isDryRun: flags.dryRun ?? false, isJson: flags.output === "json", waits: flags.wait };
+      await runRebalance(await connect(), options, deps);
+    });
+}
+
+function addMove(add: AddVerb, deps: ClusterVerbDeps): void {
+  const { command, connect } = add(
+    "move",
+    "move one replica of a slot to another node; a Together table moves as a whole",
+  );
+  command
+    .argument("<slot>", "TABLE/SLOT", (text) => readSlot(text, "a slot such as orders/3"))
+    .requiredOption("--to <node>", "name or id of the target node")
+    .option("--from <node>", "name or id of the source node (default: the slot's leader)")
+    .addOption(wait())
+    .action(async (slot: ReturnType<typeof readSlot>, flags: { to: string; from?: string; wait: boolean }) =>
+      runMove(await connect(), { ...slot, from: flags.from, to: flags.to, waits: flags.wait }, deps),
+    );
+}
+
+function addCancel(add: AddVerb, deps: ClusterVerbDeps): void {
+  const { command, connect } = add(
+    "cancel",
+    "roll back the running moves, and start no new ones until `pika rebalance`",
+  );
+  command.action(async () => runCancel(await connect(), deps));
+}
+
+function addDrain(add: AddVerb, deps: ClusterVerbDeps): void {
+  const { command, connect } = add("drain", "move all replicas off a node, and give it no new ones");
+  command
+    .argument("<node>", "name or id")
+    .option("--cancel", "cancel the drain")
+    .addOption(wait())
+    .action(async (node: string, flags: { cancel?: boolean; wait: boolean }) =>
+      runDrain(await connect(), { node, isCancelled: flags.cancel ?? false, waits: flags.wait }, deps),
+    );
+}
+
+function addRetire(add: AddVerb, deps: ClusterVerbDeps): void {
+  const { command, connect } = add(
+    "retire",
+    "permanently remove a drained and stopped node; waits for its last replicas to move",
+  );
+  command
+    .argument("<node>", "name or id")
+    .option("--force", "remove a permanently lost node; all of its slots must be in sync on other nodes")
+    .action(async (node: string, flags: { force?: boolean }) =>
+      runRetire(await connect(), { node, isForced: flags.force ?? false }, deps),
+    );
+}
+
+function addAcceptLoss(add: AddVerb, deps: ClusterVerbDeps): void {
+  const { command, connect } = add(
+    "accept-loss",
+    "recreate a table's lost slots as empty slots, and replace the majorities that no node can bring back",
+  );
+  command.argument("<table>").action(async (table: string) => runAcceptLoss(await connect(), table, deps.output));
+}
+
+function parseSlotNumber(text: string): number {
+  if (!/^\d{1,5}$/.test(text)) throw new InvalidArgumentError("a slot number such as 3 is allowed.");
+  return Number(text);
+}
+
+function addVerify(add: AddVerb, deps: ClusterVerbDeps): void {
+  const { command, connect } = add(
+    "verify",
+    "compare the replicas of each slot of a table; exits with 1 unless all were compared and are equal",
+  );
+  command
+    .argument("<table>")
+    .option("--slot <number>", "compare only this slot", parseSlotNumber)
+    .addOption(outputFormat())
+    .action(async (table: string, flags: { slot?: number; output: string }) => {
+      const { runVerify } = await import("./verify/verify.ts");
+      const options = { table, slot: flags.slot, isJson: flags.output === "json" };
+      if (!(await runVerify(await connect(), options, deps))) deps.setExitCode(1);
+    });
+}

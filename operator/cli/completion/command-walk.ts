@@ -1,0 +1,48 @@
+/** Reads the words of a command line against a tree of commands without running anything. The line may be unfinished. */
+
+import type { Command, Option } from "commander";
+
+export interface CommandWalk {
+  /** The deepest command that the words name. */
+  readonly command: Command;
+  /** Its words: `["backup", "list"]`. */
+  readonly path: readonly string[];
+  readonly operands: readonly string[];
+  /** The known options that were given, by their long names; "" for one without a value. */
+  readonly values: ReadonlyMap<string, string>;
+  /** The last word was this option, and its value is missing. */
+  readonly pending: Option | undefined;
+  /** There was a `--`, after which all words are operands. */
+  readonly isLiteral: boolean;
+}
+
+/** The options of a command and of those above it. */
+export function listOptions(command: Command): Option[] {
+  return [...command.options, ...(command.parent ? listOptions(command.parent) : [])];
+}
+
+export function walkCommands(program: Command, words: readonly string[]): CommandWalk {
+  let command = program;
+  let pending: Option | undefined;
+  let isLiteral = false;
+  const path: string[] = [];
+  const operands: string[] = [];
+  const values = new Map<string, string>();
+  for (const word of words) {
+    const verb: Command | undefined = command.commands.find((one) => one.name() === word);
+    if (pending) {
+      values.set(pending.long ?? "", word);
+      pending = undefined;
+    } else if (!isLiteral && word === "--") isLiteral = true;
+    else if (!isLiteral && /^-./.test(word)) {
+      const [, flag, value] = /^(--[^=]+)=(.*)$/s.exec(word) ?? /^(-[^-])=?(.+)$/s.exec(word) ?? [word, word];
+      const option = listOptions(command).find(({ long, short }) => long === flag || short === flag);
+      if (option?.required && value === undefined) pending = option;
+      else if (option) values.set(option.long ?? "", value ?? "");
+    } else if (verb && operands.length === 0) {
+      command = verb;
+      path.push(word);
+    } else operands.push(word);
+  }
+  return { command, path, operands, values, pending, isLiteral };
+}

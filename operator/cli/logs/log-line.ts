@@ -1,0 +1,70 @@
+/** Reads one line of a log, and writes it for people. It knows our JSON and etcd's. Any other line stays as it is. Pure. */
+
+import { escapeControls } from "../terminal-text.ts";
+import type { LogLevel, RawLine } from "./log-source.ts";
+
+export interface LogLine {
+  readonly source: string;
+  /** Since 1970. */
+  readonly timeMs: number;
+  /** Undefined for plain text, such as the last words of a process that crashed. No filter hides those. */
+  readonly level: LogLevel | undefined;
+  readonly message: string;
+  readonly fields: Readonly<Record<string, unknown>>;
+}
+
+const LEVELS: ReadonlyMap<unknown, LogLevel> = new Map([
+  ["debug", "debug"],
+  ["info", "info"],
+  ["warn", "warn"],
+  ...["error", "dpanic", "panic", "fatal"].map((name) => [name, "error"] as const),
+]);
+
+/** The object that a line holds; undefined if it is not one. */
+export function parseObject(text: string): Record<string, unknown> | undefined {
+  try {
+    return text.startsWith("{") ? JSON.parse(text) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** @param previousMs the time of the line before, which a line without a time takes. */
+export function parseLogLine(source: string, raw: RawLine, previousMs: number): LogLine {
+  const { level, time, ts, msg, ...fields } = parseObject(raw.text) ?? {};
+  const ownMs = typeof (time ?? ts) === "string" ? Date.parse(String(time ?? ts)) : Number.NaN;
+  const timeMs = raw.timeMs ?? (Number.isNaN(ownMs) ? previousMs : ownMs);
+  if (typeof msg !== "string") return { source, timeMs, level: undefined, message: raw.text, fields: {} };
+  return { source, timeMs, level: LEVELS.get(level), message: msg, fields };
+}
+
+/** `2026-12-27T09:30:00.123Z demo-nodes-0 WARN  a call failed  error="no answer"`. A stack follows on lines of its own. */
+export function formatLogLine({ source, timeMs, level, message, fields }: LogLine, sourceWidth: number): string {
+  const head = `${new Date(timeMs).toISOString()} ${source.padEnd(sourceWidth)} ${(level ?? "").toUpperCase().padEnd(5)}`;
+  const frames: string[] = [];
+  const pairs = Object.entries(fields).map(([name, value]) => {
+    if (!isError(value)) return `${name}=${formatValue(value)}`;
+    if (level === "error") frames.push(...value.stack.split("\n").filter((line) => /^\s+at /.test(line)));
+    return `${name}=${formatValue(value.message)}`;
+  });
+  const first = `${head} ${message}${pairs.length > 0 ? `  ${pairs.join(" ")}` : ""}`;
+  return [first, ...frames].map(escapeControls).join("\n");
+}
+
+export function formatLogJson({ source, timeMs, level, message, fields }: LogLine): string {
+  return JSON.stringify({ time: new Date(timeMs).toISOString(), source, level, msg: message, fields });
+}
+
+function isError(value: unknown): value is { readonly message: unknown; readonly stack: string } {
+  return (
+    typeof value === "object" &&
+    value !== null &&
+    "message" in value &&
+    "stack" in value &&
+    typeof value.stack === "string"
+  );
+}
+
+function formatValue(value: unknown): string {
+  return typeof value === "string" && /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value);
+}

@@ -1,0 +1,186 @@
+/**
+ * `pika logs`: reads what the processes have logged, prints it in the order of time, and can then follow them.
+ * The lines of one process keep their order. New lines are sorted within batches of a quarter of a second.
+ */
+
+import { once } from "node:events";
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import type { FoundCluster, Stdio } from "../cluster-finder.ts";
+import { forFewAtOnce } from "../few-at-once.ts";
+import { formatLogJson, formatLogLine, type LogLine, parseLogLine } from "./log-line.ts";
+import { LOG_LEVELS, type LogLevel, type LogSource, resolveSince, type Since } from "./log-source.ts";
+
+export interface LogOptions {
+  /** Empty: all. */
+  readonly names: readonly string[];
+  readonly roles: readonly string[];
+  readonly since: Since | undefined;
+  readonly level: LogLevel;
+  readonly follows: boolean;
+  readonly isJson: boolean;
+}
+
+interface LogDeps {
+  readonly stdio: Pick<Stdio, "stdout" | "stderr">;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+type Logs = Pick<FoundCluster, "listLogs">;
+
+/** A line, and the time that it is sorted by, which never falls within a process. */
+type Sortable = readonly [orderMs: number, line: LogLine];
+
+/** Lines of all processes that are held for sorting. Each keeps its share of the newest. */
+export const MAX_HELD_LINES = 300_000;
+/** On Kubernetes each one is a kubectl process. */
+export const MAX_FOLLOWED = 50;
+const MAX_BATCH_LINES = 10_000;
+const BATCH_MS = 250;
+const BATCHES_PER_LISTING = 8;
+
+/** Returns whether every log could be read. @throws OperatingError if there is none, or a right is missing. */
+export async function runLogs(cluster: Logs, options: LogOptions, deps: LogDeps): Promise<boolean> {
+  const all = await cluster.listLogs();
+  const unknown = options.names.find((name) => !all.some((source) => isNamed(source, name)));
+  const sources = all.filter((source) => isChosen(source, options));
+  if (!options.follows && (unknown !== undefined || sources.length === 0)) {
+    const known = all.length === 0 ? "no process has started" : `there are ${all.map(({ name }) => name).join(", ")}`;
+    throw new OperatingError(
+      "NoLogs",
+      `there is no log of ${unknown ?? (options.roles.join(" or ") || "this cluster")}: ${known}`,
+    );
+  }
+  if (options.follows && sources.filter(({ hasMore }) => hasMore).length > MAX_FOLLOWED) {
+    const text = `at most ${MAX_FOLLOWED} logs can be followed, and there are ${sources.length}: name some, or pass --role`;
+    throw new OperatingError("TooManyLogs", text);
+  }
+  const printer = new LogPrinter(options, deps);
+  if (options.follows && unknown !== undefined) printer.warn(unknown, "there is no such log yet; waiting for it");
+  await printer.printPast(sources);
+  if (options.follows) await printer.follow(cluster);
+  return printer.isComplete;
+}
+
+function isNamed(source: LogSource, name: string): boolean {
+  return source.name === name || source.name.startsWith(`${name}/`);
+}
+
+function isChosen(source: LogSource, { names, roles }: LogOptions): boolean {
+  if (roles.length > 0 && !roles.includes(source.role)) return false;
+  return names.length === 0 || names.some((name) => isNamed(source, name));
+}
+
+class LogPrinter {
+  isComplete = true;
+  readonly #options: LogOptions;
+  readonly #deps: LogDeps;
+  readonly #sinceMs: number | undefined;
+  readonly #lastMs = new Map<LogSource, number>();
+  readonly #warnings = new Map<string, string>();
+  #batch: Sortable[] = [];
+  #nameWidth = 0;
+
+  constructor(options: LogOptions, deps: LogDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#sinceMs = resolveSince(options.since, deps.clock.wallMs());
+  }
+
+  async printPast(sources: readonly LogSource[]): Promise<void> {
+    const share = Math.floor(MAX_HELD_LINES / Math.max(1, sources.length));
+    await forFewAtOnce(sources, async (source) => {
+      let lines: Sortable[] = [];
+      let count = 0;
+      try {
+        for await (const line of this.#read(source, { follows: false, signal: this.#deps.signal })) {
+          count++;
+          if (lines.push(line) >= 2 * share) lines = lines.slice(-share);
+        }
+      } catch (error) {
+        this.#deps.signal.throwIfAborted();
+        if (codeOf(error) === "Forbidden") throw error;
+        this.isComplete = false;
+        this.warn(source.name, messageOf(error));
+      }
+      if (count > share)
+        this.warn(source.name, `${count - share} older lines are left out; narrow with --level or by name`);
+      this.#batch = this.#batch.concat(lines.slice(-share));
+    });
+    await this.#flush();
+  }
+
+  /** Ends only by throwing: the signal's reason, or that a right is missing. */
+  async follow(cluster: Logs): Promise<void> {
+    const ending = new AbortController();
+    const signal = AbortSignal.any([this.#deps.signal, ending.signal]);
+    const followed = new Set<LogSource>();
+    const fail = (name: string, error: unknown): void => {
+      if (codeOf(error) === "Forbidden") ending.abort(error);
+      else if (!signal.aborted) this.warn(name, messageOf(error));
+    };
+    const followOne = async (source: LogSource): Promise<void> => {
+      for await (const line of this.#read(source, { follows: true, signal })) {
+        if (this.#batch.push(line) >= MAX_BATCH_LINES) await this.#flush();
+      }
+    };
+    const startNew = async (): Promise<void> => {
+      for (const source of await cluster.listLogs()) {
+        if (!isChosen(source, this.#options) || !source.hasMore || followed.has(source) || signal.aborted) continue;
+        if (followed.size >= MAX_FOLLOWED) return this.warn(source.name, `only ${MAX_FOLLOWED} logs are followed`);
+        followed.add(source);
+        followOne(source)
+          .catch((error: unknown) => fail(source.name, error))
+          .finally(() => followed.delete(source));
+      }
+    };
+    try {
+      // A slow listing must not hold back the lines that have arrived.
+      let listing: Promise<void> | undefined;
+      for (let batches = 0; ; batches++) {
+        if (batches % BATCHES_PER_LISTING === 0) {
+          listing ??= startNew()
+            .catch((error: unknown) => fail("the list of processes", error))
+            .finally(() => {
+              listing = undefined;
+            });
+        }
+        await delay(this.#deps.clock, BATCH_MS, signal);
+        await this.#flush();
+      }
+    } finally {
+      ending.abort();
+      await this.#flush();
+    }
+  }
+
+  /** Says the same about one subject only once in a row. */
+  warn(subject: string, text: string): void {
+    if (this.#warnings.get(subject) !== text) this.#deps.stdio.stderr.write(`warning: ${subject}: ${text}\n`);
+    this.#warnings.set(subject, text);
+  }
+
+  async *#read(source: LogSource, how: { follows: boolean; signal: AbortSignal }): AsyncGenerator<Sortable> {
+    const least = LOG_LEVELS.indexOf(this.#options.level);
+    this.#nameWidth = Math.max(this.#nameWidth, source.name.length);
+    for await (const raw of source.read({ ...how, sinceMs: this.#sinceMs })) {
+      const previousMs = this.#lastMs.get(source) ?? 0;
+      const line = parseLogLine(source.name, raw, previousMs);
+      const orderMs = Math.max(previousMs, line.timeMs);
+      this.#lastMs.set(source, orderMs);
+      const isShown = line.level === undefined || LOG_LEVELS.indexOf(line.level) >= least;
+      if (isShown && line.message !== "" && line.timeMs >= (this.#sinceMs ?? 0)) yield [orderMs, line];
+    }
+  }
+
+  async #flush(): Promise<void> {
+    const { stdout } = this.#deps.stdio;
+    const lines = this.#batch.sort(([one], [other]) => one - other);
+    this.#batch = [];
+    for (const [, line] of lines) {
+      stdout.write(`${this.#options.isJson ? formatLogJson(line) : formatLogLine(line, this.#nameWidth)}\n`);
+    }
+    if (stdout.writableNeedDrain) await once(stdout, "drain");
+  }
+}

@@ -1,0 +1,61 @@
+/** One connection of the prompt. It reads from the socket only while a reply is wanted, and waits for one without a deadline. */
+
+import type { Socket } from "node:net";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import type { Address, HostAndPort } from "../import/address.ts";
+import { dial } from "../import/connection.ts";
+import { ReplyReader, type ShownReply } from "./reply-reader.ts";
+
+export type Words = readonly (string | Buffer)[];
+
+export class PromptLink {
+  readonly #socket: Socket;
+  readonly #chunks: AsyncIterator<Buffer>;
+  readonly #reader = new ReplyReader();
+  /** The next one is last. */
+  #replies: ShownReply[] = [];
+  #failure: unknown;
+
+  /** Begins to connect. Commands may be sent at once. */
+  constructor(address: Address, node: HostAndPort) {
+    this.#socket = dial(address, node).on("error", (error) => {
+      this.#failure ??= error;
+    });
+    this.#chunks = this.#socket[Symbol.asyncIterator]();
+  }
+
+  get isClosed(): boolean {
+    return this.#socket.destroyed;
+  }
+
+  send(words: Words): void {
+    const parts = words.flatMap((word) => [`$${Buffer.byteLength(word)}\r\n`, word, "\r\n"]);
+    this.#socket.write(Buffer.concat([`*${words.length}\r\n`, ...parts].map((part) => Buffer.from(part))));
+  }
+
+  /** @throws OperatingError `Interrupted` if the connection ends, what the reader throws, or the signal's reason. Each closes it. */
+  async next(signal: AbortSignal): Promise<ShownReply> {
+    const close = () => this.close();
+    signal.addEventListener("abort", close);
+    try {
+      signal.throwIfAborted();
+      while (this.#replies.length === 0) {
+        const { done, value } = await this.#chunks.next();
+        if (done) throw new Error("the node closed the connection");
+        this.#replies = this.#reader.push(value).reverse();
+      }
+      return this.#replies.pop() as ShownReply;
+    } catch (error) {
+      this.close();
+      signal.throwIfAborted();
+      if (codeOf(error) === "TooLarge" || codeOf(error) === "NotRedis") throw error;
+      throw new OperatingError("Interrupted", messageOf(this.#failure ?? error).trim(), { cause: error });
+    } finally {
+      signal.removeEventListener("abort", close);
+    }
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
+}

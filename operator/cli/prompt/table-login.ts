@@ -1,0 +1,81 @@
+/** From a cluster's resources to the login and the TLS settings for one of its tables, wherever the cluster runs. */
+
+import { X509Certificate } from "node:crypto";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { loginOf } from "../../../node/meta/table-users.ts";
+import type { SecretKeyRef } from "../../api/v1alpha1/passwords.ts";
+import type { TableLogin } from "../cluster-finder.ts";
+import { type Address, readIdentity } from "../import/address.ts";
+
+export interface DeclaredTable {
+  readonly name: string;
+  readonly passwordSecretRef?: SecretKeyRef | undefined;
+  readonly users?: readonly { readonly name: string; readonly passwordSecretRef: SecretKeyRef }[] | undefined;
+}
+
+export interface ChosenLogin {
+  readonly table: string;
+  readonly user: string;
+  /** Undefined if there is no password. */
+  readonly ref: SecretKeyRef | undefined;
+}
+
+/** @throws OperatingError `NoSuchTable` or `NoSuchUser`, with the names that exist. */
+export function chooseLogin(
+  login: TableLogin,
+  cluster: { readonly tables: readonly DeclaredTable[]; readonly adminRef: SecretKeyRef | undefined },
+): ChosenLogin {
+  const names = cluster.tables.map(({ name }) => name);
+  const name = login.table ?? (names.length === 1 ? (names[0] as string) : "default");
+  if (login.isAdmin && cluster.adminRef) return { table: name, user: "admin", ref: cluster.adminRef };
+  const table = cluster.tables.find((one) => one.name === name);
+  if (table === undefined)
+    throw new OperatingError("NoSuchTable", `there is no table ${name}; ${listNames("tables", names)}`);
+  if (login.isAdmin) {
+    const text = "this cluster has no administrator: set spec.auth.adminSecretRef, or use the table default";
+    throw new OperatingError("NoSuchUser", text);
+  }
+  if (login.user === undefined) return { table: name, user: name, ref: table.passwordSecretRef };
+  const { users = [] } = table;
+  const user = users.find((one) => one.name === login.user);
+  if (user) return { table: name, user: loginOf(name, user.name), ref: user.passwordSecretRef };
+  const known = users.map((one) => one.name);
+  throw new OperatingError("NoSuchUser", `table ${name} declares no user ${login.user}; ${listNames("users", known)}`);
+}
+
+const MAX_LISTED = 20;
+
+function listNames(kind: string, names: readonly string[]): string {
+  if (names.length === 0) return `there are no ${kind}`;
+  const more = names.length > MAX_LISTED ? ` and ${names.length - MAX_LISTED} more` : "";
+  return `the ${kind} are ${names.slice(0, MAX_LISTED).join(", ")}${more}`;
+}
+
+/** A table without a password takes any. */
+export const ANY_PASSWORD = "any";
+
+/** What the nodes show to clients, as PEM. `ca` is "" if the cluster does not know the issuer. */
+export interface ServedCertificate {
+  readonly cert: string;
+  readonly ca: string;
+  readonly requiresCertificate: boolean;
+}
+
+type TlsSettings = Pick<Address, "isTls" | "ca" | "tlsServerName" | "identity" | "isPinned">;
+
+/**
+ * Trusts the cluster's CA and the served chain, under a name of that certificate: the connection goes to a loopback address.
+ * @param served undefined if clients have no TLS. @throws OperatingError `MissingOption` or `InvalidOption`.
+ */
+export function chooseTls(login: TableLogin, served: ServedCertificate | undefined): TlsSettings {
+  const identity = readIdentity(login, "--");
+  if (served === undefined) return { isTls: false, ca: undefined, tlsServerName: undefined };
+  if (served.requiresCertificate && identity === undefined)
+    throw new OperatingError(
+      "MissingOption",
+      "this cluster requires a client certificate: pass --cert-file and --key-file",
+    );
+  const name = /(?:^|, )DNS:([\w.*-]+)/.exec(new X509Certificate(served.cert).subjectAltName ?? "")?.[1];
+  const ca = Buffer.from(`${served.ca}\n${served.cert}`);
+  return { isTls: true, ca, isPinned: true, tlsServerName: name?.replace("*", "pika"), identity };
+}

@@ -1,0 +1,84 @@
+/**
+ * Removes from resources, replies and log lines what a bug report must not hold: passwords and their hashes, what people put
+ * into variables, arguments and annotations, and the keys and values of tables. Secrets never get here. Pure.
+ */
+
+import { parseObject } from "../logs/log-line.ts";
+
+export const REDACTED = "[redacted]";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** The names of fields that hold a secret, or keys of a table. References, such as `passwordSecretRef`, do not end like this. */
+const SECRET_FIELD = /(password|passwd|requirepass|token|secret|secretIds|hash(es)?|splitKeys)$/i;
+/** Annotations that Kubernetes and the operator write. `last-applied-configuration` is a copy of the manifest. */
+const KNOWN_ANNOTATION =
+  /^(pika\.io|([a-z.]+\.)?kubernetes\.io)\/(?!last-applied-configuration|description|change-cause)/;
+/** The containers whose arguments the operator writes. */
+const OWN_CONTAINERS: readonly unknown[] = ["node", "manager", "etcd", "member", "archiver", "restore", "operator"];
+/** What a client chose, in a log line: a user name may be a mistyped password, and `text` is from a script's redis.log. */
+const CLIENT_FIELDS = ["user", "text", "value", "keys", "args", "argv", "channel"];
+
+const QUOTED = String.raw`"(?:[^"\\]|\\.)*(?:"|$)`;
+const IN_TEXT: readonly (readonly [RegExp, string])[] = [
+  [/(:\/\/)[^\s/]*@/g, `$1${REDACTED}@`],
+  [/([?&][\w-]*(?:token|signature|credential|key|secret|password)=)[^\s&"]*/gi, `$1${REDACTED}`],
+  [new RegExp(String.raw`\b(key|field|member|group|consumer|library) ${QUOTED}`, "g"), `$1 ${REDACTED}`],
+  [/(with args beginning with).*/g, `$1 ${REDACTED}`],
+  // A container's last log lines are quoted in its status and in conditions.
+  [new RegExp(`("(?:${CLIENT_FIELDS.join("|")}|message|stack)":)${QUOTED}`, "g"), `$1"${REDACTED}"`],
+];
+
+/** For messages, which may quote a URL, a key or a log line. */
+export function redactText(text: string): string {
+  return IN_TEXT.reduce((result, [pattern, replacement]) => result.replaceAll(pattern, replacement), text);
+}
+
+/** For resources and the managers' replies. */
+export function redactData(data: unknown): unknown {
+  if (typeof data === "string") return redactText(data);
+  if (Array.isArray(data)) return data.map(redactData);
+  if (!isFields(data)) return data;
+  const kept = Object.entries(data).filter(([name]) => name !== "managedFields");
+  return Object.fromEntries(kept.map(([name, value]) => [name, redactField(name, value, data)]));
+}
+
+function redactField(name: string, value: unknown, owner: Fields): unknown {
+  if (name === "annotations" && isFields(value)) {
+    const redact = ([key, text]: [string, unknown]) => [key, KNOWN_ANNOTATION.test(key) ? text : REDACTED];
+    return redactData(Object.fromEntries(Object.entries(value).map(redact)));
+  }
+  if ((name === "env" || name === "httpHeaders") && Array.isArray(value))
+    return value.map((item) => redactData(isFields(item) && "value" in item ? { ...item, value: REDACTED } : item));
+  if ((name === "args" || name === "command") && !OWN_CONTAINERS.includes(owner.name)) return REDACTED;
+  // The last words of a container may be cut in the middle of a line, and a sidecar's are unknown.
+  if (name === "message" && "exitCode" in owner) return REDACTED;
+  if ((name === "options" || name === "volumeAttributes") && "driver" in owner) return REDACTED;
+  const isText = typeof value === "string" || (Array.isArray(value) && value.length > 0);
+  const isRevision = name === "controller-revision-hash" || name === "pod-template-hash";
+  return isText && SECRET_FIELD.test(name) && !isRevision ? REDACTED : redactData(value);
+}
+
+export function redactLogLine(text: string): string {
+  const line = parseObject(text);
+  // Plain text comes from a restore or a crash, and both quote what they were working on.
+  if (line === undefined) return redactText(text).replaceAll(new RegExp(`${QUOTED}|'[^']*'`, "g"), REDACTED);
+  // The operator's `key` names a resource.
+  const names = "controller" in line ? CLIENT_FIELDS : [...CLIENT_FIELDS, "key"];
+  const hidden = names.filter((name) => name in line).map((name) => [name, REDACTED]);
+  const isOfCommand = typeof line.msg === "string" && line.msg.includes("command failed");
+  return JSON.stringify(
+    redactData({ ...line, ...Object.fromEntries(hidden), ...(isOfCommand && { error: framesOf(line.error) }) }),
+  );
+}
+
+/** The message of an error that a command caused may quote its arguments. */
+function framesOf(error: unknown): Fields {
+  const { type, code, stack } = isFields(error) ? error : ({} as Fields);
+  const frames = String(stack).match(/^ {4}at .*:\d+:\d+\)?$/gm) ?? [];
+  return { type, code, message: REDACTED, stack: frames.join("\n") };
+}
+
+function isFields(value: unknown): value is Fields {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

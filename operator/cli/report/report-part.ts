@@ -1,0 +1,40 @@
+/** One file of a report. */
+
+import { stringify } from "yaml";
+import type { Clock } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { HttpClient } from "../../../node/base/http-client.ts";
+import { redactData } from "./redaction.ts";
+
+export interface ReportPart {
+  /** Inside the archive. */
+  readonly path: string;
+  /** Its text, already redacted. Undefined if there is nothing to report. What it throws is noted in the archive. */
+  read(signal: AbortSignal): Promise<string | undefined>;
+}
+
+const METRICS_MS = 15_000;
+
+/** Redacted data, as YAML or as JSON by the ending of the path. */
+export function dataPart(path: string, read: (signal: AbortSignal) => Promise<unknown>): ReportPart {
+  return {
+    path,
+    read: async (signal) => {
+      const data = redactData(await read(signal));
+      if (data === undefined) return undefined;
+      return path.endsWith(".json") ? `${JSON.stringify(data, null, 2)}\n` : stringify(data, { lineWidth: 0 });
+    },
+  };
+}
+
+/** @param address `host:port` of a process's HTTP port. */
+export async function readMetrics(address: string, clock: Clock, signal: AbortSignal): Promise<string> {
+  const http = new HttpClient(clock);
+  try {
+    const reply = await http.send({ method: "GET", url: `http://${address}/metrics`, timeoutMs: METRICS_MS, signal });
+    if (reply.status !== 200) throw new OperatingError("HttpFailed", `GET /metrics answered HTTP ${reply.status}`);
+    return reply.body.toString("utf8");
+  } finally {
+    http.close();
+  }
+}

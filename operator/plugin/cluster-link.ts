@@ -1,0 +1,69 @@
+/** The objects and the ports of one PikaCluster, through the API server. What it reads of Secrets stays in memory. */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { decodeValues } from "../api/v1alpha1/passwords.ts";
+import { CLUSTER_LABEL, COMPONENT_LABEL, type Component } from "../resources/child-names.ts";
+import type { ClusterObject, MemberObject, Pod } from "./cluster-objects.ts";
+import type { Kubectl } from "./kubectl.ts";
+import { PortRelay, type RelayTarget } from "./port-relay.ts";
+
+export class ClusterLink {
+  /** As it was when the command began. */
+  readonly object: ClusterObject;
+  readonly name: string;
+  readonly namespace: string;
+  readonly kubectl: Kubectl;
+  readonly clock: Clock;
+  readonly #relays: PortRelay[] = [];
+
+  constructor(object: ClusterObject, kubectl: Kubectl, clock: Clock) {
+    this.object = object;
+    this.name = object.metadata.name;
+    this.namespace = object.metadata.namespace;
+    this.kubectl = kubectl;
+    this.clock = clock;
+  }
+
+  /** kubectl's flag for the cluster's children. @param roles empty: all. */
+  selector(roles: readonly string[] = []): string {
+    return `--selector=${CLUSTER_LABEL}=${this.name}${roles.length > 0 ? `,${COMPONENT_LABEL} in (${roles})` : ""}`;
+  }
+
+  listPods(role?: Component): Promise<Pod[]> {
+    return this.kubectl.list<Pod>(["pods", this.selector(role && [role])]);
+  }
+
+  async listMembers(plural: "pikatables" | "pikabackups"): Promise<MemberObject[]> {
+    const all = await this.kubectl.list<MemberObject>([`${plural}.pika.io`]);
+    return all.filter(({ spec }) => spec.clusterRef.name === this.name);
+  }
+
+  /** Its values as text; undefined if it does not exist. */
+  async readSecret(name: string): Promise<Readonly<Record<string, string>> | undefined> {
+    try {
+      return decodeValues((await this.kubectl.get<{ data?: Record<string, string> }>("secrets", name)).data ?? {});
+    } catch (error) {
+      if (codeOf(error) === "NotFound") return undefined;
+      throw error;
+    }
+  }
+
+  /** The same, for a Secret that the operator writes. @throws OperatingError `ManagerUnavailable` if there is none yet. */
+  async readOwnSecret(name: string): Promise<Readonly<Record<string, string>>> {
+    const values = await this.readSecret(name);
+    if (values) return values;
+    throw new OperatingError("ManagerUnavailable", `the operator has not created the Secret ${name} yet`);
+  }
+
+  /** It listens until it is closed, or this link is. */
+  async relay(target: RelayTarget): Promise<{ readonly relay: PortRelay; readonly port: number }> {
+    const relay = new PortRelay(target, this);
+    this.#relays.push(relay);
+    return { relay, port: await relay.listen() };
+  }
+
+  close(): void {
+    for (const relay of this.#relays) relay.close();
+  }
+}

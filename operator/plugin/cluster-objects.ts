@@ -1,0 +1,141 @@
+/** The fields of Kubernetes objects that the plugin reads, and what they say about a pod or a cluster. Pure. */
+
+import type { SecretKeyRef } from "../api/v1alpha1/passwords.ts";
+import type { DeclaredTable } from "../cli/prompt/table-login.ts";
+import { escapeControls } from "../cli/terminal-text.ts";
+import { COMPONENT_LABEL } from "../resources/child-names.ts";
+
+type Texts = Readonly<Record<string, string>>;
+
+export interface NamedObject {
+  readonly metadata: {
+    readonly name: string;
+    readonly namespace: string;
+    readonly uid?: string;
+    readonly labels?: Texts;
+    readonly annotations?: Texts;
+    readonly deletionTimestamp?: string;
+  };
+}
+
+export interface Condition {
+  readonly type: string;
+  readonly status: string;
+  readonly reason?: string;
+  readonly message?: string;
+}
+
+export interface WithConditions {
+  readonly status?: { readonly conditions?: readonly Condition[] };
+}
+
+export interface ClusterObject extends NamedObject {
+  readonly spec: {
+    readonly suspend?: boolean;
+    readonly update?: { readonly paused?: boolean };
+    readonly manager?: { readonly replicas?: number };
+    readonly auth?: { readonly adminSecretRef?: SecretKeyRef };
+    readonly backup?: object;
+  };
+  readonly status?: {
+    readonly managerLeader?: string;
+    readonly conditions?: readonly Condition[];
+    readonly tls?: { readonly clients?: { readonly mode?: string; readonly requiresCertificate?: boolean } };
+  };
+}
+
+/** A PikaTable or a PikaBackup. */
+export interface MemberObject extends NamedObject, WithConditions {
+  readonly spec: Omit<DeclaredTable, "name"> & {
+    readonly clusterRef: { readonly name: string };
+    readonly tableName?: string;
+  };
+}
+
+export interface ContainerStatus {
+  readonly name: string;
+  readonly containerID?: string;
+  readonly restartCount: number;
+  readonly state?: {
+    readonly running?: object;
+    readonly waiting?: { readonly reason?: string };
+    readonly terminated?: { readonly reason?: string };
+  };
+  readonly lastState?: { readonly terminated?: object };
+}
+
+export interface Pod extends NamedObject {
+  readonly spec: {
+    readonly nodeName?: string;
+    readonly containers: readonly {
+      readonly name: string;
+      readonly image?: string;
+      readonly args?: readonly string[];
+    }[];
+  };
+  readonly status?: {
+    readonly phase?: string;
+    readonly podIP?: string;
+    readonly conditions?: readonly Condition[];
+    readonly containerStatuses?: readonly ContainerStatus[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
+  };
+}
+
+export function conditionOf(object: WithConditions, type: string): Condition | undefined {
+  return object.status?.conditions?.find((condition) => condition.type === type);
+}
+
+export function describeCondition(condition: Condition | undefined): string {
+  return escapeControls([condition?.reason, condition?.message].filter(Boolean).join(": "));
+}
+
+export function tableNameOf({ metadata, spec }: MemberObject): string {
+  return spec.tableName || metadata.name;
+}
+
+export function roleOf({ metadata }: NamedObject): string {
+  return metadata.labels?.[COMPONENT_LABEL] ?? "";
+}
+
+export function isReady(pod: Pod): boolean {
+  return conditionOf(pod, "Ready")?.status === "True" && pod.metadata.deletionTimestamp === undefined;
+}
+
+/** The names of the running pods, the ready ones first. */
+export function rankPods(pods: readonly Pod[]): string[] {
+  const running = pods.filter(({ status }) => status?.phase === "Running");
+  return running
+    .toSorted((one, other) => Number(isReady(other)) - Number(isReady(one)))
+    .map(({ metadata }) => metadata.name);
+}
+
+/** `Ready`, or why it is not: `CrashLoopBackOff`, `Unschedulable: …`. */
+export function describePod(pod: Pod): string {
+  if (isReady(pod)) return "Ready";
+  if (pod.metadata.deletionTimestamp !== undefined) return "Terminating";
+  const scheduled = conditionOf(pod, "PodScheduled");
+  if (scheduled?.status === "False") return describeCondition(scheduled);
+  const { initContainerStatuses = [], containerStatuses = [], phase = "Pending" } = pod.status ?? {};
+  const reasons = [...initContainerStatuses, ...containerStatuses].map(({ state }) => state?.waiting?.reason);
+  return reasons.find(Boolean) ?? (phase === "Running" ? "NotReady" : phase);
+}
+
+const MAX_POD_NOTES = 10;
+
+/** What Kubernetes knows to be wrong, for `status`. */
+export function listClusterNotes(cluster: ClusterObject, pods: readonly Pod[]): string[] {
+  const { name } = cluster.metadata;
+  const ready = conditionOf(cluster, "Ready");
+  const notes = pods
+    .filter((pod) => !isReady(pod) && pod.status?.phase !== "Succeeded")
+    .map((pod) => `pod ${pod.metadata.name} is not ready: ${describePod(pod)}`);
+  const why = ready
+    ? describeCondition(ready)
+    : "it has no status; check that the operator runs and watches this namespace";
+  return [
+    ...(ready?.status === "True" ? [] : [`PikaCluster ${name} is not ready: ${why}`]),
+    ...notes.slice(0, MAX_POD_NOTES),
+    ...(notes.length > MAX_POD_NOTES ? [`${notes.length - MAX_POD_NOTES} more pods are not ready`] : []),
+  ];
+}

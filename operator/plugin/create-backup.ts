@@ -1,0 +1,55 @@
+/** `kubectl pika backup create`: creates a PikaBackup, and can wait until its moment is restorable. */
+
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import type { StepDeps } from "../cli/at-epoch.ts";
+import type { ClusterLink } from "./cluster-link.ts";
+import { type Condition, conditionOf, describeCondition } from "./cluster-objects.ts";
+import { awaitOperator } from "./object-wait.ts";
+
+interface BackupObject {
+  readonly status?: { readonly time?: string; readonly size?: string; readonly conditions?: readonly Condition[] };
+}
+
+export interface BackupOptions {
+  readonly name: string;
+  /** Empty: all archived tables. */
+  readonly tables: readonly string[];
+  readonly waits: boolean;
+  readonly timeoutMs: number;
+}
+
+/** @throws OperatingError `NotSupported`, `AlreadyExists`, `BackupFailed` or `TimedOut`. */
+export async function createBackup(link: ClusterLink, options: BackupOptions, deps: StepDeps): Promise<void> {
+  const { name, tables, timeoutMs } = options;
+  const { kubectl, namespace } = link;
+  if (link.object.spec.backup === undefined)
+    throw new OperatingError("NotSupported", `${link.name} has no backup: set spec.backup, which needs version 0.3.0`);
+  const spec = { clusterRef: { name: link.name }, ...(tables.length > 0 && { tables: [...new Set(tables)] }) };
+  const input = JSON.stringify({
+    apiVersion: "pika.io/v1alpha1",
+    kind: "PikaBackup",
+    metadata: { name, namespace },
+    spec,
+  });
+  await kubectl.run(["create", "--filename=-"], { input }).catch((error: unknown) => {
+    if (codeOf(error) !== "AlreadyExists") throw error;
+    throw new OperatingError(
+      "AlreadyExists",
+      `the PikaBackup ${name} exists in namespace ${namespace}: choose another name`,
+    );
+  });
+  deps.output.line(`PikaBackup ${name} is created; retention keeps its moment until you delete it`);
+  if (!options.waits)
+    return deps.output.line(`\`kubectl get pikabackup ${name} -n ${namespace}\` shows when it is ready`);
+  let backup: BackupObject = {};
+  const poll = async (): Promise<string | undefined> => {
+    backup = await kubectl.get<BackupObject>("pikabackups.pika.io", name);
+    const [ready, stalled] = [conditionOf(backup, "Ready"), conditionOf(backup, "Stalled")];
+    if (stalled?.status === "True")
+      throw new OperatingError("BackupFailed", `backup ${name} is stalled: ${describeCondition(stalled)}`);
+    return ready?.status === "True" ? undefined : describeCondition(ready) || "waiting for the operator";
+  };
+  await awaitOperator({ timeoutMs, lateText: `backup ${name} is not ready, and stays requested`, poll }, deps);
+  const { time, size } = backup.status ?? {};
+  deps.output.line(`backup ${name} is ready: it restores ${time}${size ? `, from ${size}` : ""}`);
+}

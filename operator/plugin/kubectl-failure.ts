@@ -1,0 +1,25 @@
+/** Turns what kubectl said last into one error. A missing right is named as a Role would name it. Pure. */
+
+import { OperatingError } from "../../node/base/errors.ts";
+
+const FORBIDDEN =
+  /(?:"([^"]+)" is forbidden: )?User "([^"]*)" cannot (\w+) resource "([^"]+)" in API group "([^"]*)"(?: in the namespace "([^"]+)")?/;
+const MAX_SHOWN_LINES = 3;
+
+/** Its code is `Forbidden`, `NotFound`, `AlreadyExists` or `KubectlFailed`. @param verb kubectl's. */
+export function readFailure(verb: string, stderr: string): OperatingError {
+  const [, name, user, action, resource, group, namespace] = FORBIDDEN.exec(stderr.replaceAll('\\"', '"')) ?? [];
+  if (user !== undefined) {
+    const what = `${action} ${resource}${group ? ` (API group ${group})` : ""}${name ? ` "${name}"` : ""}`;
+    const where = namespace ? `in namespace ${namespace}` : "in all namespaces";
+    const text = `missing right: ${what} ${where}, for user ${user}; see docs/operations/kubectl-plugin.md#rights`;
+    return new OperatingError("Forbidden", text);
+  }
+  // Lines such as `E1227 09:30:00.123456 …` are its own log, and repeat the last line.
+  const all = stderr.split("\n").filter((line) => line.trim() !== "");
+  const plain = all.filter((line) => !/^[EWI]\d{4} /.test(line));
+  const said = (plain.length > 0 ? plain : all).slice(-MAX_SHOWN_LINES).join(" ");
+  const reason = /^Error from server \((NotFound|AlreadyExists)\)/m.exec(stderr)?.[1];
+  const text = said.replace(/^(error|Error from server( \(\w+\))?): /, "") || "it failed without a message";
+  return new OperatingError(reason ?? "KubectlFailed", `kubectl ${verb}: ${text}`);
+}

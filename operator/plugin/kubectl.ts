@@ -1,0 +1,162 @@
+/**
+ * Runs kubectl for all that the plugin asks of Kubernetes. So kubeconfigs, credential plugins and proxies work exactly as
+ * they do for the user's other commands. No secret is ever an argument, and no kubectl outlives `close`.
+ */
+
+import { type ChildProcess, spawn } from "node:child_process";
+import type { Readable } from "node:stream";
+import type { Clock } from "../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import type { Stdio } from "../cli/cluster-finder.ts";
+import { readFailure } from "./kubectl-failure.ts";
+
+/** kubectl's own flags, which every call gets. */
+export interface KubeScope {
+  readonly kubeconfig?: string | undefined;
+  readonly context?: string | undefined;
+  readonly namespace?: string | undefined;
+}
+
+export interface KubectlDeps {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  readonly stdio: Stdio;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+}
+
+export interface CallOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly input?: string;
+  /** The first call may have to log in: it gets the terminal, shows what a credential plugin says, and has no deadline. */
+  readonly mayLogIn?: boolean;
+}
+
+export interface KubectlEnd {
+  /** -1 if it was killed. */
+  readonly exitCode: number;
+  readonly stderr: string;
+}
+
+export interface RunningKubectl {
+  readonly stdout: Readable;
+  /** Rejects if kubectl cannot be started, or with the reason of a signal. */
+  readonly ended: Promise<KubectlEnd>;
+  kill(): void;
+}
+
+const CALL_MS = 40_000;
+/** A call that takes longer may be waiting for the user to log in. */
+const QUIET_MS = 2000;
+const MAX_STDERR_CHARS = 16 * 1024;
+const MAX_OUTPUT_BYTES = 256 * 1024 * 1024;
+
+export class Kubectl {
+  scope: KubeScope;
+  readonly #deps: KubectlDeps;
+  readonly #children = new Set<ChildProcess>();
+  #isClosed = false;
+
+  constructor(scope: KubeScope, deps: KubectlDeps) {
+    this.scope = scope;
+    this.#deps = deps;
+  }
+
+  start([verb = "", ...args]: readonly string[], options: CallOptions = {}): RunningKubectl {
+    const { clock, stdio, environment } = this.#deps;
+    if (this.#isClosed) throw new OperatingError("Stopped", "the command has ended");
+    const signal = AbortSignal.any([this.#deps.signal, ...(options.signal ? [options.signal] : [])]);
+    signal.throwIfAborted();
+    const flags = Object.entries(this.scope).flatMap(([flag, value]) => (value ? [`--${flag}=${value}`] : []));
+    const stdin = options.input === undefined ? (options.mayLogIn && stdio.stdin.isTTY ? "inherit" : "ignore") : "pipe";
+    const child = spawn("kubectl", [verb, ...flags, ...args], { stdio: [stdin, "pipe", "pipe"], env: environment });
+    this.#children.add(child);
+    child.stdin?.on("error", () => {}).end(options.input);
+    let stderr = "";
+    let isShown = false;
+    const show = (): void => {
+      isShown = true;
+      stdio.stderr.write(stderr);
+    };
+    const timer = options.mayLogIn ? clock.after(QUIET_MS, show) : undefined;
+    child.stderr?.setEncoding("utf8").on("data", (text: string) => {
+      stderr = (stderr + text).slice(-MAX_STDERR_CHARS);
+      if (isShown) stdio.stderr.write(text);
+    });
+    const kill = () => killChild(child);
+    signal.addEventListener("abort", kill);
+    const ended = new Promise<KubectlEnd>((resolve, reject) => {
+      child.on("error", (error) => reject(explainStart(error)));
+      child.on("close", (code) => (signal.aborted ? reject(signal.reason) : resolve({ exitCode: code ?? -1, stderr })));
+    }).finally(() => {
+      timer?.cancel();
+      signal.removeEventListener("abort", kill);
+      this.#children.delete(child);
+    });
+    ended.catch(() => {});
+    return { stdout: child.stdout as Readable, ended, kill };
+  }
+
+  /** What it prints, as it comes. It is killed if the reader stops early. @throws as `readFailure` says. */
+  async *stream(args: readonly string[], options: CallOptions = {}): AsyncGenerator<Buffer> {
+    const running = this.start(args, options);
+    try {
+      yield* running.stdout;
+    } catch {
+      // Its output breaks off when it is killed, and its end says why.
+    } finally {
+      if (!running.stdout.readableEnded) running.kill();
+    }
+    const { exitCode, stderr } = await running.ended;
+    if (exitCode !== 0) throw readFailure(args[0] ?? "", stderr);
+  }
+
+  /** What it prints. @throws as `readFailure` says. */
+  async run(args: readonly string[], options: CallOptions = {}): Promise<string> {
+    const late = new AbortController();
+    const fail = (why: string) => late.abort(new OperatingError("KubectlFailed", `kubectl ${args[0]}: ${why}`));
+    const timer = options.mayLogIn
+      ? undefined
+      : this.#deps.clock.after(CALL_MS, () => fail(`no answer within ${CALL_MS / 1000} s`));
+    const signal = AbortSignal.any([late.signal, ...(options.signal ? [options.signal] : [])]);
+    const chunks: Buffer[] = [];
+    let sizeBytes = 0;
+    try {
+      for await (const chunk of this.stream(args, { ...options, signal })) {
+        sizeBytes += chunk.length;
+        if (sizeBytes > MAX_OUTPUT_BYTES) fail("its output is too large");
+        else chunks.push(chunk);
+      }
+      return Buffer.concat(chunks).toString("utf8");
+    } finally {
+      timer?.cancel();
+    }
+  }
+
+  /** @throws OperatingError `NotFound`, and as `run`. */
+  async get<T>(resource: string, name: string, options?: CallOptions): Promise<T> {
+    return JSON.parse(await this.run(["get", "--output=json", "--", resource, name], options));
+  }
+
+  /** @param query the resource, and flags such as a selector. */
+  async list<T>(query: readonly string[], options?: CallOptions): Promise<T[]> {
+    return JSON.parse(await this.run(["get", ...query, "--output=json"], options)).items ?? [];
+  }
+
+  /** Synchronous, so that it can run while the process exits. */
+  close(): void {
+    this.#isClosed = true;
+    for (const child of this.#children) killChild(child);
+  }
+}
+
+/** A credential plugin that it has started may keep the pipes open. */
+function killChild(child: ChildProcess): void {
+  child.kill();
+  child.stdout?.destroy();
+  child.stderr?.destroy();
+}
+
+function explainStart(error: Error): OperatingError {
+  const why = codeOf(error) === "ENOENT" ? "it is not on the PATH" : messageOf(error);
+  return new OperatingError("NoKubectl", `cannot run kubectl: ${why}`, { cause: error });
+}

@@ -1,0 +1,167 @@
+/** A cluster on Kubernetes, for the verbs that `pika` has too. Managers and nodes are reached through port-forwards. */
+
+import { splitSecrets } from "../../node/base/cluster-secret.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { readPasswords, type SecretKeyRef } from "../api/v1alpha1/passwords.ts";
+import type { ClusterDescription, FoundCluster, TableAccess, TableLogin } from "../cli/cluster-finder.ts";
+import type { HostAndPort } from "../cli/import/address.ts";
+import type { LogSource } from "../cli/logs/log-source.ts";
+import { ANY_PASSWORD, chooseLogin, chooseTls, type ServedCertificate } from "../cli/prompt/table-login.ts";
+import type { ReportPart } from "../cli/report/report-part.ts";
+import { ManagerClient } from "../manager/api/client.ts";
+import { PORTS, secretNames } from "../resources/child-names.ts";
+import type { ClusterLink } from "./cluster-link.ts";
+import { listClusterNotes, type Pod, rankPods, tableNameOf } from "./cluster-objects.ts";
+import { PodLogs } from "./pod-logs.ts";
+import { LOOPBACK } from "./port-relay.ts";
+
+/** A call to another manager includes the start of its port-forward. */
+const MANAGER_TIMEOUT_MS = 8000;
+
+export class KubernetesCluster implements FoundCluster {
+  readonly link: ClusterLink;
+  readonly #logs: PodLogs;
+  readonly #podsByAddress = new Map<string, string>();
+
+  constructor(link: ClusterLink) {
+    this.link = link;
+    this.#logs = new PodLogs(link.kubectl);
+  }
+
+  describe(): ClusterDescription {
+    const { name, namespace } = this.link;
+    const { context, kubeconfig } = this.link.kubectl.scope;
+    const flags = [...(kubeconfig ? ["--kubeconfig", kubeconfig] : []), ...(context ? ["--context", context] : [])];
+    return {
+      name,
+      program: "kubectl pika",
+      place: `${context ? `context ${context}, ` : ""}namespace ${namespace}`,
+      flags: [...flags, "-n", namespace, "--cluster", name],
+      namespace,
+      findResource: async (table) => {
+        const found = (await this.link.listMembers("pikatables")).find((object) => tableNameOf(object) === table);
+        return found && { name: found.metadata.name, namespace };
+      },
+    };
+  }
+
+  async connectManagers(): Promise<ManagerClient> {
+    const { link } = this;
+    const [{ secret = "" }, { "ca.crt": ca = "" }, pods] = await inOrder([
+      link.readOwnSecret(secretNames.cluster(link.name)),
+      link.readOwnSecret(secretNames.certificate(link.name, "operator")),
+      link.listPods("manager"),
+    ]);
+    // The others would pass each call on to the leader.
+    const isLeader = (name: string) => Number(name === link.object.status?.managerLeader);
+    const running = rankPods(pods).sort((one, other) => isLeader(other) - isLeader(one));
+    const names = [...new Set([...running, ...pods.map(({ metadata }) => metadata.name)])];
+    const relays = await Promise.all(names.map((name) => this.#relayTo(name, PORTS.manager)));
+    const failures: string[] = [];
+    for (const [index, { relay }] of relays.slice(0, running.length).entries()) {
+      try {
+        await relay.open();
+      } catch (error) {
+        if (codeOf(error) === "Forbidden" || codeOf(error) === "Stopped") throw error;
+        failures.push(messageOf(error));
+        continue;
+      }
+      const managers = [...relays.slice(index), ...relays.slice(0, index)].map(
+        ({ port }) => `https://${LOOPBACK}:${port}`,
+      );
+      const options = { managers, secret: splitSecrets(secret)[0] ?? "", tls: { ca }, timeoutMs: MANAGER_TIMEOUT_MS };
+      return new ManagerClient({ ...options, caller: "cli" }, link.clock);
+    }
+    const why = failures.length > 0 ? failures.join("; ") : "none of their pods is running";
+    throw new OperatingError("ManagerUnavailable", `no manager of ${link.name} can be reached: ${why}`);
+  }
+
+  async listNotes(): Promise<readonly string[]> {
+    return listClusterNotes(this.link.object, await this.link.listPods().catch(() => []));
+  }
+
+  async openTable(login: TableLogin): Promise<TableAccess> {
+    const { link } = this;
+    const [objects, pods] = await inOrder([link.listMembers("pikatables"), link.listPods("node")]);
+    const tables = objects.map((object) => ({ ...object.spec, name: tableNameOf(object) }));
+    const adminRef = link.object.spec.auth?.adminSecretRef ?? { name: secretNames.admin(link.name), key: "password" };
+    const { table, user, ref } = chooseLogin(login, { tables, adminRef });
+    const [password, served] = await inOrder([this.#readPassword(ref), this.#readCertificate()]);
+    const tls = chooseTls(login, served);
+    const { entry, route } = await this.#relayToNodes(pods);
+    // An import finds its saved progress by this label, so it holds no port.
+    const label = `table ${table} of ${link.name} (${this.describe().place})`;
+    return {
+      table,
+      address: { ...entry, ...tls, side: login.side, label, user, password, database: undefined, route },
+    };
+  }
+
+  async listLogs(): Promise<readonly LogSource[]> {
+    return this.#logs.list(await this.link.listPods());
+  }
+
+  async listReportParts(): Promise<readonly ReportPart[]> {
+    return await (await import("./report-parts.ts")).listReportParts(this.link);
+  }
+
+  /** Replaces the local ends of port-forwards in a message by the pods that they lead to. */
+  namePods(text: string): string {
+    return text.replaceAll(
+      /(?:https?:\/\/)?(127\.0\.0\.1:\d+)/g,
+      (whole, address) => this.#podsByAddress.get(address) ?? whole,
+    );
+  }
+
+  async #relayTo(pod: string, podPort: number) {
+    const relayed = await this.link.relay({ listPods: async () => [pod], port: podPort });
+    this.#podsByAddress.set(`${LOOPBACK}:${relayed.port}`, pod);
+    return relayed;
+  }
+
+  /** The entry leads to any ready node. A node that a redirection names gets a port-forward when it is first used. */
+  async #relayToNodes(pods: readonly Pod[]) {
+    let known: readonly Pod[] | undefined = pods;
+    const listPods = async (): Promise<string[]> => {
+      const listed = known ?? (await this.link.listPods("node"));
+      known = undefined;
+      const running = rankPods(listed);
+      if (running.length > 0) return running;
+      throw new OperatingError("NoPod", `no node of ${this.link.name} is running: \`pika status\` says why`);
+    };
+    const { relay, port } = await this.link.relay({ listPods, port: PORTS.client });
+    await relay.open();
+    this.#podsByAddress.set(`${LOOPBACK}:${port}`, `a node of ${this.link.name}`);
+    const ports = new Map<string | undefined, number>();
+    for (const { metadata, status } of pods) {
+      const own = (await this.#relayTo(metadata.name, PORTS.client)).port;
+      ports.set(metadata.name, own).set(status?.podIP, own);
+    }
+    const route = ({ host }: HostAndPort): HostAndPort => ({
+      host: LOOPBACK,
+      port: ports.get(host) ?? ports.get(host.split(".")[0]) ?? port,
+    });
+    return { entry: { host: LOOPBACK, port }, route };
+  }
+
+  async #readPassword(ref: SecretKeyRef | undefined): Promise<string> {
+    if (ref === undefined) return ANY_PASSWORD;
+    const values = await this.link.readSecret(ref.name);
+    const { passwords, fault } = readPasswords(ref, () => values);
+    if (fault) throw new OperatingError(fault.reason, `the password cannot be read: ${fault.message}`);
+    return passwords[0];
+  }
+
+  async #readCertificate(): Promise<ServedCertificate | undefined> {
+    const { mode = "Disabled", requiresCertificate = false } = this.link.object.status?.tls?.clients ?? {};
+    if (mode === "Disabled") return undefined;
+    const values = await this.link.readOwnSecret(secretNames.clients(this.link.name));
+    return { cert: values["tls.crt"] ?? "", ca: values["ca.crt"] ?? "", requiresCertificate };
+  }
+}
+
+/** As Promise.all, but it fails with the first failure of the list, so the same missing right is named each time. */
+async function inOrder<const T extends readonly Promise<unknown>[]>(promises: T) {
+  for (const result of await Promise.allSettled(promises)) if (result.status === "rejected") throw result.reason;
+  return await Promise.all(promises);
+}

@@ -1,0 +1,72 @@
+/** Finds a cluster for `kubectl pika`, and owns what is opened to reach it. */
+
+import type { Command } from "commander";
+import type { ClusterFinder } from "../cli/cluster-finder.ts";
+import type { NameLookup } from "../cli/completion/complete-line.ts";
+import { ClusterLink } from "./cluster-link.ts";
+import { type NamedObject, tableNameOf } from "./cluster-objects.ts";
+import { CLUSTERS, findCluster } from "./find-cluster.ts";
+import { Kubectl, type KubectlDeps, type KubeScope } from "./kubectl.ts";
+import { KubernetesCluster } from "./kubernetes-cluster.ts";
+
+/** A shell waits this long for the names that complete a word. */
+const LOOKUP_MS = 3000;
+
+export class KubernetesFinder implements ClusterFinder {
+  readonly nameHelp = "name of the PikaCluster; required if the namespace has several";
+  readonly #deps: KubectlDeps;
+  #kubectl: Kubectl | undefined;
+  #found: KubernetesCluster | undefined;
+
+  constructor(deps: KubectlDeps) {
+    this.#deps = deps;
+  }
+
+  /** Every verb takes `--cluster`, also one that takes the name as an argument. The other options are the program's. */
+  addOptions(command: Command): Command {
+    const hasName = command.options.some(({ long }) => long === "--cluster");
+    return hasName ? command : command.option("--cluster <name>", this.nameHelp);
+  }
+
+  async find(name: string | undefined, command: Command): Promise<KubernetesCluster> {
+    const { kubeconfig, context, namespace, cluster } = command.optsWithGlobals<KubeScope & { cluster?: string }>();
+    if (name !== undefined && cluster !== undefined && name !== cluster)
+      command.error(`error: two clusters are named, ${name} and ${cluster}`);
+    const kubectl = new Kubectl({ kubeconfig, context, namespace }, this.#deps);
+    this.#kubectl = kubectl;
+    const object = await findCluster(kubectl, name ?? cluster);
+    this.#found = new KubernetesCluster(new ClusterLink(object, kubectl, this.#deps.clock));
+    return this.#found;
+  }
+
+  readonly lookUp: NameLookup = async (kind, { values }) => {
+    const [kubeconfig, context, namespace] = ["kubeconfig", "context", "namespace"].map((flag) =>
+      values.get(`--${flag}`),
+    );
+    const kubectl = new Kubectl({ kubeconfig, context, namespace }, this.#deps);
+    const timer = this.#deps.clock.after(LOOKUP_MS, () => kubectl.close());
+    const namesOf = (objects: readonly NamedObject[]) => objects.map(({ metadata }) => metadata.name);
+    try {
+      if (kind === "context")
+        return (await kubectl.run(["config", "get-contexts", "--output=name"])).match(/.+/g) ?? [];
+      if (kind === "namespace" || kind === "cluster")
+        return namesOf(await kubectl.list([kind === "cluster" ? CLUSTERS : "namespaces"]));
+      if (!["table", "node", "target", "process"].includes(kind)) return [];
+      const link = new ClusterLink(await findCluster(kubectl, values.get("--cluster")), kubectl, this.#deps.clock);
+      if (kind === "table") return (await link.listMembers("pikatables")).map(tableNameOf);
+      return namesOf(await link.listPods(kind === "process" ? undefined : "node"));
+    } finally {
+      timer.cancel();
+    }
+  };
+
+  /** For messages: names pods instead of the local ends of their port-forwards. */
+  namePods(text: string): string {
+    return this.#found?.namePods(text) ?? text;
+  }
+
+  close(): void {
+    this.#found?.link.close();
+    this.#kubectl?.close();
+  }
+}

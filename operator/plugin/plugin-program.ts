@@ -1,0 +1,139 @@
+/** The command line of `kubectl pika`: the verbs of `pika` that make sense on Kubernetes, and those that exist only there. */
+
+import { Command, InvalidArgumentError, Option } from "commander";
+import { parseBackupName } from "../cli/backup/backup-verbs.ts";
+import { collect } from "../cli/cluster-flags.ts";
+import { addClusterVerbs, outputFormat } from "../cli/cluster-verbs.ts";
+import { addCompletion } from "../cli/completion/completion-verb.ts";
+import { addExport, type ExportVerbDeps } from "../cli/export-verb.ts";
+import { addImport, type ImportVerbDeps, type TableEnd } from "../cli/import-verb.ts";
+import { addCertificateOptions, addInspectionVerbs, type InspectionDeps, roleOption } from "../cli/inspection-verbs.ts";
+import { parseDuration } from "../cli/logs/log-source.ts";
+import { pointToHelp } from "../cli/program.ts";
+import { createBackup } from "./create-backup.ts";
+import type { KubernetesFinder } from "./kubernetes-finder.ts";
+import { runInArchiver, runLostWrites } from "./pod-verbs.ts";
+import { runRestart } from "./restart.ts";
+
+export type PluginDeps = InspectionDeps & ImportVerbDeps & ExportVerbDeps;
+
+export const PLUGIN_NAME = "kubectl pika";
+
+const HOUR_MS = 3_600_000;
+
+const MORE_HELP = `
+With --data-dir, --manager or a URL instead of a table, a command runs as in pika, without Kubernetes.
+So do the commands that only pika has, such as up and restore.`;
+
+export function createPluginProgram(finder: KubernetesFinder, deps: PluginDeps): Command {
+  const program = new Command(PLUGIN_NAME)
+    .description("Inspect and operate Pika clusters on Kubernetes")
+    .version(deps.version)
+    .option("-n, --namespace <namespace>", "namespace of the PikaCluster (default: that of the context)")
+    .option("--context <context>", "kubeconfig context to use")
+    .option("--kubeconfig <file>", "kubeconfig file to use")
+    .configureHelp({ showGlobalOptions: true })
+    .showHelpAfterError(`(${PLUGIN_NAME} --help lists the commands)`)
+    .addHelpText("after", MORE_HELP)
+    .exitOverride();
+  addClusterVerbs(program, finder, deps);
+  addInspectionVerbs(program, finder, deps);
+  addRestart(program, finder, deps);
+  addLostWrites(program, finder, deps);
+  addBackup(program, finder, deps);
+  addImport(program, deps, createTableEnd(finder));
+  addExport(program, deps, createTableEnd(finder));
+  addCompletion(program, deps);
+  pointToHelp(program, PLUGIN_NAME);
+  return program;
+}
+
+function timeoutOption(): Option {
+  return new Option("--timeout <duration>", "how long to wait").default(HOUR_MS, "1h").argParser((text) => {
+    const durationMs = parseDuration(text);
+    if (durationMs === undefined) throw new InvalidArgumentError("expected a duration such as 90s, 5m or 2h.");
+    return durationMs;
+  });
+}
+
+function addRestart(program: Command, finder: KubernetesFinder, deps: PluginDeps): void {
+  const command = program
+    .command("restart")
+    .description("restart the pods one at a time, so that clients keep working")
+    .argument("[cluster]", finder.nameHelp)
+    .addOption(roleOption(["node", "manager", "etcd"], "only pods of this role; can be repeated"))
+    .option("--no-wait", "return when the restart is requested")
+    .addOption(timeoutOption())
+    .addHelpText("after", "\nThe operator carries the restart out, so it goes on after Ctrl-C or the timeout.");
+  finder
+    .addOptions(command)
+    .action(async (name: string | undefined, flags: { role?: string[]; wait: boolean; timeout: number }) => {
+      const { link } = await finder.find(name, command);
+      await runRestart(link, { roles: flags.role ?? [], waits: flags.wait, timeoutMs: flags.timeout }, deps);
+    });
+}
+
+function addLostWrites(program: Command, finder: KubernetesFinder, deps: PluginDeps): void {
+  const command = program
+    .command("lost-writes")
+    .description("print writes that a former leader accepted and never replicated")
+    .argument("[node...]", "only the volumes of these pods")
+    .addOption(outputFormat("output format; json prints one object per line, with arguments in full"));
+  finder.addOptions(command).action(async (nodes: string[], flags: { output: string }) => {
+    const { link } = await finder.find(undefined, command);
+    if (!(await runLostWrites(link, { nodes, isJson: flags.output === "json" }, deps.stdio))) deps.setExitCode(1);
+  });
+}
+
+function addBackup(program: Command, finder: KubernetesFinder, deps: PluginDeps): void {
+  const group = program.command("backup").description("create, list and verify backups");
+  const create = group
+    .command("create")
+    .description("create a PikaBackup, which names the present moment in the archive and keeps it")
+    .argument("<name>", "lower-case letters, digits, '.' and '-'", parseBackupName)
+    .option("--table <name>", "a table of the backup; can be repeated (default: all archived tables)", collect)
+    .option("--wait", "wait until the backup can be restored", false)
+    .addOption(timeoutOption());
+  finder
+    .addOptions(create)
+    .action(async (name: string, flags: { table?: string[]; wait: boolean; timeout: number }) => {
+      const { link } = await finder.find(undefined, create);
+      await createBackup(link, { name, tables: flags.table ?? [], waits: flags.wait, timeoutMs: flags.timeout }, deps);
+    });
+  const queries = {
+    list: "show the tables, restorable windows and named backups in the cluster's archive",
+    verify: "read the cluster's archive and check it; exits with 1 if an object is missing or damaged",
+  };
+  for (const [verb, description] of Object.entries(queries)) {
+    const command = group
+      .command(verb)
+      .description(description)
+      .option("--table <name>", "only this table")
+      .option("--cluster-id <id>", "id of the archived cluster, if the archive has several")
+      .addOption(outputFormat())
+      .addHelpText("after", "\nIt runs in the archiver's pod, so the archive's credentials stay there.");
+    finder.addOptions(command).action(async (flags: { table?: string; clusterId?: string; output: string }) => {
+      const given = Object.entries({ table: flags.table, "cluster-id": flags.clusterId, output: flags.output });
+      const words = given.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]));
+      const { link } = await finder.find(undefined, command);
+      deps.setExitCode(await runInArchiver(link, [verb, ...words], deps.stdio));
+    });
+  }
+}
+
+function createTableEnd(finder: KubernetesFinder): TableEnd {
+  return {
+    help: "a table of the cluster, or TABLE/N for its database N",
+    addOptions: (command) => void finder.addOptions(addCertificateOptions(command)),
+    open: async (side, text, command) => {
+      const [, table, database] = /^([^/]+)(?:\/(\d{1,9}))?$/.exec(text) ?? [];
+      // The text is not repeated, since it may be a URL with a password.
+      if (table === undefined)
+        command.error("error: expected a table, such as orders or orders/1; a URL needs no -n or --context");
+      const { certFile, keyFile } = command.opts<{ certFile?: string; keyFile?: string }>();
+      const { address } = await (await finder.find(undefined, command)).openTable({ side, table, certFile, keyFile });
+      if (database === undefined) return address;
+      return { ...address, database: Number(database), label: `${address.label}/${database}` };
+    },
+  };
+}

@@ -1,0 +1,116 @@
+/** The logs of pods. A log belongs to a pod's name, so it goes on when the container restarts or the pod is replaced. */
+
+import type { LogRead, LogSource, RawLine } from "../cli/logs/log-source.ts";
+import { splitLines } from "../cli/text-lines.ts";
+import { MEMBER_CONTAINER } from "../resources/child-names.ts";
+import { type ContainerStatus, type Pod, roleOf } from "./cluster-objects.ts";
+import type { Kubectl } from "./kubectl.ts";
+
+type Streamer = Pick<Kubectl, "stream">;
+
+export class PodLogs {
+  readonly #kubectl: Streamer;
+  #known = new Map<string, ContainerLog>();
+
+  constructor(kubectl: Streamer) {
+    this.#kubectl = kubectl;
+  }
+
+  /** Of our own containers that have started. Sidecars are left out. */
+  list(pods: readonly Pod[]): LogSource[] {
+    const present = new Set(pods.map(({ metadata }) => metadata.name));
+    this.#known = new Map([...this.#known].filter(([, log]) => present.has(log.pod)));
+    return pods.flatMap((pod) => {
+      const role = roleOf(pod);
+      const { initContainerStatuses = [], containerStatuses = [] } = pod.status ?? {};
+      const own = [...initContainerStatuses, ...containerStatuses].filter(
+        ({ name }) => name === role || name === MEMBER_CONTAINER,
+      );
+      return own.filter(hasStarted).map((status) => {
+        const key = `${pod.metadata.name}/${status.name}`;
+        const log = this.#known.get(key) ?? new ContainerLog({ pod: pod.metadata.name, role }, status, this.#kubectl);
+        this.#known.set(key, log);
+        log.status = status;
+        return log;
+      });
+    });
+  }
+}
+
+function hasStarted({ state, lastState }: ContainerStatus): boolean {
+  return (state?.running ?? state?.terminated ?? lastState?.terminated) !== undefined;
+}
+
+/** The kubelet's time of a line, with all nine digits of its fraction so that texts can be compared. */
+const STAMPED = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) (.*)$/s;
+
+class ContainerLog implements LogSource {
+  readonly name: string;
+  readonly pod: string;
+  readonly role: string;
+  status: ContainerStatus;
+  readonly #kubectl: Streamer;
+  /** The newest time that was given, and how many lines had it. */
+  #last = { stamp: "", timeMs: 0, count: 0 };
+  /** The container that was read last, and the one that was read to its end. */
+  #begun: string | undefined;
+  #finished: string | undefined;
+
+  constructor(
+    { pod, role }: { readonly pod: string; readonly role: string },
+    status: ContainerStatus,
+    kubectl: Streamer,
+  ) {
+    this.name = status.name === role ? pod : `${pod}/${status.name}`;
+    this.pod = pod;
+    this.role = role;
+    this.status = status;
+    this.#kubectl = kubectl;
+  }
+
+  get hasMore(): boolean {
+    return this.#finished !== instanceOf(this.status);
+  }
+
+  async *read(options: LogRead): AsyncGenerator<RawLine> {
+    const { status } = this;
+    // What a container said before it crashed matters most. While the next one waits, the kubelet shows that log anyway.
+    const hasPrevious = status.lastState?.terminated !== undefined && status.state?.waiting === undefined;
+    if (hasPrevious && this.#begun !== instanceOf(status)) {
+      try {
+        yield* this.#stream(["--previous"], options);
+      } catch {
+        // The kubelet may have removed it. Any other failure recurs below.
+      }
+    }
+    this.#begun = instanceOf(status);
+    yield* this.#stream(options.follows ? ["--follow"] : [], options);
+    if (status.state?.running === undefined) this.#finished = instanceOf(status);
+  }
+
+  async *#stream(flags: readonly string[], { sinceMs = 0, signal }: LogRead): AsyncGenerator<RawLine> {
+    const given = this.#last;
+    const fromMs = Math.max(sinceMs, given.timeMs);
+    // It takes whole seconds, so some lines come again.
+    const since = fromMs > 0 ? [`--since-time=${new Date(fromMs).toISOString().replace(/\.\d+/, "")}`] : [];
+    const args = ["logs", `pod/${this.pod}`, `--container=${this.status.name}`, "--timestamps", ...since, ...flags];
+    let repeatedCount = 0;
+    for await (const line of splitLines(this.#kubectl.stream(args, { signal }))) {
+      const [, seconds, fraction = "", zone, text = ""] = STAMPED.exec(line) ?? [];
+      const wholeMs = Date.parse(`${seconds}${zone}`);
+      // Such a line is the kubelet's own, and says that it has no log.
+      if (Number.isNaN(wholeMs)) continue;
+      const nanos = fraction.padEnd(9, "0");
+      const stamp = `${new Date(wholeMs).toISOString()}${nanos}`;
+      if (stamp < given.stamp || (stamp === given.stamp && repeatedCount++ < given.count)) continue;
+      const timeMs = wholeMs + Number(nanos.slice(0, 3));
+      if (stamp >= this.#last.stamp)
+        this.#last = { stamp, timeMs, count: stamp === this.#last.stamp ? this.#last.count + 1 : 1 };
+      yield { text, timeMs };
+    }
+  }
+}
+
+function instanceOf({ containerID, restartCount }: ContainerStatus): string {
+  return `${containerID} ${restartCount}`;
+}

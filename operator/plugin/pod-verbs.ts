@@ -1,0 +1,106 @@
+/**
+ * The verbs that run `pika` in a pod, because what they read is there: lost writes on a node's volume, and the archive,
+ * whose credentials, identity or volume only the archiver has.
+ */
+
+import { once } from "node:events";
+import { OperatingError } from "../../node/base/errors.ts";
+import type { Stdio } from "../cli/cluster-finder.ts";
+import { splitLines } from "../cli/text-lines.ts";
+import type { ClusterLink } from "./cluster-link.ts";
+import { describePod, type Pod, roleOf } from "./cluster-objects.ts";
+import { readFailure } from "./kubectl-failure.ts";
+
+interface PodRun {
+  readonly args: readonly string[];
+  readonly onLine: (line: string) => string;
+}
+
+/** Returns the exit code of `pika` and what it wrote to standard error. @throws OperatingError if it could not be run. */
+async function runInPod(link: ClusterLink, pod: Pod, { args, onLine, stdio }: PodRun & { readonly stdio: Stdio }) {
+  const { name } = pod.metadata;
+  const running = link.kubectl.start(["exec", `pod/${name}`, `--container=${roleOf(pod)}`, "--", "pika", ...args]);
+  try {
+    // A line of lost writes holds whole values, and must not be cut.
+    for await (const line of splitLines(running.stdout, Number.POSITIVE_INFINITY)) {
+      if (!stdio.stdout.write(`${onLine(line)}\n`)) await once(stdio.stdout, "drain");
+    }
+  } catch (error) {
+    running.kill();
+    await running.ended;
+    throw error;
+  }
+  const { exitCode, stderr } = await running.ended;
+  const said = stderr.replace(/^command terminated with exit code \d+\n?/m, "");
+  if (exitCode !== 0 && said === stderr) throw readFailure(`exec ${name}`, stderr);
+  return { exitCode, stderr: said };
+}
+
+function isRunning(pod: Pod): boolean {
+  return pod.status?.containerStatuses?.some(({ name, state }) => name === roleOf(pod) && state?.running) ?? false;
+}
+
+const NO_LOST_WRITES = /^pika: \/data\/lost-writes: (does not exist|holds no file)/;
+
+/** Returns whether every node could be read. @param options.nodes empty: all. */
+export async function runLostWrites(
+  link: ClusterLink,
+  options: { readonly nodes: readonly string[]; readonly isJson: boolean },
+  stdio: Stdio,
+): Promise<boolean> {
+  const pods = await link.listPods("node");
+  const names = pods.map(({ metadata }) => metadata.name);
+  const unknown = options.nodes.find((node) => !names.includes(node));
+  if (unknown !== undefined || pods.length === 0)
+    throw new OperatingError(
+      "NoPod",
+      `${link.name} has no node pod${unknown ? ` ${unknown}; it has ${names.join(", ") || "none"}` : ""}`,
+    );
+  let isComplete = true;
+  for (const pod of pods.filter(
+    ({ metadata }) => options.nodes.length === 0 || options.nodes.includes(metadata.name),
+  )) {
+    const { name } = pod.metadata;
+    const onLine = (line: string) => (options.isJson ? `{"node":"${name}",${line.slice(1)}` : `${name} ${line}`);
+    const args = ["lost-writes", "/data/lost-writes", "--output", options.isJson ? "json" : "text"];
+    const { exitCode, stderr } = isRunning(pod)
+      ? await runInPod(link, pod, { args, onLine, stdio }).catch(toFailedRun)
+      : { exitCode: 1, stderr: `not read, because it is not running (${describePod(pod)})` };
+    const hasNone = NO_LOST_WRITES.test(stderr);
+    if (exitCode !== 0)
+      stdio.stderr.write(`${name}: ${hasNone ? "no lost writes" : stderr.replace(/^pika: /, "").trim()}\n`);
+    isComplete &&= exitCode === 0 || hasNone;
+  }
+  return isComplete;
+}
+
+/** One unreachable machine must not hide the other nodes. */
+function toFailedRun(error: unknown): { exitCode: number; stderr: string } {
+  if (error instanceof OperatingError && ["KubectlFailed", "NotFound"].includes(error.code))
+    return { exitCode: 1, stderr: error.message };
+  throw error;
+}
+
+const ARCHIVE_FLAGS = ["--url", "--endpoint", "--region", "--ca-file"];
+
+/** Runs `pika backup list` or `verify` beside the archiver, and returns its exit code. @param words those after `backup`. */
+export async function runInArchiver(link: ClusterLink, words: readonly string[], stdio: Stdio): Promise<number> {
+  const elsewhere = "to read an archive from this machine, pass --url";
+  if (link.object.spec.backup === undefined)
+    throw new OperatingError("NotSupported", `${link.name} has no spec.backup; ${elsewhere}`);
+  const pods = await link.listPods("archiver");
+  const pod = pods.find((one) => isRunning(one) && one.metadata.deletionTimestamp === undefined);
+  if (pod === undefined) {
+    const state = pods[0] ? ` (${describePod(pods[0])})` : "";
+    throw new OperatingError("NoPod", `the archiver of ${link.name} is not running${state}; ${elsewhere}`);
+  }
+  const own = pod.spec.containers.find(({ name }) => name === "archiver")?.args ?? [];
+  // In a pod's arguments, $$ stands for $.
+  const location = own.flatMap((flag, at) =>
+    ARCHIVE_FLAGS.includes(flag) ? [flag, (own[at + 1] ?? "").replaceAll("$$", "$")] : [],
+  );
+  const args = ["backup", ...words, ...location];
+  const { exitCode, stderr } = await runInPod(link, pod, { args, onLine: (line) => line, stdio });
+  stdio.stderr.write(stderr);
+  return exitCode;
+}

@@ -1,0 +1,97 @@
+/**
+ * `kubectl pika restart`: asks for a rolling restart as `kubectl rollout restart` does, and shows its progress.
+ * The operator restarts the pods, one at a time and when that is safe. So the restart goes on after Ctrl-C.
+ */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import type { StepDeps } from "../cli/at-epoch.ts";
+import { formatCount } from "../cli/output.ts";
+import { RESTARTED_AT, RESTARTS_SINCE } from "../resources/child-names.ts";
+import type { ClusterLink } from "./cluster-link.ts";
+import {
+  type ClusterObject,
+  conditionOf,
+  describeCondition,
+  isReady,
+  type NamedObject,
+  type Pod,
+} from "./cluster-objects.ts";
+import { CLUSTERS } from "./find-cluster.ts";
+import { awaitOperator } from "./object-wait.ts";
+
+interface StatefulSet extends NamedObject {
+  readonly spec: {
+    readonly replicas?: number;
+    readonly template: { readonly metadata?: { readonly annotations?: Readonly<Record<string, string>> } };
+  };
+}
+
+export interface RestartOptions {
+  /** Empty: etcd, managers and nodes. */
+  readonly roles: readonly string[];
+  readonly waits: boolean;
+  readonly timeoutMs: number;
+}
+
+/** @throws OperatingError `NotRestarted` if no pod would restart, and `TimedOut`. */
+export async function runRestart(link: ClusterLink, options: RestartOptions, deps: StepDeps): Promise<void> {
+  const { kubectl, name } = link;
+  const { output, clock } = deps;
+  const listSets = () => kubectl.list<StatefulSet>(["statefulsets.apps", link.selector(options.roles)]);
+  const sets = await listSets();
+  const blocker = findBlocker(link.object, sets, options.roles);
+  if (blocker !== undefined) throw new OperatingError("NotRestarted", `${name} cannot be restarted: ${blocker}`);
+  const annotations = { [RESTARTED_AT]: new Date(clock.wallMs()).toISOString() };
+  const patch = JSON.stringify({ spec: { template: { metadata: { annotations } } } });
+  const names = sets.map(({ metadata }) => metadata.name);
+  await kubectl.run(["patch", "statefulsets.apps", ...names, "--field-manager=kubectl-rollout", `--patch=${patch}`]);
+  output.line(
+    `the operator restarts the ${formatCount(listPodNames(sets).length, "pod")} of ${names.join(", ")}, one at a time`,
+  );
+  if (!options.waits) return;
+  const told = new Set<string>();
+  const poll = async (): Promise<string | undefined> => {
+    const [present, pods] = await Promise.all([listSets(), link.listPods()]);
+    // After the pods, so that its conditions are no older than they are.
+    const cluster = await kubectl.get<ClusterObject>(CLUSTERS, name);
+    const wanted = listPodNames(present);
+    const done = pods.filter((pod) => isRestarted(pod, present)).map(({ metadata }) => metadata.name);
+    for (const pod of done.filter((one) => !told.has(one))) {
+      output.line(`${pod} has restarted (${told.add(pod).size} of ${wanted.length})`);
+    }
+    const [ready, updating] = [conditionOf(cluster, "Ready"), conditionOf(cluster, "Updating")];
+    if (wanted.every((pod) => done.includes(pod)) && ready?.status === "True") return undefined;
+    const cause = updating?.status === "True" ? updating : ready?.status === "True" ? undefined : ready;
+    return describeCondition(cause) || "waiting for the operator";
+  };
+  await awaitOperator(
+    { timeoutMs: options.timeoutMs, lateText: "the restart has not finished, and goes on", poll },
+    deps,
+  );
+  output.line(`${name} has restarted and is ready`);
+}
+
+function findBlocker(
+  { spec }: ClusterObject,
+  sets: readonly StatefulSet[],
+  roles: readonly string[],
+): string | undefined {
+  if (spec.suspend) return "it is suspended (spec.suspend)";
+  if (spec.update?.paused) return "its updates are paused (spec.update.paused)";
+  if (sets.length === 0) return `it has no StatefulSet${roles.length > 0 ? ` for ${roles.join(" or ")}` : ""}`;
+  if (sets.every(({ metadata }) => metadata.annotations?.[RESTARTS_SINCE] !== undefined)) return undefined;
+  return "its operator is too old to restart pods on request; upgrade the operator";
+}
+
+function listPodNames(sets: readonly StatefulSet[]): string[] {
+  return sets.flatMap(({ metadata, spec }) =>
+    Array.from({ length: spec.replicas ?? 0 }, (_, index) => `${metadata.name}-${index}`),
+  );
+}
+
+/** Compared with its set as it is now, since somebody may have asked for another restart meanwhile. */
+function isRestarted(pod: Pod, sets: readonly StatefulSet[]): boolean {
+  const set = sets.find(({ metadata }) => metadata.name === pod.metadata.name.replace(/-\d+$/, ""));
+  const wanted = set?.spec.template.metadata?.annotations?.[RESTARTED_AT];
+  return wanted !== undefined && pod.metadata.annotations?.[RESTARTED_AT] === wanted && isReady(pod);
+}

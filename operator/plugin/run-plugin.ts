@@ -1,0 +1,72 @@
+/** Runs one command line of `kubectl pika`. */
+
+import type { Command } from "commander";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { walkCommands } from "../cli/completion/command-walk.ts";
+import { completeLine } from "../cli/completion/complete-line.ts";
+import { COMPLETE } from "../cli/completion/completion-verb.ts";
+import { Output, type Terminal } from "../cli/output.ts";
+import { DEFAULT_DATA_DIR, quote } from "../cli/state-directory.ts";
+import { KubernetesFinder } from "./kubernetes-finder.ts";
+import { findLocalUse, hasRunningCluster } from "./local-use.ts";
+import { createPluginProgram, PLUGIN_NAME, type PluginDeps } from "./plugin-program.ts";
+
+export interface RunPluginDeps extends Omit<PluginDeps, "output"> {
+  readonly terminal: Terminal;
+  /** The command line of `pika`, for uses without Kubernetes. */
+  readonly pika: Command;
+}
+
+/** @param words those after the program's name. */
+export async function runPlugin(words: readonly string[], deps: RunPluginDeps): Promise<void> {
+  const { terminal, stdio, pika } = deps;
+  const finder = new KubernetesFinder(deps);
+  const reword = (text: string) => rewordRemedies(finder.namePods(text), plugin, words);
+  const output = new Output({ ...terminal, write: (text) => terminal.write(reword(text)) });
+  const plugin: Command = createPluginProgram(finder, { ...deps, output });
+  if (words[0] === COMPLETE) return output.line(await completeLine(plugin, words.slice(1), finder.lookUp));
+  const use = findLocalUse(words, { pika, plugin });
+  if (use === "explicit" || (use === "ifRunning" && hasRunningCluster(DEFAULT_DATA_DIR))) {
+    if (use === "ifRunning")
+      stdio.stderr.write(`note: using the local cluster in ${DEFAULT_DATA_DIR}; pass -n or --context for Kubernetes\n`);
+    await pika.parseAsync(words, { from: "user" });
+    return;
+  }
+  for (const command of listCommands(plugin))
+    command.configureOutput({ writeOut: (text) => terminal.write(reword(text)) });
+  // A reader of the output that goes away ends the process at once.
+  const close = () => finder.close();
+  process.once("exit", close);
+  try {
+    await plugin.parseAsync(words, { from: "user" });
+  } catch (error) {
+    deps.signal.throwIfAborted();
+    if (!(error instanceof OperatingError)) throw error;
+    throw new OperatingError(codeOf(error) ?? "Failed", reword(messageOf(error)), { cause: error });
+  } finally {
+    process.off("exit", close);
+    close();
+  }
+}
+
+function listCommands(command: Command): Command[] {
+  return [command, ...command.commands.flatMap(listCommands)];
+}
+
+/**
+ * Managers and verbs write remedies as `pika drain NODE`. Here they become commands that can be pasted: they start with
+ * `kubectl pika`, and end with the flags by which this command chose its cluster.
+ */
+function rewordRemedies(text: string, plugin: Command, words: readonly string[]): string {
+  return text.replaceAll(/`pika ([^`\n]+)`/g, (whole, line: string) => {
+    const { command } = walkCommands(plugin, line.split(" "));
+    if (command.commands.length > 0) return whole;
+    const given = walkCommands(plugin, words);
+    const named = given.command.registeredArguments[0]?.name() === "cluster" ? given.operands[0] : undefined;
+    const flags = ["--kubeconfig", "--context", "--namespace", "--cluster"].flatMap((flag) => {
+      const value = given.values.get(flag) ?? (flag === "--cluster" ? named : undefined);
+      return value === undefined ? [] : [flag === "--namespace" ? "-n" : flag, quote(value)];
+    });
+    return `\`${[PLUGIN_NAME, line, ...flags].join(" ")}\``;
+  });
+}
