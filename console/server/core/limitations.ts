@@ -47,7 +47,7 @@ export function describeOutage(failure: Failure, lastAnswerMs: number | undefine
       ? "Check that the cluster's managers run."
       : `Check the pods of the managers and of etcd in namespace ${target.namespace}.`;
   const remedy =
-    failure.code === "ProofWrong"
+    failure.code === "ManagerUnproven"
       ? "The cluster's secret may have been rotated. Start the console again."
       : `${check} Nodes keep serving without them, but nothing fails over or moves. The console keeps trying.`;
   return { reason: toSentence(failure.message), remedy, lastAnswerMs: lastAnswerMs ?? null };

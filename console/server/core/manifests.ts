@@ -5,6 +5,7 @@ import type { ZodType } from "zod";
 import { decodeWith } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { TableReply } from "../../../node/meta/manager-api.ts";
+import { TWO_REPLICAS_FAULT } from "../../../operator/api/v1alpha1/consistency.ts";
 import { API_VERSION } from "../../../operator/api/v1alpha1/fields.ts";
 import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { tableSpec } from "../../../operator/api/v1alpha1/pika-table.ts";
@@ -34,11 +35,13 @@ export function writeTableChange(
   { table, resource }: { readonly table: TableReply; readonly resource: ResourceName },
   target: Target,
 ): Manifest {
-  const { consistency, minInSyncReplicas, quota } = table.spec;
-  const present = { clusterRef: { name: target.name }, consistency, minInSyncReplicas };
+  const { quota } = table.spec;
+  const present = { clusterRef: { name: target.name } };
   if (change.kind === "replicas") {
     const spec = { replicas: change.replicas };
     check(tableSpec, { ...present, ...spec });
+    const fault = findReplicasFault(change.replicas, table);
+    if (fault !== undefined) throw new OperatingError("BadRequest", `spec.replicas: ${fault}`);
     return writePart({ kind: "PikaTable", resource, spec }, target);
   }
   const { kind: _kind, table: _table, ...given } = change;
@@ -46,6 +49,13 @@ export function writeTableChange(
     throw new OperatingError("BadRequest", "give at least one of maxBytes, maxOpsPerSecond and evictionPolicy");
   check(tableSpec, { ...present, quota: { maxBytes: quota?.maxBytes?.toString(), ...given } });
   return writePart({ kind: "PikaTable", resource, spec: { quota: given } }, target);
+}
+
+/** The rules that span several fields. */
+function findReplicasFault(replicas: number, { spec }: TableReply): string | undefined {
+  const { consistency, minInSyncReplicas = 0 } = spec;
+  if (consistency === "Consistent" && replicas === 2) return TWO_REPLICAS_FAULT;
+  return replicas > minInSyncReplicas ? undefined : `must be above minInSyncReplicas, which is ${minInSyncReplicas}`;
 }
 
 export function writeBackup(name: string, tables: readonly string[] | undefined, target: Target): Manifest {

@@ -32,7 +32,9 @@ export function findNodeProblems(snapshot: Snapshot, target: Target): Finding[] 
 function findOutage(node: NodeReply, snapshot: Snapshot, target: Target): Finding | undefined {
   const { name, leads } = node;
   const condition = conditionOf(node, snapshot);
-  const check = `Check its ${target.namespace === undefined ? "process" : "pod"} and its log (\`pika logs\`)`;
+  // With --manager, the program cannot reach any log.
+  const logs = target.flags.includes("--manager") ? "" : " (`pika logs`)";
+  const check = `Check its ${target.namespace === undefined ? "process" : "pod"} and its log${logs}`;
   if (condition === "starting") {
     const remedy = `It serves once it has replayed its log. ${check} if that does not end.`;
     return { severity: "warning", title: `${name} is starting`, remedy, nodes: [name] };

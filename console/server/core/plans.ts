@@ -31,6 +31,8 @@ export const DRAIN_OWNER = "cli";
 
 const MAX_ROUTES = 30;
 const NO_PREVIEW = "Managers before version 0.3.0 cannot say beforehand where the slots will go.";
+const NO_RESOURCE =
+  "Confirming here creates no PikaBackup, so retention removes this backup in time. The command and the YAML create one.";
 
 type Moves = Pick<MovesReply, "count" | "bytes" | "moves" | "nodes">;
 
@@ -162,7 +164,10 @@ export function planBackup(
       backup && included.length > 0,
       `Back up ${formatCount(included.length, "table")}: ${joinNames(included)}`,
     ),
-    warnings: when(backup?.problem, toSentence(`the backup is ${backup?.health}: ${backup?.problem?.message}`)),
+    warnings: [
+      ...when(backup?.problem, toSentence(`the backup is ${backup?.health}: ${backup?.problem?.message}`)),
+      ...when(backup && target.namespace, NO_RESOURCE),
+    ],
     blockers: backup ? blockers : ["This cluster has no backup: set spec.backup (docs/operations/backup.md)."],
     effects: included,
     manifest: backup && writeBackup(name, tables, target),

@@ -3,6 +3,9 @@
 import type { Target } from "./snapshot.ts";
 
 const MAX_LISTED = 3;
+/** The verbs that both programs have, and that take the flags which select a cluster. */
+const CLUSTER_COMMAND =
+  /`pika ((?:status|failover|handover|rebalance|move|cancel|drain|retire|accept-loss|verify|backup|logs)\b[^`]*)`/g;
 
 /** `a`, `a and b`, `a, b, c and 2 more`. */
 export function joinNames(names: readonly string[]): string {
@@ -30,7 +33,7 @@ export function formatCommand({ program, flags }: Target, verb: string): string 
 
 /** Rewrites each `pika …` in backticks, so that it reaches this cluster when it is copied. */
 export function adaptCommands(target: Target, text: string): string {
-  return text.replaceAll(/`pika ([^`]+)`/g, (_, verb: string) => `\`${formatCommand(target, verb)}\``);
+  return text.replaceAll(CLUSTER_COMMAND, (_, verb: string) => `\`${formatCommand(target, verb)}\``);
 }
 
 /** For a POSIX shell. */
