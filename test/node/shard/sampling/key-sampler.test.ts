@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { commandNamed } from "../../../../node/commands/registry.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { KeySampler, parseKeyName } from "../../../../node/shard/sampling/key-sampler.ts";
+import type { SlotData } from "../../../../node/shard/slot-data.ts";
+
+/** Runs the commands in turn at a steady rate, and counts the samples. */
+function play(what: { perSecond: number; seconds: number; commandOf: (i: number) => Argv; tables?: number }) {
+  const sampler = new KeySampler(() => undefined);
+  let sampleCount = 0;
+  for (let i = 0; i < what.perSecond * what.seconds; i++) {
+    sampler.noteTurn((1000 * i) / what.perSecond);
+    if (--sampler.countdown > 0) continue;
+    const argv = what.commandOf(i);
+    const place = { log: { table: tableId(1 + (i % (what.tables ?? 1))), slot: 0 }, data: {} as SlotData };
+    sampler.sample(place, { command: commandNamed(argv.text(0)), argv });
+    sampleCount++;
+  }
+  const hot = sampler.hotOf(tableId(1))?.list(1000 * what.seconds) ?? [];
+  return { sampler, sampleCount, hot: hot.map((entry) => ({ ...entry, ...parseKeyName(entry.name) })) };
+}
+
+test.each([200, 200_000])(
+  "at %i commands a second, a few hundred samples find a key that has every tenth",
+  (perSecond) => {
+    const commandOf = (i: number) => Argv.of("get", i % 10 === 0 ? "hot" : `k${i}`);
+    const { hot, sampleCount } = play({ perSecond, seconds: 20, commandOf });
+    expect(sampleCount / 20).toBeLessThan(300);
+    expect(hot.map(({ head }) => head.toString())).toEqual(["hot"]);
+    const { perSecond: found = 0, errorPerSecond = 0 } = hot[0] ?? {};
+    expect(Math.abs(found - perSecond / 10)).toBeLessThan(errorPerSecond);
+    expect(errorPerSecond).toBeLessThan(found / 3);
+  },
+);
+
+test("every key of a command with many keys has the same chance", () => {
+  const argv = Argv.of("mget", ...Array.from({ length: 30 }, (_, i) => `k${i}`));
+  const { hot } = play({ perSecond: 1000, seconds: 20, commandOf: () => argv });
+  expect(hot.filter(({ perSecond }) => Math.abs(perSecond - 1000) < 200)).toHaveLength(30);
+});
+
+test("long keys that begin alike are cut and stay apart", () => {
+  const commandOf = (i: number) => Argv.of("get", `${"k".repeat(5000)}${i % 2}`);
+  const { hot } = play({ perSecond: 100, seconds: 2, commandOf });
+  expect(hot.map(({ head, keyBytes }) => [head.length, keyBytes])).toEqual([
+    [256, 5001],
+    [256, 5001],
+  ]);
+});
+
+test("a thousand tables share one budget, and idle ones are dropped", () => {
+  const { sampler } = play({ perSecond: 1000, seconds: 200, tables: 1000, commandOf: (i) => Argv.of("get", `k${i}`) });
+  const count = () =>
+    Array.from({ length: 1000 }, (_, i) => sampler.hotOf(tableId(i + 1))?.size ?? 0).reduce((a, b) => a + b);
+  expect(count()).toBeGreaterThan(4000);
+  expect(count()).toBeLessThan(18_000);
+  sampler.noteTurn(600_000);
+  expect(count()).toBe(0);
+});

@@ -1,0 +1,40 @@
+import { expect, test } from "vitest";
+import { MAX_EVENT_TABLES, MAX_EVENTS } from "../../../../../node/meta/insight-api.ts";
+import { EventLog, type EventStep } from "../../../../../operator/manager/insight/core/event-log.ts";
+
+test("a burst over a thousand tables is one event, and a later step is another", () => {
+  const log = new EventLog();
+  const step = (table: number): EventStep => ({
+    kind: "Election",
+    tables: [`t${table}`],
+    counts: { slots: 2 },
+    joins: { name: "", withinMs: 100 },
+    text: ({ count, tables }) => `${count("slots")} of ${tables}`,
+  });
+  for (let table = 0; table < 1000; table++) log.add(step(table), table);
+  log.add(step(7), 1100);
+  expect(log.list()).toMatchObject([
+    { atMs: 1100, text: "2 of table t7" },
+    { atMs: 0, untilMs: 999, text: "2000 of 1000 tables", tableCount: 1000, tables: { length: MAX_EVENT_TABLES } },
+  ]);
+});
+
+test("its pages hold exactly the latest events, and a successor goes on from them", () => {
+  const pages = new Map<number, ReturnType<EventLog["page"]>>();
+  let log = new EventLog();
+  for (let i = 0; i < 1200; i++) {
+    const { page = -1 } = log.add({ kind: "Drain", text: `${i}` }, i) ?? {};
+    pages.set(page, log.page(page));
+    if (i % 97 === 0) log = new EventLog([...pages.values()].flat());
+  }
+  const ids = log.list().map(({ id }) => id);
+  expect(ids.length).toBeLessThanOrEqual(MAX_EVENTS);
+  expect(ids).toEqual(Array.from({ length: Math.max(ids.length, MAX_EVENTS - 31) }, (_, i) => 1199 - i));
+});
+
+test("what nodes report again to the next manager is taken once", () => {
+  const step: EventStep = { kind: "LostWrites", atMs: 5, text: "lost" };
+  const log = new EventLog();
+  log.add(step, 10);
+  expect(new EventLog(log.list()).add(step, 20)).toBeUndefined();
+});

@@ -1,0 +1,113 @@
+/** The time line of a leading manager with scripted nodes. */
+
+import { expect, test } from "vitest";
+import type { BackupStatus } from "../../../../node/meta/backup-api.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { eventsReplySchema } from "../../../../node/meta/insight-api.ts";
+import { BackupWatch } from "../../../../operator/manager/insight/backup-watch.ts";
+import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+
+/** The oldest first, without those of the cluster's creation. */
+async function readEvents(play: ScriptedNodes, query: object = {}): Promise<string[]> {
+  const { events } = eventsReplySchema.parse(await play.get("/v1/events", query));
+  const startMs = events.findLast(({ kind }) => kind === "NodeJoined" || kind === "Table")?.atMs ?? 0;
+  const later = events.filter(({ atMs }) => atMs > startMs);
+  return later.toReversed().map(({ kind, text }) => `${kind}: ${text}`);
+}
+
+test("a failure is told in order, outlives the manager, and is not told again", async () => {
+  const play = await ScriptedNodes.onMachines(["a", "b", "c"]);
+  play.node(1).pulse = "gone";
+  await play.pass(3000);
+  const failure = [
+    "NodeDown: demo-nodes-1 is down: its peers cannot reach it",
+    "Failover: followers took over 5 slots of table t from demo-nodes-1; they have all that it had reported",
+  ];
+  expect(await readEvents(play)).toEqual(failure);
+  expect(await readEvents(play, { table: "t" })).toEqual(failure.slice(1));
+  await play.elect();
+  await play.pass(8000);
+  play.node(1).pulse = "running";
+  await play.pass(500);
+  expect(await readEvents(play)).toEqual([
+    ...failure,
+    "ManagerElected: the manager at http://127.0.0.1:9230 began to lead",
+    "NodeUp: demo-nodes-1 is up again",
+  ]);
+});
+
+test("a drain of many slots is a few events", async () => {
+  const play = await ScriptedNodes.start(3);
+  const held = play.holds[2];
+  await play.post("/v1/nodes/demo-nodes-2/drain", { owner: "o" });
+  await play.pass(15_000);
+  const events = (await readEvents(play)).filter((text) => text.includes("demo-nodes-2"));
+  expect(events).toEqual([
+    "Drain: demo-nodes-2 began to drain",
+    `Move: moves of table t off demo-nodes-2: ${held} started, ${held} finished`,
+    expect.stringMatching(/^HandOver: demo-nodes-2 handed over \d slots of table t$/),
+    "Drain: demo-nodes-2 is drained",
+  ]);
+});
+
+test("below feature level 3 nothing is stored", async () => {
+  const play = await ScriptedNodes.start(2);
+  await play.elect();
+  await play.pass(100);
+  expect(await play.get("/v1/events")).toMatchObject({ isStored: false, events: [{ kind: "ManagerElected" }] });
+});
+
+test("a manager that has stalled calls no node down", async () => {
+  const play = await ScriptedNodes.start(3);
+  play.clock.stall(5000);
+  await play.session.plan();
+  await play.pass(1000);
+  expect(await readEvents(play)).toEqual([]);
+});
+
+test("a dead node stays down while its peers' reports waver", async () => {
+  const play = await ScriptedNodes.start(3);
+  play.node(1).pulse = "gone";
+  await play.pass(100);
+  await readEvents(play);
+  // Its peers now report a link, and still get no answer.
+  play.node(1).pulse = "silent";
+  await play.pass(600);
+  expect((await readEvents(play)).filter((text) => text.startsWith("Node"))).toEqual([
+    expect.stringContaining("NodeDown"),
+  ]);
+});
+
+test("named backups, base copies, a failing archive and restores", async () => {
+  const play = await ScriptedNodes.onMachines(["a", "b"]);
+  const spec = { nodes: 2, adminPasswordHashes: [], backup: {} };
+  await play.session.putCluster({ owner: "o", generation: 2, spec });
+  await play.post("/v1/backups", { id: "1", name: "nightly" });
+  const backups = [{ id: "1", name: "nightly", state: "ready", timeMs: 1, sizeBytes: 1 }];
+  await play.post("/v1/backup/report", {
+    run: "0".repeat(16),
+    url: "file:///a",
+    tables: [],
+    backups,
+    uploadedBytes: 0,
+  });
+  await play.pass(600);
+  for (const action of ["begin", "abort"])
+    await play.post("/v1/restore", { table: play.state.tables.keys().next().value, action });
+  const watch = new BackupWatch(play.session.insight.timeline);
+  const status = (health: BackupStatus["health"], lastBaseCopyMs: number): BackupStatus => ({
+    ...{ health, problem: { reason: "ArchiverSilent", message: "no report" }, archiverCount: 1, notes: [] },
+    tables: [{ id: tableId(1), name: "t", windows: [], lastBaseCopyMs }],
+  });
+  for (const one of [status("healthy", 1), status("failing", 1), status("unknown", 0), status("healthy", 2)])
+    watch.watch(one);
+  expect(await readEvents(play)).toEqual([
+    "Backup: backup nightly was requested",
+    "Backup: backup nightly is ready",
+    "Restore: the restore of table t began",
+    "Restore: the restore of table t was aborted",
+    "Backup: the backup is failing: no report",
+    "Backup: the backup works again",
+    "Backup: archived a base copy of table t",
+  ]);
+});
