@@ -11,6 +11,7 @@ import type { KubeObject } from "../kube/kube-api.ts";
 import { type OwnStage, Stage, SYSTEM } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
 import { sayNotRun } from "../support/not-run.ts";
+import { followNodePorts } from "./external-access.ts";
 import { testLargeExamples } from "./large-examples.ts";
 
 /** The parts wait more than they work, and run side by side; the tests of each build on each other. */
@@ -235,6 +236,11 @@ describe.runIf(hasAny)("data on a whole Kubernetes", () => {
       await balanced(replicas);
       await checkKeys(place);
     };
+
+    test.runIf(hasOwn)("a cluster client outside the pods follows node ports to every node", IN_ORDER, async () => {
+      await followNodePorts(own(), place, KEYS);
+      await checkKeys(place);
+    });
 
     test("5 → 3 → 5 over kept volumes: the data move along, and nodes that return are new ones", IN_ORDER, async () => {
       await scale(5);

@@ -1,6 +1,7 @@
 /** Arbitrary topologies for property tests: valid by construction. */
 
 import fc from "fast-check";
+import type { ExternalAccess } from "../../node/meta/external-access.ts";
 import { type ClusterId, type NodeId, replicaId, tableId } from "../../node/meta/ids.ts";
 import type { LeaseRules } from "../../node/meta/lease-rules.ts";
 import type { Replica, SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../node/meta/topology.ts";
@@ -61,6 +62,11 @@ function leasesArbitrary(): fc.Arbitrary<LeaseRules> {
   );
 }
 
+function externalArbitrary(): fc.Arbitrary<ExternalAccess | undefined> {
+  const at = (port: number) => ({ "demo-nodes-1": { host: "203.0.113.1", port } });
+  return fc.constantFrom(undefined, ...[{}, at(6379), at(30_000)].map((addresses) => ({ port: 9224, addresses })));
+}
+
 export function slotsArbitrary(): fc.Arbitrary<readonly SlotAssignment[]> {
   return fc
     .tuple(fc.constantFrom(1, 2, 4, 16, 64), fc.constantFrom(slotArbitrary, markedSlotArbitrary))
@@ -102,8 +108,9 @@ export function topologyArbitrary(): fc.Arbitrary<Topology> {
       fc.constantFrom([], ["http://m0:9230"]),
       fc.constantFrom({}, { maxClients: "5" }, { maxClients: "6", fsync: "no" }),
       leasesArbitrary(),
+      externalArbitrary(),
     )
-    .map(([nodes, tables, epoch, managers, nodeConfig, leases]) => {
+    .map(([nodes, tables, epoch, managers, nodeConfig, leases, external]) => {
       const present = tables.filter((table) => table !== null);
       return {
         clusterId: CLUSTER,
@@ -115,6 +122,7 @@ export function topologyArbitrary(): fc.Arbitrary<Topology> {
         nodeConfig,
         featureLevel: 2,
         leases,
+        ...(external && { external }),
         managers,
       };
     });

@@ -105,7 +105,8 @@ function machineAddressOf(
 ): string | undefined {
   const hostIP = pod?.status?.hostIP;
   if (hostIP === undefined) return undefined;
-  const external = machineAddresses ? machineAddresses.get(pod?.spec?.nodeName ?? "") : [];
+  const machine = pod?.spec?.nodeName;
+  const external = machineAddresses && machine !== undefined ? machineAddresses.get(machine) : [];
   if (external === undefined && hasAddress) return undefined;
   // The Service has the address family that comes first in the cluster, like the pod's hostIP.
   return external?.find((address) => address.includes(":") === hostIP.includes(":")) ?? hostIP;

@@ -134,11 +134,12 @@ describe("planLocalCluster", () => {
 
   test("names what has no meaning on one machine", () => {
     const text = cluster(
-      "{nodes: {replicas: 1, podTemplate: {labels: {a: b}}}, manager: {replicas: 1}, service: {type: NodePort}}",
+      "{nodes: {replicas: 1, podTemplate: {labels: {a: b}}}, manager: {replicas: 1}, service: {type: NodePort, announce: {type: NodePort}}}",
     );
     expect(plan(text).notices.map((notice) => notice.split(" ")[0])).toEqual([
       "spec.nodes.podTemplate",
       "spec.service.type",
+      "spec.service.announce",
     ]);
   });
 

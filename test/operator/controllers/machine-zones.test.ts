@@ -8,13 +8,14 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 /** @param nodes a zone, or the HTTP status of a refusal, by the name of a Node. */
 function setUp(nodes: Record<string, string | number>, maxFeatureLevel = 3) {
   const asked: string[] = [];
+  const addresses = ["InternalIP", "ExternalIP", "Hostname"].map((type) => ({ type, address: `the ${type}` }));
   const get = async (_resource: unknown, { name }: { readonly name: string }) => {
     asked.push(name);
     const zone = nodes[name];
     if (typeof zone === "number") throw new ApiError("refused", { status: zone, reason: "" });
     return zone === undefined
       ? undefined
-      : { metadata: { labels: zone ? { "topology.kubernetes.io/zone": zone } : {} } };
+      : { metadata: { labels: zone ? { "topology.kubernetes.io/zone": zone } : {} }, status: { addresses } };
   };
   const clock = new VirtualClock();
   const reader = new MachineZoneReader({ client: { get }, clock, logger: silentLogger } as MachineZoneDeps);
@@ -27,7 +28,7 @@ function setUp(nodes: Record<string, string | number>, maxFeatureLevel = 3) {
       nodes: [{ state: "active", machine: "old" }, { state: "retired", machine: "unused" }, { state: "active" }],
     },
   } as unknown as ClusterObservation;
-  return { asked, clock, read: () => reader.read(observation, new AbortController().signal) };
+  return { asked, clock, reader, read: () => reader.read(observation, new AbortController().signal) };
 }
 
 test.each([
@@ -53,4 +54,14 @@ test("answers and refusals are reused, and a new right is noticed", async () => 
 test("managers of 0.2.0, which would drop the zones, get none", async () => {
   const { asked, read } = setUp({ old: "a" }, 2);
   expect([await read(), asked]).toEqual([undefined, []]);
+});
+
+test.each([
+  ["a", ["the ExternalIP"]],
+  [403, []],
+  [500, undefined],
+])("the external addresses of a Node that answers %s", async (answer, addresses) => {
+  const { reader, read } = setUp({ new: answer });
+  await read();
+  expect(reader.externalAddresses().get("new")).toEqual(addresses);
 });

@@ -132,3 +132,11 @@ test("a restore presents its client certificate", () => {
   expect(podOf(job).volumes.map(({ secret }) => secret?.secretName)).toContain("restorer");
   expect(argsOf(jobOf({}, S3, { tls }))).not.toContain("--target-cert-file");
 });
+
+test.each([
+  ["ClusterIP", "demo.team.svc"],
+  ["LoadBalancer", "demo-nodes.team.svc"],
+])("a restore uses a Service that tells internal addresses, if the cluster's own is a %s", (type, host) => {
+  const job = jobOf({ backup: S3, service: { type, announce: { type: "NodePort" } } }, {});
+  expect(argsOf(job)).toContain(`@${host}.cluster.local:6379 `);
+});

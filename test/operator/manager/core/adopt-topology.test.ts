@@ -240,3 +240,10 @@ describe("what a node knows and the metadata do not", () => {
     expect(adopt(state, toTopology(restored, []))).toBe(state);
   });
 });
+
+test("metadata from an old copy take over the nodes' external addresses", () => {
+  const copy = plan(withLevel(clusterWith([""]), 3));
+  const external = { port: 9224, addresses: { n: { host: "lb", port: 6379 } } };
+  const found = { ...toTopology(copy, []), epoch: copy.epoch + 1, external };
+  expect(toTopology(adopt(elected(copy, 1), found), []).external).toEqual(external);
+});

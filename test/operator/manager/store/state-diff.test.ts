@@ -193,3 +193,18 @@ describe("changes appended to an assignment", () => {
     expect(changeKeys(changing(placed(256, 1), [[7, 1]]))).toEqual([]);
   });
 });
+
+test.each([2, 3])("external addresses make epochs only from feature level 3 on: level %i", (level) => {
+  const at = (port: number) => ({ port: 9224, addresses: { n: { host: "lb", port } } });
+  let { current } = replay([withLevel(clusterWith([""]), level)]);
+  for (const external of [at(1), at(2), undefined]) {
+    const { desired } = current.settings;
+    const put = desired && putCluster(current, { ...desired, spec: { ...desired.spec, external } });
+    const next = put?.ok ? diffStates(current, put.state, keys).at(-1)?.state : undefined;
+    if (next === undefined) throw new Error("nothing was stored");
+    expect(next.epoch - current.epoch).toBe(level - 2);
+    expect(toTopology(next, []).external).toEqual(level === 3 ? external : undefined);
+    expect(next.settings.configEpoch).toBe(level === 3 ? next.epoch : current.settings.configEpoch);
+    current = next;
+  }
+});

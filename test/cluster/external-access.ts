@@ -1,0 +1,60 @@
+/** A cluster client on the machines of the test cluster, outside all pods, that follows node ports. */
+
+import { expect } from "vitest";
+import type { Cluster } from "../kube/cluster.ts";
+import type { StageNamespace } from "../kube/stage-namespace.ts";
+
+interface ExternalAddress {
+  readonly node: string;
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Prints the values of the keys, and the masters that the client has used. */
+const CLIENT = `
+  const [module, host, port, ...keys] = process.argv.slice(1);
+  const client = new (require(module).Cluster)([{ host, port: Number(port) }], { clusterRetryStrategy: () => null });
+  Promise.all(keys.map((key) => client.get(key))).then((values) => {
+    const used = client.nodes("master").filter(({ status }) => status === "ready");
+    console.log(JSON.stringify({ values, masters: used.map(({ options }) => options.host + ":" + options.port).sort() }));
+    client.disconnect();
+  });`;
+
+/**
+ * The cluster `demo` must have three nodes, which all lead slots of its table `default`. It is left as it was.
+ * @param keys each holds `value of KEY`.
+ */
+export async function followNodePorts(cluster: Cluster, place: StageNamespace, keys: readonly string[]): Promise<void> {
+  const route = (clientRouting: string) =>
+    place.kubectl(["patch", "pikatable/default", "--type=merge", "-p", JSON.stringify({ spec: { clientRouting } })]);
+  const listPods = async () => (await place.pods("node")).map(({ metadata }) => metadata.uid);
+  const pods = await listPods();
+  await route("Redirect");
+  await place.edit("demo", { service: { announce: { type: "NodePort" } } });
+  await place.ready("demo", ["default"]);
+  const { externalAddresses = [] } = (await place.status("demo")) as { externalAddresses?: ExternalAddress[] };
+  const addresses = externalAddresses.map(({ host, port }) => `${host}:${port}`).sort();
+  expect(addresses).toEqual(Array(3).fill(expect.stringMatching(/^[\d.]+:3\d{4}$/)));
+
+  const redis = ({ host, port }: ExternalAddress, ...args: readonly string[]) =>
+    cluster.tree.run(["timeout", "10", "redis-cli", "-h", host, "-p", `${port}`, ...args]);
+  for (const address of externalAddresses) {
+    // kube-proxy may be later than the operator.
+    const lines = await place.wait(`the node port of ${address.node}`, () => redis(address, "cluster", "nodes"));
+    expect(lines).toMatch(new RegExp(` ${address.host}:${address.port}@\\d+ myself`));
+  }
+  const [seed] = externalAddresses as [ExternalAddress];
+  const ioredis = new URL(import.meta.resolve("ioredis")).pathname;
+  const printed = await cluster.tree.run([process.execPath, "-e", CLIENT, ioredis, seed.host, `${seed.port}`, ...keys]);
+  expect(JSON.parse(printed)).toEqual({ values: keys.map((key) => `value of ${key}`), masters: addresses });
+  const replies = await Promise.all(keys.slice(0, 12).map((key) => redis(seed, "get", key)));
+  const targets = replies.flatMap((reply) => /^MOVED \d+ (\S+)/.exec(reply)?.[1] ?? []);
+  expect(targets.length).toBeGreaterThan(0);
+  expect(addresses).toEqual(expect.arrayContaining(targets));
+  expect((await place.redis("demo", "cluster", "nodes")).match(/\.svc\.cluster\.local:6379@/g)).toHaveLength(3);
+
+  await route("Forward");
+  await place.edit("demo", { service: { announce: null } });
+  await place.ready("demo", ["default"]);
+  expect(await listPods()).toEqual(pods);
+}
