@@ -127,19 +127,23 @@ export class Metrics {
     return (await this.#registry.metrics()) + (await finishInTurns(this.#formatFamilies()));
   }
 
+  /** Each step joins its own lines. Appending them to one string would leave all the copying to the last step. */
   *#formatFamilies(): Steps<string> {
-    let text = "";
-    let pauseAt = STEP_CHARACTERS;
+    const chunks: string[] = [];
+    const pending: string[] = [];
+    let length = 0;
     for (const [{ name, help, kind }, lines] of this.#families) {
-      text += `\n# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`;
+      pending.push(`\n# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`);
       for (const line of lines()) {
-        text += line;
-        if (text.length < pauseAt) continue;
-        pauseAt = text.length + STEP_CHARACTERS;
+        pending.push(line);
+        length += line.length;
+        if (length < STEP_CHARACTERS) continue;
+        chunks.push(pending.splice(0).join(""));
+        length = 0;
         yield;
       }
     }
-    return text;
+    return [...chunks, ...pending].join("");
   }
 
   #addFamily(metric: DescribedMetric, lines: () => Iterable<string>): void {

@@ -62,12 +62,11 @@ const START_DEADLINE_MS = 120_000;
 export interface ClusterNode {
   readonly name: string;
   readonly port: number;
-  readonly httpPort: number;
   readonly pid: number;
 }
 
 interface ClusterFile {
-  readonly nodes: readonly { readonly name: string; readonly clientPort: number; readonly httpPort: number }[];
+  readonly nodes: readonly { readonly name: string; readonly clientPort: number }[];
   readonly children: readonly { readonly name: string; readonly pid: number }[];
 }
 
@@ -87,10 +86,9 @@ export class BenchCluster {
     await this.#pika("up", "-f", manifest, "-d", "--port-base", `${portBase}`);
     const file = JSON.parse(readFileSync(join(this.#directory, "data/bench/cluster.json"), "utf8")) as ClusterFile;
     this.managerPid = file.children.find(({ name }) => name.startsWith("manager"))?.pid ?? Number.NaN;
-    this.nodes = file.nodes.map(({ name, clientPort, httpPort }, index) => ({
+    this.nodes = file.nodes.map(({ name, clientPort }, index) => ({
       name,
       port: clientPort,
-      httpPort,
       pid: file.children.find((child) => child.name === `node-${index}`)?.pid ?? Number.NaN,
     }));
   }
