@@ -57,7 +57,9 @@ describe.runIf(canRun("the installed program", lacks))("installed", () => {
     // With npm on Node 20, the install script puts RocksDB into the package's own node_modules.
     const installed = readdirSync(join(home, "node_modules/pika-cluster")).filter((file) => file !== "node_modules");
     expect(installed.toSorted()).toEqual(["LICENSE", "README.md", "bin", "dist", "examples", "package.json"]);
-    expect(readdirSync(join(home, "node_modules/pika-cluster/dist")).toSorted()).toEqual(["bin", "package.json"]);
+    const dist = join(home, "node_modules/pika-cluster/dist");
+    expect(readdirSync(dist).toSorted()).toEqual(["bin", "console", "package.json"]);
+    expect(readdirSync(join(dist, "console"))).toEqual(expect.arrayContaining(["app.js", "licenses.txt"]));
 
     copyFileSync(join(ROOT, "examples/quickstart.yaml"), join(home, "quickstart.yaml"));
     const portBase = await findPortBase(3);

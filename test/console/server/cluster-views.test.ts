@@ -1,0 +1,206 @@
+/** The console's views and actions, with a real manager and nodes that only send heartbeats. */
+
+import { afterEach, expect, test, vi } from "vitest";
+import type { EventsView, Manifest, Overview, TableView } from "../../../console/api/views.ts";
+import type { ConsoleOptions } from "../../../console/server/run-console.ts";
+import type { ClusterSpec, NodeLoad } from "../../../node/meta/manager-api.ts";
+import { Playground, putTableRequest, SECRET, waitForLeader } from "../../support/managers.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import { ConsoleClient, ON_KUBERNETES, serveConsole } from "./served-console.ts";
+
+const PASSWORD_HASH = "ab".repeat(32);
+const MANUAL = { rebalance: "Manual", maxConcurrentMoves: 2, bandwidthMiBps: 50 } as const;
+
+const playground = new Playground();
+afterEach(() => playground.stop());
+
+async function start(options: Partial<ConsoleOptions> = {}, spec: Partial<ClusterSpec> = {}) {
+  const store = await playground.embedded();
+  const { manager } = await playground.manager(store);
+  await waitForLeader([manager]);
+  const managers = playground.client([manager]);
+  const loads = new Map<string, Partial<NodeLoad>>();
+  const join = (name: string, zone = "") =>
+    playground.node([manager.url], { name, zone, holdsCopies: () => true, load: () => loads.get(name) ?? {} });
+  const cluster = { nodes: 3, adminPasswordHashes: [PASSWORD_HASH], placement: MANUAL, ...spec };
+  await managers.putCluster({ owner: "test", generation: 1, spec: cluster });
+  const nodes = [await join("n0"), await join("n1"), await join("n2")];
+  await managers.putTable("orders", putTableRequest({ slots: 16, replicas: 2, passwordHashes: [PASSWORD_HASH] }));
+  await waitFor(async () => {
+    const { isReady, moves, featureLevel } = await managers.status();
+    return isReady && moves !== undefined && featureLevel === 3;
+  });
+  const served = await serveConsole(managers, options);
+  playground.defer(served.stop);
+  return { ...served, manager, store, managers, nodes, loads, join };
+}
+
+test("the views show a healthy cluster, and no secret", async () => {
+  const { client } = await start();
+  const overview = await client.ask<Overview>("/api/overview");
+  expect(overview).toMatchObject({
+    health: { level: "ok", sentence: "The cluster is healthy: 3 nodes ready, and 1 table in service." },
+    outage: null,
+    problems: [],
+    managers: [{ isLeader: true }],
+    nodes: ["n0", "n1", "n2"].map((name) => ({ name, condition: "ready" })),
+    tables: [{ name: "orders", state: "ready", slots: 16, replicas: 2 }],
+  });
+  const table = await client.until<TableView>(({ slots }) => slots, "/api/tables/orders");
+  expect(table.slots?.state).toEqual(Array(16).fill("ok"));
+  const ledBy = (name: string) => table.slots?.leader.filter((index) => table.slots?.nodes[index] === name).length;
+  expect(overview.nodes.map(({ name }) => ledBy(name))).toEqual(overview.nodes.map(({ leads }) => leads));
+  const events = await client.until<EventsView>((view) => view.events.length > 0, "/api/events");
+  expect(events.events.map(({ kind }) => kind)).toContain("node");
+  const all = JSON.stringify([overview, table, events, await client.preview({ kind: "drain", node: "n0" })]);
+  for (const secret of [PASSWORD_HASH, SECRET, "secretIds", "hashSeed"]) expect(all).not.toContain(secret);
+});
+
+test("tabs share one poll, and nothing is asked before a tab asks", async () => {
+  const { client, managers } = await start();
+  const asked = [vi.spyOn(managers, "tables"), vi.spyOn(managers, "live")];
+  await client.call("/");
+  for (const spy of asked) expect(spy).not.toHaveBeenCalled();
+  // The answers are held until all tabs have asked.
+  const { promise: gate, resolve: open } = Promise.withResolvers<void>();
+  const tables = await playground.client([{ url: (await managers.status()).leader.url }]).tables();
+  vi.spyOn(managers, "tables").mockImplementation(() => gate.then(() => tables));
+  const views = await Promise.all(Array.from({ length: 10 }, () => client.ask<Overview>("/api/overview")));
+  expect(managers.tables).toHaveBeenCalledTimes(1);
+  expect(views.map(({ outage }) => outage?.reason)).toEqual(Array(10).fill("The managers have not answered yet."));
+  open();
+  await client.until(({ outage }) => outage === null);
+});
+
+test("a full disk names its node and largest table, and a silent node the slots that it leads", async () => {
+  const { client, managers, loads, nodes } = await start({ target: ON_KUBERNETES });
+  const { id } = await managers.table("orders");
+  loads.set("n1", { disk: { state: "Full", sizeBytes: 100, availableBytes: 0 }, tables: [[id, 5, 9000]] });
+  const full = await client.until(({ health }) => health.level === "error");
+  expect(full.health.sentence).toBe("The disk is full on n1.");
+  expect(full.problems).toMatchObject([
+    { nodes: ["n1"], tables: ["orders"], remedy: expect.stringMatching(/9\.0 kB/) },
+  ]);
+  loads.clear();
+  await nodes[2]?.agent.stop();
+  const down = await client.until(({ problems }) => problems.some(({ title }) => title === "n2 is down"));
+  expect(down.problems.find(({ title }) => title === "n2 is down")?.remedy).toContain("`kubectl pika logs -n shop`");
+  expect(down.nodes[2]).toMatchObject({ condition: "down", memoryBytes: null });
+  const table = await client.until<TableView>(({ slots }) => slots?.state.includes("degraded"), "/api/tables/orders");
+  expect(table.problems.map(({ title }) => title)).toContain("n2 is down");
+  const { blockers, confirmation } = await client.preview({ kind: "handOver", node: "n2" });
+  expect([blockers, confirmation]).toEqual([[expect.stringContaining("`kubectl pika failover n2 -n shop`")], null]);
+});
+
+test("managers that are down are a state of every view, which ends when they are back", async () => {
+  const { client, manager, store, managers } = await start();
+  await client.until(({ outage }) => outage === null);
+  const { url } = manager;
+  await manager.stop();
+  const view = await client.until(({ outage }) => outage);
+  expect(view).toMatchObject({ health: { level: "unknown" }, tables: [{ name: "orders" }] });
+  expect(view.outage).toMatchObject({ reason: expect.stringContaining(url), lastAnswerMs: expect.any(Number) });
+  for (const path of ["/api/events", "/api/tables/orders"])
+    expect((await client.ask<EventsView>(path)).outage).not.toBeNull();
+  await expect(client.preview({ kind: "rebalance" })).rejects.toThrow(/^503/);
+  const late = await serveConsole(managers);
+  playground.defer(late.stop);
+  expect(await late.client.ask("/api/overview")).toMatchObject({ nodes: [], outage: { lastAnswerMs: null } });
+  expect((await late.client.call("/api/tables/orders")).status).toBe(503);
+  await playground.manager(store, { port: Number(new URL(url).port) });
+  await client.until(({ outage, health }) => outage === null && health.level === "ok");
+});
+
+test("a wrong cluster secret does not end the page's session", async () => {
+  const { manager } = await start();
+  const { client, stop } = await serveConsole(playground.client([manager], { secret: "an old secret" }));
+  playground.defer(stop);
+  expect((await client.ask<Overview>("/api/overview")).outage?.remedy).toContain("secret");
+  await expect(client.preview({ kind: "rebalance" })).rejects.toThrow(/^409.*Refused/);
+});
+
+test("a drain changes nothing until it is confirmed, once, by the session that saw it", async () => {
+  const { client, managers, newToken, printed } = await start();
+  const action = { kind: "drain", node: "n0" } as const;
+  const preview = await client.preview(action);
+  expect(preview).toMatchObject({
+    command: "pika drain n0",
+    blockers: [],
+    manifest: { yaml: expect.stringContaining("replicas: 2") },
+  });
+  expect(preview.steps.join("\n")).toMatch(/^n0 → n\d: \d+ replicas of orders[\s\S]*n0 goes from \d+ to 0 replicas/);
+  const other = new ConsoleClient(client.port);
+  await other.logIn(await newToken());
+  await expect(other.confirm(await client.preview(action))).rejects.toThrow("PreviewExpired");
+  expect((await managers.node("n0")).state).toBe("active");
+
+  expect(await client.confirm(preview)).toEqual({ message: "n0 is draining." });
+  expect(printed()).toContain("n0 is draining.");
+  await expect(client.confirm(preview)).rejects.toThrow("PreviewExpired");
+  const moving = await client.until(({ moves }) => moves?.moves.some(({ stage }) => stage === "copying"));
+  expect(moving.problems).toContainEqual(expect.objectContaining({ action: { kind: "undoDrain", node: "n0" } }));
+  await client.until<TableView>(({ slots }) => slots?.state.includes("moving"), "/api/tables/orders");
+
+  // Two replicas need two nodes.
+  const hopeless = await client.preview({ kind: "drain", node: "n1" });
+  expect([...hopeless.blockers, ...hopeless.warnings].join()).toContain("add nodes");
+  await client.confirm(await client.preview({ kind: "undoDrain", node: "n0" }));
+  expect((await managers.node("n0")).state).toBe("active");
+});
+
+test("a confirmation is refused once the action would do what its preview did not show", async () => {
+  const { client, managers, join } = await start();
+  const drain = await client.preview({ kind: "drain", node: "n0" });
+  await join("n3");
+  await waitFor(async () => (await client.preview({ kind: "drain", node: "n0" })).steps.join().includes("→ n3"));
+  await expect(client.confirm(drain)).rejects.toThrow("PreviewOutdated");
+  expect((await managers.node("n0")).state).toBe("active");
+
+  const handOver = await client.preview({ kind: "handOver", node: "n1" });
+  await managers.handOver("n1", { isRelieved: true });
+  await expect(client.confirm(handOver)).rejects.toThrow("PreviewOutdated");
+});
+
+test("a rebalance starts the moves of its preview, and a cancellation ends them", async () => {
+  const { client, managers, join } = await start();
+  for (const kind of ["rebalance", "cancelMoves"] as const)
+    expect(await client.preview({ kind })).toMatchObject({ confirmation: null, blockers: [expect.any(String)] });
+  await join("n3");
+  await client.until(({ problems }) => problems.some(({ action }) => action?.kind === "rebalance"));
+  const preview = await waitFor(async () => {
+    const offered = await client.preview({ kind: "rebalance" });
+    return offered.confirmation === null ? undefined : offered;
+  });
+  expect(preview.steps.at(-1)).toMatch(/^n3 goes from 0 to 8 replicas/);
+  expect((await client.confirm(preview)).message).toBe("The rebalance has started, with 8 moves.");
+  await waitFor(async () => (await managers.status()).moves?.running);
+  expect((await client.confirm(await client.preview({ kind: "cancelMoves" }))).message).toBe("8 moves cancelled.");
+  await client.until(({ problems }) => problems.some(({ title }) => title === "Moves are cancelled"));
+});
+
+test("a backup is requested under a free name, and offered as a PikaBackup", async () => {
+  const { client, managers } = await start({ target: ON_KUBERNETES }, { backup: {} });
+  await client.until(({ backup }) => backup);
+  const action = { kind: "backUp", name: "before-upgrade", tables: ["orders"] } as const;
+  const preview = await client.preview(action);
+  expect(preview.command).toBe("kubectl pika backup create before-upgrade --table orders -n shop");
+  expect(preview.manifest?.yaml).toContain("kind: PikaBackup");
+  await client.confirm(preview);
+  expect((await managers.backups()).backups).toMatchObject([{ name: "before-upgrade", tables: ["orders"] }]);
+  expect((await client.ask<Overview>("/api/overview")).backup?.named).toMatchObject([{ state: "pending" }]);
+  expect((await client.preview(action)).blockers).toEqual([expect.stringContaining("exists already")]);
+  expect((await client.preview({ ...action, name: "b", tables: ["x"] })).blockers).toEqual([
+    expect.stringContaining("x"),
+  ]);
+});
+
+test("a read-only console previews and writes YAML, and confirms nothing", async () => {
+  const findResource = async (table: string) => ({ name: `${table}-v2`, namespace: "team" });
+  const { client } = await start({ isReadOnly: true, target: { ...ON_KUBERNETES, findResource } });
+  const preview = await client.preview({ kind: "drain", node: "n0" });
+  expect(preview).toMatchObject({ blockers: [], confirmation: null, command: "kubectl pika drain n0 -n shop" });
+  await expect(client.confirm({ ...preview, confirmation: "any" })).rejects.toThrow(/^403.*ReadOnly/);
+  const { yaml } = await client.ask<Manifest>("/api/manifest", { kind: "replicas", table: "orders", replicas: 3 });
+  expect(yaml).toContain("name: orders-v2\n  namespace: team\nspec:\n  replicas: 3\n");
+  await expect(client.preview({ kind: "drain", node: "n9" })).rejects.toThrow(/^404.*there is no node n9/);
+});

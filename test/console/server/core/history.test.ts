@@ -1,0 +1,45 @@
+/** The figures behind the charts. */
+
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { HistoryBook, MAX_SAMPLES } from "../../../../console/server/core/history.ts";
+import { budget } from "../../../support/random-budget.ts";
+import { snapshotOf, tableReply } from "./snapshots.ts";
+
+test("a time without a tab is a gap, and a table has no figures from before it existed", () => {
+  const book = new HistoryBook();
+  const later = snapshotOf({ tables: [tableReply(7), tableReply(1)] });
+  book.add(snapshotOf(), 1000);
+  book.add(snapshotOf(), 1100);
+  book.add(later, 60_000);
+  expect(book.read()).toMatchObject({
+    timesMs: [1000, 2000, 60_000],
+    opsPerSecond: [15, null, 15],
+    memoryBytes: [300, null, 300],
+    p99Ms: [null, null, null],
+  });
+  expect(book.read(tableReply(1).id).diskBytes).toEqual([1, null, 1]);
+  expect(book.read(tableReply(7).id).diskBytes).toEqual([null, null, 7]);
+});
+
+test("it keeps the newest samples", () => {
+  const book = new HistoryBook();
+  for (let i = 1; i <= 2 * MAX_SAMPLES; i++) book.add(snapshotOf(), 900 * i);
+  const { timesMs } = book.read();
+  expect([timesMs.length, timesMs.at(-1)]).toEqual([MAX_SAMPLES, 1800 * MAX_SAMPLES]);
+});
+
+test("times ascend and columns have one length, however the clock jumps", () => {
+  const property = fc.property(fc.array(fc.integer({ min: -20_000, max: 40_000 }), { maxLength: 40 }), (steps) => {
+    const book = new HistoryBook();
+    let nowMs = 1_000_000;
+    for (const step of steps) {
+      nowMs += step;
+      book.add(snapshotOf(), nowMs);
+    }
+    const history = book.read();
+    expect(history.timesMs).toEqual([...new Set(history.timesMs)].sort((a, b) => a - b));
+    for (const column of Object.values(history)) expect(column).toHaveLength(history.timesMs.length);
+  });
+  fc.assert(property, { numRuns: budget(50) });
+});

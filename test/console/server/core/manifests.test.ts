@@ -1,0 +1,53 @@
+/** The YAML to copy. */
+
+import { expect, test } from "vitest";
+import { parse } from "yaml";
+import {
+  type TableChange,
+  writeBackup,
+  writeNodeCount,
+  writeTableChange,
+} from "../../../../console/server/core/manifests.ts";
+import type { TableSpec } from "../../../../node/meta/manager-api.ts";
+import { pikaBackup } from "../../../../operator/api/v1alpha1/pika-backup.ts";
+import { tableSpec } from "../../../support/cluster-states.ts";
+import { LOCAL, ON_KUBERNETES } from "../served-console.ts";
+import { tableReply } from "./snapshots.ts";
+
+const change = (wish: TableChange, spec: Partial<TableSpec> = {}) =>
+  writeTableChange(wish, { table: tableReply(1, { spec: tableSpec(spec) }), resource: { name: "t1" } }, LOCAL);
+
+test("a PikaBackup is a whole resource, whose names stay strings in the YAML of Kubernetes", () => {
+  const { yaml } = writeBackup("2026-01-01", ["no", "on"], ON_KUBERNETES);
+  expect(pikaBackup.parse(parse(yaml, { version: "1.1" }))).toMatchObject({
+    metadata: { name: "2026-01-01", namespace: "shop" },
+    spec: { clusterRef: { name: "demo" }, tables: ["no", "on"] },
+  });
+  expect(yaml).toMatch(/^apiVersion/);
+});
+
+test("a change has only its own fields, and warns against applying it alone", () => {
+  const { yaml, advice } = change(
+    { kind: "quota", table: "t1", evictionPolicy: "allkeys-lru" },
+    { quota: { maxBytes: 5 } },
+  );
+  expect(parse(yaml).spec).toEqual({ quota: { evictionPolicy: "allkeys-lru" } });
+  expect(yaml).toMatch(/^# Merge/);
+  expect(advice).toContain("`pika apply -f FILE`");
+  expect(parse(writeNodeCount(5, ON_KUBERNETES).yaml)).toEqual({
+    apiVersion: "pika.io/v1alpha1",
+    kind: "PikaCluster",
+    metadata: { name: "demo", namespace: "shop" },
+    spec: { nodes: { replicas: 5 } },
+  });
+});
+
+test("what the resource would refuse is refused here", () => {
+  const [replicas, quota] = [{ kind: "replicas", table: "t1" } as const, { kind: "quota", table: "t1" } as const];
+  expect(() => writeNodeCount(0, LOCAL)).toThrow("spec.nodes.replicas");
+  expect(() => change({ ...replicas, replicas: 2 }, { consistency: "Consistent" })).toThrow("at least 3");
+  expect(() => change({ ...replicas, replicas: 1 }, { minInSyncReplicas: 1 })).toThrow("minInSyncReplicas");
+  expect(() => change({ ...quota, maxBytes: "1\nkind: Pod" })).toThrow("such as 10Gi");
+  expect(() => change({ ...quota, evictionPolicy: "allkeys-lru" })).toThrow("maxBytes");
+  expect(() => change(quota)).toThrow("at least one");
+});

@@ -1,0 +1,140 @@
+/** The console's server as the built program runs it, against real nodes of this version and of 0.2.0. */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { Redis } from "ioredis";
+import { expect, onTestFinished, test } from "vitest";
+import type { EventsView, TableView } from "../../console/api/views.ts";
+import { ConsoleClient, findLinks } from "../console/server/served-console.ts";
+import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
+import { BUILT_START } from "../support/built-program.ts";
+import { freePort } from "../support/free-port.ts";
+import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { PikaProcess } from "../support/pika-process.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const RELEASE = "40b0731";
+const TABLE = "/api/tables/default";
+
+const MANIFEST = `
+apiVersion: pika.io/v1alpha1
+kind: PikaCluster
+metadata: {name: demo}
+spec: {nodes: {replicas: 2}}
+---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: {name: default}
+spec: {clusterRef: {name: demo}, slots: 8, replicas: 2}
+`;
+
+/** @param program the cluster's. The console is always this version. */
+async function start(program?: string) {
+  const cluster = await LocalClusterProcess.create("demo", 2);
+  if (program !== undefined) cluster.program = program;
+  onTestFinished(() => cluster.remove());
+  expect(await cluster.up(cluster.write("demo.yaml", MANIFEST))).toMatchObject({ code: 0 });
+  const served = new PikaProcess(["console", "--data-dir", cluster.dataDir]);
+  onTestFinished(async () => void (await served.stop()));
+  await served.says("#token=");
+  const { port, token } = await waitFor(() => findLinks(served.output)[0]);
+  const client = new ConsoleClient(port);
+  await client.logIn(token);
+  await client.until(({ health, moves }) => health.level === "ok" && moves);
+  return { cluster, served, client };
+}
+
+async function handOverAndBack(client: ConsoleClient, node: string): Promise<void> {
+  await client.confirm(await client.preview({ kind: "handOver", node }));
+  await client.until(({ nodes }) => nodes.some(({ name, leads }) => name === node && leads === 0));
+  await client.confirm(await client.preview({ kind: "undoHandOver", node }));
+  await client.until(({ nodes }) => nodes.every(({ areLeadersEvicted }) => !areLeadersEvicted));
+}
+
+test("it serves the built page, shows binary keys as text, and hands over", async () => {
+  const { cluster, served, client } = await start();
+  expect((await client.call("/")).text).toContain("/app.js");
+  expect((await client.call("/licenses.txt")).text).toMatch(/== preact [\s\S]*MIT[\s\S]*== uplot /);
+  const redis = new Redis({ host: "127.0.0.1", port: cluster.clientPort(0) });
+  onTestFinished(() => redis.disconnect());
+  const key = Buffer.from("<b>\xff\x00\n", "latin1");
+  await redis.config("SET", "slowlog-log-slower-than", "0");
+  await redis.set(key, "v".repeat(100_000));
+  const view = await waitFor(async () => {
+    await Promise.all(Array.from({ length: 300 }, () => redis.strlen(key)));
+    const seen = await client.ask<TableView>(TABLE);
+    const lists = [seen.hotKeys, seen.largeKeys, seen.slowCommands, seen.history.p99Ms.filter((ms) => ms !== null)];
+    return lists.every((list) => list?.length) ? seen : undefined;
+  });
+  const escaped = String.raw`<b>\xff\x00\n`;
+  expect([view.hotKeys?.[0]?.key, view.largeKeys?.[0]?.key]).toEqual([escaped, escaped]);
+  expect(view.slowCommands?.map(({ args }) => args[1])).toContain(escaped);
+
+  const [first, second] = view.nodes.map(({ name }) => name);
+  expect((await client.preview({ kind: "handOver", node: first ?? "" })).steps).toEqual([
+    `${first} → ${second}: 4 leaders`,
+  ]);
+  await handOverAndBack(client, first ?? "");
+  await client.until<EventsView>(({ events }) => events.some(({ kind }) => kind === "failover"), "/api/events");
+  expect(await served.stop()).toBe(0);
+});
+
+test.runIf(hasCommit(RELEASE, "the console with 0.2.0"))("it works with 0.2.0, and says what is missing", async () => {
+  const old = new ProgramCopy(RELEASE);
+  onTestFinished(() => old.remove());
+  const { client } = await start(old.program);
+  const view = await client.until<TableView>(({ slots }) => slots, TABLE);
+  expect(view).toMatchObject({ slots: { state: Array(8).fill("ok"), bytes: null }, hotKeys: null, slowCommands: null });
+  expect(view.limitations).toEqual([
+    expect.stringMatching(/^Not shown: latency.*hot and large keys.*before 0\.3\.0\.$/),
+  ]);
+  expect((await client.ask<EventsView>("/api/events")).limitations.join()).toContain("events");
+  const node = view.nodes[0]?.name ?? "";
+  expect((await client.preview({ kind: "drain", node })).warnings).toEqual([expect.stringContaining("0.3.0")]);
+  await handOverAndBack(client, node);
+});
+
+const PRINT_MODULES = `data:text/javascript,import { registerHooks } from "node:module"; import { writeSync } from "node:fs";
+registerHooks({ load(url, context, next) { writeSync(1, "\\nloaded " + url + "\\n"); return next(url, context); } });`;
+
+/** Runs the built program until it prints `mark`, and returns those of its modules that belong to the console. */
+async function listConsoleModules(args: readonly string[], mark: string): Promise<string[]> {
+  const child = spawn(process.execPath, ["--import", PRINT_MODULES, BUILT_START, ...args]);
+  const gone = once(child, "close");
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on("data", (chunk: Buffer) => {
+      output += chunk;
+    });
+  }
+  await waitFor(() => output.includes(mark), { what: mark }).finally(() => child.kill("SIGKILL"));
+  await gone;
+  const paths = [...output.matchAll(/^loaded (file:.*)$/gm)].map(([, url = ""]) => fileURLToPath(url));
+  return paths.filter((path) =>
+    path.includes("/dist/bin/")
+      ? existsSync(`${path}.map`) && readFileSync(`${path}.map`, "utf8").includes("/console/")
+      : /node_modules\/@?(hono|preact|uplot|rolldown)\//.test(path),
+  );
+}
+
+test("nodes and managers load none of it", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "pika-console-"));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const secret = ["--secret-file", join(directory, "secret")];
+  writeFileSync(join(directory, "secret"), "5e".repeat(32));
+  const port = await freePort();
+  const placeOf = (name: string) => ["--host", "127.0.0.1", "--data-dir", join(directory, name)];
+  const node = ["node", ...placeOf("node"), "--port", `${await freePort()}`, "--http-port", `${await freePort()}`];
+  expect(await listConsoleModules(node, "node ready")).toEqual([]);
+  const manager = ["manager", ...placeOf("manager"), "--port", `${port}`, ...secret];
+  expect(await listConsoleModules(manager, "manager listens")).toEqual([]);
+  const own = await listConsoleModules(["console", "--manager", `http://127.0.0.1:${port}`, ...secret], "#token=");
+  expect(own).toEqual(
+    expect.arrayContaining([expect.stringContaining("/dist/bin/"), expect.stringContaining("/hono/")]),
+  );
+  expect(own.join()).not.toMatch(/rolldown|preact/);
+});
