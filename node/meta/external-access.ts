@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { hostSchema, MAX_NODES, nodeNameSchema, portSchema } from "./schemas.ts";
+import type { TopologyExternal } from "./topology.ts";
 
 /** The feature level from which the topology has these addresses. An older node would store it without them. */
 export const EXTERNAL_ACCESS_LEVEL = 3;
@@ -19,7 +20,7 @@ export const externalAccessSchema = z.object({
   addresses: z
     .record(nodeNameSchema, addressSchema)
     .refine((addresses) => Object.keys(addresses).length <= MAX_NODES, `may have at most ${MAX_NODES} entries`),
-});
+}) satisfies z.ZodType<TopologyExternal>;
 export type ExternalAccess = z.infer<typeof externalAccessSchema>;
 
 export function findExternalAddress(access: ExternalAccess | undefined, name: string): ClientAddress | undefined {

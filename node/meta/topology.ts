@@ -3,7 +3,6 @@
  * Selection over it is pure and lives here; I/O only feeds it. Persisted and sent as docs/formats/metadata.md says.
  */
 
-import type { ExternalAccess } from "./external-access.ts";
 import type { Gaps } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
 import type { LeaseRules } from "./lease-rules.ts";
@@ -111,6 +110,12 @@ export interface TopologyHistory extends Gaps {
   readonly nextTable: number;
 }
 
+/** The port and the addresses, by node name, for clients outside the cluster's network (external-access.ts). */
+export interface TopologyExternal {
+  readonly port: number;
+  readonly addresses: Readonly<Record<string, { readonly host: string; readonly port: number }>>;
+}
+
 export interface Topology {
   readonly clusterId: ClusterId;
   /** Only grows; each change of the topology is one epoch. */
@@ -134,5 +139,5 @@ export interface Topology {
   /** Absent at feature level 1, which has no learners. */
   readonly copyLimits?: CopyLimits | undefined;
   /** Absent unless clients outside the cluster's network get addresses of their own. */
-  readonly external?: ExternalAccess | undefined;
+  readonly external?: TopologyExternal | undefined;
 }
