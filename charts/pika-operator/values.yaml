@@ -72,6 +72,7 @@ rbac:
   # installed. null: true unless watchNamespaces is set or secrets is named.
   monitoring: null
   # Adds the Pika resources to the roles view, edit and admin, and lets Service Binding controllers read PikaTables.
+  # Also creates an unbound role for users of kubectl pika.
   aggregateRoles: true
 
 # For an API server that throttles service accounts (429). Gives the operator its own priority level, and serves its Lease

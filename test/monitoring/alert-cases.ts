@@ -105,12 +105,13 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
   PikaTableErrors: {
     fires: [
       { [errors("unavailable")]: rising(10), [COMMANDS]: rising(100) },
-      { [errors("unavailable")]: rising(10), [COMMANDS]: steady(0) },
+      // One connection, whose commands each wait for a leader in vain.
+      { [errors("unavailable")]: rising(0.05), [COMMANDS]: steady(0) },
     ],
     afterMinutes: 6,
     quiet: [
       { [errors("unavailable")]: rising(1), [COMMANDS]: rising(100) },
-      { [errors("unavailable")]: rising(0.05), [COMMANDS]: steady(0) },
+      { [errors("unavailable")]: `0+1x${LAST_MINUTE}`, [COMMANDS]: steady(0) },
       // A failover.
       { [errors("unavailable")]: rising(1000, 1), [COMMANDS]: rising(100) },
       { [errors("redirect")]: rising(50), [errors("command")]: rising(50), [COMMANDS]: rising(100) },

@@ -22,17 +22,17 @@ import { hasPrometheus, type Labels, Prometheus, type Series, type Target } from
 const clock = new SystemClock();
 const DASHBOARD = JSON.parse(readFileSync(join(ROOT, DASHBOARD_FILE), "utf8")) as Dashboard;
 const PASSWORD = "for-this-test";
-const VALUE = "v".repeat(1000);
+const VALUE = "v".repeat(8000);
 const WAIT_MS = 60_000;
 /** A busy machine can raise these at any time. */
 const ABOUT_TIMING = /^Pika(TableSlow|EventLoopDelayed|CommitsSlow|EngineStalls|WritesSlowed)\b/;
 
 const TABLES = {
-  orders: { slots: 6, replicas: 2 },
-  single: { slots: 3, replicas: 1 },
-  ledger: { slots: 3, replicas: 3, consistency: "Consistent" },
-  small: { slots: 3, replicas: 2, quota: { maxBytes: "1Mi" } },
-  cache: { slots: 3, replicas: 2, quota: { maxBytes: "1Mi", evictionPolicy: "allkeys-lru", maxOpsPerSecond: 500 } },
+  orders: { slots: 8, replicas: 2 },
+  single: { slots: 8, replicas: 1 },
+  ledger: { slots: 4, replicas: 3, consistency: "Consistent" },
+  small: { slots: 4, replicas: 2, quota: { maxBytes: "1Mi" } },
+  cache: { slots: 4, replicas: 2, quota: { maxBytes: "1Mi", evictionPolicy: "allkeys-lru", maxOpsPerSecond: 20 } },
 };
 type Table = keyof typeof TABLES;
 
@@ -71,7 +71,8 @@ function hasten(group: RuleGroup): RuleGroup {
   const rules = group.rules.map((rule) => ({
     ...rule,
     expr: rule.expr.replaceAll(/\[[25]m\]/g, "[10s]"),
-    ...(rule.for && { for: "3s" }),
+    // This one is pending until the first scrape.
+    ...(rule.for && rule.alert !== "PikaOperatorAbsent" && { for: "3s" }),
   }));
   return { ...group, rules };
 }
@@ -98,8 +99,9 @@ const readAndWrite = (redis: Redis, round: number) => [
   redis.set(`key:${round % 50}`, "value"),
   redis.get(`key:${round % 100}`),
 ];
+/** A batch is twice what the cache may run in a second. */
 const fill = (redis: Redis, round: number) =>
-  Array.from({ length: 200 }, (_, i) => redis.set(`fill:${round}:${i}`, VALUE));
+  Array.from({ length: 40 }, (_, i) => redis.set(`fill:${round}:${i}`, VALUE));
 
 describe.runIf(hasPrometheus() && hasHelm() && hasControlPlane())("Prometheus on a cluster", () => {
   let cluster: LocalClusterProcess;
@@ -118,9 +120,10 @@ describe.runIf(hasPrometheus() && hasHelm() && hasControlPlane())("Prometheus on
     return alerts.map(({ labels }) => [labels.alertname, labels.table ?? labels.pod].filter(Boolean).join(" ")).sort();
   }
 
-  /** Waits until exactly these fire, apart from those about timing. */
-  async function untilFiring(...expected: string[]): Promise<void> {
-    const ask = async () => (await firing()).filter((alert) => !ABOUT_TIMING.test(alert));
+  /** Waits until exactly these fire, apart from the optional ones and those about timing. */
+  async function untilFiring(expected: readonly string[], optional: readonly string[] = []): Promise<void> {
+    const counts = (alert: string) => !ABOUT_TIMING.test(alert) && !optional.some((name) => alert.startsWith(name));
+    const ask = async () => (await firing()).filter(counts);
     await expect.poll(ask, { timeout: WAIT_MS, interval: 500 }).toEqual(expected.toSorted());
   }
 
@@ -187,7 +190,7 @@ describe.runIf(hasPrometheus() && hasHelm() && hasControlPlane())("Prometheus on
 
   test("a full table and a throttled one are named, and a cache at its limit is not", async () => {
     const stops = [load("small", fill), load("cache", fill)];
-    await untilFiring("PikaTableFull small", "PikaTableThrottled cache");
+    await untilFiring(["PikaTableFull small", "PikaTableThrottled cache"]);
     const failing = (await prometheus.now(`(${queryOf("Tables", "Failed")}) > 0`)).map(({ labels }) => labels.table);
     expect(failing).toContain("small");
     expect(failing).not.toContain("orders");
@@ -225,16 +228,15 @@ describe.runIf(hasPrometheus() && hasHelm() && hasControlPlane())("Prometheus on
     try {
       process.kill(cluster.pidOf("node-2") as number, "SIGKILL");
       const ofCluster = ["PikaNodesMissing", "PikaSlotsUnderReplicated", "PikaSlotsWithoutLeader"];
-      await untilFiring(...ofCluster, "PikaFailoverBlocked", "PikaTableErrors single");
+      // The archiver cannot read the slots either.
+      await untilFiring([...ofCluster, "PikaFailoverBlocked", "PikaTableErrors single"], ["PikaBackupFailing"]);
       expect(await shown(queryOf("Nodes down"))).toEqual([1]);
       await untilSeen(queryOf("Changes of leader", "failovers"));
     } finally {
       process.kill(supervisor, "SIGCONT");
     }
     // The node may have had writes that it never replicated.
-    const lasting = async () =>
-      (await firing()).filter((alert) => !ABOUT_TIMING.test(alert) && !/^PikaWritesLost/.test(alert));
-    await expect.poll(lasting, { timeout: WAIT_MS, interval: 500 }).toEqual([]);
+    await untilFiring([], ["PikaWritesLost"]);
   });
 
   test.each([

@@ -95,13 +95,13 @@ export class Prometheus {
     return this.#query("query", { query });
   }
 
-  /** Every second since the start. */
+  /** Every two seconds since the start. */
   history(query: string): Promise<Series[]> {
     return this.#query("query_range", {
       query,
       start: `${this.#startedSeconds}`,
       end: `${Date.now() / 1000}`,
-      step: "1",
+      step: "2",
     });
   }
 

@@ -152,7 +152,7 @@
         description: The status of the PikaTable and pika status name the cause.
         runbook_url: $RUNBOOK_BASE/docs/operations/troubleshoot.md#pikarestorefailed
     - alert: PikaTableErrors
-      expr: sum by (namespace, pika_io_cluster, table) (max without (job, service) (rate(pika_table_errors_total{reason="unavailable"}[2m]))) > 0.1 unless sum by (namespace, pika_io_cluster, table) (max without (job, service) (rate(pika_table_errors_total{reason="unavailable"}[2m]))) <= 0.05 * sum by (namespace, pika_io_cluster, table) (max without (job, service) (rate(pika_table_commands_total[2m]))) unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+      expr: sum by (namespace, pika_io_cluster, table) (max without (job, service) (rate(pika_table_errors_total{reason="unavailable"}[2m]))) > 0.02 unless sum by (namespace, pika_io_cluster, table) (max without (job, service) (rate(pika_table_errors_total{reason="unavailable"}[2m]))) <= 0.05 * sum by (namespace, pika_io_cluster, table) (max without (job, service) (rate(pika_table_commands_total[2m]))) unless on (namespace, pika_io_cluster) pika:cluster_rules:present
       for: 5m
       labels:
         severity: warning

@@ -209,7 +209,8 @@ function tableAlerts(select: Select): Alert[] {
     {
       name: "PikaTableErrors",
       // Other errors are the application's own, or have an alert of their own. Refused commands count only as errors.
-      expr: `${failed} > 0.1 unless ${failed} <= 0.05 * ${rate(TABLE, "commands_total")}`,
+      // A command waits about 10 s for a leader before it fails, so one connection gets at most 0.1 errors a second.
+      expr: `${failed} > 0.02 unless ${failed} <= 0.05 * ${rate(TABLE, "commands_total")}`,
       for: "5m",
       severity: "warning",
       summary: `{{ $value | humanize }} commands per second fail because table ${THE_TABLE} is unavailable.`,
