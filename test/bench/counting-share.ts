@@ -10,8 +10,8 @@ import { LiveNode } from "../support/live-node.ts";
 import { runRedisBenchmark } from "./redis-benchmark.ts";
 import { formatSpread, spreadOf } from "./statistics.ts";
 
-const ROUNDS = 5;
-const REQUESTS = 300_000;
+const ROUNDS = 3;
+const REQUESTS = 160_000;
 /** `countLookups` also adds to the node's own hits and misses, so the share is a little too high. */
 const COUNTING = /(command-counts\.ts|durations\.ts) |statistics\.ts countTimed$|shard-node\.ts countLookups$/;
 
@@ -27,7 +27,7 @@ function shareOfCounting({ nodes }: Profiler.Profile): number {
 const session = new Session();
 session.connect();
 await session.post("Profiler.enable");
-await session.post("Profiler.setSamplingInterval", { interval: 200 });
+await session.post("Profiler.setSamplingInterval", { interval: 1000 });
 const node = await LiveNode.start({ slots: 64, cacheBytes: 256 * 1024 * 1024, server: { slowLogMicros: 10_000 } });
 process.stdout.write("| load | % of the thread's busy time |\n|---|---|\n");
 for (const command of ["set", "get"]) {
