@@ -70,7 +70,7 @@ export async function runConsole(options: ConsoleOptions, deps: ConsoleDeps): Pr
   const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS }, getRequestListener(app.fetch));
   server.maxConnections = MAX_CONNECTIONS;
   await listen(server, options.port);
-  output.line(`The console of cluster ${name} (${place})${isReadOnly ? ", read-only," : ""} is at:`);
+  output.line(`The console of ${name} (${place})${isReadOnly ? ", read-only," : ""} is at:`);
   printLink();
   output.line("The link works once. Press Enter for a new one, and Ctrl-C to stop.");
   const lines = createInterface({ input: deps.input, terminal: false });
