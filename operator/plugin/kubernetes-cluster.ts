@@ -10,6 +10,7 @@ import { ANY_PASSWORD, chooseLogin, chooseTls, type ServedCertificate } from "..
 import type { ReportPart } from "../cli/report/report-part.ts";
 import { ManagerClient } from "../manager/api/client.ts";
 import { PORTS, secretNames } from "../resources/child-names.ts";
+import { ADMIN_KEY } from "../resources/configuration.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { listClusterNotes, type Pod, rankPods, tableNameOf } from "./cluster-objects.ts";
 import { PodLogs } from "./pod-logs.ts";
@@ -84,7 +85,7 @@ export class KubernetesCluster implements FoundCluster {
     const { link } = this;
     const [objects, pods] = await inOrder([link.listMembers("pikatables"), link.listPods("node")]);
     const tables = objects.map((object) => ({ ...object.spec, name: tableNameOf(object) }));
-    const adminRef = link.object.spec.auth?.adminSecretRef ?? { name: secretNames.admin(link.name), key: "password" };
+    const adminRef = link.object.spec.auth?.adminSecretRef ?? { name: secretNames.admin(link.name), key: ADMIN_KEY };
     const { table, user, ref } = chooseLogin(login, { tables, adminRef });
     const [password, served] = await inOrder([this.#readPassword(ref), this.#readCertificate()]);
     const tls = chooseTls(login, served);

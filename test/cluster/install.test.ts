@@ -16,6 +16,7 @@ import type { KubeObject } from "../kube/kube-api.ts";
 import type { Pod } from "../kube/network-policies.ts";
 import { Stage, SYSTEM } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
+import { definePluginCases } from "./plugin-cases.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
 const NAMESPACE = "shop";
@@ -151,6 +152,8 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     );
     expect(files.split(",")).toEqual(expect.arrayContaining(["binlog", "database"]));
   });
+
+  describe("kubectl pika", () => definePluginCases(() => ({ stage, place })));
 
   test("kubectl scale adds a node, and a table whose data go with it is deleted", async () => {
     await kubectl("scale", "pikacluster/demo", "--replicas=4");

@@ -118,7 +118,8 @@ class LogPrinter {
     const followed = new Set<LogSource>();
     const fail = (name: string, error: unknown): void => {
       if (codeOf(error) === "Forbidden") ending.abort(error);
-      else if (!signal.aborted) this.warn(name, messageOf(error));
+      // A pod that is deleted while it is followed is no fault.
+      else if (!signal.aborted && codeOf(error) !== "NotFound") this.warn(name, messageOf(error));
     };
     const followOne = async (source: LogSource): Promise<void> => {
       for await (const line of this.#read(source, { follows: true, signal })) {
@@ -137,13 +138,14 @@ class LogPrinter {
     };
     try {
       // A slow listing must not hold back the lines that have arrived.
-      let listing: Promise<void> | undefined;
+      let isListing = false;
       for (let batches = 0; ; batches++) {
-        if (batches % BATCHES_PER_LISTING === 0) {
-          listing ??= startNew()
+        if (batches % BATCHES_PER_LISTING === 0 && !isListing) {
+          isListing = true;
+          startNew()
             .catch((error: unknown) => fail("the list of processes", error))
             .finally(() => {
-              listing = undefined;
+              isListing = false;
             });
         }
         await delay(this.#deps.clock, BATCH_MS, signal);

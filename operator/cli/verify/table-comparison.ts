@@ -83,7 +83,8 @@ export class TableComparison {
     if (earlier !== undefined && table?.id !== earlier.table.id) {
       throw new OperatingError("NotFound", `table ${name} was deleted during the run`);
     }
-    if (table === undefined) throw new OperatingError("NotFound", `there is no table ${name}; pika status lists them`);
+    if (table === undefined)
+      throw new OperatingError("NotFound", `there is no table ${name}; \`pika status\` lists them`);
     return { topology, table, nodes, readMs: this.#deps.clock.monotonicMs() };
   }
 

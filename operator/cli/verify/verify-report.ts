@@ -45,7 +45,7 @@ export function printReport({ table, keyCount, counts, slots }: VerifyReport, ou
   });
   output.line(`${table}: ${formatCount(slots.length, "slot")}, ${formatCount(keyCount, "key")}: ${parts.join(", ")}`);
   if (counts.read > 0) output.line("the table has one replica, so there is nothing to compare");
-  if (counts.notCompared > 0) output.line("run pika verify again when the causes above are gone; see pika status");
+  if (counts.notCompared > 0) output.line("verify again when the causes above are gone; see `pika status`");
   if (faulty.length > 0) printRemedy(faulty, output);
 }
 
@@ -86,7 +86,7 @@ function printRemedy(faulty: readonly SlotVerdict[], output: Output): void {
   output.line();
   if (faulty.some(({ replicas }) => !replicas.some(({ result }) => result === "hashed"))) {
     output.line("A damaged slot has no other replica that was read. Keep its node's data: it may be the only copy.");
-    output.line("If the damaged replica leads and has followers, run pika handover NODE, and verify again.");
+    output.line("If the damaged replica leads and has followers, run `pika handover NODE`, and verify again.");
     return;
   }
   if (faulty.some(({ result, minority }) => result === "different" && minority.length === 0)) {
@@ -101,8 +101,10 @@ function printRemedy(faulty: readonly SlotVerdict[], output: Output): void {
   const named = suspects.size === 0 ? "the node with the wrong data" : [...suspects].join(", then ");
   const node = suspects.size === 1 ? named : "NODE";
   output.line(`To repair, refill ${named} from the other replicas:`);
-  output.line(`  1. Check that every table on the node has a good replica elsewhere, and run pika handover ${node}`);
+  output.line(
+    `  1. Check that every table on the node has a good replica elsewhere, and run \`pika handover ${node}\``,
+  );
   output.line("  2. Give the node an empty disk. On Kubernetes, delete its claim and then its pod.");
   output.line("     On one machine, run pika down, move the node's directory away, and run pika up.");
-  output.line("  3. When pika status says that the cluster is ready, run pika verify again.");
+  output.line("  3. When `pika status` says that the cluster is ready, verify again.");
 }

@@ -42,7 +42,7 @@ Exit codes: 0 success, 1 failure (with one message on standard error), 2 wrong u
 ${table(["command", "what it does"], overview)}
 ## Connection options
 Commands that talk to the managers find a local cluster in \`--data-dir\`. For any other cluster, pass \`--manager\` and
-\`--secret-file\`. On Kubernetes, [run the command in a pod](../operations/troubleshoot.md#the-program-in-a-pod).
+\`--secret-file\`. On Kubernetes, use [\`kubectl pika\`](../operations/kubectl-plugin.md).
 
 ${optionTable([], shared)}
 ${commands.map((command) => section(command, shared)).join("\n")}`;

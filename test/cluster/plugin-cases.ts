@@ -1,0 +1,154 @@
+/** The verbs of `kubectl pika` on the quickstart's cluster. install.test.ts runs them, so that they need no Kubernetes of their own. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { Overview, SessionReply } from "../../console/api/views.ts";
+import type { Stage } from "../kube/stage.ts";
+import type { StageNamespace } from "../kube/stage-namespace.ts";
+import { findLeaks, KubectlPlugin, unpackReport } from "../support/kubectl-plugin.ts";
+
+interface PluginGround {
+  readonly stage: Stage;
+  readonly place: StageNamespace;
+}
+
+interface Runner {
+  readonly plugin: KubectlPlugin;
+  readonly place: StageNamespace;
+  /** What a verb prints. It must succeed. */
+  readonly pika: (line: string, input?: string) => Promise<string>;
+}
+
+const KEY = "planted-key";
+const VALUE = "planted-value";
+
+export function definePluginCases(groundOf: () => PluginGround): void {
+  let runner: Runner;
+  beforeAll(async () => {
+    const { stage, place } = groundOf();
+    const plugin = new KubectlPlugin(stage.kubeconfig);
+    const pika = async (line: string, input?: string): Promise<string> => {
+      const result = await plugin.run(["-n", place.name, ...line.split(" ")], input);
+      expect(result, `${line}: ${result.stderr}`).toMatchObject({ code: 0 });
+      return result.stdout;
+    };
+    runner = { plugin, place, pika };
+    // The archiver starts while the other cases run.
+    const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+    await place.apply({ apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "archive" }, spec });
+    await place.edit("demo", { backup: { url: "file:///pika", volumeClaimName: "archive", tables: ["orders"] } });
+  });
+  afterAll(() => runner?.plugin.close());
+  test("cli, export and import log in with the cluster's passwords", () => checkData(runner));
+  test("status, handover, failover, move, drain and rebalance reach the managers", () => checkSteps(runner));
+  test("backup and lost-writes run in the pods", () => checkPods(runner));
+  test("report holds each pod's log and metrics, and nothing that was planted", () => checkReport(runner));
+  test("logs and the console outlive a restart", () => checkRestart(runner));
+}
+
+async function checkData({ plugin, place, pika }: Runner): Promise<void> {
+  const script = `set ${KEY} ${VALUE}\neval "redis.log(redis.LOG_WARNING, redis.call('get', KEYS[1]))" 1 ${KEY}\n`;
+  expect(await pika("cli orders --no-raw", script)).toBe("OK\n(nil)\n");
+  await pika("export orders orders.rdb");
+  expect(await pika("import orders.rdb default/1")).toContain("table default of demo");
+  expect(await place.redis("demo", "-n", "1", "get", KEY)).toBe(VALUE);
+  const [asAdmin, wrong] = await Promise.all([
+    pika("cli orders --admin", `acl whoami\nget ${KEY}\n`),
+    plugin.run(["-n", place.name, "cli", "--", "incr", "hello"]),
+  ]);
+  expect(asAdmin).toBe(`admin\n${VALUE}\n`);
+  expect(wrong).toMatchObject({ code: 1, stdout: expect.stringContaining("not an integer") });
+}
+
+async function checkSteps({ place, pika }: Runner): Promise<void> {
+  const [status, table] = await Promise.all([pika("status"), pika("status --table orders")]);
+  expect(status).toMatch(/^cluster +\w+ +ready/);
+  expect(table).toContain("orders");
+  const undo = `\`kubectl pika handover demo-nodes-1 --undo -n ${place.name}\``;
+  expect(await pika("handover demo-nodes-1")).toContain(undo);
+  await pika("handover demo-nodes-1 --undo");
+  expect(await pika("failover orders/0")).toContain("slot orders/0 got a new leader");
+  const holders = await pika("verify orders --slot 1 -o json");
+  const free = [0, 1, 2].map((index) => `demo-nodes-${index}`).find((node) => !holders.includes(node));
+  expect(await pika(`move orders/1 --to ${free} --wait`)).toContain(free);
+  expect(await pika("drain demo-nodes-2")).toContain("demo-nodes-2 is draining");
+  expect(await pika("drain demo-nodes-2 --cancel")).toContain("demo-nodes-2 is active");
+  await pika("rebalance --wait");
+}
+
+async function checkPods({ plugin, place, pika }: Runner): Promise<void> {
+  expect(await pika("backup create before-lunch --wait --timeout 3m")).toMatch(
+    /before-lunch is ready: it restores 2\d{3}-/,
+  );
+  const [list, verified, lost] = await Promise.all([
+    pika("backup list"),
+    pika("backup verify -o json"),
+    plugin.run(["-n", place.name, "lost-writes"]),
+  ]);
+  expect(list).toContain("before-lunch");
+  expect(JSON.parse(verified)).toMatchObject({ isIntact: true });
+  const stderr = [0, 1, 2].map((index) => `demo-nodes-${index}: no lost writes\n`).join("");
+  expect(lost).toEqual({ code: 0, stdout: "", stderr });
+}
+
+async function checkReport({ plugin, place, pika }: Runner): Promise<void> {
+  await pika("report --file report.tar.gz");
+  const files = await unpackReport(readFileSync(join(plugin.directory, "report.tar.gz")));
+  expect(files.get("README.txt")).toContain("Every part was read.");
+  expect(files.get("metrics/demo-nodes-2.txt")).toContain("pika_node_");
+  expect(files.get("metrics/demo-etcd-0.txt")).toContain("etcd_server_");
+  expect(files.get("logs/demo-manager-0.log")).toContain('"level":"info"');
+  expect([...files.values()].join()).toContain("message from a script");
+  const { items } = JSON.parse(await place.kubectl(["get", "secrets", "-o", "json"]));
+  const stored = (items as { data: Record<string, string> }[]).flatMap(({ data }) => Object.values(data));
+  const secrets = stored.map((value) => atob(value).trim()).filter((text) => text !== "");
+  expect(secrets).toContain("quick-start-only");
+  expect(findLeaks(files, [KEY, VALUE, ...secrets])).toEqual([]);
+  await place.kubectl(["delete", "pikabackup/before-lunch"]);
+  await place.edit("demo", { backup: null });
+}
+
+async function checkRestart({ plugin, place, pika }: Runner): Promise<void> {
+  const logs = plugin.start(["pika", "logs", "-n", place.name, "--role", "manager", "-f", "-o", "json"]);
+  const page = plugin.start(["pika", "console", "-n", place.name]);
+  const [, origin, token] = await place.wait("the console's link", async () =>
+    /(http:\S+)\/#token=(\S+)/.exec(page.stdout()),
+  );
+  const ask = await openConsole(origin ?? "", token ?? "");
+  await place.wait("the console to show a healthy cluster", ask);
+  const sinceMs = Date.now();
+  const said = await pika("restart --role manager");
+  expect(said).toMatch(/has restarted \(3 of 3\)\n(.*\n)*demo has restarted and is ready\n$/);
+  const startedOf = () => {
+    const lines = logs
+      .stdout()
+      .split("\n")
+      .slice(0, -1)
+      .map((line) => JSON.parse(line));
+    return lines.filter(({ msg }) => msg === "manager listens");
+  };
+  await place.wait(
+    "the new pods' logs",
+    async () => startedOf().filter(({ time }) => Date.parse(time) > sinceMs).length === 3,
+  );
+  expect(startedOf()).toHaveLength(6);
+  await place.wait("the console to show it again", ask);
+  expect((await logs.interrupt()).code).toBe(130);
+  await page.interrupt();
+}
+
+/** Returns a question: does the console show a healthy cluster? */
+async function openConsole(origin: string, token: string): Promise<() => Promise<boolean>> {
+  const login = {
+    method: "POST",
+    headers: { origin, "content-type": "application/json" },
+    body: JSON.stringify({ token }),
+  };
+  const { session } = (await (await fetch(`${origin}/api/session`, login)).json()) as SessionReply;
+  return async () => {
+    const reply = await fetch(`${origin}/api/overview`, { headers: { authorization: `Bearer ${session}` } });
+    const { health, managers } = (await reply.json()) as Overview;
+    return ["ok", "warning"].includes(health.level) && managers.length === 3;
+  };
+}

@@ -1,0 +1,98 @@
+/** `pika cli`, `logs` and `report` on a local cluster with TLS, and the released uses of kubectl-pika. */
+
+import { readFileSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { findLeaks, startCommand, unpackReport } from "../support/kubectl-plugin.ts";
+import { LocalClusterProcess, PIKA, run } from "../support/local-cluster.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const MANIFEST = `
+apiVersion: pika.io/v1alpha1
+kind: PikaCluster
+metadata: {name: demo}
+spec:
+  nodes: {replicas: 2}
+  tls: {mode: Required, secretRef: {name: generated}}
+---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: {name: orders}
+spec:
+  clusterRef: {name: demo}
+  slots: 4
+  clientRouting: Redirect
+  passwordSecretRef: {name: logins, key: owner}
+  users: [{name: reader, rules: "+@read +@connection +acl|whoami ~*", passwordSecretRef: {name: logins, key: reader}}]
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: logins}
+stringData: {owner: planted-password, reader: planted-reader}
+`;
+
+let cluster: LocalClusterProcess;
+const start = (line: string, input?: string) => {
+  const [verb = "", ...rest] = line.split(" ");
+  return startCommand([PIKA, verb, "--data-dir", cluster.dataDir, ...rest], { input });
+};
+
+beforeAll(async () => {
+  cluster = await LocalClusterProcess.create("demo", 2);
+  expect(await cluster.up(cluster.write("demo.yaml", MANIFEST))).toMatchObject({ code: 0 });
+}, 120_000);
+afterAll(() => cluster?.remove());
+
+test("cli logs in over TLS, follows redirections, and fails after an error", async () => {
+  const keys = ["a", "b", "c", "d", "planted-key"];
+  const script = [
+    ...keys.map((key) => `set ${key} "planted-value\\x1b"`),
+    "get planted-key",
+    "incr a",
+    "incrby n 9007199254740993",
+  ];
+  expect(await start("cli --no-raw", script.join("\n")).ended).toEqual({
+    code: 1,
+    stdout: `${"OK\n".repeat(5)}"planted-value\\x1b"\n(error) ERR value is not an integer or out of range\n(integer) 9007199254740993\n`,
+    stderr: "",
+  });
+  expect(await start("cli orders --user reader -- acl whoami", "").ended).toMatchObject({
+    code: 0,
+    stdout: "orders_reader\n",
+  });
+  expect((await start("cli order", "").ended).stderr).toBe("pika: there is no table order; the tables are orders\n");
+});
+
+test("logs follows all processes, and a report holds nothing that was planted", async () => {
+  const logs = start("logs -f --level warn");
+  const script = `eval "redis.log(redis.LOG_WARNING, redis.call('get', KEYS[1]))" 1 planted-key\nauth planted-typo x\n`;
+  await start("cli", script).ended;
+  await waitFor(() => /node-\d +WARN {2}message from a script .*planted-value\\u001b/.test(logs.stdout()));
+  expect(await logs.interrupt()).toMatchObject({
+    code: 130,
+    stderr: "",
+    stdout: expect.not.stringContaining(" INFO "),
+  });
+
+  const file = join(cluster.dataDir, "report.tar.gz");
+  expect(await start(`report --file ${file}`, "").ended).toMatchObject({ code: 0 });
+  const files = await unpackReport(readFileSync(file));
+  expect(files.get("README.txt")).toContain("Every part was read.");
+  expect(files.get("status.txt")).toContain("orders");
+  expect(files.get("metrics/node-1.txt")).toContain("pika_node_");
+  expect([...files.values()].join()).toMatch(/refused a login/);
+  const secret = readFileSync(join(cluster.dataDir, "demo/secret"), "utf8").trim();
+  const planted = ["password", "reader", "key", "value", "typo"].map((what) => `planted-${what}`);
+  expect(findLeaks(files, [...planted, secret])).toEqual([]);
+  expect((await start(`report --file ${file}`, "").ended).stderr).toContain("it exists");
+});
+
+test("kubectl-pika still reaches a local cluster, by --data-dir or from its directory", async () => {
+  const plugin = join(cluster.dataDir, "kubectl-pika");
+  symlinkSync(PIKA, plugin);
+  const status = expect.stringMatching(/^cluster +\w+ +ready/);
+  expect(await run(plugin, ["status", "--data-dir", cluster.dataDir])).toEqual({ code: 0, stdout: status, stderr: "" });
+  symlinkSync(cluster.dataDir, join(cluster.dataDir, ".pika"));
+  const stderr = "note: using the local cluster in .pika; pass -n or --context for Kubernetes\n";
+  expect(await run(plugin, ["status"], cluster.dataDir)).toEqual({ code: 0, stdout: status, stderr });
+});

@@ -1,0 +1,166 @@
+/** `kubectl pika` through the real kubectl, on an API server without nodes: finding the cluster, rights, reports and restarts. */
+
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { hasHelm, readObjects, render } from "../chart/helm.ts";
+import { findLeaks, KubectlPlugin, unpackReport } from "../support/kubectl-plugin.ts";
+import { waitFor } from "../support/wait-for.ts";
+import { type Manifest, OperatorGround, type OperatorPlace } from "./operator-ground.ts";
+import { hasControlPlane, type SharedCluster, shareControlPlane } from "./shared-control-plane.ts";
+
+const API = "pika.io/v1alpha1";
+const RBAC = "rbac.authorization.k8s.io/v1";
+const PLANTED = ["planted-password", "planted-variable", "planted-argument", "planted-annotation"];
+
+function cluster(name: string, nodes: object = {}): Manifest {
+  const spec = { nodes: { replicas: 2, ...nodes }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
+  return { apiVersion: API, kind: "PikaCluster", metadata: { name }, spec };
+}
+
+function shop(): Manifest[] {
+  const sidecars = [{ name: "agent", image: "localhost/agent", args: ["--token=planted-argument"] }];
+  const podTemplate = { env: [{ name: "LICENCE", value: "planted-variable" }], sidecars };
+  const spec = { clusterRef: { name: "shop" }, slots: 4, passwordSecretRef: { name: "orders", key: "password" } };
+  const metadata = { name: "orders", annotations: { "example.com/note": "planted-annotation" } };
+  const secret = { apiVersion: "v1", kind: "Secret", metadata, stringData: { password: "planted-password" } };
+  return [cluster("shop", { podTemplate }), { apiVersion: API, kind: "PikaTable", metadata, spec }, secret];
+}
+
+describe.runIf(hasControlPlane())("kubectl pika", () => {
+  let plane: SharedCluster;
+  let ground: OperatorGround;
+  let place: OperatorPlace;
+  let plugin: KubectlPlugin;
+  const pika = (line: string) => plugin.run([...line.split(" "), "-n", place.namespace]);
+
+  beforeAll(async () => {
+    plane = await shareControlPlane();
+    ground = await OperatorGround.open(plane);
+    place = await ground.place({ isPatient: true });
+    plugin = new KubectlPlugin(plane.kubeconfig);
+    await place.operator();
+    await place.apply(shop());
+    await place.ready("pikaclusters", "shop");
+  }, 200_000);
+  afterAll(async () => {
+    await plugin?.close();
+    await ground?.close();
+  }, 60_000);
+
+  /** A kubeconfig whose context names the namespace, and whose token comes from a credential plugin. */
+  const writeKubeconfig = async (account: string): Promise<string> => {
+    const accounts = place.path("v1", "serviceaccounts");
+    await place.api.post(accounts, { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: account } });
+    const request = { apiVersion: "authentication.k8s.io/v1", kind: "TokenRequest", spec: {} };
+    const { token } = ((await place.api.post(`${accounts}/${account}/token`, request)) as { status: { token: string } })
+      .status;
+    const apiVersion = "client.authentication.k8s.io/v1";
+    const args = [JSON.stringify({ apiVersion, kind: "ExecCredential", status: { token } })];
+    const { url, ca = "" } = await place.administrator().current();
+    const file = join(plugin.directory, `${account}.json`);
+    const config = {
+      apiVersion: "v1",
+      kind: "Config",
+      clusters: [{ name: "c", cluster: { server: url, "certificate-authority-data": btoa(ca) } }],
+      users: [{ name: "u", user: { exec: { apiVersion, command: "echo", args, interactiveMode: "Never" } } }],
+      contexts: [{ name: "team", context: { cluster: "c", user: "u", namespace: place.namespace } }],
+    };
+    writeFileSync(file, JSON.stringify(config));
+    return file;
+  };
+
+  const grant = async (account: string, name: string, rules: unknown): Promise<void> => {
+    const subjects = [{ kind: "ServiceAccount", name: account, namespace: place.namespace }];
+    const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name };
+    await place.api.post(place.path(RBAC, "roles"), { apiVersion: RBAC, kind: "Role", metadata: { name }, rules });
+    await place.api.post(place.path(RBAC, "rolebindings"), {
+      apiVersion: RBAC,
+      kind: "RoleBinding",
+      metadata: { name },
+      subjects,
+      roleRef,
+    });
+  };
+
+  test("says where the clusters are, and asks which one of several is meant", async () => {
+    const other = await ground.place();
+    const there = (...words: string[]) => plugin.run([...words, "-n", other.namespace]);
+    expect((await there("status")).stderr).toMatch(
+      `there is no PikaCluster in namespace ${other.namespace} of context`,
+    );
+    await other.apply([cluster("one"), cluster("two")]);
+    expect((await there("status")).stderr).toContain("has several PikaClusters: choose one of one, two with --cluster");
+    // No operator watches that namespace.
+    expect(await there("status", "two")).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(
+        /has not created the Secret two-secret yet\nnote: PikaCluster two is not ready: it has no status/,
+      ),
+    });
+  });
+
+  test.runIf(hasHelm())(
+    "names each missing right, and the chart's role opens no Secret and no restart",
+    async () => {
+      const file = await writeKubeconfig("on-call");
+      const missing = async (line: string): Promise<string | undefined> => {
+        const { stderr } = await plugin.run([...line.split(" "), "--kubeconfig", file, "--context", "team"]);
+        const user = `system:serviceaccount:${place.namespace}:on-call`;
+        return new RegExp(`missing right: (.*) in namespace ${place.namespace}, for user ${user};`).exec(stderr)?.[1];
+      };
+      expect(await missing("status")).toBe("list pikaclusters (API group pika.io)");
+      const role = readObjects(render({})).find(({ metadata }) => metadata.name.endsWith(":plugin"));
+      const { rules } = role as unknown as { rules: readonly { resources: readonly string[] }[] };
+      await grant(
+        "on-call",
+        "most",
+        rules.filter(({ resources }) => !resources.includes("pods/portforward")),
+      );
+      await waitFor(async () => (await missing("status")) === 'get secrets "shop-secret"', {
+        what: "the role to hold",
+      });
+      expect(await missing("restart --role node")).toBe('patch statefulsets (API group apps) "shop-nodes"');
+      const resourceNames = ["shop-secret", "shop-tls-operator"];
+      await grant("on-call", "secrets", [{ apiGroups: [""], resources: ["secrets"], verbs: ["get"], resourceNames }]);
+      expect(await missing("cli orders")).toBe('get secrets "orders"');
+      expect(await missing("status")).toBe('create pods/portforward "shop-manager-0"');
+    },
+    120_000,
+  );
+
+  test("a report notes what it cannot read, and holds nothing that was planted", async () => {
+    const { code, stdout } = await pika("report --file report.tar.gz");
+    expect([code, stdout]).toEqual([0, expect.stringContaining("wrote report.tar.gz")]);
+    const files = await unpackReport(readFileSync(join(plugin.directory, "report.tar.gz")));
+    // These pods run on no machine.
+    expect(files.get("README.txt")).toMatch(/not read: .*status\.txt: no manager of shop can be reached/);
+    expect(files.get("resources/pods.yaml")).toContain("name: LICENCE");
+    expect(files.get("resources/pikatables.yaml")).toContain("example.com/note");
+    expect(files.get("pods.txt")).toMatch(/^shop-nodes-1 .* Ready$/m);
+    expect(files.get("events.txt")).toContain("StatefulSet/shop-nodes");
+    expect(files.get("versions.json")).toContain("serverVersion");
+    expect(findLeaks(files, PLANTED)).toEqual([]);
+  }, 120_000);
+
+  test("restart replaces the pods of a role and no others, and refuses while updates are paused", async () => {
+    const uidsOf = async () =>
+      new Map((await place.list("v1", "pods")).map(({ metadata }) => [metadata.name, metadata.uid]));
+    const before = await uidsOf();
+    const { code, stdout } = await pika("restart --role manager");
+    expect([code, stdout]).toEqual([
+      0,
+      expect.stringMatching(/shop-manager-0 has restarted \(1 of 1\)\n(.*\n)*shop has restarted and is ready\n$/),
+    ]);
+    expect([...(await uidsOf())].filter(([name, uid]) => before.get(name) !== uid).map(([name]) => name)).toEqual([
+      "shop-manager-0",
+    ]);
+    await place.edit("pikaclusters", "shop", { spec: { update: { paused: true } } });
+    expect(await pika("restart")).toMatchObject({ code: 1, stderr: expect.stringContaining("its updates are paused") });
+  }, 200_000);
+
+  test("kubectl completes its tables", async () => {
+    const { stdout } = await plugin.start(["__complete", "pika", "cli", "-n", place.namespace, "o"], "").ended;
+    expect(stdout).toBe("orders\n:4\n");
+  });
+});

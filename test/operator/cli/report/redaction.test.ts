@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import { logPart, MAX_LOG_CHARS } from "../../../../operator/cli/report/log-part.ts";
+import { redactData, redactLogLine } from "../../../../operator/cli/report/redaction.ts";
+
+test.each<[string, unknown]>([
+  ["a variable", { env: [{ name: "kept", value: "PLANTED" }] }],
+  ["a probe's header", { httpHeaders: [{ name: "kept", value: "PLANTED" }] }],
+  ["a sidecar's arguments", { name: "kept", args: ["PLANTED"], lifecycle: { exec: { command: ["PLANTED"] } } }],
+  ["a URL in our own arguments", { name: "restore", args: ["redis://orders:PLANTED@kept:6379"] }],
+  ["a signed URL", { endpoint: "https://kept/?X-Amz-Signature=PLANTED" }],
+  [
+    "annotations",
+    { annotations: { "kubectl.kubernetes.io/last-applied-configuration": "PLANTED", "pika.io/zone": "kept" } },
+  ],
+  ["the hash of credentials", { annotations: { "pika.io/credentials-hash": "PLANTED" }, name: "kept" }],
+  ["hashes of passwords", { adminPasswordHashes: ["PLANTED"], passwordSecretRef: { name: "kept", key: "password" } }],
+  ["last words", { terminated: { exitCode: 1, reason: "kept", message: "PLANTED" } }],
+  ["a key in a condition", { message: 'the key "PLANTED" of database 0 is kept' }],
+  ["a log line in a condition", { message: 'kept: {"level":"warn","text":"PLA\\"PLANTED' }],
+])("%s is removed from data", (_, data) => {
+  const text = JSON.stringify(redactData(data));
+  expect(text).not.toContain("PLANTED");
+  expect(text).toContain("kept");
+});
+
+test.each([
+  '{"text":"PLANTED","msg":"kept"}',
+  '{"user":"PLANTED","key":"PLANTED","msg":"kept"}',
+  '{"controller":"cluster","key":"shop/kept","error":{"message":"GET https://u:PLANTED@host"},"msg":"failed"}',
+  '{"error":{"message":"PLANTED","stack":"Error: PLANTED\\n    at kept (a.ts:1:2)"},"msg":"a command failed"}',
+  `pika: kept: "PLANTED": ERR no such key 'PLANTED'`,
+  '{"msg":"cut","text":"PLANTED',
+])("the log line %s is redacted", (line) => {
+  expect(redactLogLine(line)).not.toContain("PLANTED");
+  if (line.includes("kept")) expect(redactLogLine(line)).toContain("kept");
+});
+
+test("a long log keeps its newest lines, and says how many it lost", async () => {
+  const filler = "x".repeat(MAX_LOG_CHARS / 4 - 10);
+  const part = logPart("etcd-0/member", async function* () {
+    for (let index = 0; index < 11; index++) yield { text: `${index}${filler}` };
+  });
+  const text = await part.read(new AbortController().signal);
+  expect([part.path, text?.replaceAll(filler, "")]).toEqual([
+    "logs/etcd-0.member.log",
+    "(7 older lines are left out)\n7\n8\n9\n10\n",
+  ]);
+});

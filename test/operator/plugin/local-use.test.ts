@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import { completeLine } from "../../../operator/cli/completion/complete-line.ts";
+import { createProgram, type ProgramDeps } from "../../../operator/cli/program.ts";
+import { KubernetesFinder } from "../../../operator/plugin/kubernetes-finder.ts";
+import { findLocalUse } from "../../../operator/plugin/local-use.ts";
+import { createPluginProgram } from "../../../operator/plugin/plugin-program.ts";
+
+const processes = ["node", "backup run"].map((name) => ({ name, summary: "", options: {} }));
+const deps = { version: "0", processes } as unknown as ProgramDeps;
+const trees = { pika: createProgram(deps), plugin: createPluginProgram(new KubernetesFinder(deps), deps) };
+
+test.each([
+  ["status --data-dir d", "explicit"],
+  ["drain a --manager=http://m --secret-file s", "explicit"],
+  ["up -f x.yaml", "explicit"],
+  ["node", "explicit"],
+  ["backup run", "explicit"],
+  ["backup list --url s3://b", "explicit"],
+  ["lost-writes data/lost-writes", "explicit"],
+  ["import --target-ca-file ca redis://a redis://b", "explicit"],
+  ["export redis://a f.rdb", "explicit"],
+  ["status", "ifRunning"],
+  ["cli -- set --manager -n", "ifRunning"],
+  ["status -nshop", "no"],
+  ["--context up failover a", "no"],
+  ["import redis://a orders", "no"],
+  ["lost-writes demo-nodes-0", "no"],
+  ["restart", "no"],
+  ["status --help", "no"],
+  ["--help", "no"],
+])("kubectl pika %s: local use is %s", (line, use) => {
+  expect(findLocalUse(line.split(" "), trees)).toBe(use);
+});
+
+test.each([
+  ["re", "rebalance retire report restart :4"],
+  ["-n shop backup ", "create list verify :4"],
+  ["logs --level ", "debug info warn error :4"],
+  ["logs --role=m", "manager :4"],
+  ["drain --c", "--cluster --cancel --context :4"],
+  ["drain ", "a-node :4"],
+  ["status --table ", "a-table :4"],
+  ["import ", ":0"],
+  ["cli orders -- ", ":4"],
+])("kubectl pika %s completes to %s", async (line, words) => {
+  const answer = await completeLine(trees.plugin, line.split(" "), async (kind) => [`a-${kind}`]);
+  expect(answer.replaceAll(/\t.*/g, "").replaceAll("\n", " ")).toBe(words);
+});
