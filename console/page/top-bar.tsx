@@ -70,8 +70,8 @@ export function ConnectionBanner() {
     return (
       <Notice level="error">
         <b>The console is disconnected.</b>
-        {since(last?.nowMs ?? null)} This page keeps trying. If <code>{last?.cluster.program ?? "pika"} console</code>{" "}
-        has ended, run it again and open the new link.
+        {since(last?.outage ? last.outage.lastAnswerMs : (last?.nowMs ?? null))} This page keeps trying. If{" "}
+        <code>{last?.cluster.program ?? "pika"} console</code> has ended, run it again and open the new link.
       </Notice>
     );
   }

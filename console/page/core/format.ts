@@ -71,6 +71,10 @@ export function countOf(count: number, noun: string, plural = `${noun}s`): strin
   return `${formatWhole(count)} ${count === 1 ? noun : plural}`;
 }
 
+export function formatEntries(count: number): string {
+  return countOf(count, "entry", "entries");
+}
+
 export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

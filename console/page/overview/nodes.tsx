@@ -101,13 +101,10 @@ function NodeRow({ node, place }: { node: NodeView; place: ComponentChildren }) 
     <tr class={level === "error" ? "failed" : ""}>
       {place}
       <th scope="row">
-        <a href={eventsLink({ node: name })} title="Show its events">
+        <a href={eventsLink({ node: name })} title={`Listens on ${node.address}. Show its events.`}>
           {name}
         </a>
-        <p class="muted fine">
-          {node.address}
-          <span class="wide-only">{["", node.version, node.engine].filter((text) => text !== null).join(" · ")}</span>
-        </p>
+        <p class="muted fine">{node.engine === null ? node.version : `${node.version} · ${node.engine}`}</p>
       </th>
       <td>
         <Badge level={level} text={node.condition} />

@@ -10,7 +10,7 @@ import { Moves } from "../parts/moves.tsx";
 import { Nodes } from "./nodes.tsx";
 import { TableList } from "./table-list.tsx";
 
-function factsOf({ nodes, tables, managers, epoch }: Overview): string[] {
+function factsOf({ nodes, tables, managers }: Overview): string[] {
   const total = (field: "keys" | "bytes") => tables.reduce((sum, table) => sum + table[field], 0);
   return [
     countOf(nodes.length, "node"),
@@ -18,7 +18,6 @@ function factsOf({ nodes, tables, managers, epoch }: Overview): string[] {
     countOf(tables.length, "table"),
     `${formatCount(total("keys"))} keys`,
     formatBytes(total("bytes")),
-    ...(epoch === null ? [] : [`epoch ${epoch}`]),
   ];
 }
 

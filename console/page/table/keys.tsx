@@ -22,7 +22,7 @@ function Listing<T>(props: {
   const { shown, pager } = usePages(props.items ?? [], PAGE_SIZE);
   return (
     <Card title={props.title} note={props.note}>
-      {props.items === null && <Empty title="Not available">The cluster does not report this now.</Empty>}
+      {props.items === null && <Empty title="Not available">A note at the end of this page says why.</Empty>}
       {props.items?.length === 0 && <Empty title="Nothing to show">{props.whenEmpty}</Empty>}
       {shown.length > 0 && (
         <table class="grid">

@@ -1,7 +1,7 @@
 /** What one slot, or one range of slots, holds and where it lives. */
 
 import type { SlotMap } from "../../api/views.ts";
-import { formatBytes, formatCount, formatRate, formatWhole } from "../core/format.ts";
+import { formatBytes, formatEntries, formatRate, formatWhole } from "../core/format.ts";
 import { countStates, type SlotRange, summarizeFigures } from "../core/slot-grid.ts";
 import { Fact } from "../parts/elements.tsx";
 
@@ -17,7 +17,7 @@ export function describeRange(map: SlotMap, range: SlotRange): [string, string][
   const figure = (figures: readonly number[] | null, format: (value: number | null) => string) =>
     format(figures === null ? null : summarizeFigures(figures, range).total);
   const states = Object.entries(countStates(map, range)).filter(([, count]) => count > 0);
-  const lag = map.lagEntries === null ? "–" : `${formatCount(summarizeFigures(map.lagEntries, range).highest)} entries`;
+  const lag = map.lagEntries === null ? "–" : formatEntries(summarizeFigures(map.lagEntries, range).highest);
   const leaders = [...new Set(map.leader.slice(range.first, range.end))].flatMap((index) => map.nodes[index] ?? []);
   const followers = (map.followers[range.first] ?? []).map((index) => map.nodes[index]);
   const facts: [string, string][] = [

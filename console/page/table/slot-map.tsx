@@ -5,7 +5,7 @@
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { NodeView, SlotMap } from "../../api/views.ts";
-import { countOf, formatBytes, formatCount, formatRate } from "../core/format.ts";
+import { countOf, formatBytes, formatEntries, formatRate } from "../core/format.ts";
 import { indexParam } from "../core/route.ts";
 import { buildGrid, columnOf, type SlotGrid, slotsOfColumn, stepSlot, visibleRange } from "../core/slot-grid.ts";
 import { Card, Segments } from "../parts/elements.tsx";
@@ -23,7 +23,7 @@ const WIDE_PIXELS = 860;
 const MEASURES = {
   size: { label: "Size", field: "bytes", format: formatBytes },
   load: { label: "Load", field: "opsPerSecond", format: formatRate },
-  lag: { label: "Lag", field: "lagEntries", format: (entries: number) => `${formatCount(entries)} entries` },
+  lag: { label: "Lag", field: "lagEntries", format: formatEntries },
 } as const;
 const MEASURE_NAMES = ["size", "load", "lag"] as const;
 

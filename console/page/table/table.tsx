@@ -65,7 +65,9 @@ function Replication({ table, map }: { table: TableRow; map: SlotMap | null }) {
       <div class="card-body">
         <p class="reading">
           <b>{formatWhole(table.lagEntries)}</b>
-          {table.replicas === 1 ? "This table has no followers." : "entries of lag on the slowest follower"}
+          {table.replicas === 1
+            ? "This table has no followers."
+            : `${table.lagEntries === 1 ? "entry" : "entries"} of lag on the slowest follower`}
           {lag && lag.highest > 0 && (
             <button type="button" class="link" onClick={() => openSlot(lag.slot)}>
               slot {lag.slot}

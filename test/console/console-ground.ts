@@ -1,0 +1,122 @@
+/** A real local cluster with its console, for the browser tests, the screenshots and the benchmark. */
+
+import assert from "node:assert/strict";
+import { Redis } from "ioredis";
+import type { Locator, Page } from "playwright-core";
+import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { PikaProcess } from "../support/pika-process.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const LINKS = /http:\/\/127\.0\.0\.1:\d+\/#token=[\w-]+/g;
+
+export interface Layout {
+  readonly nodes: number;
+  /** More fields of the PikaCluster's spec. */
+  readonly spec?: object;
+  /** The tables to archive. */
+  readonly archived?: readonly string[];
+  /** The specs by name. */
+  readonly tables: Readonly<Record<string, object>>;
+}
+
+function manifestOf({ nodes, spec, archived, tables }: Layout, cluster: LocalClusterProcess): string {
+  const object = (kind: string, name: string, spec: object) =>
+    JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec });
+  const backup = archived ? { backup: { url: cluster.archiveUrl, tables: archived } } : {};
+  // A busy machine must not pass for a failed node. A killed process is noticed at once all the same.
+  const failover = { detectionSeconds: 30 };
+  const clusterRef = { name: cluster.cluster };
+  return [
+    object("PikaCluster", cluster.cluster, {
+      nodes: { replicas: nodes, zones: ["a", "b", "c"].map((name) => ({ name })) },
+      failover,
+      ...backup,
+      ...spec,
+    }),
+    ...Object.entries(tables).map(([name, table]) => object("PikaTable", name, { clusterRef, ...table })),
+  ].join("\n---\n");
+}
+
+export class ConsoleGround {
+  readonly cluster: LocalClusterProcess;
+  readonly console: PikaProcess;
+  readonly #clients: Redis[] = [];
+  readonly #taken = new Set<string>();
+  #isSupervisorHeld = false;
+
+  private constructor(cluster: LocalClusterProcess) {
+    this.cluster = cluster;
+    this.console = new PikaProcess(["console", "--data-dir", cluster.dataDir]);
+    process.once("exit", this.#abandon);
+  }
+
+  /** After Ctrl-C, the detached cluster must not stay behind. */
+  readonly #abandon = (): void => {
+    this.revive();
+    this.console.signal("SIGTERM");
+    process.kill(this.cluster.record.supervisor.pid, "SIGTERM");
+  };
+
+  static async start(layout: Layout): Promise<ConsoleGround> {
+    const cluster = await LocalClusterProcess.create("shop", layout.nodes);
+    const { code, stdout, stderr } = await cluster.up(cluster.write("cluster.yaml", manifestOf(layout, cluster)));
+    if (code !== 0) await cluster.remove();
+    assert.equal(code, 0, stdout + stderr);
+    return new ConsoleGround(cluster);
+  }
+
+  /** A link that was not given out yet. Without a terminal, the console prints the next one when one is used. */
+  async nextLink(): Promise<string> {
+    const find = () => {
+      const link = this.console.output.match(LINKS)?.find((one) => !this.#taken.has(one));
+      assert(link, `the console said: ${this.console.output}`);
+      return link;
+    };
+    const link = await waitFor(find, { what: "a new link" });
+    this.#taken.add(link);
+    return link;
+  }
+
+  connect(table: string, node = 0): Redis {
+    const redis = new Redis({
+      host: "127.0.0.1",
+      port: this.cluster.clientPort(node),
+      username: table,
+      password: "any",
+    });
+    this.#clients.push(redis.on("error", () => {}));
+    return redis;
+  }
+
+  /** Kills a process, and keeps it down until `revive` by suspending the supervisor that would restart it. */
+  kill(name: string): void {
+    const pid = this.cluster.pidOf(name);
+    assert(pid, `${name} does not run`);
+    this.#isSupervisorHeld = true;
+    process.kill(this.cluster.record.supervisor.pid, "SIGSTOP");
+    process.kill(pid, "SIGKILL");
+  }
+
+  revive(): void {
+    if (this.#isSupervisorHeld) process.kill(this.cluster.record.supervisor.pid, "SIGCONT");
+    this.#isSupervisorHeld = false;
+  }
+
+  async stop(): Promise<void> {
+    process.off("exit", this.#abandon);
+    for (const redis of this.#clients) redis.disconnect();
+    this.revive();
+    await this.console.stop();
+    await this.cluster.remove();
+  }
+}
+
+/** The card with that heading. */
+export function cardOf(page: Page, name: string): Locator {
+  return page.getByRole("region", { name, exact: true });
+}
+
+/** A node's row in the overview, while its state matches. */
+export function nodeRowOf(page: Page, node: string, state: RegExp): Locator {
+  return cardOf(page, "Nodes").getByRole("row").filter({ hasText: node }).filter({ hasText: state });
+}

@@ -1,0 +1,255 @@
+/** The console in a real browser, against one real local cluster. The tests share the page, and run in their order. */
+
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import type { Browser, Locator, Page } from "playwright-core";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { LACKS_BROWSER, launchBrowser } from "../console/browser.ts";
+import { ConsoleGround, cardOf, nodeRowOf } from "../console/console-ground.ts";
+import { canRun } from "../support/not-run.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const TAG = `<img src=x onerror="document.title='run'">`;
+const MAX_TABS = 40;
+
+describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the console", () => {
+  let ground: ConsoleGround;
+  let browser: Browser;
+  let page: Page;
+  let link: string;
+  let origin: string;
+  /** What the shared page did wrong: errors, violations of its policy, and requests to anything but the console. */
+  const faults: string[] = [];
+
+  beforeAll(async () => {
+    const tables = { default: { slots: 256 }, media: { slots: 1, replicas: 1 } };
+    const spec = { placement: { bandwidthMiBps: 1, rebalance: "Manual" } };
+    await Promise.all([
+      ConsoleGround.start({ nodes: 3, spec, tables }).then((started) => (ground = started)),
+      launchBrowser().then((launched) => (browser = launched)),
+    ]);
+    link = await ground.nextLink();
+    origin = new URL(link).origin;
+    const context = await browser.newContext({ permissions: ["clipboard-read", "clipboard-write"] });
+    await context.addInitScript(
+      `addEventListener("securitypolicyviolation", (event) => console.error(event.violatedDirective))`,
+    );
+    page = await context.newPage();
+    page.on("console", (message) => ["error", "warning"].includes(message.type()) && faults.push(message.text()));
+    page.on("pageerror", (error) => faults.push(`${error.stack}`));
+    page.on("request", (request) => new URL(request.url()).origin !== origin && faults.push(request.url()));
+    await page.goto(link);
+    await cardOf(page, "Nodes").getByText("3 of 3 ready").waitFor();
+  }, 120_000);
+
+  afterEach(() => expect(faults.splice(0)).toEqual([]));
+
+  afterAll(() => Promise.all([browser?.close(), ground?.stop()]));
+
+  const visit = (fragment: string) => page.goto(`${origin}/#/${fragment}`);
+  const isFocused = async (target: Locator) => (await target.and(page.locator(":focus-visible")).count()) === 1;
+  const evictedNodes = async () => {
+    const managers = ground.cluster.connect();
+    const nodes = await managers.nodes().finally(() => managers.close());
+    return nodes.filter(({ isRelieved }) => isRelieved).map(({ name }) => name);
+  };
+
+  async function tabTo(target: Locator): Promise<void> {
+    await target.waitFor();
+    for (let tabs = 0; tabs < MAX_TABS && !(await isFocused(target)); tabs++) await page.keyboard.press("Tab");
+    expect(await isFocused(target)).toBe(true);
+  }
+
+  test("opens once from its link, and keeps the session over a reload", async () => {
+    expect(page.url()).toBe(`${origin}/#/`);
+    await using stranger = await browser.newPage();
+    await stranger.goto(link);
+    await stranger.getByRole("heading", { name: "This link has expired" }).waitFor();
+    expect(await stranger.locator("body").textContent()).not.toContain("shop");
+    expect(await stranger.evaluate(`fetch("/api/overview").then((reply) => reply.status)`)).toBe(401);
+    await stranger.goto(await ground.nextLink());
+    await cardOf(stranger, "Nodes").waitFor();
+
+    const response = await page.reload();
+    await cardOf(page, "Nodes").waitFor();
+    const policy = response?.headers()["content-security-policy"];
+    expect(policy).toContain("default-src 'none'");
+    expect(policy).not.toContain("unsafe");
+  });
+
+  test("refuses a page of another origin in the same browser", async () => {
+    await using server = createServer((_, response) =>
+      response.setHeader("Content-Type", "text/html").end("<p>Another site"),
+    );
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const token = new URL(await ground.nextLink()).hash.replace("#token=", "");
+    await using other = await page.context().newPage();
+    const submit = async (path: string, method: string) => {
+      await other.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
+      const exchange = {
+        method: "POST",
+        headers: { "Content-Type": "application/json" },
+        body: JSON.stringify({ token }),
+      };
+      const fetched = `fetch("${origin}/api/session", ${JSON.stringify(exchange)}).then(() => "read", () => "refused")`;
+      expect(await other.evaluate(fetched)).toBe("refused");
+      // A form shows the server's own answer, which the browser hides from a script.
+      const answered = other.waitForResponse(
+        (response) => response.url().startsWith(origin + path) && response.request().isNavigationRequest(),
+      );
+      const form = JSON.stringify({ action: origin + path, method });
+      await other.evaluate(
+        `document.body.appendChild(Object.assign(document.createElement("form"), ${form})).submit()`,
+      );
+      const response = await answered;
+      return [response.status(), (await response.json()).code];
+    };
+    expect(await submit("/api/overview", "GET")).toEqual([403, "Forbidden"]);
+    expect(await submit("/api/actions/confirm", "POST")).toEqual([403, "Forbidden"]);
+    // The token was valid, and is still unused.
+    const own = await page.request.post(`${origin}/api/session`, { data: { token } });
+    expect(own.status()).toBe(200);
+    server.closeAllConnections();
+  });
+
+  test("shows keys and arguments as text, and escapes binary ones", async () => {
+    const redis = ground.connect("default");
+    const binary = Buffer.from("bin:\0\xff", "latin1");
+    await redis.set(TAG, "v".repeat(200_000));
+    await redis.config("SET", "slowlog-log-slower-than", "0");
+    await redis.exists(TAG);
+    await redis.config("SET", "slowlog-log-slower-than", "-1");
+    await visit("tables/default");
+    const shows = async (card: string, text: string) =>
+      (await cardOf(page, card).locator("code").allTextContents()).some((shown) => shown.includes(text));
+    await waitFor(async () => {
+      await Promise.all(Array.from({ length: 400 }, (_, index) => redis.strlen(index % 2 ? TAG : binary)));
+      return (await shows("Hottest keys", TAG)) && (await shows("Hottest keys", "bin:\\x00\\xff"));
+    });
+    await waitFor(async () => (await shows("Largest keys", TAG)) && (await shows("Slow commands", TAG)));
+    expect(await page.locator("main img").count()).toBe(0);
+    expect(await page.title()).toBe("default · shop · Pika");
+  });
+
+  test("describes slots by pointer and by keyboard, and links to them", async () => {
+    const map = page.getByRole("slider");
+    const heading = (name: string) =>
+      cardOf(page, "Slot details").getByRole("heading", { name, exact: true }).waitFor();
+    await map.hover({ position: { x: 2, y: 40 } });
+    await heading("Slots 0–1");
+    await map.press("End");
+    await heading("Slots 254–255");
+    await map.press("Enter");
+    await map.press("ArrowLeft");
+    await heading("Slot 254");
+    await page.waitForURL(/slot=254/);
+    await page.reload();
+    await heading("Slot 254");
+    const ranges = await ground.connect("default").cluster("SLOTS");
+    const port = ranges.find(([first, last]) => first <= 254 * 64 && 254 * 64 <= last)?.[2]?.[1];
+    const leader = [0, 1, 2].find((node) => ground.cluster.clientPort(node) === port);
+    expect(await map.getAttribute("aria-valuetext")).toContain(`Leader shop-nodes-${leader}`);
+  });
+
+  test("sorts and filters the tables, switches the theme, and fits a narrow window", async () => {
+    const names = () => cardOf(page, "Tables").getByRole("rowheader").getByRole("link").allTextContents();
+    await visit("?sort=-name");
+    await expect.poll(names, { timeout: 20_000 }).toEqual(["media", "default"]);
+    await page.getByRole("button", { name: "Slots × replicas" }).click();
+    await expect.poll(names).toEqual(["default", "media"]);
+    await page.getByRole("searchbox").fill("MED");
+    await expect.poll(names).toEqual(["media"]);
+
+    const background = () => page.evaluate("getComputedStyle(document.body).backgroundColor");
+    const light = await background();
+    await page.emulateMedia({ colorScheme: "dark" });
+    expect(await background()).not.toBe(light);
+    await page.getByRole("button", { name: "Light theme" }).click();
+    expect(await background()).toBe(light);
+    await page.setViewportSize({ width: 800, height: 800 });
+    await expect.poll(() => page.evaluate("document.documentElement.scrollWidth")).toBe(800);
+  });
+
+  test("gives a manifest's change as YAML to copy", async () => {
+    await page.getByRole("button", { name: "Scale" }).click();
+    const dialog = page.getByRole("dialog");
+    await dialog.getByLabel("Nodes").fill("5");
+    await dialog.getByText("replicas: 5").waitFor();
+    await dialog.getByRole("button", { name: "Copy YAML" }).click();
+    await dialog.getByText("Copied").waitFor();
+    expect(await page.evaluate("navigator.clipboard.readText()")).toContain("replicas: 5");
+    await page.keyboard.press("Escape");
+    await dialog.waitFor({ state: "detached" });
+  });
+
+  test("runs an action by keyboard alone, and only after its confirmation", async () => {
+    const dialog = page.getByRole("dialog");
+    const opener = cardOf(page, "Nodes").getByRole("button", { name: "Hand over shop-nodes-0" });
+    const confirm = dialog.getByRole("button", { name: "Hand over", disabled: false });
+    await tabTo(opener);
+    await page.keyboard.press("Enter");
+    await confirm.waitFor();
+    expect(await dialog.textContent()).toContain("pika handover shop-nodes-0");
+    // A second Enter must not confirm.
+    await page.keyboard.press("Enter");
+    await dialog.waitFor({ state: "detached" });
+    expect(await isFocused(opener)).toBe(true);
+    expect(await evictedNodes()).toEqual([]);
+
+    await page.keyboard.press("Enter");
+    await tabTo(confirm);
+    await page.keyboard.press("Enter");
+    await waitFor(() => isFocused(dialog.getByRole("button", { name: "Done" })));
+    await page.keyboard.press("Enter");
+    expect(await evictedNodes()).toEqual(["shop-nodes-0"]);
+    await nodeRowOf(page, "shop-nodes-0", /leaders evicted/).waitFor();
+  });
+
+  test("shows a move's progress", async () => {
+    const redis = ground.connect("media");
+    await Promise.all(Array.from({ length: 200 }, (_, index) => redis.set(`clip:${index}`, randomBytes(100_000))));
+    await visit("tables/media");
+    const port = (await redis.cluster("SLOTS"))[0]?.[2]?.[1];
+    const target = port === ground.cluster.clientPort(1) ? "shop-nodes-2" : "shop-nodes-1";
+    expect(await ground.cluster.pika("move", "media/0", "--to", target)).toMatchObject({ code: 0 });
+    const bar = page.getByRole("progressbar", { name: "Move of media/0" });
+    const passes = (least: number) =>
+      waitFor(async () => {
+        const percent = Number(await bar.getAttribute("value"));
+        return percent > least && percent < 100 ? percent : undefined;
+      });
+    await passes(await passes(0));
+    expect(await cardOf(page, "Moves").textContent()).toContain(target);
+
+    await page.getByRole("button", { name: "Cancel moves" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Cancel moves" }).click();
+    await page.getByRole("button", { name: "Done" }).click();
+    await bar.waitFor({ state: "detached" });
+  });
+
+  test("shows a killed node, with a remedy, and its failover on the time line", async () => {
+    await visit("");
+    await nodeRowOf(page, "shop-nodes-2", /Ready/).waitFor();
+    ground.kill("node-2");
+    await nodeRowOf(page, "shop-nodes-2", /Unreachable|Down/).waitFor();
+    const problem = cardOf(page, "Health")
+      .getByRole("listitem")
+      .filter({ hasText: /shop-nodes-2 is (down|unreachable)/ });
+    expect(await problem.first().textContent()).toContain("pika logs");
+
+    await visit("events?kind=failover&table=default&level=problems");
+    const events = cardOf(page, "Time line").getByRole("listitem");
+    await events.filter({ hasText: "shop-nodes-2" }).first().waitFor();
+    expect(await events.filter({ hasNotText: "Failover" }).count()).toBe(0);
+  });
+
+  test("says when it is disconnected, and keeps what it showed", async () => {
+    await ground.console.stop();
+    await page.getByRole("alert").getByText("The console is disconnected").waitFor();
+    expect(await cardOf(page, "Time line").textContent()).toContain("shop-nodes-2");
+    await page.close();
+    expect(faults.splice(0).filter((text) => !text.includes("net::ERR_"))).toEqual([]);
+  });
+});
