@@ -56,7 +56,6 @@ const liveNodeSchema = z.object({
 export type LiveNode = z.infer<typeof liveNodeSchema>;
 
 const liveTableSchema = z.object({ name: tableNameSchema, ...trafficSchema.shape });
-export type LiveTable = z.infer<typeof liveTableSchema>;
 
 export const liveReplySchema = z.object({
   atMs: countSchema,
@@ -183,25 +182,23 @@ export const slowCommandsReplySchema = z.object({
 });
 export type SlowCommandsReply = z.infer<typeof slowCommandsReplySchema>;
 
-export const EVENT_KINDS = [
-  "Failover",
-  "Election",
-  "MajorityLost",
-  "LostWrites",
-  "HandOver",
-  "Move",
-  "Drain",
-  "NodeJoined",
-  "NodeDown",
-  "NodeUp",
-  "NodeRetired",
-  "ManagerElected",
-  "Table",
-  "Backup",
-  "BackupGap",
-  "Restore",
-] as const;
-export type EventKind = (typeof EVENT_KINDS)[number];
+export type EventKind =
+  | "Failover"
+  | "Election"
+  | "MajorityLost"
+  | "LostWrites"
+  | "HandOver"
+  | "Move"
+  | "Drain"
+  | "NodeJoined"
+  | "NodeDown"
+  | "NodeUp"
+  | "NodeRetired"
+  | "ManagerElected"
+  | "Table"
+  | "Backup"
+  | "BackupGap"
+  | "Restore";
 
 /** Steps of one kind that follow each other closely are one event, whose `untilMs`, tables and text then change. */
 export const clusterEventSchema = z.object({
@@ -210,7 +207,7 @@ export const clusterEventSchema = z.object({
   atMs: countSchema,
   /** The time of its last step, if it has several. */
   untilMs: countSchema.optional(),
-  /** One of EVENT_KINDS. Later versions may add others. */
+  /** An EventKind. Later versions may add others. */
   kind: z.string(),
   severity: z.enum(["info", "warning", "error"]),
   node: nodeNameSchema.optional(),

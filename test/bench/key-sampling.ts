@@ -10,7 +10,8 @@ import { KeySampler, LARGE_COMMAND_BYTES } from "../../node/shard/sampling/key-s
 import { TestDataPlane, TestDisk } from "../support/test-data-plane.ts";
 
 const KEYS = 20_000;
-const ROUNDS = 40;
+const ROUNDS = 120;
+const WARM_ROUNDS = 20;
 const TURN_COMMANDS = 100;
 /** The load that the sampler is shown, in commands a second. */
 const RATES = [1000, 10_000, 100_000, 500_000];
@@ -48,24 +49,25 @@ function createSampling(perSecond: number): () => void {
   };
 }
 
-/** The median over the rounds, in ns a command. */
+/** The mean of the thread's CPU time, in ns a command. */
 function measure(works: readonly (() => void)[]): number[] {
   const times = works.map((): number[] => []);
   for (let round = 0; round < ROUNDS; round++) {
     for (const [i, work] of works.entries()) {
-      const start = process.hrtime.bigint();
+      const start = process.threadCpuUsage();
       work();
-      times[i]?.push(Number(process.hrtime.bigint() - start) / KEYS);
+      const { user, system } = process.threadCpuUsage(start);
+      times[i]?.push((1000 * (user + system)) / KEYS);
     }
   }
-  return times.map((all) => all.toSorted((a, b) => a - b)[ROUNDS / 2] ?? 0);
+  return times.map((all) => all.slice(WARM_ROUNDS).reduce((sum, ns) => sum + ns, 0) / (ROUNDS - WARM_ROUNDS));
 }
 
 const [getNs = 0, ...samplingNs] = measure([execute, ...RATES.map(createSampling)]);
-console.log(`a cached GET on its slot: ${getNs.toFixed(0)} ns`);
+process.stdout.write(`a cached GET on its slot: ${getNs.toFixed(0)} ns\n`);
 for (const [i, ns] of samplingNs.entries()) {
   const rate = RATES[i] ?? 0;
   const shares = `${((100 * ns) / getNs).toFixed(1)} % of that GET, ${((100 * ns * rate) / 1e9).toFixed(3)} % of a core`;
-  console.log(`sampling at ${rate} commands a second: ${ns.toFixed(1)} ns a command, ${shares}`);
+  process.stdout.write(`sampling at ${rate} commands a second: ${ns.toFixed(1)} ns a command, ${shares}\n`);
 }
 await node.plane.stop();

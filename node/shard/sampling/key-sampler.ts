@@ -31,8 +31,10 @@ const MIN_LARGE_BYTES = 1024;
 /** The mean gap is set once a window, to give so many samples. It doubles within a window that has had them. */
 const WINDOW_MS = 250;
 const WINDOW_SAMPLES = 64;
-const GAP = { min: 2, max: 4096 };
+const GAP = { min: 4, max: 4096 };
 const MAX_KEYS_A_SAMPLE = 4;
+/** One sample in so many also looks up the sizes of its keys, which costs more than counting them. */
+const SAMPLES_A_SIZE = 4;
 const HOT_KEYS = { ofNode: 16_384, min: 16, max: 256 };
 const SWEEP_MS = 10_000;
 const NAME_HASH_KEY = { k0: 0x70696b61, k1: 0x6b657973 };
@@ -97,12 +99,14 @@ export class KeySampler {
     const { table } = place.log;
     const hot = this.#hot.get(table) ?? new HotKeys(this.#nowMs);
     this.#hot.set(table, hot);
+    const isMeasured = this.#random.nextUint32() % SAMPLES_A_SIZE === 0;
     const step = Math.max(1, positions.length / MAX_KEYS_A_SAMPLE);
     for (let at = step > 1 ? this.#random.nextFloat() * step : 0; at < positions.length; at += step) {
       const position = positions[Math.floor(at)] as number;
       const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
       const slot = slotCount === undefined ? place.log.slot : slotOf(key.buf, key.start, key.end, slotCount);
       hot.add({ name: nameOf(argv, position), slot, weight: gap * step, nowMs: this.#nowMs }, this.#capacity);
+      if (!isMeasured) continue;
       const data = slot === place.log.slot ? place.data : this.#findData(table, slot);
       const sizeBytes = data?.peekBytes?.(argv.database, key) ?? 0;
       if (sizeBytes >= MIN_LARGE_BYTES)

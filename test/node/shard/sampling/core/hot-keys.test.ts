@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { DECAY_MS, HotKeys } from "../../../../../node/shard/sampling/core/hot-keys.ts";
+import { budget } from "../../../../support/random-budget.ts";
 
 test("stays within its capacity, and the true count of each listed key lies within its error", () => {
   const name = fc.oneof(fc.nat(3), fc.nat(500)).map(String);
@@ -21,7 +22,7 @@ test("stays within its capacity, and the true count of each listed key lies with
         expect((entry.perSecond + entry.errorPerSecond) / scale).toBeGreaterThan(length);
       }
     }),
-    { numRuns: 30 },
+    { numRuns: budget(30) },
   );
 });
 
