@@ -112,7 +112,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
 
   it("knows what each command does to its keys, and where they are", async () => {
     const pikas = "pksetexat delvx scanx pkscanrange pkrscanrange hscanx pkhscanrange pkhrscanrange".split(" ");
-    const own = new Set(["pika|expiring", "pika|freq", "pika|keyspace", "debug|object", ...pikas]);
+    const own = new Set(["pika|expiring", "pika|keyspace", "debug|object", ...pikas]);
     const names = dataCommands.map(({ name }) => name).filter((name) => !own.has(name));
     const { ours, theirs } = await ask(`COMMAND INFO ${names.join(" ")}`);
     const tell = (reply: Decoded) =>
