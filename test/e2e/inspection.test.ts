@@ -2,7 +2,7 @@
 
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { findLeaks, startCommand, unpackReport } from "../support/kubectl-plugin.ts";
 import { LocalClusterProcess, PIKA, run } from "../support/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -65,9 +65,10 @@ test("cli logs in over TLS, follows redirections, and fails after an error", asy
 
 test("logs follows all processes, and a report holds nothing that was planted", async () => {
   const logs = start("logs -f --level warn");
+  onTestFinished(async () => void (await logs.interrupt()));
   const script = `eval "redis.log(redis.LOG_WARNING, redis.call('get', KEYS[1]))" 1 planted-key\nauth planted-typo x\n`;
-  await start("cli", script).ended;
-  await waitFor(() => /node-\d +WARN {2}message from a script .*planted-value\\u001b/.test(logs.stdout()));
+  expect(await start("cli", script).ended).toMatchObject({ stdout: expect.stringMatching(/^\nWRONGPASS/) });
+  await waitFor(() => /node-\d +WARN {2}message from a script .*planted-value\\x1b/.test(logs.stdout()));
   expect(await logs.interrupt()).toMatchObject({
     code: 130,
     stderr: "",

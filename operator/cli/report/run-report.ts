@@ -28,7 +28,7 @@ export interface ReportOptions {
 
 type AddFile = (path: string, text: string) => Promise<void>;
 
-export const PART_MS = 45_000;
+const PART_MS = 45_000;
 const MAX_SHOWN_FAULTS = 5;
 
 /** @throws OperatingError `CannotWrite`. No file is left then, nor after Ctrl-C. */
