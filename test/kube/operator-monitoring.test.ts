@@ -52,8 +52,10 @@ describe.runIf(hasControlPlane())("spec.monitoring", () => {
       const edit = async (fields: object, status: string, reason: string) => {
         const monitoring = { ...fields, labels: { round: `${++round}` } };
         await place.edit("pikaclusters", "demo", { spec: { monitoring } });
-        const cluster = await place.until("pikaclusters", "demo", { type: "MonitoringApplied", status, reason });
-        expect(conditionOf(cluster, "Ready")?.status).toBe("True");
+        await place.until("pikaclusters", "demo", { type: "MonitoringApplied", status, reason });
+        // Any edit takes a moment to reach the managers.
+        const cluster = await place.ready("pikaclusters", "demo");
+        expect(conditionOf(cluster, "MonitoringApplied")).toMatchObject({ status, reason });
         return { message: conditionOf(cluster, "MonitoringApplied")?.message, status: cluster.status };
       };
       const existing = async () => {

@@ -197,8 +197,8 @@ describe.runIf(hasHelm() && hasPrometheus())("the alerts", () => {
     (base) => {
       const groups = chartGroups({ "monitoring.runbookBaseUrl": base });
       const own = ruleGroupOf({ namespace: "shop", name: "demo" }, base);
-      const links = [...groups, own].flatMap(({ rules }) => rules.flatMap(({ annotations }) => annotations ?? []));
-      const pages = new Set(links.map(({ runbook_url: url }) => url?.split("#")[0]));
+      const alerts = [...groups, own].flatMap(({ rules }) => rules.filter(({ alert }) => alert));
+      const pages = new Set(alerts.map(({ annotations }) => annotations?.runbook_url?.split("#")[0]));
       expect([...pages]).toEqual(["https://git.example.com/pika/blob/v1/docs/operations/troubleshoot.md"]);
     },
   );

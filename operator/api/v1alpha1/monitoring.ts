@@ -20,8 +20,6 @@ export const monitoringSpec = z
   })
   .describe("Objects for the Prometheus operator and Grafana.");
 
-export type MonitoringSpec = z.infer<typeof monitoringSpec>;
-
 const objectName = z.string().max(253).optional();
 
 export const monitoringStatus = z

@@ -97,7 +97,7 @@ function variablesOf(cluster: ClusterName | undefined): Json[] {
 function layOut(rows: readonly Row[], uid: string): Json[] {
   let id = 0;
   let top = 0;
-  return rows.flatMap(({ title, isCollapsed = false, panels }) => {
+  return rows.flatMap(({ title, isCollapsed = false, panels }): Json[] => {
     const row = {
       id: ++id,
       type: "row",
@@ -128,7 +128,7 @@ function bodyOf(panel: Panel, uid: string): Json {
       return alertListOf(panel, uid);
     case "tables":
       return tableListOf(panel, uid);
-    case undefined:
+    default:
       return {
         type: "timeseries",
         fieldConfig: { defaults: { unit: panel.unit, min: 0 }, overrides: [] },

@@ -104,6 +104,46 @@ rules:
     verbs: [update, patch]
 ---
 # Source: pika-operator/templates/aggregated-roles.yaml
+# For people who use `kubectl pika`, in a RoleBinding of the cluster's namespace. It is bound to nobody, and not aggregated.
+# It opens no Secret and runs nothing in a pod: docs/operations/kubectl-plugin.md#rights shows how to add that by name.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: pika-system:pika-operator:plugin
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.3.0
+rules:
+  - apiGroups: [pika.io]
+    resources: [pikaclusters, pikatables, pikabackups]
+    verbs: [get, list]
+  - apiGroups: [pika.io]
+    resources: [pikabackups]
+    verbs: [create]
+  - apiGroups: [""]
+    resources: [pods, pods/log, events, services, persistentvolumeclaims]
+    verbs: [get, list]
+  - apiGroups: [""]
+    resources: [pods/portforward]
+    verbs: [get, create]
+  - apiGroups: [apps]
+    resources: [statefulsets, deployments]
+    verbs: [get, list]
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [list]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list]
+---
+# Source: pika-operator/templates/aggregated-roles.yaml
 # Lets a Service Binding controller (servicebinding.io) read status.binding of PikaTables.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
