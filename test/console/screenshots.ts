@@ -15,7 +15,7 @@ import { ConsoleGround, cardOf, type Layout, nodeRowOf } from "./console-ground.
 import { fillOrders, sendTraffic } from "./shop-load.ts";
 
 const OUT = process.env.OUT ?? join(ROOT, "dist/screenshots");
-const CHART_SAMPLES = 30;
+const CHART_SAMPLES = 50;
 const LOOKS = [
   { suffix: "light", colorScheme: "light", width: 1280 },
   { suffix: "dark", colorScheme: "dark", width: 1280 },
@@ -35,16 +35,34 @@ const TENANTS = Array.from({ length: 200 - Object.keys(NAMED).length }, (_, inde
   { slots: 1 },
 ]);
 
+async function settle(page: Page, look: { colorScheme: "light" | "dark"; width: number }): Promise<void> {
+  await page.setViewportSize({ width: look.width, height: 800 });
+  await page.emulateMedia({ colorScheme: look.colorScheme });
+  await page.mouse.move(0, 0);
+  await page.evaluate("scrollTo(0, 0)");
+  // The canvases follow within a few frames.
+  for (let frame = 0; frame < 4; frame++) await page.evaluate("new Promise(requestAnimationFrame)");
+}
+
 /** Takes the page in each look. A picture of a view is as tall as the view. */
 async function shoot(page: Page, name: string, fullPage = true): Promise<void> {
-  for (const { suffix, colorScheme, width } of LOOKS.toReversed()) {
-    await page.setViewportSize({ width, height: 800 });
-    await page.emulateMedia({ colorScheme });
-    // The canvases follow within a few frames.
-    for (let frame = 0; frame < 4; frame++) await page.evaluate("new Promise(requestAnimationFrame)");
-    await page.screenshot({ path: join(OUT, `${name}-${suffix}.png`), fullPage, animations: "disabled" });
+  for (const look of LOOKS.toReversed()) {
+    await settle(page, look);
+    await page.screenshot({ path: join(OUT, `${name}-${look.suffix}.png`), fullPage, animations: "disabled" });
   }
   process.stdout.write(`${join(OUT, name)}-*.png\n`);
+}
+
+/** A picture for docs/images, from the top of the view to the end of a card. */
+async function shootForManual(
+  page: Page,
+  name: string,
+  { card, isDark = false }: { card: string; isDark?: boolean },
+): Promise<void> {
+  await settle(page, LOOKS[isDark ? 1 : 0]);
+  const { y = 0, height = 0 } = (await cardOf(page, card).boundingBox()) ?? {};
+  const clip = { x: 0, y: 0, width: 1280, height: y + height + 15 };
+  await page.screenshot({ path: join(OUT, `console-${name}.png`), fullPage: true, clip });
 }
 
 async function visit(page: Page, fragment: string, card: string): Promise<void> {
@@ -92,6 +110,7 @@ async function tourMany(page: Page, ground: ConsoleGround): Promise<void> {
   await visit(page, "#/tables/orders", "Slots");
   await waitForCharts(page);
   await shoot(page, "many-table");
+  await shootForManual(page, "table", { card: "Largest keys", isDark: true });
   await cardOf(page, "Hottest keys")
     .getByRole("button", { name: /Show slot/ })
     .first()
@@ -104,6 +123,7 @@ async function tourMany(page: Page, ground: ConsoleGround): Promise<void> {
   await shoot(page, "many-tables");
   await visit(page, "#/?sort=ops", "Nodes");
   await shoot(page, "many-overview");
+  await shootForManual(page, "overview", { card: "Tables" });
   await shootDialog(page, "Back up", "many-back-up");
   for (const node of [0, 1, 2])
     if ((await ground.cluster.pika("move", "media/0", "--to", `shop-nodes-${node}`)).code === 0) break;
@@ -118,6 +138,7 @@ async function tourMany(page: Page, ground: ConsoleGround): Promise<void> {
   await visit(page, "#/events", "Time line");
   await page.getByText("Failover", { exact: true }).first().waitFor();
   await shoot(page, "many-events");
+  await shootForManual(page, "events", { card: "Time line" });
 }
 
 const TOURS: Readonly<Record<string, { layout: Layout; tour: typeof tourOne }>> = {
@@ -127,7 +148,8 @@ const TOURS: Readonly<Record<string, { layout: Layout; tour: typeof tourOne }>> 
       nodes: 3,
       archived: ["carts", "inventory", "sessions"],
       spec: { placement: { bandwidthMiBps: 1, rebalance: "Manual" } },
-      tables: { ...NAMED, ...Object.fromEntries(TENANTS) },
+      // The largest comes last, because each table is created in a topology that has all earlier ones.
+      tables: { ...Object.fromEntries(TENANTS), ...Object.fromEntries(Object.entries(NAMED).toReversed()) },
     },
     tour: tourMany,
   },
@@ -142,7 +164,7 @@ for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys
   const ending = new AbortController();
   try {
     await fillOrders(ground.connect("orders"));
-    void sendTraffic(ground, Object.keys(layout.tables).slice(0, 12), ending.signal);
+    void sendTraffic(ground, Object.keys(layout.tables).toReversed().slice(0, 12), ending.signal);
     const [page, stranger] = [await browser.newPage(), await browser.newPage()];
     page.setDefaultTimeout(120_000);
     const link = await ground.nextLink();

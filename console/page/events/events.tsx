@@ -136,6 +136,8 @@ function Strip({ events, fromMs, untilMs }: { events: readonly EventView[]; from
 }
 
 function EventRow({ event, nowMs }: { event: EventView; nowMs: number }) {
+  // A planned change of leader shares the lane of failovers, and is no problem.
+  const isHandOver = event.kind === "failover" && event.severity === "info";
   return (
     <li class={`level-${event.severity}`}>
       <time class="muted" dateTime={new Date(event.atMs).toISOString()}>
@@ -145,7 +147,7 @@ function EventRow({ event, nowMs }: { event: EventView; nowMs: number }) {
         <Icon name={event.severity} />
         <span class="unseen">{event.severity}</span>
       </span>
-      <span class="strong">{KINDS[event.kind][0]}</span>
+      <span class="strong">{isHandOver ? "Hand-over" : KINDS[event.kind][0]}</span>
       <p>
         <Prose text={event.text} />{" "}
         {event.tables.slice(0, LINKED_TABLES).map((table) => (

@@ -66,9 +66,6 @@ function ProblemRow({ problem }: { problem: Problem }) {
           <span class="unseen">{problem.severity}: </span>
           <Prose text={problem.title} />
         </p>
-        <p class="muted">
-          <Prose text={problem.remedy} />
-        </p>
         {links.length > 0 && (
           <p class="chips">
             {links.slice(0, FIRST_LINKS).map(({ text, href }) => (
@@ -79,6 +76,9 @@ function ProblemRow({ problem }: { problem: Problem }) {
             {links.length > FIRST_LINKS && <a href="#/tables">More tables</a>}
           </p>
         )}
+        <p class="muted">
+          <Prose text={problem.remedy} />
+        </p>
       </div>
       {problem.action && <ActionButton action={problem.action} isSmall />}
     </li>

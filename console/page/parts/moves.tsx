@@ -2,7 +2,7 @@
 
 import type { MovesView, MoveView } from "../../api/views.ts";
 import { ActionButton } from "../actions/buttons.tsx";
-import { formatBytes, formatShare, formatWhole } from "../core/format.ts";
+import { formatBytes, formatShare } from "../core/format.ts";
 import { tableLink } from "../core/route.ts";
 import { Card, Prose } from "./elements.tsx";
 import { Icon } from "./icon.tsx";
@@ -21,12 +21,10 @@ export function Moves({ moves }: { moves: MovesView | null }) {
   if (moves === null || shown.length === 0) return null;
   const tools = <ActionButton action={{ kind: moves.running > 0 ? "cancelMoves" : "rebalance" }} isSmall />;
   return (
-    <Card title="Moves" note={<Prose text={moves.sentence} />} tools={tools}>
+    <Card title="Moves" note={<Prose text={moves.sentence.replace(/^Moves: /, "")} />} tools={tools}>
       {moves.running > 0 && (
         <div class="total-progress">
-          <span class="muted">
-            Whole cluster: {formatWhole(moves.running)} running, {formatWhole(moves.pending)} waiting
-          </span>
+          <span class="muted">Whole cluster</span>
           <progress aria-label="All moves" max={100} value={moves.percent} />
           <b>{formatShare(moves.percent / 100)}</b>
         </div>

@@ -43,7 +43,7 @@ export function TablePage({ view }: { view: TableView }) {
       <Moves moves={view.moves} />
       <div class="columns three">
         <Replication table={table} map={view.slots} />
-        <Quota table={table.name} quota={view.quota} />
+        <Quota table={table} quota={view.quota} />
         <Backup backup={view.backup} nowMs={view.nowMs} table={table.name} />
       </div>
       <div class="columns">
@@ -92,14 +92,16 @@ function quantityOf(bytes: number): string {
   return `${bytes / 1024 ** power}${units[power]}`;
 }
 
-function Quota({ table, quota }: { table: string; quota: QuotaView | null }) {
+function Quota({ table, quota }: { table: TableRow; quota: QuotaView | null }) {
   const change = {
     kind: "quota",
-    table,
+    table: table.name,
     maxBytes: quota === null ? "10Gi" : quota.maxBytes === null ? undefined : quantityOf(quota.maxBytes),
     maxOpsPerSecond: quota?.maxOpsPerSecond ?? undefined,
     evictionPolicy: quota?.maxBytes ? quota.evictionPolicy : undefined,
   } as const;
+  // A quota counts commands only if it limits them.
+  const opsPerSecond = (quota?.maxOpsPerSecond ? quota.opsPerSecond : table.opsPerSecond) ?? 0;
   const state = quota?.isFull ? "full" : quota?.isThrottled ? "throttled" : null;
   return (
     <Card
@@ -112,7 +114,7 @@ function Quota({ table, quota }: { table: string; quota: QuotaView | null }) {
       ) : (
         <div class="card-body">
           <Limit name="Size" used={quota.usedBytes} limit={quota.maxBytes} format={formatBytes} />
-          <Limit name="Commands" used={quota.opsPerSecond} limit={quota.maxOpsPerSecond} format={formatRate} />
+          <Limit name="Commands" used={opsPerSecond} limit={quota.maxOpsPerSecond} format={formatRate} />
           <dl class="facts">
             <Fact name="Eviction policy">{quota.evictionPolicy}</Fact>
             <Fact name="Evicted keys">{formatWhole(quota.evictedKeys)}</Fact>
