@@ -321,7 +321,9 @@ export class SimulatedCluster {
       const lags = this.processes.flatMap((process) => process?.leader.lags() ?? []);
       const isQuiet =
         lags.length === SLOT_COUNT * (NODE_COUNT - 1) && lags.every((lag) => lag.isInSync && lag.lagEntries === 0);
-      if (isQuiet) return;
+      // A leader counts a stream as in sync before its first message has reached the follower.
+      const followers = this.processes.flatMap((process) => process?.follower.statuses() ?? []);
+      if (isQuiet && followers.every(({ state }) => state !== "opening")) return;
     }
     const states = this.processes.flatMap((process) => process?.follower.statuses() ?? []);
     throw new Error(`the replicas do not come to agree: ${JSON.stringify(states)}`);
