@@ -9,7 +9,7 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
-import { DELETE_FROM, UPDATE } from "../table/key-access.ts";
+import { DELETE_FROM, UPDATE_AND_DELETE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
 import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";
 import { INVALID_ID, readStreamIds, withErrorText } from "./stream-arguments.ts";
@@ -114,7 +114,7 @@ export const streamDeletionCommands = defineCommands(
       name: "xackdel",
       arity: -6,
       flags: ["write", "fast"],
-      keys: oneKey(UPDATE),
+      keys: oneKey(UPDATE_AND_DELETE),
       execute: withErrorText((context) => executeDeletion(context, true)),
       events: deletionEvents,
       docs: "8.2.0 | O(G*log(N)) for each id, where G is the number of groups and N of entries and pending entries | Acknowledges pending entries of a group and removes them from the stream, with a policy for the other groups.",

@@ -8,7 +8,7 @@ import { missesFirstKey, removeEvents } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
 import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
-import { byArguments, READ, READ_AND_DELETE, REMOVE } from "../table/key-access.ts";
+import { byArguments, DELETE_FROM, READ, READ_AND_DELETE, REMOVE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
 import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";
 import { digestInSteps } from "./string-digest.ts";
@@ -58,7 +58,7 @@ export const stringComparisonCommands = defineCommands(
       arity: -2,
       flags: ["write", "fast"],
       // A condition reveals something of the value, so it needs the right to read.
-      keys: oneKey(byArguments((argv) => (argv.count > 2 ? READ_AND_DELETE : REMOVE))),
+      keys: oneKey(byArguments((argv) => (argv.count > 2 ? READ_AND_DELETE : REMOVE), DELETE_FROM)),
       execute: deleting(decideDelex),
       events: removeEvents,
       misses: (run) => (run.argv.count === 4 ? missesFirstKey(run) : []),

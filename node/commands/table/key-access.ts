@@ -42,11 +42,12 @@ export const REMOVE = define(true, "RM", "delete");
 export const INSERT = define(true, "RW", "insert");
 export const UPDATE = define(true, "RW", "update");
 export const DELETE_FROM = define(true, "RW", "delete");
+export const UPDATE_AND_DELETE = define(true, "RW", "update", "delete");
 export const READ_AND_INSERT = define(true, "RW", "access", "insert");
 export const READ_AND_UPDATE = define(true, "RW", "access", "update");
 export const READ_AND_DELETE = define(true, "RW", "access", "delete");
 
-/** The access of a command that reads and updates at most, and does less with some arguments. */
-export function byArguments(narrow: (argv: Argv) => KeyAccess): KeyAccess<true> {
-  return { ...READ_AND_UPDATE, flags: [...READ_AND_UPDATE.flags, "variable_flags"], narrow };
+/** The access of a write that depends on its arguments. @param shown what COMMAND INFO says, which knows no arguments. */
+export function byArguments(narrow: (argv: Argv) => KeyAccess, shown = READ_AND_UPDATE): KeyAccess<true> {
+  return { ...shown, flags: [...shown.flags, "variable_flags"], narrow };
 }

@@ -1,8 +1,11 @@
-import { beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { dataCommands } from "../../../node/commands/registry.ts";
+import type { DataCommand } from "../../../node/commands/table/command.ts";
 import { startBesideRedis } from "../../support/beside-redis.ts";
+import { hasNewerServers, NEWER_SERVERS, programOf } from "../../support/field-servers.ts";
+import { RedisServer } from "../../support/redis-server.ts";
 import { hasRedis } from "../../support/redis-side-by-side.ts";
-import type { Decoded } from "../../support/reply-decoder.ts";
+import { type Decoded, decodeReplies } from "../../support/reply-decoder.ts";
 
 /** Containers that are not here, or not wholly: scripts; ACL has a test of its own. */
 const ABSENT = new Set(["acl", "function", "script"]);
@@ -27,6 +30,26 @@ function shapeOf(value: Decoded): unknown {
 
 function distinct(shapes: readonly unknown[]): unknown[] {
   return [...new Map(shapes.map((shape) => [JSON.stringify(shape), shape]))].sort().map(([, shape]) => shape);
+}
+
+const PIKAS = "pksetexat delvx scanx pkscanrange pkrscanrange hscanx pkhscanrange pkhrscanrange".split(" ");
+const OWN = new Set(["debug|object", ...PIKAS]);
+/** The data commands that Redis or Valkey has too. */
+const SHARED = dataCommands.filter(({ name }) => !OWN.has(name) && !name.startsWith("pika|"));
+
+/** Redis 7.0 lacks it, or has another arity for it. */
+function isNewer({ name, level }: DataCommand): boolean {
+  return level >= 3 || name === "zrank" || name === "zrevrank";
+}
+
+/** Of a reply of COMMAND INFO. */
+function keysOf(reply: Decoded) {
+  return (reply as Decoded[][]).map(([name, arity, , first, last, step, , , uses]) => {
+    const specs = [...(uses as Set<Map<string, Decoded>>)];
+    // Notes for people are not here.
+    for (const use of specs) use.delete("notes");
+    return { name, arity, first, last, step, specs };
+  });
 }
 
 describe.runIf(hasRedis)("beside redis-server", () => {
@@ -111,17 +134,24 @@ describe.runIf(hasRedis)("beside redis-server", () => {
   );
 
   it("knows what each command does to its keys, and where they are", async () => {
-    const pikas = "pksetexat delvx scanx pkscanrange pkrscanrange hscanx pkhscanrange pkhrscanrange".split(" ");
-    const own = new Set(["pika|expiring", "pika|keyspace", "debug|object", ...pikas]);
-    const names = dataCommands.map(({ name }) => name).filter((name) => !own.has(name));
-    const { ours, theirs } = await ask(`COMMAND INFO ${names.join(" ")}`);
-    const tell = (reply: Decoded) =>
-      (reply as Decoded[][]).map(([name, arity, , first, last, step, , , uses]) => {
-        const specs = [...(uses as Set<Map<string, Decoded>>)];
-        // Notes for people are not here.
-        for (const use of specs) use.delete("notes");
-        return { name, arity, first, last, step, specs };
-      });
-    expect(tell(ours)).toEqual(tell(theirs));
+    const { ours, theirs } = await ask(
+      `COMMAND INFO ${SHARED.filter((one) => !isNewer(one))
+        .map(({ name }) => name)
+        .join(" ")}`,
+    );
+    expect(keysOf(ours)).toEqual(keysOf(theirs));
+  });
+
+  it.runIf(hasNewerServers)("knows that of the newer commands too, as Redis 8 does", async () => {
+    const redis = await RedisServer.start({}, programOf(NEWER_SERVERS.redis8));
+    onTestFinished(() => redis.stop());
+    // Only Valkey has DELIFEQ.
+    const names = SHARED.filter((one) => isNewer(one) && one.name !== "delifeq").map(({ name }) => name);
+    const [, theirs] = await redis.pipeline([
+      ["HELLO", "3"],
+      ["COMMAND", "INFO", ...names],
+    ]);
+    const { ours } = await askBoth("COMMAND", "INFO", ...names);
+    expect(keysOf(ours)).toEqual(keysOf(decodeReplies(theirs as Buffer)[0] as Decoded));
   });
 });

@@ -7,7 +7,7 @@ function read(words: string, allowsType = true): unknown {
 }
 
 test("options are read, the last of each counts", () => {
-  expect(read("0")).toEqual({ count: 10, pattern: undefined, type: undefined });
+  expect(read("0")).toEqual({ count: 10, pattern: undefined, type: undefined, omitsValues: false });
   expect(read("0 count 3 COUNT 7")).toMatchObject({ count: 7 });
   expect(read("0 match *")).toMatchObject({ pattern: undefined });
   expect(read("0 match a*")).toMatchObject({ pattern: { start: 6, end: 8 } });
