@@ -25,19 +25,3 @@ test(`consistent tables stay linearizable in every story, from seed ${first} on`
     ]),
   );
 });
-
-test("an asynchronous leader that was restored into a used term gets a new one", {
-  timeout: hangLimitMs(),
-}, async () => {
-  const [result] = await Array.fromAsync(runJob({ first: 12_838, count: 1, story: FAMILY }));
-  expect(result).toMatchObject({ counts: { "fault restore": 2 } });
-  expect(result?.failure).toBeUndefined();
-});
-
-test("a voter whose last entry differs from the leader's stored one gets a snapshot before any commit", {
-  timeout: hangLimitMs(),
-}, async () => {
-  const [result] = await Array.fromAsync(runJob({ first: 7508, count: 1, story: FAMILY }));
-  expect(result).toMatchObject({ counts: { "fault restore": 2, "fault oneWayCut": 3 } });
-  expect(result?.failure).toBeUndefined();
-});

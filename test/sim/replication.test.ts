@@ -322,6 +322,31 @@ it("without managers leads in a term of its own once all others have promised it
   await cluster.expectAgreement();
 });
 
+it("reports a term of the managers that a leader without them has used already, so that they give a newer one", async () => {
+  const cluster = await withUnsyncedLeader(13);
+  const given = cluster.assignments[0]?.term ?? 0;
+  cluster.areManagersUp = false;
+  await cluster.crashNode(0, "powerCut");
+  await cluster.startNode(0);
+  await cluster.heal();
+  const used = cluster.replica(0, 0).term;
+  expect(used).toBeGreaterThan(given);
+  cluster.write(0, 1);
+  await cluster.heal();
+  await cluster.crashNode(0, "kill");
+  // The leader forgets that term with its disk. The managers have not heard of it, and give it out again.
+  cluster.areManagersUp = true;
+  cluster.loseDisk(0);
+  cluster.assignments = cluster.assignments.map((slot) => ({ ...slot, term: used }));
+  cluster.publish();
+  await cluster.startNode(0);
+  cluster.connect();
+  await cluster.pass(10_000);
+  expect(cluster.leaderReplica(0)).toBeUndefined();
+  const reported = [cluster.replica(0, 0).replica, used, cluster.replica(0, 1).term];
+  expect(cluster.processes[0]?.candidacies.listUsedTerms()).toContainEqual(reported);
+});
+
 it("without managers comes back after all have lost power, again and again", async () => {
   const cluster = await withUnsyncedLeader(14);
   cluster.areManagersUp = false;

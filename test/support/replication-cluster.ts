@@ -46,6 +46,7 @@ class Process {
   readonly host: SlotHost;
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
+  readonly candidacies: Candidacies;
   readonly roles: ReplicaRoles;
   /** What it goes by; kept on disk. */
   topology: Topology;
@@ -111,6 +112,7 @@ class Process {
       onMayLead: onChange,
     });
     const onCarriedOut = () => {};
+    this.candidacies = candidacies;
     const parts = { leader, follower, candidacies };
     this.roles = new ReplicaRoles({ self: this.id, source, host, ...parts, clock, logger, random, onCarriedOut });
   }

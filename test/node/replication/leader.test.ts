@@ -1,10 +1,13 @@
-/** What one peer may hold of the leading side. */
+/** What a peer gets, and may hold, of the leading side. */
 
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
+import { FollowerTrack } from "../../../node/replication/core/follower-track.ts";
+import { Gate } from "../../../node/replication/gate.ts";
 import { ReplicationLeader } from "../../../node/replication/leader.ts";
+import { LeaderStream } from "../../../node/replication/leader-stream.ts";
 import { ReplicaMachine } from "../../support/replica-machine.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -53,4 +56,23 @@ it("a peer may fetch 16,384 slots at once, and its link's end lets all go", asyn
   expect([1, 8000, 16_384].every(isServed)).toBe(true);
   leader.onClose(channel);
   expect([1, 8000, 16_384].some(isServed)).toBe(false);
+});
+
+// A newer one would need a flush. In a consistent table that waits for a commit, which may need this very follower.
+it("offers a follower whose last entry differs a snapshot at the index of that entry", async () => {
+  const { host } = await ReplicaMachine.withReplicas(1);
+  const [log] = host.all();
+  if (log === undefined) throw new Error("the machine has no replica");
+  const openSnapshot = vi.spyOn(log, "openSnapshot").mockRejectedValue(new Error("not needed"));
+  const send = () => {};
+  const channel = { peer: nodeIdOf(2), isOpen: true, hasBulkRoom: true, send, sendUrgent: send } as Channel;
+  const stream = new LeaderStream({
+    ...{ id: 1, channel, log, term: 2, startedAt: undefined, epoch: 1 },
+    ...{ track: new FollowerTrack(), snapshots: new Gate(1), onProgress: () => {} },
+  });
+  stream.open({
+    ...{ table: TABLE, slot: 0, replica: 900, term: 2, epoch: 1, last: { term: 1, index: 7, crc: 1 } },
+    ...{ canResume: false, wantsSnapshot: true, isFetch: false, windowBytes: 1024 },
+  });
+  await expect.poll(() => openSnapshot.mock.calls).toEqual([[6]]);
 });
