@@ -12,7 +12,7 @@ import { listNames } from "./name-list.ts";
 import { ACCESS_AT_RISK } from "./table-conditions.ts";
 import { COMPLETE, retry, type TaskResult, waitFor, waitForLevel } from "./task.ts";
 
-export const ADDRESSES_ANNOUNCED = "AddressesAnnounced";
+const ADDRESSES_ANNOUNCED = "AddressesAnnounced";
 
 /** Complete once every node has an address and knows those of the others. */
 export function judgeExternalAccess(observation: ClusterObservation, spread: NodeSpread): TaskResult {
