@@ -251,17 +251,16 @@ describe.runIf(hasHelm())("the chart", () => {
       readonly resources: readonly string[];
       readonly verbs: readonly string[];
     }
-    const roles = readObjects(render({})).filter(({ kind }) => /^(Cluster)?Role$/.test(kind));
+    const objects = readObjects(render({}));
+    const roles = objects.filter(({ kind }) => /^(Cluster)?Role$/.test(kind));
     const rules = roles.flatMap((role) => role.rules as Rule[]);
     const resources = new Set(rules.flatMap((rule) => rule.resources));
-    for (const resource of [
-      "*",
-      "pods/exec",
-      "pods/portforward",
-      "nodes/proxy",
-      "customresourcedefinitions",
-      "roles",
-    ]) {
+    // Only the role for users of the plugin may forward ports, and the chart gives that role to nobody.
+    const forwarding = roles.filter((role) => JSON.stringify(role.rules).includes("pods/portforward"));
+    expect(forwarding.map(({ metadata }) => metadata.name)).toEqual([expect.stringMatching(/:plugin$/)]);
+    expect(JSON.stringify(forwarding[0]?.metadata)).not.toContain("aggregate-to");
+    expect(JSON.stringify(objects.filter(({ kind }) => kind.endsWith("RoleBinding")))).not.toContain(":plugin");
+    for (const resource of ["*", "pods/exec", "nodes/proxy", "customresourcedefinitions", "roles"]) {
       expect(resources.has(resource), resource).toBe(false);
     }
     expect(rules.flatMap(({ verbs }) => verbs).filter((verb) => ["*", "escalate", "bind"].includes(verb))).toEqual([]);
