@@ -96,11 +96,12 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
   });
 
   test("after a flipped bit in an SST or blob file, the check fails or all values are right", async () => {
-    const location = await compacted(engine);
-    const store = createDiskStore(engine, location);
-    const paths = filesIn(location, /\.(sst|ldb|blob)$/);
     const outcomes = { found: 0, harmless: 0 };
     for (let run = 0; run < budget(16); run++) {
+      // RocksDB's block cache outlives a database, so a file that was read before would not be read again.
+      const location = await compacted(engine);
+      const store = createDiskStore(engine, location);
+      const paths = filesIn(location, /\.(sst|ldb|blob)$/);
       const path = paths[run % paths.length] as string;
       const { size } = statSync(path);
       // The index, the filter and the footer are at the end.
@@ -125,7 +126,6 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
         outcomes.found++;
       }
       await store.close();
-      flipBit(path, offset, run % 8);
     }
     expect(outcomes.found).toBeGreaterThan(outcomes.harmless);
   });
