@@ -164,7 +164,9 @@ export class Round {
     if (kind < 21) return this.#watchedCommand();
     if (kind < 22 && random.has("7.4")) return this.#emptyWait();
     const step = this.#command();
-    return BLOCKING.has(step.command[0] as string) ? this.#transaction([step]) : [step];
+    // Directly after a SCAN, OBJECT FREQ answers a number here, unless it is in a transaction.
+    const isFrequency = step.command[0] === "object" && step.command[1] === "freq";
+    return isFrequency || BLOCKING.has(step.command[0] as string) ? this.#transaction([step]) : [step];
   }
 
   #some(mayBeScripts: boolean): Step[] {

@@ -72,7 +72,7 @@ const GENERATORS: readonly ((random: RandomSource) => string[])[] = [
     "count",
     random.pick(["1000", "0", "-1"]),
   ],
-  (random) => ["object", random.pick(["encoding", "ENCODING", "Encoding"]), random.pick(KEYS)],
+  (random) => ["object", random.pick(["encoding", "ENCODING", "freq"]), random.pick(KEYS)],
   (random) => ["object", random.pick(["encoding", "nope", "refcount"]), ...random.picks(KEYS, 0, 2)],
   () => ["randomkey"],
   (random) => (random.chance(0.1) ? [random.pick(["flushdb", "flushall"]), ...random.picks(WORDS, 0, 2)] : ["dbsize"]),
