@@ -25,10 +25,10 @@ function survey(nodes: QuotaNodes, node = 0, random = new Prng(1)) {
 test("hot keys count forwarded commands and those of scripts, by database, and reads on a follower there", async () => {
   const nodes = await QuotaNodes.open(undefined);
   const client = nodes.client(2);
+  // The lighter load comes first. After the heavier one, the gaps between samples would be too wide to see it.
+  await sendMany(client, 2000, (i) => (i % 2 ? "INCR k" : "TTL asked"));
   await client.call("SELECT 3");
   await client.call(["EVAL", "for i = 1, 20000 do redis.call('GET', KEYS[1]) end", "1", "k"]);
-  await client.call("SELECT 0");
-  await sendMany(client, 2000, (i) => (i % 2 ? "INCR k" : "TTL asked"));
   expect((await survey(nodes)).hot.map(({ database, key }) => [database, key])).toEqual([
     [3, "k"],
     [0, "k"],
