@@ -229,10 +229,7 @@ export class BlockedCalls {
   /** The command has just read the key there. */
   #executorOf(key: Buffer, { call: { isAcross, table }, executor }: BlockedCommand): SlotExecutor {
     if (!isAcross) return executor;
-    return present(
-      this.#executors.find(table.id, slotOf(key, 0, key.length, table.slots)),
-      "the slot of an awaited key",
-    );
+    return present(this.#executors.find(table.id, slotOf(key, 0, key.length, table)), "the slot of an awaited key");
   }
 
   #watch(key: DatabaseKey, executor: SlotExecutor): WatchedKey {

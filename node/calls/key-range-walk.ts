@@ -111,7 +111,7 @@ export class KeyRangeWalk {
     const values: Buffer[] = [];
     for (let from = 0; from < keys.length; from += STEP_VALUES) {
       const calls = keys.slice(from, from + STEP_VALUES).map((key) => {
-        const slot = slotOf(key, 0, key.length, table.slots);
+        const slot = slotOf(key, 0, key.length, table);
         return commandCall({ table, slot, protocol }, GET, this.#argv.derive("GET", key));
       });
       const replies = await this.#askInTurn(calls, parts);

@@ -6,6 +6,6 @@ import { slotOf } from "../meta/slot.ts";
 import { type CallTarget, type CommandCall, commandCall } from "./slot-call.ts";
 
 export function noteCall({ table }: Pick<CallTarget, "table">, note: Argv): CommandCall {
-  const slot = slotOf(note.buf, note.start(1), note.end(1), table.slots);
+  const slot = slotOf(note.buf, note.start(1), note.end(1), table);
   return commandCall({ table, slot, protocol: 2 }, commandNamed(note.text(0).toLowerCase()), note);
 }

@@ -92,7 +92,7 @@ export class PeerRequests {
     const command = this.#registry.resolve(argv);
     if (typeof command === "string") return command;
     if (command.scope !== "data") return "ERR only data commands can be forwarded";
-    const slot = slotOfKeys(command.keys, argv, target.table.slots);
+    const slot = slotOfKeys(command.keys, argv, target.table);
     this.#lastSlot = slot;
     if (slot === target.slot || slot === NO_KEYS || slot === UNCLEAR_KEYS) return command;
     // A call over several slots is checked once more when it runs, and gets a CROSSSLOT if the table was spread meanwhile.

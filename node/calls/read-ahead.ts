@@ -52,7 +52,7 @@ export class ReadAhead {
   start(table: { readonly id: TableId; readonly slots: number }, { command, argv }: Step, limit: number): number {
     let count = 0;
     for (const position of findKeyPositions(command.keys, argv) ?? []) {
-      const slot = slotOfKey(argv, position, table.slots);
+      const slot = slotOfKey(argv, position, table);
       if (slot >= 0 && this.#executors.find(table.id, slot)?.readAhead(argv, position) && ++count === limit) break;
     }
     return count;

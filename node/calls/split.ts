@@ -100,7 +100,7 @@ export class SplitCalls {
     const parts = splitByKeys(argv, {
       positions: findKeyPositions(command.keys, argv) ?? [],
       step: keys.kind === "range" ? keys.step : 1,
-      slotOf: (buf, start, end) => slotOf(buf, start, end, table.slots),
+      slotOf: (buf, start, end) => slotOf(buf, start, end, table),
     });
     const join = (replies: readonly Buffer[], into: ReplyWriter) => {
       const answered = parts.map(({ places }, i) => ({ places, reply: replies[i] as Buffer }));

@@ -108,10 +108,10 @@ export class SpreadWait {
     else if (positions.length > MAX_SPREAD_KEYS) this.#end(errorReply(TOO_MANY_KEYS));
     else {
       if (timeoutMs > 0) this.#timer = this.#deps.world.clock.after(timeoutMs, () => this.unblock("timeout"));
-      const { slots } = this.#what.table;
+      const { table } = this.#what;
       const keys = positions.map((at) => ({
         position: at,
-        slot: slotOf(argv.buf, argv.start(at), argv.end(at), slots),
+        slot: slotOf(argv.buf, argv.start(at), argv.end(at), table),
       }));
       this.#look(splitKeyByKey(command, argv), keys).catch((error: unknown) => {
         this.#outcome.reject(error);

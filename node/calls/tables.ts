@@ -7,6 +7,8 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 import { PermissionsCache } from "../meta/acl/permissions.ts";
 import type { TableId } from "../meta/ids.ts";
+import type { KeyRanges } from "../meta/key-ranges.ts";
+import { hashLayout, layoutOf, type SlotLayout } from "../meta/slot.ts";
 import type { TableQuota } from "../meta/table-quota.ts";
 import type { TableUser } from "../meta/table-users.ts";
 import { isTogether } from "../meta/together.ts";
@@ -26,6 +28,10 @@ export class TableView {
   readonly id: TableId;
   readonly name: string;
   readonly slots: number;
+  /** See SlotLayout. */
+  readonly ranges: KeyRanges | undefined;
+  /** See TableReach. */
+  hasOrderedKeys = false;
   /** What its clients have sent to this node. */
   readonly counts = new CommandCounts();
   passwordHashes: readonly string[] = [];
@@ -55,10 +61,11 @@ export class TableView {
   exists = true;
   #index: { readonly of: readonly TableUser[]; readonly byName: ReadonlyMap<string, TableUser> } | undefined;
 
-  constructor(id: TableId, name: string, slots: number) {
+  constructor(id: TableId, name: string, { slots, ranges }: SlotLayout) {
     this.id = id;
     this.name = name;
     this.slots = slots;
+    this.ranges = ranges;
   }
 
   /** Whether no password is wanted. */
@@ -83,7 +90,7 @@ export class Tables {
   readonly #byName = new Map<string, TableView>();
   readonly #listeners: (() => void)[] = [];
   /** What a connection sees before any topology is known, or where there is no table `default`. */
-  readonly #none = Object.assign(new TableView(NO_TABLE, DEFAULT_TABLE, 1), { exists: false });
+  readonly #none = Object.assign(new TableView(NO_TABLE, DEFAULT_TABLE, hashLayout(1)), { exists: false });
   #adminHashes: readonly string[] = [];
   /** Tables that want a password. */
   #lockedCount = 0;
@@ -103,10 +110,11 @@ export class Tables {
       view.featureLevel = topology.featureLevel;
     }
     for (const table of topology.tables.values()) {
-      const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, table.slots);
+      const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, layoutOf(table));
       view.passwordHashes = table.passwordHashes;
       view.isRedirecting = table.clientRouting === "Redirect";
       view.isStandalone = table.clientRouting === "Standalone";
+      view.hasOrderedKeys = table.orderedKeys === true;
       view.isRedis74 = table.redisVersion === "7.4";
       view.users = table.users ?? NO_USERS;
       view.quota = table.quota;

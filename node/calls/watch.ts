@@ -75,7 +75,7 @@ export class Watch {
   addHere(executors: Executors, keys: readonly DatabaseKey[]): boolean {
     const { table, slot } = this.#target;
     const home = executors.find(table.id, slot);
-    const leaders = keys.map(({ key }) => executors.find(table.id, slotOf(key, 0, key.length, table.slots)));
+    const leaders = keys.map(({ key }) => executors.find(table.id, slotOf(key, 0, key.length, table)));
     if (home === undefined || !leaders.every((one) => one?.isServing)) return false;
     const versions = this.#isEmpty ? new Map<string, Version>() : this.#versionsAt(home);
     this.#here = versions;

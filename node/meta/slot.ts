@@ -1,11 +1,21 @@
 /**
- * Which slot a key belongs to: CRC16-XMODEM of the key's hash tag, 14 bits (Redis Cluster's rule), shifted right to
+ * Which slot a key belongs to. In a Range table that is the slot whose range holds it (key-ranges.ts), and hash tags mean nothing.
+ * In other tables it is the CRC16-XMODEM of the key's hash tag, 14 bits (Redis Cluster's rule), shifted right to
  * the table's slot count. So a table slot is one contiguous range of Redis Cluster's 16,384 slots, and a client that
  * computes Redis slots finds the right node.
  * The hash tag is what stands between the first `{` and the first `}` after it, where that is not empty; else the
  * whole key. Source: Redis Cluster specification, "Hash tags".
- * Slot counts are powers of two, 1 … 16384: whoever takes one from outside checks it with `isSlotCount`.
+ * Their slot counts are powers of two, 1 … 16384: whoever takes one from outside checks it with `isSlotCount`.
  */
+
+import { endOfPrefix, KeyRanges } from "./key-ranges.ts";
+
+/** How a table divides its keys among its slots. */
+export interface SlotLayout {
+  readonly slots: number;
+  /** Only in a Range table. */
+  readonly ranges: KeyRanges | undefined;
+}
 
 /** Number of Redis Cluster's slots. */
 export const REDIS_SLOT_COUNT = 16_384;
@@ -48,18 +58,62 @@ export function redisSlotOf(buf: Uint8Array, start: number, end: number): number
   return crc16(buf, start, end) & 0x3fff;
 }
 
-/** The slot, 0 … slotCount − 1, of the key that lies at `buf[start, end)` in a table of `slotCount` slots. */
-export function slotOf(buf: Uint8Array, start: number, end: number, slotCount: number): number {
-  return redisSlotOf(buf, start, end) >>> (Math.clz32(slotCount) - 17);
+/** The layout of a table that hashes its keys. */
+export function hashLayout(slots: number): SlotLayout {
+  return { slots, ranges: undefined };
 }
 
-/** The first and last Redis slot (both inclusive) of a table's slot. */
+/** The layout of a table of the topology. It compiles the ranges, so keep it. */
+export function layoutOf(table: {
+  readonly slots: number;
+  readonly firstKeys?: readonly (string | Uint8Array)[] | undefined;
+}): SlotLayout {
+  return { slots: table.slots, ranges: table.firstKeys && new KeyRanges(table.firstKeys) };
+}
+
+/** The slot, 0 … slots − 1, of the key that lies at `buf[start, end)`. */
+export function slotOf(buf: Uint8Array, start: number, end: number, layout: SlotLayout): number {
+  const { ranges } = layout;
+  if (ranges !== undefined) return ranges.slotOf(buf, start, end);
+  return redisSlotOf(buf, start, end) >>> (Math.clz32(layout.slots) - 17);
+}
+
+/**
+ * The slots that may hold a key with `from <= key < to`. Without `to` there is no upper bound.
+ * Those of a Range table come in key order. Of another table it answers all slots, by number.
+ */
+export function slotsBetween(layout: SlotLayout, from: Uint8Array, to: Uint8Array | undefined): number[] {
+  return layout.ranges?.slotsBetween(from, to) ?? Array.from({ length: layout.slots }, (_, slot) => slot);
+}
+
+/** The slots that may hold a key that begins with `prefix`, in the order of `slotsBetween`. A whole hash tag leaves one. */
+export function slotsWithPrefix(layout: SlotLayout, prefix: Uint8Array): number[] {
+  const slot = slotOfPrefix(layout, prefix);
+  return slot === undefined ? slotsBetween(layout, prefix, endOfPrefix(prefix)) : [slot];
+}
+
+/** The slot of all keys that begin with `prefix`, where they have the same. */
+export function slotOfPrefix(layout: SlotLayout, prefix: Uint8Array): number | undefined {
+  const slot = slotOf(prefix, 0, prefix.length, layout);
+  if (layout.ranges === undefined) return layout.slots === 1 || hasHashTag(prefix) ? slot : undefined;
+  // The range's end is above the prefix. So it is above every key with the prefix, unless it has the prefix itself.
+  const { endKey } = layout.ranges.rangeOf(slot);
+  return endKey?.subarray(0, prefix.length).equals(prefix) ? undefined : slot;
+}
+
+/** Whether a whole hash tag stands in the bytes. Then every key that begins with them has that tag. */
+function hasHashTag(prefix: Uint8Array): boolean {
+  const open = prefix.indexOf(OPEN_BRACE);
+  return open >= 0 && prefix.indexOf(CLOSE_BRACE, open) > open + 1;
+}
+
+/** The first and last Redis slot (both inclusive) of a slot of a table that hashes its keys. */
 export function redisSlotRange(slot: number, slotCount: number): { readonly first: number; readonly last: number } {
   const width = REDIS_SLOT_COUNT / slotCount;
   return { first: slot * width, last: (slot + 1) * width - 1 };
 }
 
-/** Whether a table may have so many slots: a power of two, 1 … 16384. */
+/** Whether a table that hashes its keys may have so many slots: a power of two, 1 … 16384. */
 export function isSlotCount(count: number): boolean {
   return Number.isInteger(count) && count >= 1 && count <= REDIS_SLOT_COUNT && (count & (count - 1)) === 0;
 }

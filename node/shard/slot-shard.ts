@@ -196,11 +196,11 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun {
     this.quota?.noteUse(command, argv);
     const { sampler } = this.#node;
-    const sampled = { command, argv, slotCount: reach?.slots };
+    const sampled = { command, argv, layout: reach };
     if (--sampler.countdown <= 0) sampler.sample(this, sampled);
     sampler.noteLong(this, sampled);
     if (reach !== undefined || steppingOf(command) !== undefined) {
-      return new SteppedRun(this, this.#node, { command, argv, slotCount: reach?.slots });
+      return new SteppedRun(this, this.#node, { command, argv, layout: reach });
     }
     const Run = command.isWrite ? LongWrite : LongRead;
     return new Run(this, this.#node, { command, argv });

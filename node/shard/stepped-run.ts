@@ -21,7 +21,7 @@ import { steppingOf } from "../commands/steps/in-steps.ts";
 import { slotOfKeys } from "../commands/table/key-slots.ts";
 import { lookups } from "../datatypes/record.ts";
 import { MISS } from "../engine/transaction.ts";
-import { slotOf } from "../meta/slot.ts";
+import { type SlotLayout, slotOf } from "../meta/slot.ts";
 import { replyLimit } from "../resp/limits.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply } from "../resp/reply-scan.ts";
@@ -63,8 +63,8 @@ function countedLookups(): { found: number; absent: number } {
 
 export class SteppedRun extends SlotRun {
   writtenSlots: readonly number[] = [];
-  /** The table's number of slots where the keys may lie in several of them. */
-  readonly #slotCount: number | undefined;
+  /** The table's layout, where the keys may lie in several slots. */
+  readonly #layout: SlotLayout | undefined;
   readonly #history = histories.get(this.argv) ?? { restartCount: 0, mustRunAlone: false };
   /** The slots that it has met, each with its count of interruptions at that time. */
   readonly #slots = new Map<RunSlot, number>();
@@ -81,9 +81,9 @@ export class SteppedRun extends SlotRun {
   #payload: PreparedCommands | undefined;
   #announce: (() => void) | undefined;
 
-  constructor(host: RunHost, node: ShardNode, call: BatchStep & { readonly slotCount: number | undefined }) {
+  constructor(host: RunHost, node: ShardNode, call: BatchStep & { readonly layout: SlotLayout | undefined }) {
     super(host, node, call);
-    this.#slotCount = call.slotCount;
+    this.#layout = call.layout;
     histories.set(this.argv, this.#history);
   }
 
@@ -148,14 +148,14 @@ export class SteppedRun extends SlotRun {
 
   #begin({ protocol, isRedis74, outputLimitBytes }: ReplyWriter): { stamp: StepStamp; steps: Steps } {
     const { node, host, command, argv } = this;
-    const slotCount = this.#slotCount;
+    const layout = this.#layout;
     const home = this.#enter(host.log.slot);
     let slots = oneSlot(home.data);
-    if (slotCount !== undefined) {
+    if (layout !== undefined) {
       const dataOf = (slot: number) => this.#enter(slot).data;
-      slots = { home: host.log.slot, slotOf: (buf, start, end) => slotOf(buf, start, end, slotCount), dataOf };
+      slots = { home: host.log.slot, slotOf: (buf, start, end) => slotOf(buf, start, end, layout), dataOf };
       // All slots see one time, which is not before that of any of them.
-      for (let slot = 0; slot < slotCount; slot++)
+      for (let slot = 0; slot < layout.slots; slot++)
         if (node.findSlot(host.log.table, slot)?.isServing) this.#enter(slot);
     }
     const seed = command.isRandom ? node.deps.seeds.nextUint32() : 0;
@@ -172,7 +172,7 @@ export class SteppedRun extends SlotRun {
     this.#isReplyFinal = true;
     this.#announce = events?.finish(this.#keepReplyHead());
     const counted = countedLookups();
-    if (main.trial.changes.length > 0 && this.#slotCount !== undefined) yield* this.#prepareEffects(main, stamp);
+    if (main.trial.changes.length > 0 && this.#layout !== undefined) yield* this.#prepareEffects(main, stamp);
     else if (main.trial.changes.length > 0) {
       const argv = steppingOf(step.command)?.pinTime?.(step.argv, stamp.nowMs) ?? step.argv;
       this.#writes.push({ slot: this.#enter(host.log.slot), argv, stepped: main });
@@ -193,7 +193,7 @@ export class SteppedRun extends SlotRun {
     for (const argv of effects) {
       const command = this.node.deps.resolve(argv);
       assert(typeof command !== "string" && command.scope === "data", "an effect is a command over data");
-      const slot = this.#enter(slotOfKeys(command.keys, argv, this.#slotCount as number));
+      const slot = this.#enter(slotOfKeys(command.keys, argv, this.#layout as SlotLayout));
       const stepped = this.#newCommand(oneSlot(slot.data), stamp);
       const reply = new ReplyWriter({ isLimited: false });
       this.#writes.push({ slot, argv, stepped });

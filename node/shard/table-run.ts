@@ -173,7 +173,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
 
   /** Runs a command, which may be a program. BLOCK: it has found nothing, and has written no reply. */
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | typeof OUT_OF_REACH | void {
-    const slot = slotOfCommand(command, argv, this.reach.slots);
+    const slot = slotOfCommand(command, argv, this.reach);
     if (!mayRunTogether(this.reach, this.#home.log.slot, slot)) return OUT_OF_REACH;
     if (slot === LONG_KEY) return reply.error(ERRORS.keyTooLong);
     // As in Redis, trackers hear of a flush also where it finds nothing to remove.
@@ -202,10 +202,9 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   #sample(command: DataCommand, argv: Argv): void {
     const { sampler } = this.#node;
     const { slot } = this.#home;
-    if (--sampler.countdown <= 0) sampler.sample(slot, { command, argv, slotCount: this.reach.slots });
+    if (--sampler.countdown <= 0) sampler.sample(slot, { command, argv, layout: this.reach });
     const sentBytes = command.isWrite ? argv.end(argv.count - 1) - argv.start(0) : 0;
-    if (sentBytes >= LARGE_COMMAND_BYTES)
-      sampler.noteLarge(slot, { command, argv, slotCount: this.reach.slots }, sentBytes);
+    if (sentBytes >= LARGE_COMMAND_BYTES) sampler.noteLarge(slot, { command, argv, layout: this.reach }, sentBytes);
   }
 
   beginScript(flags: readonly string[] | undefined): string | undefined {
@@ -252,7 +251,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   }
 
   slotOf(buf: Buffer, start: number, end: number): number {
-    return slotOf(buf, start, end, this.reach.slots);
+    return slotOf(buf, start, end, this.reach);
   }
 
   transactionOf(slot: number): Transaction {
@@ -395,7 +394,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
       const resolved = deps.resolve(effect);
       assert(typeof resolved !== "string" && resolved.scope === "data", "an effect is a command over data");
       replayReply.clear();
-      const slot = slotOfKeys(resolved.keys, effect, this.reach.slots);
+      const slot = slotOfKeys(resolved.keys, effect, this.reach);
       const result = this.runIn(slot, { command: resolved, argv: effect }, replayReply);
       assert(result !== BLOCK && !isErrorReply(replayReply.buf), "an effect does what its trial did");
     }

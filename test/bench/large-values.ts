@@ -9,7 +9,7 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { redisSlotOf, slotOf } from "../../node/meta/slot.ts";
+import { hashLayout, redisSlotOf, slotOf } from "../../node/meta/slot.ts";
 import { BenchCluster } from "./bench-cluster.ts";
 import { CountingClient, type Request, request } from "./large-values-client.ts";
 import type { ProbePlan, ProbeResult } from "./large-values-probe.ts";
@@ -153,7 +153,7 @@ function smallKeys(): string[] {
   const bySlot = new Map<number, string>();
   for (let i = 0; bySlot.size < SLOT_COUNT; i++) {
     const key = `small:${i}`;
-    bySlot.set(slotOf(Buffer.from(key), 0, key.length, SLOT_COUNT), key);
+    bySlot.set(slotOf(Buffer.from(key), 0, key.length, hashLayout(SLOT_COUNT)), key);
   }
   return [...bySlot.values()].flatMap((key) => [key, `${LARGE_KEY}small`]);
 }

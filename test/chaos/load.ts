@@ -5,7 +5,7 @@
 
 import { Redis } from "ioredis";
 import { delay, SystemClock } from "../../node/base/clock.ts";
-import { slotOf } from "../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../node/meta/slot.ts";
 import { UNKNOWN_OUTCOME } from "../support/list-writers.ts";
 import { type ChaosCluster, CLIENT_PORT, patiently } from "./chaos-cluster.ts";
 import type { Operation } from "./history.ts";
@@ -32,7 +32,7 @@ export function keysOf(table: string, slotCount: number): string[] {
   return Array.from({ length: slotCount }, (_, slot) => {
     for (let attempt = 0; ; attempt++) {
       const key = `${table}/${slot}:${attempt}`;
-      if (slotOf(Buffer.from(key), 0, key.length, slotCount) === slot) return key;
+      if (slotOf(Buffer.from(key), 0, key.length, hashLayout(slotCount)) === slot) return key;
     }
   });
 }

@@ -9,6 +9,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../node/base/argv.ts";
 import { commandNamed } from "../../node/commands/registry.ts";
+import { hashLayout } from "../../node/meta/slot.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import { budget } from "../support/random-budget.ts";
 import { NODE_COUNT, SimulatedCluster, SLOT_COUNT, TABLE } from "../support/replication-cluster.ts";
@@ -219,7 +220,7 @@ it("has it wait with the other parts of a transaction, however long the copy of 
   cluster.write(0, 100);
   await cluster.pass(5);
   const step = { command: commandNamed("mset"), argv: Argv.of("mset", "a", 1, "b", 2) };
-  const reach = { slots: 2, isTogether: true };
+  const reach = { ...hashLayout(2), hasOrderedKeys: false, isTogether: true };
   cluster.replica(0, 0).shard.executeAll([step], new ReplyWriter(), reach);
   cluster.machine(0).plane.executors.endTurn();
   await cluster.pass(200);

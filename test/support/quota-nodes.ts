@@ -5,7 +5,7 @@ import { onTestFinished } from "vitest";
 import { SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { replicaId, tableId } from "../../node/meta/ids.ts";
-import { slotOf } from "../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../node/meta/slot.ts";
 import type { TableQuota } from "../../node/meta/table-quota.ts";
 import type { Topology, TopologyTable } from "../../node/meta/topology.ts";
 import type { LimitedTable } from "../../node/quota/limited-table.ts";
@@ -129,7 +129,7 @@ export class QuotaNodes extends LinkedNodes {
   tagOf(slot: number): string {
     for (let i = 0; ; i++) {
       const tag = Buffer.from(`{${i}}`);
-      if (slotOf(tag, 0, tag.length, this.#slots) === slot) return tag.toString();
+      if (slotOf(tag, 0, tag.length, hashLayout(this.#slots)) === slot) return tag.toString();
     }
   }
 

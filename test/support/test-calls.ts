@@ -9,6 +9,7 @@ import { type CallTarget, commandCall } from "../../node/calls/slot-call.ts";
 import { TableView } from "../../node/calls/tables.ts";
 import { commandNamed } from "../../node/commands/registry.ts";
 import { tableId } from "../../node/meta/ids.ts";
+import { hashLayout } from "../../node/meta/slot.ts";
 import { KeyChanges } from "../../node/shard/key-changes.ts";
 import { nodeIdOf } from "./topology-arbitrary.ts";
 
@@ -38,7 +39,7 @@ export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
   });
 }
 
-const TARGET: CallTarget = { table: new TableView(tableId(1), "default", 1), slot: 0, protocol: 2 };
+const TARGET: CallTarget = { table: new TableView(tableId(1), "default", hashLayout(1)), slot: 0, protocol: 2 };
 let lastLane = 0;
 
 /** A call in a lane of its own, whose result is the reply's text, "refused" or "lost". */

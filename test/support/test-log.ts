@@ -7,6 +7,7 @@ import type { SlotPositionRecord } from "../../node/binlog/local-record.ts";
 import type { SlotLog } from "../../node/binlog/log-index.ts";
 import type { StoredSlot } from "../../node/binlog/recovery.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
+import { hashLayout } from "../../node/meta/slot.ts";
 import { MemoryFileSystem } from "./memory-file-system.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
@@ -14,7 +15,7 @@ export const LOG_DIRECTORY = "/data/binlog";
 export const LOG_IDENTITY = { cluster: "c".repeat(32) as ClusterId, node: "a1".repeat(16) as NodeId };
 export const TABLE = 1 as TableId;
 /** For an EXEC whose keys all count as those of the slot that runs it. */
-export const ONE_SLOT = { slots: 1, isTogether: false };
+export const ONE_SLOT = { ...hashLayout(1), hasOrderedKeys: false, isTogether: false };
 export const REPLICA = 7 as ReplicaId;
 
 const EMPTY_SLOT: StoredSlot = { replica: REPLICA, term: 0, index: 0, crc: 0 };

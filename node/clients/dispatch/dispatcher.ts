@@ -202,7 +202,7 @@ export class Dispatcher {
   #runData(client: Client, command: DataCommand, argv: Argv): Verdict {
     const { session, queue } = client;
     const { table } = session.access;
-    let slot = slotOfCommand(command, argv, table.slots);
+    let slot = slotOfCommand(command, argv, table);
     if (!table.exists) return this.#refuse(client, noTableText(table.name));
     let isAcross = false;
     if (slot < 0) {

@@ -139,7 +139,7 @@ export class Transaction implements SessionTransaction {
   watch(argv: Argv, reply: ReplyWriter): void | Promise<LaterReply> {
     const keys = Array.from({ length: argv.count - 1 }, (_, i) => Buffer.from(argv.view(i + 1)));
     const { table } = this.#session.access;
-    const slots = keys.map((key) => slotOf(key, 0, key.length, table.slots));
+    const slots = keys.map((key) => slotOf(key, 0, key.length, table));
     const slot = this.isWatching ? this.#calls.watchedSlot : (slots[0] ?? 0);
     if (slots.every((one) => mayRunTogether(table, slot, one))) {
       const watched = keys.map((key) => ({ database: argv.database, key }));
@@ -174,7 +174,7 @@ export class Transaction implements SessionTransaction {
     const { table } = this.#session.access;
     const { command } = plan;
     if (command.scope === "session") return this.#leavesTable(command.name, argv) ? ERRORS.notInTransaction : undefined;
-    const slot = slotOfCommand(command, argv, table.slots);
+    const slot = slotOfCommand(command, argv, table);
     if (slot === LONG_KEY) return ERRORS.keyTooLong;
     const homes = this.isWatching ? [this.#slot, this.#calls.watchedSlot] : [this.#slot];
     if (!homes.every((home) => mayRunTogether(table, home, slot))) return ERRORS.crossSlot;

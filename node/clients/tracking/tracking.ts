@@ -134,14 +134,14 @@ export class Tracking implements KeyListener {
 
   /** The tracker's client is about to read these keys. */
   noteReads(tracker: Tracker, keys: readonly Buffer[]): void {
-    const { id, slots } = tracker.table;
+    const { id } = tracker.table;
     const table = this.#tables.get(id) as TrackedTable;
     const routes = this.#deps.calls.routes.table;
     const byLeader = new Map<NodeId, string[]>();
     tracker.mayCache = true;
     for (const key of keys) {
       const name = key.toString("latin1");
-      const leader = table.add(name, tracker) && routes?.peerOf(id, slotOf(key, 0, key.length, slots));
+      const leader = table.add(name, tracker) && routes?.peerOf(id, slotOf(key, 0, key.length, tracker.table));
       if (leader) byLeader.get(leader)?.push(name) ?? byLeader.set(leader, [name]);
     }
     for (const [leader, names] of byLeader) {

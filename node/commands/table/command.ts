@@ -7,6 +7,7 @@
 import type { Argv } from "../../base/argv.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import type { TrialTransaction } from "../../engine/trial-transaction.ts";
+import type { SlotLayout } from "../../meta/slot.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { EventRule, MissRule } from "../events/key-events.ts";
 import type { ReplyPart } from "../steps/reply-part.ts";
@@ -61,7 +62,7 @@ export interface CommandRunner {
   readonly nowMs: number;
   readonly seed: number;
   readonly hasWrites: boolean;
-  readonly reach: { readonly slots: number; readonly isTogether: boolean };
+  readonly reach: SlotLayout & { readonly isTogether: boolean };
   readonly scripts: ScriptHost;
   /**
    * Runs a data command and writes its reply. One that would block replies as at a time-out. `argv` must stay unchanged until

@@ -2,7 +2,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
-import { slotOf } from "../../meta/slot.ts";
+import { type SlotLayout, slotOf, slotOfPrefix } from "../../meta/slot.ts";
 import type { DataCommand } from "./command.ts";
 import type { KeySpec } from "./keys.ts";
 import { findKeyPositions } from "./keys.ts";
@@ -20,21 +20,21 @@ export const ALL_SLOTS = -5;
 
 const NO_PREFIXES: readonly Buffer[] = [];
 
-/** The slot of all keys in a table of `slotCount` slots, or one of the answers above. */
-export function slotOfKeys(keys: KeySpec, argv: Argv, slotCount: number): number {
-  if (keys.kind === "range" && keys.first === keys.last) return slotOfKey(argv, keys.first, slotCount);
-  const slot = slotOfArguments(keys, argv, slotCount);
-  if (slot < 0 || slotCount === 1) return slot;
+/** The slot of all keys, or one of the answers above. */
+export function slotOfKeys(keys: KeySpec, argv: Argv, layout: SlotLayout): number {
+  if (keys.kind === "range" && keys.first === keys.last) return slotOfKey(argv, keys.first, layout);
+  const slot = slotOfArguments(keys, argv, layout);
+  if (slot < 0 || layout.slots === 1) return slot;
   for (const prefix of findKeyPrefixes(keys, argv)) {
-    if (!hasHashTag(prefix) || slotOf(prefix, 0, prefix.length, slotCount) !== slot) return SEVERAL_SLOTS;
+    if (slotOfPrefix(layout, prefix) !== slot) return SEVERAL_SLOTS;
   }
   return slot;
 }
 
 /** The slot of argument `index`, or LONG_KEY. */
-export function slotOfKey(argv: Argv, index: number, slotCount: number): number {
+export function slotOfKey(argv: Argv, index: number, layout: SlotLayout): number {
   if (argv.lengthOf(index) > MAX_USER_KEY_BYTES) return LONG_KEY;
-  return slotCount === 1 ? 0 : slotOf(argv.buf, argv.start(index), argv.end(index), slotCount);
+  return layout.slots === 1 ? 0 : slotOf(argv.buf, argv.start(index), argv.end(index), layout);
 }
 
 /** How the names begin of the keys that a command reads beside those in its arguments. */
@@ -48,15 +48,16 @@ export function findKeys(keys: KeySpec, argv: Argv): Buffer[] {
 }
 
 /** A table, as far as its transactions depend on it. */
-export interface TableReach {
-  readonly slots: number;
+export interface TableReach extends SlotLayout {
+  /** Whether its replicas are to keep an ordered index of their keys. A replica may still be building it. */
+  readonly hasOrderedKeys: boolean;
   /** Whether its slots lead together, so that one transaction may have keys of all of them. */
   readonly isTogether: boolean;
 }
 
 /** As `slotOfKeys`, and ALL_SLOTS for a command over the whole table. */
-export function slotOfCommand({ keys, fanOut }: DataCommand, argv: Argv, slotCount: number): number {
-  const slot = slotOfKeys(keys, argv, slotCount);
+export function slotOfCommand({ keys, fanOut }: DataCommand, argv: Argv, layout: SlotLayout): number {
+  const slot = slotOfKeys(keys, argv, layout);
   return slot === NO_KEYS && fanOut !== undefined ? ALL_SLOTS : slot;
 }
 
@@ -70,21 +71,15 @@ export function mayRunTogether(reach: TableReach, home: number, slot: number): b
   return slot < 0 || home < 0 || slot === home;
 }
 
-function slotOfArguments(keys: KeySpec, argv: Argv, slotCount: number): number {
+function slotOfArguments(keys: KeySpec, argv: Argv, layout: SlotLayout): number {
   const positions = findKeyPositions(keys, argv);
   if (positions === undefined) return UNCLEAR_KEYS;
   let found = NO_KEYS;
   for (const index of positions) if (argv.lengthOf(index) > MAX_USER_KEY_BYTES) return LONG_KEY;
   for (const index of positions) {
-    const slot = slotOf(argv.buf, argv.start(index), argv.end(index), slotCount);
+    const slot = slotOf(argv.buf, argv.start(index), argv.end(index), layout);
     if (found === NO_KEYS) found = slot;
     else if (slot !== found) return SEVERAL_SLOTS;
   }
   return found;
-}
-
-/** Whether a whole hash tag stands in the bytes. Then every key that begins with them has that tag. */
-function hasHashTag(prefix: Buffer): boolean {
-  const open = prefix.indexOf("{");
-  return open >= 0 && prefix.indexOf("}", open) > open + 1;
 }

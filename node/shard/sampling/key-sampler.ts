@@ -16,7 +16,7 @@ import { findKeyPositions } from "../../commands/table/keys.ts";
 import { DATABASE_COUNT } from "../../meta/databases.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { MAX_KEY_BYTES } from "../../meta/insight-api.ts";
-import { slotOf } from "../../meta/slot.ts";
+import { type SlotLayout, slotOf } from "../../meta/slot.ts";
 import type { SlotData } from "../slot-data.ts";
 import { HotKeys } from "./core/hot-keys.ts";
 import { LargeKeys } from "./core/large-keys.ts";
@@ -48,8 +48,8 @@ export interface SampledSlot {
 interface SampledCommand {
   readonly command: DataCommand;
   readonly argv: Argv;
-  /** The table's slots, where the command's keys may lie in others than the one that it has run in. */
-  readonly slotCount?: number | undefined;
+  /** The table's layout, where the command's keys may lie in other slots than the one that it has run in. */
+  readonly layout?: SlotLayout | undefined;
 }
 
 /** A key as the hot keys name it. */
@@ -89,7 +89,7 @@ export class KeySampler {
     if (nowMs - this.#sweptMs >= SWEEP_MS) this.#sweep();
   }
 
-  sample(place: SampledSlot, { command, argv, slotCount }: SampledCommand): void {
+  sample(place: SampledSlot, { command, argv, layout }: SampledCommand): void {
     const gap = this.#gap;
     this.#window.commandCount += gap;
     if (++this.#window.sampleCount % WINDOW_SAMPLES === 0) this.#gap = Math.min(GAP.max, 2 * gap);
@@ -104,7 +104,7 @@ export class KeySampler {
     for (let at = step > 1 ? this.#random.nextFloat() * step : 0; at < positions.length; at += step) {
       const position = positions[Math.floor(at)] as number;
       const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
-      const slot = slotCount === undefined ? place.log.slot : slotOf(key.buf, key.start, key.end, slotCount);
+      const slot = layout === undefined ? place.log.slot : slotOf(key.buf, key.start, key.end, layout);
       hot.add({ name: nameOf(argv, position), slot, weight: gap * step, nowMs: this.#nowMs }, this.#capacity);
       if (!isMeasured) continue;
       const data = slot === place.log.slot ? place.data : this.#findData(table, slot);
@@ -120,14 +120,14 @@ export class KeySampler {
   }
 
   /** A command has carried or returned `sizeBytes`. Its keys are taken to share that size. */
-  noteLarge(place: SampledSlot, { command, argv, slotCount }: SampledCommand, sizeBytes: number): void {
+  noteLarge(place: SampledSlot, { command, argv, layout }: SampledCommand, sizeBytes: number): void {
     const large = this.largeOf(place.log.table);
     if (!large.admits(sizeBytes)) return;
     const positions = findUsedKeys(command, argv);
     const shareBytes = Math.ceil(sizeBytes / positions.length);
     if (shareBytes < MIN_LARGE_BYTES) return;
     for (const position of positions.slice(0, MAX_KEYS_A_SAMPLE)) {
-      const slot = slotCount ? slotOf(argv.buf, argv.start(position), argv.end(position), slotCount) : place.log.slot;
+      const slot = layout ? slotOf(argv.buf, argv.start(position), argv.end(position), layout) : place.log.slot;
       large.offer({ slot, database: argv.database, key: argv.text(position), sizeBytes: shareBytes });
     }
   }

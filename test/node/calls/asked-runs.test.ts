@@ -4,6 +4,7 @@ import { AskedRuns } from "../../../node/calls/asked-runs.ts";
 import type { CallTarget } from "../../../node/calls/slot-call.ts";
 import { TableView } from "../../../node/calls/tables.ts";
 import { tableId } from "../../../node/meta/ids.ts";
+import { hashLayout } from "../../../node/meta/slot.ts";
 import type { PeerLink } from "../../../node/peers/peer-link.ts";
 import { askedCall } from "../../support/test-calls.ts";
 
@@ -56,7 +57,7 @@ it("begins another run for another epoch, protocol or table, and when one is ful
   runs.add(one("a"));
   runs.add(one("b", { epoch: 2 }));
   runs.add(one("c", { epoch: 2, protocol: 3 }));
-  runs.add(one("d", { epoch: 2, protocol: 3, table: new TableView(tableId(2), "other", 1) }));
+  runs.add(one("d", { epoch: 2, protocol: 3, table: new TableView(tableId(2), "other", hashLayout(1)) }));
   endTurn();
   expect(sent.map(({ count }) => count)).toEqual([1, 1, 1, 1]);
   for (let i = 0; i < 1025; i++) runs.add(one("x"));

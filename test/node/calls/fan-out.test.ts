@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { joinParts, splitByKeys } from "../../../node/calls/fan-out.ts";
 import { joinLeaders } from "../../../node/commands/multi-slot/leader-join.ts";
-import { slotOf } from "../../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 
 const words = (argv: Argv) => Array.from({ length: argv.count }, (_, i) => argv.text(i));
@@ -42,7 +42,7 @@ describe("joinParts", () => {
         const parts = splitByKeys(argv, {
           positions: keys.map((_, i) => i + 1),
           step: 1,
-          slotOf: (buf, start, end) => slotOf(buf, start, end, 16),
+          slotOf: (buf, start, end) => slotOf(buf, start, end, hashLayout(16)),
         });
         // Each slot answers the keys themselves as values.
         const answered = parts.map(({ argv: part, places }) => {

@@ -4,14 +4,15 @@ import { afterEach, expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
 import { SEVERAL_SLOTS, slotOfKeys } from "../../../node/commands/table/key-slots.ts";
-import { slotOf } from "../../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 import { RandomSource } from "../../support/random-commands/family.ts";
 import { command, Harness } from "../../support/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const SORT = commandNamed("sort");
-const slotOfLine = (line: string, slots: number) => slotOfKeys(SORT.keys, Argv.of("SORT", ...line.split(" ")), slots);
-const slotOfKey = (key: string) => slotOf(Buffer.from(key), 0, key.length, 64);
+const slotOfLine = (line: string, slots: number) =>
+  slotOfKeys(SORT.keys, Argv.of("SORT", ...line.split(" ")), hashLayout(slots));
+const slotOfKey = (key: string) => slotOf(Buffer.from(key), 0, key.length, hashLayout(64));
 
 let harness: Harness | undefined;
 afterEach(async () => {

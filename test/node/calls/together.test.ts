@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { tableId } from "../../../node/meta/ids.ts";
-import { slotOf } from "../../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 import { command, Harness } from "../../support/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const TABLE = tableId(1);
 const SLOTS = 16;
-const slotOfName = (name: string) => slotOf(Buffer.from(name), 0, name.length, SLOTS);
+const slotOfName = (name: string) => slotOf(Buffer.from(name), 0, name.length, hashLayout(SLOTS));
 const multi = (...commands: string[]) => command("MULTI") + commands.join("") + command("EXEC");
 const queued = (count: number) => `+OK\r\n${"+QUEUED\r\n".repeat(count)}`;
 

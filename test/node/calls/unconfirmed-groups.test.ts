@@ -5,6 +5,7 @@ import { NO_REPLICAS } from "../../../node/calls/refusals.ts";
 import { TableView } from "../../../node/calls/tables.ts";
 import { MAX_BATCHES, UnconfirmedGroups } from "../../../node/calls/unconfirmed-groups.ts";
 import { tableId } from "../../../node/meta/ids.ts";
+import { hashLayout } from "../../../node/meta/slot.ts";
 import { Harness } from "../../support/server-harness.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -111,7 +112,7 @@ describe("at a leader", () => {
 });
 
 it("keeps a bounded number of turns apart, and forgets no end", () => {
-  const [groups, table] = [new UnconfirmedGroups(), new TableView(TABLE, "default", 2)];
+  const [groups, table] = [new UnconfirmedGroups(), new TableView(TABLE, "default", hashLayout(2))];
   const lastTurn = MAX_BATCHES + 5;
   for (let turn = 1; turn <= lastTurn; turn++) groups.add(table, turn, [{ slot: 0, index: turn }]);
   groups.advance((_, { index }) => index < lastTurn);

@@ -1,5 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { isSlotCount, REDIS_SLOT_COUNT, redisSlotOf, redisSlotRange, slotOf } from "../../../node/meta/slot.ts";
+import {
+  hashLayout,
+  isSlotCount,
+  REDIS_SLOT_COUNT,
+  redisSlotOf,
+  redisSlotRange,
+  slotOf,
+} from "../../../node/meta/slot.ts";
 
 const redisSlot = (key: string) => {
   const framed = Buffer.from(`xx${key}yy`);
@@ -37,7 +44,7 @@ describe("slot of a key", () => {
     for (const count of [1, 2, 64, 1024, 16384]) {
       for (const key of ["a", "b", "somekey", "{x}y", "123456789"]) {
         const buf = Buffer.from(key);
-        const range = redisSlotRange(slotOf(buf, 0, buf.length, count), count);
+        const range = redisSlotRange(slotOf(buf, 0, buf.length, hashLayout(count)), count);
         const redis = redisSlotOf(buf, 0, buf.length);
         expect(redis).toBeGreaterThanOrEqual(range.first);
         expect(redis).toBeLessThanOrEqual(range.last);

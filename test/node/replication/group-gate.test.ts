@@ -5,6 +5,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
+import { hashLayout } from "../../../node/meta/slot.ts";
 import { ReplicationFollower } from "../../../node/replication/follower.ts";
 import type { FollowerStream } from "../../../node/replication/follower-stream.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
@@ -44,7 +45,9 @@ async function start(slotCount: number) {
 
 function transact(slots: number, argv: Argv) {
   const step = { command: commandNamed(argv.text(0)), argv };
-  leader.replica(0).shard.executeAll([step], new ReplyWriter(), { slots, isTogether: true });
+  leader
+    .replica(0)
+    .shard.executeAll([step], new ReplyWriter(), { ...hashLayout(slots), hasOrderedKeys: false, isTogether: true });
 }
 
 beforeEach(async () => {

@@ -5,7 +5,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { lookups } from "../../../node/datatypes/record.ts";
 import { parseEventClasses } from "../../../node/meta/event-classes.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
-import { slotOf } from "../../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { SteppedReplay } from "../../../node/shard/stepped-replay.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
@@ -15,8 +15,8 @@ import { callOf, elements, longText, outcomeOf, type Parts, TestRun } from "../.
 const MIB = 1024 * 1024;
 const COUNT = 4500;
 const SLOTS = [0, 1];
-const REACH = { slots: 2, isTogether: true };
-const slotOfKey = (key: string) => slotOf(Buffer.from(key), 0, key.length, 2);
+const REACH = { ...hashLayout(2), hasOrderedKeys: false, isTogether: true };
+const slotOfKey = (key: string) => slotOf(Buffer.from(key), 0, key.length, REACH);
 /** `A:` and `B:` in a command stand for hash tags of the slots 0 and 1. */
 const TAGS = SLOTS.map((slot) => [..."abcdefgh"].map((tag) => `{${tag}}`).find((tag) => slotOfKey(tag) === slot));
 const parse = (line: string) => line.replaceAll("A:", `${TAGS[0]}`).replaceAll("B:", `${TAGS[1]}`).split(" ");

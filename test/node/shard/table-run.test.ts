@@ -4,7 +4,7 @@ import { Prng } from "../../../node/base/prng.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
 import { type DataCommand, UNFINISHED } from "../../../node/commands/table/command.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
-import { slotOf } from "../../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { budget, hangLimitMs, seeds } from "../../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
@@ -14,7 +14,7 @@ type Parts = (string | number)[];
 const registry = new CommandRegistry<never>(dataCommands);
 const SLOTS = 8;
 const WALL_MS = 1_700_000_000_000;
-const slotOfName = (name: string) => slotOf(Buffer.from(name), 0, name.length, SLOTS);
+const slotOfName = (name: string) => slotOf(Buffer.from(name), 0, name.length, hashLayout(SLOTS));
 
 function lead(slots: number, disk = new TestDisk(), wallMs = WALL_MS) {
   const options = { level: () => MAX_FEATURE_LEVEL, segmentBytes: 1_000_000 };
@@ -31,7 +31,7 @@ function batchOf(commands: Parts[]) {
 async function execLasting(node: TestDataPlane, commands: Parts[], { slots = SLOTS, between = async () => {} }) {
   const batch = batchOf(commands);
   const { shard } = node.replica(0);
-  const reach = { slots, isTogether: true };
+  const reach = { ...hashLayout(slots), hasOrderedKeys: false, isTogether: true };
   const held = node.plane.executors.scriptRuns.hold(shard, reach);
   const replies = new ReplyWriter();
   for (let index = 0; index < batch.length; ) {
@@ -59,7 +59,7 @@ async function exec(node: TestDataPlane, slots: number, commands: Parts[]): Prom
   const { shard } = node.replica(0);
   const reply = new ReplyWriter();
   for (;;) {
-    const outcome = shard.executeAll(batch, reply, { slots, isTogether: true });
+    const outcome = shard.executeAll(batch, reply, { ...hashLayout(slots), hasOrderedKeys: false, isTogether: true });
     if (outcome === "done") break;
     if (outcome === "long") return execLasting(node, commands, { slots });
     expect([outcome, shard.refusal]).toEqual(["miss", undefined]);
@@ -234,7 +234,11 @@ test("a read on a former leader waits for its own records, not for those of its 
   const replica = (await lead(SLOTS)).replica(0);
   const argv = Argv.of("MGET", "a", "b");
   const step = { argv, command: registry.resolve(argv) as DataCommand };
-  replica.shard.executeAll([step], new ReplyWriter(), { slots: SLOTS, isTogether: false });
+  replica.shard.executeAll([step], new ReplyWriter(), {
+    ...hashLayout(SLOTS),
+    hasOrderedKeys: false,
+    isTogether: false,
+  });
   replica.becomeFollower(replica.term);
   expect(replica.shard.loaded()).toBe(replica.shard.data.loaded());
 });

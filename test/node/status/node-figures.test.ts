@@ -7,6 +7,7 @@ import { TableView } from "../../../node/calls/tables.ts";
 import { NO_STATISTICS, type StoreStatistics } from "../../../node/engine/store-statistics.ts";
 import { STEP_REPLICAS } from "../../../node/member/slot-census.ts";
 import { tableId } from "../../../node/meta/ids.ts";
+import { hashLayout } from "../../../node/meta/slot.ts";
 import { KeyspaceCounts } from "../../../node/shard/keyspace-counts.ts";
 import { NodeFigures, type NodeFiguresDeps, STORE_WAIT_MS } from "../../../node/status/node-figures.ts";
 import { observeTables } from "../../../node/status/table-metrics.ts";
@@ -16,7 +17,10 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 
 function setUp(shape: { tableCount: number; replicaCount: number; limit: number }) {
   const { tableCount, replicaCount, limit } = shape;
-  const views = Array.from({ length: tableCount }, (_, i) => new TableView(tableId(i + 1), `t${i + 1}`, 16));
+  const views = Array.from(
+    { length: tableCount },
+    (_, i) => new TableView(tableId(i + 1), `t${i + 1}`, hashLayout(16)),
+  );
   const work = { replicas: 0, tables: 0 };
   const keyspace = new KeyspaceCounts();
   function* all() {

@@ -6,7 +6,7 @@
 import { Argv } from "../../../node/base/argv.ts";
 import { commandCall } from "../../../node/calls/slot-call.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
-import { slotOf } from "../../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 import { SlotShard } from "../../../node/shard/slot-shard.ts";
 import type { Machine, NodeProcess } from "./machine.ts";
 import type { SimulatedWorld } from "./world.ts";
@@ -43,7 +43,8 @@ export class Clients {
 
   constructor(world: SimulatedWorld, slotCount: number) {
     this.#world = world;
-    for (const key of "abcdefghijklmnopqrstuvwxyz") this.#keys[slotOf(Buffer.from(key), 0, 1, slotCount)] = key;
+    for (const key of "abcdefghijklmnopqrstuvwxyz")
+      this.#keys[slotOf(Buffer.from(key), 0, 1, hashLayout(slotCount))] = key;
   }
 
   /** Notes what the node executes as a leader. */

@@ -6,7 +6,7 @@
 import { Argv } from "../../../node/base/argv.ts";
 import { batchCall } from "../../../node/calls/slot-call.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
-import { slotOf } from "../../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 import type { NodeProcess } from "./machine.ts";
 import type { SimulatedWorld } from "./world.ts";
 
@@ -26,7 +26,7 @@ export class Transactions {
   constructor(world: SimulatedWorld, slotCount: number) {
     this.#world = world;
     for (const tag of "abcdefghijklmnopqrstuvwxyz")
-      this.#keys[slotOf(Buffer.from(tag), 0, 1, slotCount)] = `{${tag}}all`;
+      this.#keys[slotOf(Buffer.from(tag), 0, 1, hashLayout(slotCount))] = `{${tag}}all`;
   }
 
   write(node: NodeProcess): void {

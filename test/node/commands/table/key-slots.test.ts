@@ -9,16 +9,16 @@ import {
   UNCLEAR_KEYS,
 } from "../../../../node/commands/table/key-slots.ts";
 import { findKeyPositions } from "../../../../node/commands/table/keys.ts";
-import { slotOf } from "../../../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 
-const SLOTS = 64;
+const LAYOUT = hashLayout(64);
 
 function slotOfLine(...parts: string[]): number {
-  return slotOfKeys(commandNamed(parts[0] as string).keys, Argv.of(...parts), SLOTS);
+  return slotOfKeys(commandNamed(parts[0] as string).keys, Argv.of(...parts), LAYOUT);
 }
 
 test("the slot of the keys, or why there is none", () => {
-  const slotOfA = slotOf(Buffer.from("a"), 0, 1, SLOTS);
+  const slotOfA = slotOf(Buffer.from("a"), 0, 1, LAYOUT);
   expect(slotOfLine("get", "a")).toBe(slotOfA);
   expect(slotOfLine("mget", "{a}1", "{a}2")).toBe(slotOfA);
   expect(slotOfLine("mget", "a", "b", "c", "d")).toBe(SEVERAL_SLOTS);
@@ -39,5 +39,5 @@ test("a key that no record can have is refused, in any place", () => {
   expect(slotOfLine("get", `${longest}k`)).toBe(LONG_KEY);
   expect(slotOfLine("del", "a", `${longest}k`)).toBe(LONG_KEY);
   expect(slotOfLine("rename", "a", `${longest}k`)).toBe(LONG_KEY);
-  expect(slotOfKeys(commandNamed("get").keys, Argv.of("get", `${longest}k`), 1)).toBe(LONG_KEY);
+  expect(slotOfKeys(commandNamed("get").keys, Argv.of("get", `${longest}k`), hashLayout(1))).toBe(LONG_KEY);
 });

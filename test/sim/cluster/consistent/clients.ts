@@ -6,7 +6,7 @@ import type { Calls } from "../../../../node/calls/calls.ts";
 import { render } from "../../../../node/calls/replies.ts";
 import { batchCall, type CallTarget, commandCall, type SlotCall } from "../../../../node/calls/slot-call.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
-import { slotOf } from "../../../../node/meta/slot.ts";
+import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { SlotShard } from "../../../../node/shard/slot-shard.ts";
 import type { Shape } from "../cluster.ts";
 import type { NodeProcess } from "../machine.ts";
@@ -72,7 +72,7 @@ export class ConsistentClients {
     this.#fail = fail;
     this.#history = new AppendHistory(fail);
     for (const tag of "abcdefghijklmnopqrstuvwxyz")
-      this.#tags[slotOf(Buffer.from(tag), 0, 1, shape.slots)] = `{${tag}}`;
+      this.#tags[slotOf(Buffer.from(tag), 0, 1, hashLayout(shape.slots))] = `{${tag}}`;
   }
 
   /** Notes which leader executes each single write. */
