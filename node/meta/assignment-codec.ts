@@ -17,7 +17,7 @@ import { ByteWriter } from "../base/byte-writer.ts";
 import { crc32 } from "../base/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import { type NodeId, type ReplicaId, replicaId } from "./ids.ts";
-import { isSlotCount } from "./slot.ts";
+import { REDIS_SLOT_COUNT } from "./slot.ts";
 import { marksOf, withMarks } from "./slot-marks.ts";
 import type { Replica, SlotAssignment } from "./topology.ts";
 
@@ -99,7 +99,8 @@ function decodeInto(
   const isChange = flags === IS_CHANGE;
   const reader = openValue(value, where, flags);
   const slotCount = reader.varint();
-  if (!isChange && !isSlotCount(slotCount)) throw reader.fault(`${slotCount} slots are not a power of two up to 16384`);
+  if (!isChange && (slotCount < 1 || slotCount > REDIS_SLOT_COUNT))
+    throw reader.fault(`${slotCount} slots are not from 1 to ${REDIS_SLOT_COUNT}`);
   const nodeCount = reader.varint();
   const nodes: NodeId[] = [];
   for (let i = 0; i < nodeCount; i++) nodes.push(reader.id128() as NodeId);

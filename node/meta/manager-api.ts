@@ -17,12 +17,15 @@ import {
   slotLoadSchema,
   tablePlacementSchema,
 } from "./moves-api.ts";
+import { orderedKeysReportSchema, orderedKeysStatusSchema } from "./ordered-keys-report.ts";
 import { quotaReportSchema, quotaStatusSchema } from "./quota-report.ts";
 import {
+  anySlotCountSchema,
   clientRoutingSchema,
   clusterIdSchema,
   consistencySchema,
   countSchema,
+  HASH_SLOTS_FAULT,
   MAX_NODES,
   MAX_TABLES,
   minInSyncSchema,
@@ -33,8 +36,8 @@ import {
   passwordHashesSchema,
   replicaCountSchema,
   replicaIdSchema,
-  slotCountSchema,
   specUsersSchema,
+  splitKeysSchema,
   startIdSchema,
   tableIdSchema,
   tableNameSchema,
@@ -42,6 +45,7 @@ import {
   urlSchema,
   userNameSchema,
 } from "./schemas.ts";
+import { isSlotCount } from "./slot.ts";
 import { MAX_USERS_OF_TABLE } from "./table-users.ts";
 import { managersSchema, topologyDocumentSchema, topologyNodeSchema } from "./topology-codec.ts";
 import { topologyDeltaSchema } from "./topology-delta.ts";
@@ -124,6 +128,8 @@ const nodeLoadSchema = z.object({
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),
   /** One for each table with a quota; absent if there is none. */
   quotas: z.array(quotaReportSchema).max(MAX_HEARTBEAT_TABLES).optional(),
+  /** One for each table with ordered keys of which it has replicas; absent if there is none. */
+  orderedKeys: z.array(orderedKeysReportSchema).max(MAX_HEARTBEAT_TABLES).optional(),
   /** How busy its one thread was in the last minute, and the table that has more than half of its commands now. */
   thread: z.object({ busyPercent: countSchema, mainTable: tableIdSchema.optional() }).optional(),
   /** Log entries that it has set aside since its start, and when it last did, ms since 1970. */
@@ -260,7 +266,8 @@ export const clusterReplySchema = z.object({
 export type ClusterReply = z.infer<typeof clusterReplySchema>;
 
 export const tableSpecSchema = z.object({
-  slots: slotCountSchema,
+  /** A power of two, or one more than there are `splitKeys`. */
+  slots: anySlotCountSchema,
   /** null: min(2, nodes of the cluster), and at least one more than `minInSyncReplicas`; 3 for a consistent table. */
   replicas: replicaCountSchema.nullable(),
   consistency: consistencySchema,
@@ -278,10 +285,28 @@ export const tableSpecSchema = z.object({
   /** The declared users. Those of ACL SETUSER stay when this changes. */
   users: specUsersSchema.optional(),
   quota: tableQuotaSchema.optional(),
+  /** Every replica keeps an ordered index of its keys. Always set with `splitKeys`. Both need feature level 3. */
+  orderedKeys: z.literal(true).optional(),
+  /** Present exactly in a table with `distribution: Range`. They never change. */
+  splitKeys: splitKeysSchema.optional(),
 });
 export type TableSpec = z.infer<typeof tableSpecSchema>;
 
-export const putTableRequestSchema = z.object({ ...intentSchema, spec: tableSpecSchema });
+/** A spec as it may be put. The managers store it as a TableSpec. */
+const requestedSpecSchema = tableSpecSchema
+  .extend({
+    /** Ignored with `splitKeys`. Send 0 then: managers that would drop `splitKeys` refuse that. */
+    slots: z.int(),
+    orderedKeys: z.boolean().optional(),
+    /** Absent: Range if there are `splitKeys`, else Hash. */
+    distribution: z.enum(["Hash", "Range"]).optional(),
+  })
+  .refine(({ slots, splitKeys, distribution }) => splitKeys || distribution === "Range" || isSlotCount(slots), {
+    message: HASH_SLOTS_FAULT,
+    path: ["slots"],
+  });
+
+export const putTableRequestSchema = z.object({ ...intentSchema, spec: requestedSpecSchema });
 export type PutTableRequest = z.infer<typeof putTableRequestSchema>;
 
 export const deleteTableRequestSchema = z.object(intentSchema);
@@ -334,6 +359,8 @@ export const tableReplySchema = z.object({
   restore: restoreStatusSchema.optional(),
   /** Given if `spec` has a quota. `bytes` is what counts against `maxBytes`. It has no effect on `isReady`. */
   quota: quotaStatusSchema.optional(),
+  /** Given if `spec` has `orderedKeys`: how far the index is built. It has no effect on `isReady`. */
+  orderedKeys: orderedKeysStatusSchema.optional(),
   /** The names of the users that ACL SETUSER created; absent: none. The declared ones are in `spec`. */
   dynamicUsers: z.array(userNameSchema).max(MAX_USERS_OF_TABLE).optional(),
   /** For people: what is being waited for, what will not happen by itself. */

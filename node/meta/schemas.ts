@@ -9,7 +9,8 @@ import { MAX_REPLICAS, REPLICA_ID_LIMIT } from "./assignment-codec.ts";
 import { type Gap, MAX_GAPS } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
 import type { LeaseRules } from "./lease-rules.ts";
-import { isSlotCount } from "./slot.ts";
+import { isSlotCount, REDIS_SLOT_COUNT } from "./slot.ts";
+import { findSplitKeyFault, MAX_SPLIT_KEY_BYTES } from "./split-keys.ts";
 import { EVICTION_POLICIES, type TableQuota } from "./table-quota.ts";
 import {
   MAX_RULES_LENGTH,
@@ -56,7 +57,21 @@ export const tableNameSchema = z
   .max(63)
   .regex(/^[0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?$/, "must be letters, digits, '.', '_' and '-'")
   .refine((name) => name !== "admin", "'admin' is reserved for the administrator");
-export const slotCountSchema = z.int().refine(isSlotCount, "must be a power of two from 1 to 16384");
+export const HASH_SLOTS_FAULT = "must be a power of two from 1 to 16384";
+/** Of a table with hash distribution. */
+export const slotCountSchema = z.int().refine(isSlotCount, HASH_SLOTS_FAULT);
+/** Of any table. A Range table has as many slots as ranges. */
+export const anySlotCountSchema = z.int().min(1).max(REDIS_SLOT_COUNT);
+export const splitKeysSchema = z
+  .array(z.string({ error: "must be a string: put the key in quotes" }))
+  .superRefine((keys, context) => {
+    const { index, message } = findSplitKeyFault(keys) ?? {};
+    if (message !== undefined) context.addIssue({ code: "custom", path: index === undefined ? [] : [index], message });
+  });
+export const firstKeysSchema = z
+  .array(z.base64().max(4 * Math.ceil(MAX_SPLIT_KEY_BYTES / 3)))
+  .max(REDIS_SLOT_COUNT)
+  .readonly();
 export const replicaCountSchema = z.int().min(1).max(MAX_REPLICAS);
 export const minInSyncSchema = z
   .int()

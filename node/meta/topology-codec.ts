@@ -11,12 +11,15 @@ import { decodeAssignment, encodeAssignment } from "./assignment-codec.ts";
 import { externalAccessSchema } from "./external-access.ts";
 import { type NodeId, type TableId, tableId } from "./ids.ts";
 import {
+  anySlotCountSchema,
   clientRoutingSchema,
   clusterIdSchema,
   consistencySchema,
   copyLimitsSchema,
   countSchema,
+  firstKeysSchema,
   gapsSchema,
+  HASH_SLOTS_FAULT,
   hostSchema,
   leaseRulesSchema,
   MAX_MANAGERS,
@@ -30,7 +33,6 @@ import {
   passwordHashesSchema,
   portSchema,
   replicaCountSchema,
-  slotCountSchema,
   tableIdSchema,
   tableNameSchema,
   tableQuotaSchema,
@@ -38,6 +40,8 @@ import {
   urlSchema,
   zoneSchema,
 } from "./schemas.ts";
+import { isSlotCount } from "./slot.ts";
+import { findFirstKeysFault } from "./split-keys.ts";
 import type { SlotAssignment, Topology, TopologyHistory, TopologyNode, TopologyTable } from "./topology.ts";
 
 export const topologyNodeSchema = z.object({
@@ -52,10 +56,11 @@ export const topologyNodeSchema = z.object({
   state: nodeStateSchema,
 }) satisfies z.ZodType<TopologyNode>;
 
-export const topologyTableSchema = z.object({
+/** Without the check that `slots` and `firstKeys` agree. */
+export const tableFieldsSchema = z.object({
   id: tableIdSchema,
   name: tableNameSchema,
-  slots: slotCountSchema,
+  slots: anySlotCountSchema,
   replicas: replicaCountSchema,
   consistency: consistencySchema,
   clientRouting: clientRoutingSchema,
@@ -68,7 +73,21 @@ export const topologyTableSchema = z.object({
   redisVersion: z.literal("7.4").optional(),
   users: tableUsersSchema.optional(),
   quota: tableQuotaSchema.optional(),
+  orderedKeys: z.literal(true).optional(),
+  firstKeys: firstKeysSchema.optional(),
+});
+
+export const topologyTableSchema = tableFieldsSchema.superRefine((table, context) => {
+  const fault = findLayoutFault(table);
+  if (fault) context.addIssue({ code: "custom", path: [fault.field], message: fault.message });
 }) satisfies z.ZodType<TopologyTable>;
+
+/** Why a node could not tell each key's slot in this table. */
+export function findLayoutFault({ slots, firstKeys }: TopologyTable): { field: string; message: string } | undefined {
+  if (firstKeys === undefined) return isSlotCount(slots) ? undefined : { field: "slots", message: HASH_SLOTS_FAULT };
+  const message = findFirstKeysFault(firstKeys, slots);
+  return message === undefined ? undefined : { field: "firstKeys", message };
+}
 
 /** 16,384 slots × 15 replicas of the longest form, in base64. */
 export const assignmentTextSchema = z.base64().max(4 * 1024 * 1024);

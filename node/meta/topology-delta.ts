@@ -25,18 +25,19 @@ import {
   tableIdSchema,
 } from "./schemas.ts";
 import { marksOf, withMarks } from "./slot-marks.ts";
-import type { SlotAssignment, Topology } from "./topology.ts";
+import type { SlotAssignment, Topology, TopologyTable } from "./topology.ts";
 import {
   assignmentTextSchema,
   checkTopology,
   copyHistory,
   copyTable,
   decodeSlots,
+  findLayoutFault,
   managersSchema,
   sortById,
+  tableFieldsSchema,
   topologyHistorySchema,
   topologyNodeSchema,
-  topologyTableSchema,
 } from "./topology-codec.ts";
 
 const slotChangeSchema = z.tuple([
@@ -49,6 +50,10 @@ const slotChangeSchema = z.tuple([
   z.array(z.tuple([replicaIdSchema, nodeIdSchema])).max(MAX_REPLICAS),
   countSchema.optional(),
 ]);
+
+/** A Range table's `firstKeys` can be large, so they are sent only when they are new. */
+const tableChangeSchema = tableFieldsSchema.extend({ keepsFirstKeys: z.literal(true).optional() });
+type TableChange = z.infer<typeof tableChangeSchema>;
 
 export const topologyDeltaSchema = z.object({
   schema: z.literal("topology-delta"),
@@ -63,7 +68,7 @@ export const topologyDeltaSchema = z.object({
   nodeConfig: nodeConfigSchema.optional(),
   nodes: z.array(topologyNodeSchema).max(MAX_NODES).optional(),
   removedNodes: z.array(nodeIdSchema).max(MAX_NODES).optional(),
-  tables: z.array(topologyTableSchema).max(MAX_TABLES).optional(),
+  tables: z.array(tableChangeSchema).max(MAX_TABLES).optional(),
   removedTables: z.array(tableIdSchema).max(MAX_TABLES).optional(),
   assignments: z
     .record(
@@ -105,7 +110,7 @@ export function diffTopology(from: Topology, to: Topology): TopologyDelta {
   const removedNodes = [...from.nodes.keys()].filter((id) => !to.nodes.has(id));
   if (removedNodes.length > 0) delta.removedNodes = removedNodes.toSorted();
   const tables = changedValues(from.tables, to.tables);
-  if (tables.length > 0) delta.tables = sortById(tables).map(copyTable);
+  if (tables.length > 0) delta.tables = sortById(tables).map((table) => diffTable(from.tables.get(table.id), table));
   const removedTables = [...from.tables.keys()].filter((id) => !to.tables.has(id));
   if (removedTables.length > 0) delta.removedTables = removedTables.toSorted((a, b) => a - b);
   const assignments = diffAssignments(from, to);
@@ -115,6 +120,12 @@ export function diffTopology(from: Topology, to: Topology): TopologyDelta {
   if (to.copyLimits !== undefined && !isSameData(from.copyLimits, to.copyLimits)) delta.copyLimits = to.copyLimits;
   if (!isSameData(from.external, to.external)) delta.external = to.external ?? null;
   return delta;
+}
+
+function diffTable(before: TopologyTable | undefined, table: TopologyTable): TableChange {
+  const { firstKeys, ...rest } = copyTable(table);
+  if (firstKeys === undefined) return rest;
+  return isSameData(before?.firstKeys, firstKeys) ? { ...rest, keepsFirstKeys: true } : { ...rest, firstKeys };
 }
 
 function diffAssignments(from: Topology, to: Topology): Record<string, AssignmentChange> {
@@ -167,7 +178,11 @@ export function applyDelta(from: Topology, data: unknown): Decoded<Topology> {
     tables.delete(id);
     assignments.delete(id);
   }
-  for (const table of delta.tables ?? []) tables.set(table.id, table);
+  for (const [index, change] of (delta.tables ?? []).entries()) {
+    const table = applyTableChange(tables.get(change.id), change, `tables.${index}`);
+    if (!table.ok) return table;
+    tables.set(change.id, table.value);
+  }
   for (const [id, change] of Object.entries(delta.assignments ?? {})) {
     const table = Number(id) as TableId;
     const slots = applyChange(assignments.get(table), change, `assignments.${id}`);
@@ -194,6 +209,21 @@ export function applyDelta(from: Topology, data: unknown): Decoded<Topology> {
   if (delta.removedNodes !== undefined) return checkTopology(topology);
   const changed = [...Object.keys(delta.assignments ?? {}).map(Number), ...(delta.tables ?? []).map(({ id }) => id)];
   return checkTopology(topology, new Set(changed as TableId[]));
+}
+
+function applyTableChange(
+  before: TopologyTable | undefined,
+  change: TableChange,
+  path: string,
+): Decoded<TopologyTable> {
+  const { keepsFirstKeys, ...table } = change;
+  if (keepsFirstKeys) {
+    const firstKeys = before?.firstKeys;
+    if (firstKeys?.length === table.slots) return { ok: true, value: { ...table, firstKeys } };
+    return { ok: false, path: `${path}.keepsFirstKeys`, message: `this node has no ${table.slots} first keys to keep` };
+  }
+  const fault = findLayoutFault(table);
+  return fault ? { ok: false, path: `${path}.${fault.field}`, message: fault.message } : { ok: true, value: table };
 }
 
 function applyChange(

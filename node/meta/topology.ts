@@ -34,7 +34,7 @@ export type ClientRouting = "Forward" | "Redirect" | "Standalone";
 export interface TopologyTable {
   readonly id: TableId;
   readonly name: string;
-  /** A power of two, 1 … 16384; never changes. */
+  /** A power of two, 1 … 16384, or the number of `firstKeys`; never changes. */
   readonly slots: number;
   /** Wanted number of replicas of each slot. */
   readonly replicas: number;
@@ -58,6 +58,13 @@ export interface TopologyTable {
   /** In the order of their names. Absent: none. */
   readonly users?: readonly TableUser[] | undefined;
   readonly quota?: TableQuota | undefined;
+  /** Every replica keeps an ordered index of its keys, or is building one. Always set with `firstKeys`. */
+  readonly orderedKeys?: true | undefined;
+  /**
+   * Present exactly in a table with `distribution: Range`: each slot's first key in base64, by slot number (split-keys.ts).
+   * One is the empty key, and they need not ascend. A delta that does not change them keeps the same array.
+   */
+  readonly firstKeys?: readonly string[] | undefined;
 }
 
 export interface Replica {

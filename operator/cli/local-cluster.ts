@@ -16,8 +16,10 @@ import type {
   PutTableRequest,
   StatusReply,
   TableReply,
+  TableSpec,
 } from "../../node/meta/manager-api.ts";
 import type { MoveSummary, MovesReply } from "../../node/meta/moves-api.ts";
+import { keyLayoutOf } from "../api/v1alpha1/distribution.ts";
 import { minInSyncOf } from "../api/v1alpha1/failover.ts";
 import { tablePlacementOf } from "../api/v1alpha1/placement.ts";
 import { describeBlockers, ENGINE_FIELD, LEVEL_OF_ENGINE } from "../api/v1alpha1/storage-engines.ts";
@@ -423,11 +425,11 @@ export class LocalCluster {
     return deferred;
   }
 
-  #specOf(table: LocalTable): PutTableRequest["spec"] {
-    const { slots, replicas, consistency = "Asynchronous", clientRouting, password } = table;
+  #specOf(table: LocalTable): TableSpec {
+    const { replicas, consistency = "Asynchronous", clientRouting, password } = table;
     const passwordHashes = this.#hashesOf(password, table.previousPassword);
     return {
-      slots,
+      ...keyLayoutOf(table),
       replicas,
       consistency,
       clientRouting,

@@ -11,6 +11,7 @@ import type { StorageEngine } from "../../node/meta/storage-engine.ts";
 import { USERS_LEVEL } from "../../node/meta/table-users.ts";
 import type { ClientRouting } from "../../node/meta/topology.ts";
 import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../api/v1alpha1/consistency.ts";
+import { type KeyLayout, keyLayoutOf } from "../api/v1alpha1/distribution.ts";
 import { failoverOf, minInSyncOf } from "../api/v1alpha1/failover.ts";
 import { findHeldBelow, heldLevelOf } from "../api/v1alpha1/held-level.ts";
 import { findLevelFaults, LEVEL_IS_HELD } from "../api/v1alpha1/level-faults.ts";
@@ -49,9 +50,8 @@ export interface LocalNode {
   readonly httpPort: number;
 }
 
-export interface LocalTable extends ReturnType<typeof tablePlacementOf>, LocalPasswords, LocalFeatures {
+export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayout, LocalPasswords, LocalFeatures {
   readonly name: string;
-  readonly slots: number;
   readonly replicas: number;
   readonly minInSyncReplicas?: number | undefined;
   /** Absent: Asynchronous. */
@@ -302,7 +302,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   }
   const passwords = planPasswords(spec.passwordSecretRef, manifest);
   if (typeof passwords === "string") report(["passwordSecretRef"], passwords);
-  const { slots, clientRouting, connectionSecret } = spec;
+  const { clientRouting, connectionSecret } = spec;
   const { problems: ofFeatures, ...features } = planFeatures(located, manifest);
   const { restore, problems: ofRestore } = planRestore(located, cluster, manifest);
   problems.push(...ofFeatures, ...refuseHeld(located, cluster, features), ...ofRestore);
@@ -311,7 +311,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
     ok: true,
     table: {
       name: nameOfTable(located.object),
-      slots,
+      ...keyLayoutOf(spec),
       replicas,
       clientRouting,
       ...passwords,
@@ -329,8 +329,10 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
 function refuseHeld(located: Located<PikaTable>, cluster: PikaCluster, { features }: LocalFeatures): ManifestProblem[] {
   const held = findHeldBelow(USERS_LEVEL, cluster.spec.featureLevel);
   if (held === undefined) return [];
-  const routing = located.object.spec.clientRouting === "Standalone" ? ["clientRouting"] : [];
-  const fields = [...Object.keys(features ?? {}), ...routing];
+  const { clientRouting, distribution, orderedKeys } = located.object.spec;
+  const routing = clientRouting === "Standalone" ? ["clientRouting"] : [];
+  const order = distribution === "Range" ? ["distribution"] : orderedKeys ? ["orderedKeys"] : [];
+  const fields = [...Object.keys(features ?? {}), ...routing, ...order];
   return fields.map((field) => located.problem(["spec", field], `not supported: ${held}`));
 }
 

@@ -4,11 +4,13 @@
  */
 
 import { z } from "zod";
-import { userNameSchema } from "../../../node/meta/schemas.ts";
+import { splitKeysSchema, userNameSchema } from "../../../node/meta/schemas.ts";
+import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../../../node/meta/split-keys.ts";
 import { EVICTION_POLICIES } from "../../../node/meta/table-quota.ts";
 import { MAX_RULES_LENGTH } from "../../../node/meta/table-users.ts";
 import { restoreSpec } from "./backup.ts";
 import { TWO_REPLICAS_FAULT } from "./consistency.ts";
+import { findDistributionFault } from "./distribution.ts";
 import {
   API_VERSION,
   ATOMIC_LIST,
@@ -93,6 +95,18 @@ const quota = z
   .meta(withRules(QUOTA_RULES))
   .describe("Limits of the table. Needs feature level 3.");
 
+/** The limits are only for the CRD: the list's own check has better messages, and counts bytes. */
+const splitKeys = splitKeysSchema
+  .meta({
+    ...ATOMIC_LIST,
+    minItems: 1,
+    maxItems: MAX_SPLIT_KEYS,
+    items: { type: "string", minLength: 1, maxLength: MAX_SPLIT_KEY_BYTES },
+  })
+  .describe(
+    "With distribution Range, the first key of each range but the first: n keys make n + 1 ranges. Each has 1 to 256 bytes, and they ascend by their UTF-8 bytes. They cannot be changed.",
+  );
+
 /** `spec` of a PikaTable. */
 export const tableSpec = z
   .strictObject({
@@ -109,7 +123,7 @@ export const tableSpec = z
       .meta({ enum: SLOT_COUNTS })
       .default(64)
       .describe(
-        "Number of slots, a power of two. It cannot be changed. A table with one slot behaves like a single Redis server.",
+        "Number of slots, a power of two. It cannot be changed. A table with one slot behaves like a single Redis server. Ignored with distribution Range.",
       ),
     replicas: z
       .int()
@@ -134,7 +148,19 @@ export const tableSpec = z
       .describe(
         "Asynchronous acknowledges a write once the leader has it. Consistent waits until a majority of the replicas has synced it, lets the replicas elect their leader, and needs feature level 3. It can be changed.",
       ),
-    distribution: z.enum(["Hash"]).default("Hash").describe("How keys are spread over slots."),
+    distribution: z
+      .enum(["Hash", "Range"])
+      .default("Hash")
+      .describe(
+        "How keys are spread over slots. Hash uses Redis Cluster's rule. Range gives each slot a range of keys between two splitKeys, implies orderedKeys, and needs feature level 3. It cannot be changed.",
+      ),
+    splitKeys: splitKeys.optional(),
+    orderedKeys: z
+      .boolean()
+      .optional()
+      .describe(
+        "Keeps an ordered index of the keys, so that KEYS and SCAN with a prefix and the range commands read only what they return. It can be changed, and the index is built in the background. Defaults to false, or to true with distribution Range. Needs feature level 3.",
+      ),
     passwordSecretRef: secretKeyRef
       .optional()
       .describe(
@@ -206,6 +232,10 @@ export const pikaTable = z
   .refine(({ spec }) => spec.consistency !== "Consistent" || spec.replicas !== 2, {
     message: TWO_REPLICAS_FAULT,
     path: ["spec", "replicas"],
+  })
+  .superRefine(({ spec }, context) => {
+    const fault = findDistributionFault(spec);
+    if (fault) context.addIssue({ code: "custom", path: ["spec", fault.field], message: fault.message });
   });
 
 /** A PikaTable with its defaults filled in. */

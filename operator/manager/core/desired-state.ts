@@ -15,9 +15,11 @@ import {
   type TableSpec,
 } from "../../../node/meta/manager-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
+import { firstKeysOf } from "../../../node/meta/split-keys.ts";
 import { listDeclared } from "../../../node/meta/table-users.ts";
 import type { TopologyTable } from "../../../node/meta/topology.ts";
 import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/consistency.ts";
+import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/distribution.ts";
 import { EVICTION_NEEDS_LIMIT } from "../../api/v1alpha1/table-rules.ts";
 import { acceptRestoreSpec, markTables } from "./backup-marks.ts";
 import {
@@ -129,17 +131,21 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const { name, request } = input;
   const current = findTable(stored, name);
   const state = current === undefined ? stored : confirmWish(stored, current.table.id);
-  const { owner, generation, spec } = request;
-  const unworkable = replicasFault(spec) ?? quotaFault(spec);
+  const { owner, generation } = request;
+  const spec = toStoredSpec(request.spec);
+  const unworkable = distributionFault(request.spec) ?? replicasFault(spec) ?? quotaFault(spec);
   if (unworkable) return unworkable;
   const ofUsers = findDeclaredFault(state, name, spec.users) ?? (current ? undefined : findLoginClash(state, name));
   if (ofUsers) return { ok: false, fault: ofUsers };
+  // Before the feature level, since waiting for it would not help.
+  const change = current && findRangeChange(current.spec, spec);
+  if (change) return refuse("Immutable", `table ${name} ${change.message}`, `spec.${change.field}`);
   const field = state.assignments.size > 0 ? findLaterField(state, spec) : findUnstorableField(state, spec);
   if (field !== undefined) {
     const { message, path } = describeLevelRefusal(field);
     return refuse("NotSupported", message, path);
   }
-  if (current === undefined) return createTable(state, input);
+  if (current === undefined) return createTable(state, spec, input);
   const fault = intentFault(state, `table ${name}`, { current, wish: request });
   if (fault) return { ok: false, fault };
   const fixed = changeFault(state, current, spec);
@@ -178,6 +184,16 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   };
 }
 
+function toStoredSpec(requested: PutTableRequest["spec"]): TableSpec {
+  const { distribution: _distribution, orderedKeys: _orderedKeys, ...rest } = requested;
+  return { ...rest, ...keyLayoutOf(requested) };
+}
+
+function distributionFault(spec: PutTableRequest["spec"]): DesiredResult | undefined {
+  const fault = findDistributionFault(spec);
+  return fault && refuse("BadRequest", `${fault.field} ${fault.message}`, `spec.${fault.field}`);
+}
+
 /** The fields of a table in the topology that follow its spec. */
 function fieldsForNodes(state: ClusterState, spec: TableSpec, before?: TopologyTable) {
   return {
@@ -189,6 +205,7 @@ function fieldsForNodes(state: ClusterState, spec: TableSpec, before?: TopologyT
     redisVersion: spec.redisVersion,
     users: declareUsers(state, before?.users, spec.users),
     quota: spec.quota,
+    orderedKeys: spec.orderedKeys,
   } satisfies Partial<TopologyTable>;
 }
 
@@ -218,9 +235,14 @@ function changeFault(state: ClusterState, { table }: TableRecord, spec: TableSpe
   return refuse("NotSupported", message, "spec.leaders");
 }
 
-function createTable(state: ClusterState, { name, request, nowMs, hashSeed }: PutTableInput): DesiredResult {
+function createTable(
+  state: ClusterState,
+  spec: TableSpec,
+  { name, request, nowMs, hashSeed }: PutTableInput,
+): DesiredResult {
   if (state.tables.size >= MAX_TABLES) return refuse("NotSupported", `a cluster has at most ${MAX_TABLES} tables`);
-  const { owner, generation, spec } = request;
+  const { owner, generation } = request;
+  const ranges = spec.splitKeys && { firstKeys: firstKeysOf(spec.splitKeys) };
   const id: TableId = tableId(state.counters.nextTableId);
   const record: TableRecord = {
     owner,
@@ -228,7 +250,7 @@ function createTable(state: ClusterState, { name, request, nowMs, hashSeed }: Pu
     spec,
     createdMs: nowMs,
     credentialsEpoch: comingEpoch(state),
-    table: { id, name, slots: spec.slots, replicas: 1, hashSeed, ...fieldsForNodes(state, spec) },
+    table: { id, name, slots: spec.slots, replicas: 1, hashSeed, ...fieldsForNodes(state, spec), ...ranges },
   };
   const full = roomFault(state, record);
   if (full) return { ok: false, fault: full };

@@ -7,6 +7,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { BACKUP_LEVEL } from "../../../node/meta/backup-api.ts";
 import type { TableSpec } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { ORDERED_KEYS_LEVEL } from "../../../node/meta/split-keys.ts";
 import { QUOTA_LEVEL } from "../../../node/meta/table-quota.ts";
 import { USERS_LEVEL } from "../../../node/meta/table-users.ts";
 import { CONSISTENT_LEVEL } from "../../api/v1alpha1/consistency.ts";
@@ -25,6 +26,8 @@ const IDENTITY_LEVEL = 3;
 
 /** Older processes would erase these, or refuse the whole record and topology. Not even an unplaced table has them too early. */
 const UNSTORABLE_FIELDS: readonly FieldRow[] = [
+  { field: "distribution", level: ORDERED_KEYS_LEVEL, isUsed: (spec) => spec.splitKeys !== undefined },
+  { field: "orderedKeys", level: ORDERED_KEYS_LEVEL, isUsed: (spec) => spec.orderedKeys === true },
   { field: "users", level: USERS_LEVEL, isUsed: (spec) => spec.users !== undefined },
   { field: "quota", level: QUOTA_LEVEL, isUsed: (spec) => spec.quota !== undefined },
   { field: "redisVersion", level: IDENTITY_LEVEL, isUsed: (spec) => spec.redisVersion !== undefined },

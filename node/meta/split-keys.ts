@@ -1,0 +1,69 @@
+/**
+ * The keys that divide a table with `distribution: Range` into slots: their limits, their check, and their form in the topology.
+ * Pure. People write split keys as text, and keys compare as the unsigned bytes of their UTF-8 form.
+ */
+
+/** The feature level that brought `orderedKeys` and `distribution: Range`. */
+export const ORDERED_KEYS_LEVEL = 3;
+
+export const MAX_SPLIT_KEYS = 1023;
+export const MAX_SPLIT_KEY_BYTES = 256;
+
+export interface SplitKeyFault {
+  /** Of the key at fault; absent if the fault is the whole list's. */
+  readonly index?: number;
+  /** Follows the name of the field or of its element: `splitKeys[2]: is empty…`. */
+  readonly message: string;
+}
+
+/** With the flag `u`, a well-formed pair is one code point and does not match. */
+const LONE_SURROGATE = /\p{Surrogate}/u;
+
+/** The first reason why `keys` cannot be a table's split keys. */
+export function findSplitKeyFault(keys: readonly string[]): SplitKeyFault | undefined {
+  if (keys.length === 0) return { message: "is empty, and needs at least one key: n keys make n + 1 ranges" };
+  if (keys.length > MAX_SPLIT_KEYS) return { message: `has ${keys.length} keys, and the limit is ${MAX_SPLIT_KEYS}` };
+  for (const [index, key] of keys.entries()) {
+    const message = findKeyFault(key) ?? findOrderFault(keys[index - 1] ?? "", key);
+    if (message !== undefined) return { index, message };
+  }
+  return undefined;
+}
+
+function findKeyFault(key: string): string | undefined {
+  if (key === "") return "is empty: the first range starts at the empty key by itself, so leave it out";
+  if (LONE_SURROGATE.test(key)) return "has half of a surrogate pair (\\uD800 to \\uDFFF), which UTF-8 cannot encode";
+  const sizeBytes = Buffer.byteLength(key);
+  if (sizeBytes <= MAX_SPLIT_KEY_BYTES) return undefined;
+  return `has ${sizeBytes} bytes, and the limit is ${MAX_SPLIT_KEY_BYTES}: use a prefix of the key`;
+}
+
+function findOrderFault(previous: string, key: string): string | undefined {
+  const order = Buffer.compare(Buffer.from(previous), Buffer.from(key));
+  if (order < 0) return undefined;
+  if (order === 0) return `${JSON.stringify(key)} is repeated: list each key once`;
+  return `${JSON.stringify(key)} must come before ${JSON.stringify(previous)}: sort the keys by their UTF-8 bytes, as LC_ALL=C sort does`;
+}
+
+/** `TopologyTable.firstKeys` of a new table: `["g", "n"]` gives `["", "Zw==", "bg=="]`. */
+export function firstKeysOf(splitKeys: readonly string[]): string[] {
+  return ["", ...splitKeys.map((key) => Buffer.from(key).toString("base64"))];
+}
+
+/** The bytes of each slot's first key, by slot number. */
+export function decodeFirstKeys(firstKeys: readonly string[]): Buffer[] {
+  return firstKeys.map((key) => Buffer.from(key, "base64"));
+}
+
+/** The split keys that give a new table the same ranges. */
+export function splitKeysOf(firstKeys: readonly string[]): string[] {
+  return decodeFirstKeys(firstKeys).sort(Buffer.compare).slice(1).map(String);
+}
+
+/** Why `firstKeys` do not give every key exactly one of `slots` slots. They may be in any order. */
+export function findFirstKeysFault(firstKeys: readonly string[], slots: number): string | undefined {
+  if (firstKeys.length !== slots) return `has ${firstKeys.length} keys, and the table has ${slots} slots`;
+  const distinct = new Set(decodeFirstKeys(firstKeys).map((key) => key.toString("latin1")));
+  if (distinct.size < slots) return "has a key twice";
+  return distinct.has("") ? undefined : "lacks the empty key, at which the first range starts";
+}

@@ -1,0 +1,67 @@
+/**
+ * `distribution`, `splitKeys` and `orderedKeys`: which combinations are refused, and what they become in the managers' TableSpec.
+ * The CRD, the operator, `pika up` and the managers all take their reasons from here. Pure.
+ */
+
+import { isSameData } from "../../../node/base/plain-data.ts";
+import type { TableSpec } from "../../../node/meta/manager-api.ts";
+import type { ClientRouting } from "../../../node/meta/topology.ts";
+
+export interface DistributionSpec {
+  readonly slots: number;
+  /** Absent: Range if there are `splitKeys`. */
+  readonly distribution?: "Hash" | "Range" | undefined;
+  readonly splitKeys?: readonly string[] | undefined;
+  readonly orderedKeys?: boolean | undefined;
+  readonly clientRouting?: ClientRouting | undefined;
+}
+
+export interface DistributionFault {
+  readonly field: keyof DistributionSpec;
+  /** Follows the field's name. */
+  readonly message: string;
+}
+
+export type KeyLayout = Pick<TableSpec, "slots" | "orderedKeys" | "splitKeys">;
+
+export const RANGE_NEEDS_KEYS = "is required with distribution: Range, and n keys make n + 1 ranges";
+export const KEYS_NEED_RANGE = "needs distribution: Range";
+export const RANGE_IS_ORDERED = "cannot be false with distribution: Range, which always keeps keys in order";
+export const RANGE_CANNOT_REDIRECT =
+  "cannot be Redirect with distribution: Range, because cluster clients find a key's node by its hash: use Forward or Standalone";
+export const RANGES_ARE_FIXED =
+  "cannot be changed: create a new table and copy the data with pika import, or restore a backup into it with spec.restore";
+
+/** Why these fields do not go together. The split keys themselves are checked by their schema. */
+export function findDistributionFault(spec: DistributionSpec): DistributionFault | undefined {
+  const { splitKeys, distribution = splitKeys ? "Range" : "Hash" } = spec;
+  if (distribution === "Hash") return splitKeys && { field: "splitKeys", message: KEYS_NEED_RANGE };
+  if (splitKeys === undefined) return { field: "splitKeys", message: RANGE_NEEDS_KEYS };
+  if (spec.orderedKeys === false) return { field: "orderedKeys", message: RANGE_IS_ORDERED };
+  return spec.clientRouting === "Redirect" ? { field: "clientRouting", message: RANGE_CANNOT_REDIRECT } : undefined;
+}
+
+/** The real number of slots and the fields that are in use. Unused ones are left out, since earlier managers drop them. */
+export function keyLayoutOf({ slots, splitKeys, orderedKeys }: DistributionSpec): KeyLayout {
+  if (splitKeys !== undefined) return { slots: splitKeys.length + 1, orderedKeys: true, splitKeys: [...splitKeys] };
+  return { slots, ...(orderedKeys && { orderedKeys }) };
+}
+
+export function distributionOf({ splitKeys }: Pick<KeyLayout, "splitKeys">): "Hash" | "Range" {
+  return splitKeys === undefined ? "Hash" : "Range";
+}
+
+/** How the ranges of an existing table differ from the wanted ones. The message follows the table's name. */
+export function findRangeChange(stored: KeyLayout, wanted: KeyLayout): DistributionFault | undefined {
+  const [has, wants] = [stored.splitKeys, wanted.splitKeys];
+  if (isSameData(has, wants)) return undefined;
+  if (has === undefined || wants === undefined) {
+    return { field: "distribution", message: `has distribution ${distributionOf(stored)}, which ${RANGES_ARE_FIXED}` };
+  }
+  const index = has.findIndex((key, at) => key !== wants[at]);
+  const difference =
+    has.length === wants.length
+      ? `${JSON.stringify(has[index])} as splitKeys[${index}]`
+      : `${has.length + 1} ranges, not ${wants.length + 1}`;
+  return { field: "splitKeys", message: `has ${difference}, and splitKeys ${RANGES_ARE_FIXED}` };
+}
