@@ -130,6 +130,10 @@ docs: install ## write docs/reference/ and the chart's CRDs (crds/ links to them
 bench: install redis-tools ## measure beside redis-server and write docs/benchmarks.md
 	$(NODE) test/bench/run.ts
 
+.PHONY: bench-ordered
+bench-ordered: redis-tools ## measure prefixes among 10 million keys, and the cost of the ordered index: ARGS="prefix --keys 1000000"
+	$(NODE) test/bench/ordered/run.ts $(ARGS)
+
 .PHONY: bench-operator
 bench-operator: test-tools ## measure the operator with 200 and 1,000 clusters and write docs/benchmarks.md
 	$(NODE) test/bench/operator/run.ts

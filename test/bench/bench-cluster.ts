@@ -24,6 +24,10 @@ export interface ClusterShape {
   readonly maxClients?: number;
   readonly leaders?: "Together";
   readonly consistency?: "Consistent";
+  /** Further fields of the spec of `default`. */
+  readonly table?: Readonly<Record<string, unknown>>;
+  /** Where the cluster's files are; a new temporary directory by default. */
+  readonly directory?: string;
   /** Further tables by name, with the slots and replicas of `default`. */
   readonly quotas?: Readonly<Record<string, TableQuota>>;
 }
@@ -48,6 +52,12 @@ spec:
   replicas: ${shape.replicaCount}
 ${shape.leaders ? `  leaders: ${shape.leaders}\n` : ""}${shape.consistency ? `  consistency: ${shape.consistency}\n` : ""}`;
 
+function fieldsOf({ table = {} }: ClusterShape): string {
+  return Object.entries(table)
+    .map(([name, value]) => `  ${name}: ${JSON.stringify(value)}\n`)
+    .join("");
+}
+
 function quotaTablesOf({ quotas = {}, slotCount: slots, replicaCount: replicas }: ClusterShape): string {
   const tables = Object.entries(quotas).map(([name, quota]) => ({
     ...{ apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name } },
@@ -71,18 +81,19 @@ interface ClusterFile {
 }
 
 export class BenchCluster {
-  readonly #directory = mkdtempSync(join(tmpdir(), "pika-bench-"));
+  readonly #directory: string;
   nodes: readonly ClusterNode[] = [];
   managerPid = Number.NaN;
   readonly #shape: ClusterShape;
 
   constructor(shape: ClusterShape) {
     this.#shape = shape;
+    this.#directory = shape.directory ?? mkdtempSync(join(tmpdir(), "pika-bench-"));
   }
 
   async start(portBase: number): Promise<void> {
     const manifest = join(this.#directory, "cluster.yaml");
-    writeFileSync(manifest, manifestOf(this.#shape) + quotaTablesOf(this.#shape));
+    writeFileSync(manifest, manifestOf(this.#shape) + fieldsOf(this.#shape) + quotaTablesOf(this.#shape));
     await this.#pika("up", "-f", manifest, "-d", "--port-base", `${portBase}`);
     const file = JSON.parse(readFileSync(join(this.#directory, "data/bench/cluster.json"), "utf8")) as ClusterFile;
     this.managerPid = file.children.find(({ name }) => name.startsWith("manager"))?.pid ?? Number.NaN;
