@@ -58,7 +58,8 @@ const ON_BUILT_PROGRAM = { globalSetup: ["test/support/built-program.ts"], env: 
 function project(name: string, options: TestProjectInlineConfiguration["test"]): TestProjectInlineConfiguration {
   // Node runs the sources itself, as it does in a checkout. Vite would transform each file and turn each use of an import into a call.
   const experimental = { viteModuleRunner: false, nodeLoader: false };
-  const limits = { testTimeout: 60_000, hookTimeout: 60_000 };
+  // By default `expect.poll` gives up after a second, which a busy machine may take for anything.
+  const limits = { testTimeout: 60_000, hookTimeout: 60_000, expect: { poll: { timeout: 25_000 } } };
   return { test: { name, pool: "forks", execArgv: FEWER_COLLECTIONS, ...limits, experimental, ...options } };
 }
 

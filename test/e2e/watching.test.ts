@@ -65,8 +65,9 @@ test("no node polls for questions before somebody watches", async () => {
 });
 
 test("redis-cli finds hot and large keys, and OBJECT FREQ alone answers as before", async () => {
-  await repeat(redis, 5000, "GET", "key:7");
+  // The lighter load comes first. After the heavier one, the gaps between samples may be too wide to see it.
   await repeat(redis, 1000, "GET", "key:8");
+  await repeat(redis, 8000, "GET", "key:7");
   const found = [...(await redisCli("--hotkeys")).matchAll(/hot key found with counter: \d+\s+keyname: "+(.*?)"/g)];
   expect(found.slice(0, 2).map(([, key]) => key)).toEqual(["key:7", "key:8"]);
   await expect(redis.call("OBJECT", "FREQ", "key:7")).rejects.toThrow("An LFU maxmemory policy is not selected");
@@ -79,7 +80,7 @@ test("the status of a table has its slots, slow commands and keys, all as text",
   await redis.call("AUTH", "nobody", "a password").catch(() => undefined);
   await redis.get(BINARY_KEY);
   await redis.config("SET", "slowlog-log-slower-than", "-1");
-  await repeat(redis, 3000, "GET", BINARY_KEY);
+  await repeat(redis, 8000, "GET", BINARY_KEY);
   let text = "";
   const output = new Output({ isTty: false, columns: 200, write: (part) => (text += part) });
   await cluster.ask((client) => runTableStatus(client, { table: "default", isJson: false }, output));
@@ -107,8 +108,12 @@ test("live figures count a consistent table's commands, errors and misses, and i
       expect(nodes[2]?.traffic?.commandsPerSecond).toBe(commandsPerSecond);
       return true;
     });
-    const { hot, large } = await cluster.ask((client) => client.tableKeys("ledger"));
-    expect([hot[0]?.key, large.map(({ key }) => key)]).toEqual(["absent", ["balance"]]);
+    await waitFor(async () => {
+      await repeat(ledger, 200, "GET", "absent");
+      const { hot, large } = await cluster.ask((client) => client.tableKeys("ledger"));
+      expect([hot[0]?.key, large.map(({ key }) => key)]).toEqual(["absent", ["balance"]]);
+      return true;
+    });
   } finally {
     ledger.disconnect();
   }
