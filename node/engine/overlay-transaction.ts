@@ -342,6 +342,14 @@ export class OverlayTransaction implements Transaction {
     return scanKeyspace({ ...sources, space, keyspace, isBlank }, fromHash, visit);
   }
 
+  hasKeyIndex(): boolean {
+    return false;
+  }
+
+  scanKeys(): undefined {
+    assert(this.hasKeyIndex(), "keys are scanned in order only where the index is complete");
+  }
+
   recordCount(): number {
     return this.#databases.countsOf(this.#activeSpace(), this.#overlay, this.database).keyCount;
   }

@@ -18,6 +18,8 @@ export abstract class ReadOnlyTransaction implements Transaction {
   readonly deletePage = refuse;
   readonly discardTree = refuse;
   readonly scanRecords = refuse;
+  readonly hasKeyIndex = refuse;
+  readonly scanKeys = refuse;
   readonly recordCount = refuse;
   readonly expiringCount = refuse;
   readonly flushDatabase = refuse;

@@ -14,6 +14,8 @@
 
 import type { HashKey } from "../base/hash.ts";
 import type { Prng } from "../base/prng.ts";
+import type { KeySpan } from "./key-span.ts";
+import type { RecordType } from "./record-format.ts";
 
 /** A window onto bytes that belong to the cache, the overlay or a read buffer. */
 export class View {
@@ -44,6 +46,12 @@ export class PageChange {
 
 /** What a command has done to a field of a hash. `expired`: it has removed or replaced one whose time was over. */
 export type FieldChange = "expired" | "set" | "scheduled" | "persisted" | "deleted";
+
+/**
+ * Is given a key, which is valid during the call only. `endMs` is the time from which the key counts as absent, or 0 for never.
+ * Returns whether it wants more. It may read the transaction, but not write to it or scan it.
+ */
+export type KeyVisitor = (key: View, type: RecordType, endMs: number) => boolean;
 
 export interface Transaction {
   /** max(wall clock, the slot's nowMs) for reads; the entry's nowMs for writes. Milliseconds since 1970. */
@@ -106,6 +114,14 @@ export interface Transaction {
    * to go on from, or -1 at the end. Of a value only the header and the first SCANNED_VALUE_BYTES are sure to be there.
    */
   scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number;
+  /** Whether the slot's ordered index is complete. Replicas differ in this, so no write's effect may depend on it. */
+  hasKeyIndex(): boolean;
+  /**
+   * Visits the database's keys within `span` in byte order, the overlay and expired keys included. It needs `hasKeyIndex`.
+   * Returns the rest of the span, or undefined at its end. It stops when `visit` returns false, and may stop earlier, even
+   * before the first key, to keep a call short. It throws MISS only before the first visit.
+   */
+  scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined;
   /** Records of the database, expired ones that are not collected yet included. */
   recordCount(): number;
   /** Those of them that have an expiry. */

@@ -51,6 +51,8 @@ export class TrialTransaction implements Transaction {
   /** The earliest time given to `noteDeadline`. */
   deadlineMs = Number.POSITIVE_INFINITY;
   readonly scanRecords = refuse;
+  readonly hasKeyIndex = refuse;
+  readonly scanKeys = refuse;
   readonly recordCount = refuse;
   readonly expiringCount = refuse;
   readonly flushDatabase = refuse;

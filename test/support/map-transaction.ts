@@ -9,8 +9,10 @@
 import { assert } from "../../node/base/assert.ts";
 import { type HashKey, hash32 } from "../../node/base/hash.ts";
 import { Prng } from "../../node/base/prng.ts";
-import { hasRecordExpiry, recordTreeIds } from "../../node/engine/record-format.ts";
+import { type KeySpan, spanAfter } from "../../node/engine/key-span.ts";
+import { hasRecordExpiry, recordEndMs, recordTreeIds, recordType } from "../../node/engine/record-format.ts";
 import {
+  type KeyVisitor,
   MISS,
   type PageChange,
   type PageNumber,
@@ -65,6 +67,7 @@ interface GivenHead {
 export interface MapTransactionOptions {
   readonly missEverything?: boolean;
   readonly hashKey?: HashKey;
+  readonly isIndexed?: boolean;
 }
 
 export class MapTransaction implements Transaction {
@@ -75,6 +78,8 @@ export class MapTransaction implements Transaction {
   readonly random = new CountingPrng(1);
   readonly hashKey: HashKey;
   readonly missEverything: boolean;
+  /** What `hasKeyIndex` answers. */
+  isIndexed: boolean;
   /** The committed state. */
   readonly records = new Map<string, Buffer>();
   readonly pages = new Map<string, Buffer>();
@@ -101,6 +106,7 @@ export class MapTransaction implements Transaction {
 
   constructor(options: MapTransactionOptions = {}) {
     this.missEverything = options.missEverything ?? false;
+    this.isIndexed = options.isIndexed ?? false;
     this.hashKey = options.hashKey ?? { k0: 0x01234567, k1: 0x89abcdef | 0 };
   }
 
@@ -284,6 +290,29 @@ export class MapTransaction implements Transaction {
       if (!visit(this.#keyView(name), this.#valueView(name))) stopped = hash;
     }
     return -1;
+  }
+
+  hasKeyIndex(): boolean {
+    return this.isIndexed;
+  }
+
+  /** It stops early after `expectedCount` keys, as the engine may. */
+  scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined {
+    assert(this.isIndexed, "keys are scanned in order only where the index is complete");
+    const [gte, lt] = [span.gte.toString("latin1"), span.lt?.toString("latin1")];
+    this.#touch(`keys:${JSON.stringify([gte, lt, span.isReverse])}`);
+    const names = this.#recordNames().filter((name) => keyOf(name) >= gte && (lt === undefined || keyOf(name) < lt));
+    names.sort();
+    if (span.isReverse) names.reverse();
+    for (const [i, name] of names.entries()) {
+      const value = (this.#records.get(name) ?? this.records.get(name)) as Buffer;
+      const key = this.#keyView(name);
+      const rest = spanAfter(span, key.buf);
+      const wantsMore = visit(key, recordType(value, 0), recordEndMs(value, 0));
+      key.buf.fill(POISON);
+      if (!wantsMore || i + 1 >= span.expectedCount) return rest;
+    }
+    return undefined;
   }
 
   recordCount(): number {

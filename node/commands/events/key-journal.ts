@@ -4,9 +4,11 @@
  */
 
 import { streamFacts } from "../../datatypes/stream-facts.ts";
+import type { KeySpan } from "../../engine/key-span.ts";
 import { endsWithLastField, recordEndMs, recordExpireAtMs } from "../../engine/record-format.ts";
 import {
   type FieldChange,
+  type KeyVisitor,
   type PageChange,
   type PageNumber,
   type Transaction,
@@ -142,6 +144,14 @@ export class KeyJournal implements Transaction {
 
   scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number {
     return this.#tx.scanRecords(fromHash, visit);
+  }
+
+  hasKeyIndex(): boolean {
+    return this.#tx.hasKeyIndex();
+  }
+
+  scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined {
+    return this.#tx.scanKeys(span, visit);
   }
 
   recordCount(): number {
