@@ -8,6 +8,7 @@ import type { DataCommand } from "../commands/table/command.ts";
 import { slotOfKey } from "../commands/table/key-slots.ts";
 import { findKeyPositions } from "../commands/table/keys.ts";
 import type { TableId } from "../meta/ids.ts";
+import type { SlotLayout } from "../meta/slot.ts";
 import type { Executors } from "../shard/executor.ts";
 import type { SlotCall } from "./slot-call.ts";
 
@@ -49,7 +50,7 @@ export class ReadAhead {
   }
 
   /** Starts up to `limit` reads for the command's keys that this node leads, and returns their number. */
-  start(table: { readonly id: TableId; readonly slots: number }, { command, argv }: Step, limit: number): number {
+  start(table: SlotLayout & { readonly id: TableId }, { command, argv }: Step, limit: number): number {
     let count = 0;
     for (const position of findKeyPositions(command.keys, argv) ?? []) {
       const slot = slotOfKey(argv, position, table);

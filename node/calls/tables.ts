@@ -35,7 +35,7 @@ export class TableView {
   /** What its clients have sent to this node. */
   readonly counts = new CommandCounts();
   passwordHashes: readonly string[] = [];
-  /** Whether its clients are sent to the leaders by MOVED. */
+  /** Whether its clients are sent to the leaders by MOVED. Never in a Range table, whose slots no client can compute. */
   isRedirecting = false;
   /** It describes itself as one Redis without cluster support. */
   isStandalone = false;
@@ -112,7 +112,7 @@ export class Tables {
     for (const table of topology.tables.values()) {
       const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, layoutOf(table));
       view.passwordHashes = table.passwordHashes;
-      view.isRedirecting = table.clientRouting === "Redirect";
+      view.isRedirecting = table.clientRouting === "Redirect" && view.ranges === undefined;
       view.isStandalone = table.clientRouting === "Standalone";
       view.hasOrderedKeys = table.orderedKeys === true;
       view.isRedis74 = table.redisVersion === "7.4";

@@ -10,7 +10,7 @@
 
 import { type DatabaseKey, nameOf } from "../meta/databases.ts";
 import type { TableId } from "../meta/ids.ts";
-import { slotOf } from "../meta/slot.ts";
+import { type SlotLayout, slotOf } from "../meta/slot.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
 import type { Executors, SlotExecutor } from "../shard/executor.ts";
@@ -28,7 +28,7 @@ interface SlotTerms {
 }
 
 interface WatchTarget {
-  readonly table: { readonly id: TableId; readonly slots: number };
+  readonly table: SlotLayout & { readonly id: TableId };
   readonly slot: number;
 }
 

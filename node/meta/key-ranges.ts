@@ -26,10 +26,10 @@ export class KeyRanges {
   readonly #slotByRank: Uint16Array;
   readonly #rankBySlot: Uint16Array;
 
-  /** @param firstKeys by slot number. A string stands for its UTF-8. */
-  constructor(firstKeys: readonly (string | Uint8Array)[]) {
+  /** @param firstKeys by slot number. */
+  constructor(firstKeys: readonly Buffer[]) {
     const sorted = firstKeys
-      .map((key, slot) => ({ slot, firstKey: Buffer.from(key) }))
+      .map((firstKey, slot) => ({ slot, firstKey }))
       .sort((a, b) => a.firstKey.compare(b.firstKey));
     assert(sorted[0]?.firstKey.length === 0, "one range begins at the empty key");
     this.all = sorted.map((range, rank) => ({ ...range, endKey: sorted[rank + 1]?.firstKey }));

@@ -9,6 +9,7 @@
  */
 
 import { endOfPrefix, KeyRanges } from "./key-ranges.ts";
+import { decodeFirstKeys } from "./split-keys.ts";
 
 /** How a table divides its keys among its slots. */
 export interface SlotLayout {
@@ -66,9 +67,9 @@ export function hashLayout(slots: number): SlotLayout {
 /** The layout of a table of the topology. It compiles the ranges, so keep it. */
 export function layoutOf(table: {
   readonly slots: number;
-  readonly firstKeys?: readonly (string | Uint8Array)[] | undefined;
+  readonly firstKeys?: readonly string[] | undefined;
 }): SlotLayout {
-  return { slots: table.slots, ranges: table.firstKeys && new KeyRanges(table.firstKeys) };
+  return { slots: table.slots, ranges: table.firstKeys && new KeyRanges(decodeFirstKeys(table.firstKeys)) };
 }
 
 /** The slot, 0 … slots − 1, of the key that lies at `buf[start, end)`. */

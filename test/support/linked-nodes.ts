@@ -34,6 +34,8 @@ export interface LinkedOptions {
   readonly cacheBytes: number;
   readonly clock?: Clock;
   readonly isConsistent?: boolean;
+  /** Settings that the table has in every topology, such as its `firstKeys`. */
+  readonly table?: Partial<TopologyTable>;
   /** Called for each read of a store on the main thread. */
   readonly onReadSync?: () => void;
 }
@@ -111,6 +113,7 @@ export class LinkedNodes implements TopologySource {
     const table: TopologyTable = {
       ...{ id: TABLE, name: "default", slots, replicas: 2, hashSeed: "0000000100000002", passwordHashes: [] },
       ...{ consistency: "Asynchronous", clientRouting: "Forward", leaders: "Together" },
+      ...this.#options.table,
       ...settings,
     };
     const assignments = Array.from({ length: slots }, (_, slot) => ({

@@ -25,6 +25,8 @@ export interface QuotaNodesOptions {
   readonly cacheBytes?: number;
   readonly isSpread?: boolean;
   readonly isConsistent?: boolean;
+  /** Makes it a Range table: each slot's first key, by slot number. */
+  readonly firstKeys?: readonly string[];
 }
 
 export class QuotaNodes extends LinkedNodes {
@@ -38,12 +40,14 @@ export class QuotaNodes extends LinkedNodes {
   readonly #stopped = new Set<LinkedNode>();
 
   private constructor({
-    slots = 4,
+    firstKeys,
+    slots = firstKeys?.length ?? 4,
     cacheBytes = 4 * 1024 * 1024,
     isSpread = false,
     isConsistent = false,
   }: QuotaNodesOptions) {
-    super({ slots, cacheBytes, isConsistent });
+    const encoded = firstKeys?.map((key) => Buffer.from(key).toString("base64"));
+    super({ slots, cacheBytes, isConsistent, table: encoded ? { orderedKeys: true, firstKeys: encoded } : {} });
     this.#slots = slots;
     this.#isSpread = isSpread;
   }

@@ -2,6 +2,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
+import { INTERNAL_DATABASE } from "../../meta/databases.ts";
 import { type SlotLayout, slotOf, slotOfPrefix } from "../../meta/slot.ts";
 import type { DataCommand } from "./command.ts";
 import type { KeySpec } from "./keys.ts";
@@ -34,7 +35,7 @@ export function slotOfKeys(keys: KeySpec, argv: Argv, layout: SlotLayout): numbe
 /** The slot of argument `index`, or LONG_KEY. */
 export function slotOfKey(argv: Argv, index: number, layout: SlotLayout): number {
   if (argv.lengthOf(index) > MAX_USER_KEY_BYTES) return LONG_KEY;
-  return layout.slots === 1 ? 0 : slotOf(argv.buf, argv.start(index), argv.end(index), layout);
+  return layout.slots === 1 ? 0 : slotOfArgument(argv, index, layout);
 }
 
 /** How the names begin of the keys that a command reads beside those in its arguments. */
@@ -71,13 +72,19 @@ export function mayRunTogether(reach: TableReach, home: number, slot: number): b
   return slot < 0 || home < 0 || slot === home;
 }
 
+/** The keys of the internal database lie in slot 0. Where keys are hashed, their hash tag sees to that. */
+function slotOfArgument(argv: Argv, index: number, layout: SlotLayout): number {
+  if (layout.ranges !== undefined && argv.database === INTERNAL_DATABASE) return 0;
+  return slotOf(argv.buf, argv.start(index), argv.end(index), layout);
+}
+
 function slotOfArguments(keys: KeySpec, argv: Argv, layout: SlotLayout): number {
   const positions = findKeyPositions(keys, argv);
   if (positions === undefined) return UNCLEAR_KEYS;
   let found = NO_KEYS;
   for (const index of positions) if (argv.lengthOf(index) > MAX_USER_KEY_BYTES) return LONG_KEY;
   for (const index of positions) {
-    const slot = slotOf(argv.buf, argv.start(index), argv.end(index), layout);
+    const slot = slotOfArgument(argv, index, layout);
     if (found === NO_KEYS) found = slot;
     else if (slot !== found) return SEVERAL_SLOTS;
   }
