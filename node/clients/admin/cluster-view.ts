@@ -7,21 +7,24 @@ import type { Calls } from "../../calls/calls.ts";
 import { commandCall } from "../../calls/slot-call.ts";
 import type { TableView } from "../../calls/tables.ts";
 import { commandNamed } from "../../commands/registry.ts";
-import { redisSlotOf } from "../../meta/slot.ts";
+import { REDIS_SLOT_COUNT, redisSlotOf } from "../../meta/slot.ts";
 import { headerNumber, isErrorReply, lineEnd } from "../../resp/reply-scan.ts";
+import { refusal } from "../../scripts/limits.ts";
 import type { ClusterView } from "../commands/session.ts";
+import { findMaster, isDown } from "../sentinel/masters.ts";
 
 const KEYS = commandNamed("keys");
+const SCAN = commandNamed("scan");
+const PAGE_KEYS = "1000";
 
 /**
  * The view of a connection that sees `tableOf()`.
- * @param listKeys gives the reply of `KEYS *` for a slot, or for more than that. A script lists them in its own transaction.
+ * @param listKeys gives the reply of `KEYS *` for the whole table. A script lists them in its own transaction.
  */
 export function createClusterView(
   calls: Calls,
   tableOf: () => TableView,
-  listKeys = (slot: number) =>
-    calls.ask(commandCall({ table: tableOf(), slot, protocol: 2 }, KEYS, Argv.of("KEYS", "*"))),
+  listKeys?: () => Promise<Buffer>,
 ): ClusterView {
   const { routes } = calls;
   return {
@@ -32,23 +35,48 @@ export function createClusterView(
       return routes.isLocal(id, slot) ? calls.countRecords(id, slot) : undefined;
     },
     describeFollowing: () => calls.followerReads.describe(tableOf()),
+    isDown: (node) => isDown(calls, node),
+    findEntryNode: () => findMaster(calls, tableOf())?.node,
     keysInRedisSlot: (redisSlot, limit) => {
       const table = tableOf();
-      const slot = Math.floor((redisSlot * table.slots) / 16_384);
+      const isWanted = (key: Buffer) => redisSlotOf(key, 0, key.length) === redisSlot;
+      const select = (reply: Buffer) =>
+        isErrorReply(reply) ? [] : readKeys(reply, 0).filter(isWanted).slice(0, limit);
+      if (table.ranges !== undefined) return listKeys?.().then(select) ?? scanFor(calls, table, { isWanted, limit });
+      const slot = Math.floor((redisSlot * table.slots) / REDIS_SLOT_COUNT);
       if (routes.table?.find(table.id, slot).kind !== "local") return Promise.resolve([]);
-      return listKeys(slot).then((reply) => {
-        const keys = isErrorReply(reply) ? [] : readKeys(reply);
-        return keys.filter((key) => redisSlotOf(key, 0, key.length) === redisSlot).slice(0, limit);
-      });
+      const listed = listKeys?.() ?? calls.ask(commandCall({ table, slot, protocol: 2 }, KEYS, Argv.of("KEYS", "*")));
+      return listed.then(select);
     },
   };
 }
 
-/** The bulk strings of an array reply. */
-function readKeys(reply: Buffer): Buffer[] {
+/** The keys of a Redis slot may lie in any range, so this reads the whole table, a page at a time. */
+async function scanFor(
+  calls: Calls,
+  table: TableView,
+  { isWanted, limit }: { readonly isWanted: (key: Buffer) => boolean; readonly limit: number },
+): Promise<Buffer[]> {
+  // SCAN may repeat keys.
+  const found = new Map<string, Buffer>();
+  let cursor = "0";
+  do {
+    const argv = Argv.of("SCAN", cursor, "COUNT", PAGE_KEYS);
+    const reply = await calls.ask(calls.split.callOf({ table, protocol: 2, command: SCAN, argv }));
+    if (isErrorReply(reply)) throw refusal(reply.toString("latin1", 1, reply.length - 2));
+    const cursorStart = lineEnd(reply, lineEnd(reply, 0));
+    const keysStart = lineEnd(reply, cursorStart);
+    cursor = reply.toString("latin1", cursorStart, keysStart - 2);
+    for (const key of readKeys(reply, keysStart).filter(isWanted)) found.set(key.toString("latin1"), key);
+  } while (cursor !== "0" && found.size < limit);
+  return [...found.values()].slice(0, limit);
+}
+
+/** The bulk strings of the array that begins at `arrayStart` of a reply. */
+function readKeys(reply: Buffer, arrayStart: number): Buffer[] {
   const keys: Buffer[] = [];
-  let at = lineEnd(reply, 0);
-  for (let left = headerNumber(reply, 0); left > 0; left--) {
+  let at = lineEnd(reply, arrayStart);
+  for (let left = headerNumber(reply, arrayStart); left > 0; left--) {
     const size = headerNumber(reply, at);
     const start = lineEnd(reply, at);
     keys.push(Buffer.from(reply.subarray(start, start + size)));

@@ -7,10 +7,12 @@
  *
  * Any node answers DBSIZE, SCAN and KEYS for the whole table, and clients add up what the masters answer. So a table whose
  * slots lead together shows one master, also while its slots change their leader one by one, and no node that holds nothing of it.
+ *
+ * The slots of a Range table have nothing to do with Redis slots. It shows one master with all of these, which forwards.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
-import { redisSlotRange } from "../../meta/slot.ts";
+import { REDIS_SLOT_COUNT, redisSlotRange } from "../../meta/slot.ts";
 import type { SlotAssignment, Topology, TopologyNode } from "../../meta/topology.ts";
 import type { Session } from "./session.ts";
 
@@ -33,10 +35,16 @@ export interface SlotRange {
   last: number;
 }
 
+export interface SlotMembers {
+  readonly leader: TopologyNode | undefined;
+  readonly followers: readonly TopologyNode[];
+}
+
 /** The shards of the connection's table, by their first slots. In a spread table the nodes that hold nothing come last. */
 export function shardsOf(session: Session): readonly ClusterShard[] {
   const topology = session.cluster.current();
   const table = topology.tables.get(session.access.table.id);
+  if (session.access.table.ranges !== undefined) return shardsOfRanges(session);
   const shards = shardsByLeader(session);
   if (table?.leaders !== "Together") return shards;
   const led = shards.filter(({ ranges }) => ranges.length > 0);
@@ -46,11 +54,36 @@ export function shardsOf(session: Session): readonly ClusterShard[] {
   const ranges = new Map<TopologyNode, SlotRange[]>();
   for (const range of led.flatMap((one) => one.ranges).sort((a, b) => a.first - b.first))
     addRange(ranges, master, range);
-  const members = (topology.assignments.get(table.id) ?? []).map((slot) => membersOf(topology, slot));
-  const replicas = [...topology.nodes.values()].filter(
-    (node) => node !== master && members.every(({ leader, followers }) => node === leader || followers.includes(node)),
-  );
-  return [{ master, replicas: replicas.sort(byId), ranges: ranges.get(master) ?? [] }];
+  const replicas = findHolders(session, "every").filter((node) => node !== master);
+  return [{ master, replicas, ranges: ranges.get(master) ?? [] }];
+}
+
+/**
+ * One shard, or none while no range has a leader. Nodes that see the same leaders name the same master, and it changes only
+ * with the leader of one slot. A client whose master has died learns the next one from the replicas.
+ */
+function shardsOfRanges(session: Session): readonly ClusterShard[] {
+  const { cluster } = session;
+  const together = masterOfTogether(session);
+  const master = together ?? cluster.findEntryNode();
+  if (master === undefined) return [];
+  const holders = together ? findHolders(session, "every") : findHolders(session, "some");
+  const replicas = holders.filter((node) => node !== master && !cluster.isDown(node.id));
+  return [{ master, replicas, ranges: [{ first: 0, last: REDIS_SLOT_COUNT - 1 }] }];
+}
+
+/** By id, the nodes that lead or follow in every slot of the connection's table, or in some. */
+function findHolders(session: Session, among: "every" | "some"): TopologyNode[] {
+  const members = membersBySlot(session);
+  return [...session.cluster.current().nodes.values()]
+    .filter((node) => members[among](({ leader, followers }) => node === leader || followers.includes(node)))
+    .sort(byId);
+}
+
+/** The leader and the followers of each slot of the connection's table. */
+export function membersBySlot(session: Session): readonly SlotMembers[] {
+  const topology = session.cluster.current();
+  return (topology.assignments.get(session.access.table.id) ?? []).map((slot) => membersOf(topology, slot));
 }
 
 /** The node that leads most slots of the connection's table, if those are to lead together. */
@@ -95,7 +128,7 @@ function shardsByLeader(session: Session): readonly ClusterShard[] {
   return [...shards, ...idle.map((master) => ({ master, replicas: [], ranges: [] }))];
 }
 
-function membersOf({ nodes }: Topology, { replicas, leader }: SlotAssignment) {
+function membersOf({ nodes }: Topology, { replicas, leader }: SlotAssignment): SlotMembers {
   const found = replicas.map((replica) => nodes.get(replica.node));
   const followers = found.filter(
     (node, i): node is TopologyNode =>

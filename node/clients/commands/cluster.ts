@@ -1,7 +1,8 @@
 /**
  * CLUSTER and its kin, for clients that know Redis Cluster: the truth about the connection's table, told from the
  * topology. A slot of the table is one contiguous range of Redis slots, so every range here is contiguous and all
- * 16,384 Redis slots are covered. Nothing changes the cluster here: that is the manager's.
+ * 16,384 Redis slots are covered. A Range table shows one master that has them all (cluster-shards.ts).
+ * Nothing changes the cluster here: that is the manager's.
  * A Standalone table refuses all of it, as a Redis without cluster support does. PKCLUSTER still describes such a table to our tools.
  * Source: redis.io/docs/latest/commands, group cluster; the line format of CLUSTER NODES is described there.
  */
@@ -9,12 +10,14 @@
 import { createHash } from "node:crypto";
 import type { Argv } from "../../base/argv.ts";
 import type { LaterReply } from "../../commands/table/command.ts";
+import { INSPECT } from "../../commands/table/key-access.ts";
+import { oneKey } from "../../commands/table/keys.ts";
 import type { ClientAddress } from "../../meta/external-access.ts";
-import { REDIS_SLOT_COUNT, redisSlotOf } from "../../meta/slot.ts";
+import { REDIS_SLOT_COUNT, redisSlotOf, slotOf } from "../../meta/slot.ts";
 import type { TopologyNode } from "../../meta/topology.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import { type ClusterShard, nodeName, shardsOf } from "./cluster-shards.ts";
+import { type ClusterShard, membersBySlot, nodeName, shardsOf } from "./cluster-shards.ts";
 import { answerHelp, summarize } from "./help-reply.ts";
 import type { Session } from "./session.ts";
 import {
@@ -48,6 +51,26 @@ function slots(session: Session, _argv: Argv, reply: ReplyWriter): void {
     reply.integer(last);
     for (const node of [master, ...replicas]) replySlotsNode(reply, node, addressFor(session, node));
   }
+}
+
+/** PKCLUSTER RANGES: in key order, each range's first key, its slot, and its true leader and followers if it has a leader. */
+function keyRanges(session: Session, _argv: Argv, reply: ReplyWriter): void {
+  const all = session.access.table.ranges?.all ?? [];
+  const members = all.length > 0 ? membersBySlot(session) : [];
+  reply.array(all.length);
+  for (const { slot, firstKey } of all) {
+    const { leader, followers = [] } = members[slot] ?? {};
+    const nodes = leader === undefined ? [] : [leader, ...followers];
+    reply.array(2 + nodes.length);
+    reply.bulk(firstKey);
+    reply.integer(slot);
+    for (const node of nodes) replySlotsNode(reply, node, addressFor(session, node));
+  }
+}
+
+/** PKCLUSTER KEYRANGE key: only the slot's number, since the range's bounds may be keys of other users. */
+function keyRange(session: Session, argv: Argv, reply: ReplyWriter): void {
+  reply.integer(slotOf(argv.buf, argv.start(2), argv.end(2), session.access.table));
 }
 
 function replyShardNode(
@@ -151,9 +174,11 @@ function info(session: Session, _argv: Argv, reply: ReplyWriter): void {
   const { epoch } = session.cluster.current();
   const all = shardsOf(session);
   const covered = all.flatMap(({ ranges }) => ranges).reduce((sum, { first, last }) => sum + last - first + 1, 0);
+  const hasLeaderlessRange =
+    session.access.table.ranges !== undefined && membersBySlot(session).some(({ leader }) => leader === undefined);
   const fields = {
     cluster_enabled: 1,
-    cluster_state: covered === REDIS_SLOT_COUNT ? "ok" : "fail",
+    cluster_state: covered === REDIS_SLOT_COUNT && !hasLeaderlessRange ? "ok" : "fail",
     cluster_slots_assigned: REDIS_SLOT_COUNT,
     cluster_slots_ok: covered,
     cluster_slots_pfail: 0,
@@ -177,9 +202,9 @@ function countKeysInSlot(session: Session, argv: Argv, reply: ReplyWriter): void
     reply.error(slot === undefined ? ERRORS.notInteger : "ERR Invalid slot");
     return;
   }
-  const { slots: slotCount } = session.access.table;
-  if (slotCount !== REDIS_SLOT_COUNT) {
-    const found = session.cluster.keysInRedisSlot(slot, Number.MAX_SAFE_INTEGER);
+  const { slots: slotCount, ranges } = session.access.table;
+  if (slotCount !== REDIS_SLOT_COUNT || ranges !== undefined) {
+    const found = findKeysInSlot(session, slot, Number.MAX_SAFE_INTEGER);
     return found.then((keys) => (later) => later.integer(keys.length));
   }
   reply.integer(session.cluster.countRecords(slot) ?? 0);
@@ -197,10 +222,17 @@ function getKeysInSlot(session: Session, argv: Argv, reply: ReplyWriter): void |
     reply.error("ERR Invalid slot or number of keys");
     return;
   }
-  return session.cluster.keysInRedisSlot(slot, limit).then((keys) => (later) => {
+  return findKeysInSlot(session, slot, limit).then((keys) => (later) => {
     later.array(keys.length);
     for (const key of keys) later.bulk(key);
   });
+}
+
+/** In a Range table, the node that is shown as the master answers for all Redis slots, and the others have none. */
+function findKeysInSlot(session: Session, redisSlot: number, limit: number): Promise<readonly Buffer[]> {
+  const { cluster, access } = session;
+  const isElsewhere = access.table.ranges !== undefined && shardsOf(session)[0]?.master.id !== cluster.self;
+  return isElsewhere ? Promise.resolve([]) : cluster.keysInRedisSlot(redisSlot, limit);
 }
 
 function readWhole(argv: Argv, index: number): number | undefined {
@@ -225,14 +257,14 @@ function myId(session: Session, _argv: Argv, reply: ReplyWriter): void {
   reply.bulkText(nodeName(session.cluster.self));
 }
 
-/** A Together table is one shard, whose id outlasts a failover. In a spread table a shard is named after its master. */
+/** A Together table or a Range table is one shard, whose id outlasts a failover. In other tables a shard is named after its master. */
 function myShardId(session: Session, _argv: Argv, reply: ReplyWriter): void {
   const { self } = session.cluster;
   const { clusterId, tables } = session.cluster.current();
-  const { id } = session.access.table;
+  const { id, ranges } = session.access.table;
   const all = shardsOf(session);
   const own = all.find(({ master, replicas }) => [master, ...replicas].some((node) => node.id === self)) ?? all[0];
-  const master = tables.get(id)?.leaders === "Together" ? "" : (own?.master.id ?? self);
+  const master = tables.get(id)?.leaders === "Together" || ranges !== undefined ? "" : (own?.master.id ?? self);
   reply.bulkText(createHash("sha1").update(`${clusterId} ${id} ${master}`).digest("hex"));
 }
 
@@ -360,16 +392,32 @@ const subcommands = defineClusterCommands([
   },
 ]);
 
-const ownSubcommands = defineSessionCommands(
-  "cluster",
-  Object.entries({ info, myid: myId, nodes, slots }).map(([name, execute]) => ({
+const ownSubcommands = defineSessionCommands("cluster", [
+  ...Object.entries({ info, myid: myId, nodes, slots }).map(([name, execute]) => ({
     name: `pkcluster|${name}`,
     arity: 2,
     flags: ANY_TIME,
     execute,
     docs: `1.0.0 | O(N) for N slots | Pika's: CLUSTER ${name.toUpperCase()}, also in a Standalone table.`,
   })),
-);
+  {
+    name: "pkcluster|ranges",
+    arity: 2,
+    flags: ANY_TIME,
+    execute: keyRanges,
+    traits: ["showsAnyKey"],
+    docs: "1.0.0 | O(N) for N slots | Pika's: the ranges of a Range table, each with its first key, slot and nodes.",
+  },
+  {
+    name: "pkcluster|keyrange",
+    arity: 3,
+    flags: ANY_TIME,
+    keys: oneKey(INSPECT, 2),
+    execute: keyRange,
+    traits: ["inScriptsWithTable"],
+    docs: "1.0.0 | O(log N) for N slots | Pika's: the number of the table's slot that holds a key.",
+  },
+]);
 
 export const clusterCommands = [
   ...subcommands,

@@ -9,7 +9,7 @@ import type { Argv } from "../../base/argv.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { Command, LaterReply } from "../../commands/table/command.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
-import type { Topology } from "../../meta/topology.ts";
+import type { Topology, TopologyNode } from "../../meta/topology.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { SessionAcl } from "./acl-port.ts";
 import type { SessionPubSub } from "./pubsub-port.ts";
@@ -151,7 +151,11 @@ export interface ClusterView {
   countRecords(slot: number): number | undefined;
   /** Whether this node answers reads of all slots as a follower, and how many entries of their logs it has executed. */
   describeFollowing(): { readonly isFresh: boolean; readonly offset: number };
-  /** Keys of a Redis slot that this node leads, at most `limit`. */
+  /** Whether this node has no link to that one. */
+  isDown(node: NodeId): boolean;
+  /** The one node that clients of the connection's table are sent to: the leader of its first slot whose leader is up. */
+  findEntryNode(): TopologyNode | undefined;
+  /** Keys of a Redis slot that this node leads, at most `limit`. In a Range table: those of the whole table. */
   keysInRedisSlot(redisSlot: number, limit: number): Promise<readonly Buffer[]>;
 }
 

@@ -14,17 +14,20 @@ const MAX_TRACKED = 1024;
 /** Enough of a reply to recognise every error below. */
 const COMPARED_BYTES = 96;
 
-type Table = Pick<TableView, "name" | "exists" | "wantsTogether"> & Partial<Pick<TableView, "limits">>;
+type Table = Pick<TableView, "name" | "exists" | "wantsTogether"> & Partial<Pick<TableView, "limits" | "ranges">>;
 
 interface Recipient {
   readonly address: string;
   readonly session: { readonly access: { readonly table: Table; readonly user?: object | undefined } };
 }
 
-const crossSlotHint = ({ wantsTogether }: Table) =>
-  wantsTogether
-    ? "keys of several slots were refused: the table's slots are not on the same nodes yet, see 'pika status'"
-    : "keys of several slots were refused: give the keys one {hash tag}, or set 'leaders: Together' for the table";
+const crossSlotHint = ({ wantsTogether, ranges }: Table) => {
+  if (wantsTogether)
+    return "keys of several slots were refused: the table's slots are not on the same nodes yet, see 'pika status'";
+  return ranges === undefined
+    ? "keys of several slots were refused: give the keys one {hash tag}, or set 'leaders: Together' for the table"
+    : "keys of several ranges were refused: hash tags have no effect here, so give the keys a prefix of one range, or set 'leaders: Together' for the table";
+};
 
 const outOfMemoryHint = ({ limits }: Table) =>
   limits?.maxBytes !== undefined && limits.usedBytes > 0.9 * limits.maxBytes

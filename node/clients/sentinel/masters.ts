@@ -12,7 +12,7 @@ import type { Instance, Master, SentinelView } from "../commands/sentinel-port.t
 
 export type Cluster = Pick<Calls, "routes" | "asker" | "tables">;
 
-function isDown({ routes, asker }: Cluster, node: NodeId): boolean {
+export function isDown({ routes, asker }: Cluster, node: NodeId): boolean {
   return node !== routes.self && asker.find(node) === undefined;
 }
 

@@ -69,6 +69,8 @@ export type CommandTrait =
   | "usesChannels"
   /** Its arguments are patterns of channels, each of which a user's rules must have literally. */
   | "usesChannelPatterns"
+  /** A session command that shows keys which it does not name, so a user needs the right to read all keys. */
+  | "showsAnyKey"
   /** No rule allows it to a user, who could give itself more rights with it. */
   | "changesUsers"
   /** MONITOR shows it, although it is in the category `admin`. */

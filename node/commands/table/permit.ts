@@ -94,11 +94,14 @@ function checkKeys({ keys }: SelectorPermissions, command: Command<never>, argv:
     const access = (use.needsRead ? READ : 0) | (use.needsWrite ? WRITE : 0);
     if (!matchesAny(keys, argumentAt(argv, position), access)) return { reason: "key", position };
   }
+  if (command.scope === "session" && command.traits.includes("showsAnyKey"))
+    return readsAll(keys) ? undefined : COMMAND_DENIED;
   const option = findUnboundedRead(command, argv);
-  if (option === undefined || keys.some((pattern) => (pattern.access & READ) !== 0 && matchesAll(pattern))) {
-    return undefined;
-  }
-  return { reason: "option", option };
+  return option === undefined || readsAll(keys) ? undefined : { reason: "option", option };
+}
+
+function readsAll(keys: readonly Pattern[]): boolean {
+  return keys.some((pattern) => (pattern.access & READ) !== 0 && matchesAll(pattern));
 }
 
 /** The option by which the command reads values of keys that it does not name. */

@@ -24,7 +24,7 @@ lcs lindex linsert llen lmove lmpop lolwut lpop lpos lpush lpushx lrange lrem ls
 memory|malloc-stats memory|purge memory|stats memory|usage mget module|help module|list module|load module|loadex
 module|unload monitor move mset msetex msetnx multi object|encoding object|freq object|help object|idletime
 object|refcount persist pexpire pexpireat pexpiretime pfadd pfcount pfmerge pika|expiring pika|freq pika|keyspace ping
-pkcluster|help pkcluster|info pkcluster|myid pkcluster|nodes pkcluster|slots pkhrscanrange pkhscanrange pkrestore|abort
+pkcluster|help pkcluster|info pkcluster|keyrange pkcluster|myid pkcluster|nodes pkcluster|ranges pkcluster|slots pkhrscanrange pkhscanrange pkrestore|abort
 pkrestore|begin pkrestore|end pkrestore|help pkrestore|report pkrestore|state pkrscanrange pkscanrange pksetexat psetex
 psubscribe pttl publish pubsub|channels pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub
 punsubscribe quit randomkey readonly readwrite rename renamenx replicaof reset restore role rpop rpoplpush rpush rpushx
