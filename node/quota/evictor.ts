@@ -12,14 +12,15 @@ import { countEvictable } from "../engine/record-sampler.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
 import { coldnessStep, type SizeLedger } from "./core/size-ledger.ts";
+import { drawSlots } from "./core/slot-draws.ts";
 import { type Candidate, type Victim, VictimPool } from "./core/victim-pool.ts";
 import { EvictionCommand } from "./eviction-command.ts";
 import type { KeyRanking } from "./key-ranking.ts";
 import { type QuotaWorld, spaceOf } from "./quota-world.ts";
 
 const SLICE_MS = 2;
-/** One sample takes about so many records, in runs from so many slots at most. */
-const SAMPLE = { records: 640, runRecords: 128, draws: 16, slotsAtOnce: 4 };
+/** A sample reads so many slots side by side. */
+const SLOTS_AT_ONCE = 4;
 /** Victims are chosen again after so long, since other keys may be colder by then. */
 const SAMPLE_LIFE_MS = 1000;
 const BATCH_KEYS = 64;
@@ -32,6 +33,7 @@ const STUCK_MS = 2000;
 
 export interface EvictorOwner {
   readonly table: TableId;
+  readonly hasRanges: boolean;
   readonly ledger: SizeLedger;
   readonly counts: { evictedKeys: number };
   readonly onColdness: () => void;
@@ -142,7 +144,9 @@ export class Evictor {
     const slots = [...shards.leading(this.#owner.table)]
       .map((shard) => ({ shard, keyCount: this.#countIn(shard) }))
       .filter(({ keyCount }) => keyCount > 0);
-    const draws = [...this.#drawSlots(slots)];
+    const keyCounts = slots.map(({ keyCount }) => keyCount);
+    const counts = drawSlots(keyCounts, this.#owner.hasRanges, random);
+    const draws = slots.map(({ shard }, at) => [shard, counts[at] as number] as const).filter(([, count]) => count > 0);
     const wallMs = clock.wallMs();
     const sample: Candidate[] = [];
     const take = async ([shard, count]: readonly [SlotShard, number]) => {
@@ -150,8 +154,8 @@ export class Evictor {
       for (const record of await engine.sampler.sample(spaceOf(shard), request))
         sample.push({ ...record, slot: shard.slot });
     };
-    for (let at = 0; at < draws.length && !this.#isStopped; at += SAMPLE.slotsAtOnce) {
-      const results = await Promise.allSettled(draws.slice(at, at + SAMPLE.slotsAtOnce).map(take));
+    for (let at = 0; at < draws.length && !this.#isStopped; at += SLOTS_AT_ONCE) {
+      const results = await Promise.allSettled(draws.slice(at, at + SLOTS_AT_ONCE).map(take));
       for (const result of results) if (result.status === "rejected") throw result.reason;
       await nextTurn();
     }
@@ -163,26 +167,6 @@ export class Evictor {
     this.coldness = rank === undefined ? 0 : coldnessStep(ranking.coldnessOf(rank, node));
     this.#owner.onColdness();
     return slots.length > 0;
-  }
-
-  /** How many records to take from which slots, so that all keys have the same chance. */
-  #drawSlots(slots: readonly { readonly shard: SlotShard; readonly keyCount: number }[]): Map<SlotShard, number> {
-    const weightOf = ({ keyCount }: (typeof slots)[number]) => Math.max(keyCount, SAMPLE.runRecords);
-    const draws = new Map<SlotShard, number>();
-    const left = [...slots];
-    let total = left.reduce((sum, slot) => sum + weightOf(slot), 0);
-    for (let i = 0, wanted = SAMPLE.records; i < SAMPLE.draws && wanted > 0 && left.length > 0; i++) {
-      const at = findByWeight(left.map(weightOf), this.#world.random.nextFloat() * total);
-      const slot = left[at] as (typeof slots)[number];
-      const before = draws.get(slot.shard) ?? 0;
-      const count = Math.min(slot.keyCount, before + SAMPLE.runRecords);
-      draws.set(slot.shard, count);
-      wanted -= count - before;
-      if (count < slot.keyCount) continue;
-      left.splice(at, 1);
-      total -= weightOf(slot);
-    }
-    return draws;
   }
 
   /** Answers how many keys it has evicted. */
@@ -219,16 +203,6 @@ export class Evictor {
     calls.turn.schedule();
     return free.slice(keys.length);
   }
-}
-
-/** The index at which the sum of the weights passes `point`. */
-function findByWeight(weights: readonly number[], point: number): number {
-  let sum = 0;
-  for (const [at, weight] of weights.entries()) {
-    sum += weight;
-    if (sum > point) return at;
-  }
-  return weights.length - 1;
 }
 
 /** Of the first victims, as many as one log entry takes. */

@@ -96,7 +96,8 @@ export class SizeLimit {
     this.#policy = policy;
     this.#stopEvictor();
     if (policy === "noeviction") return;
-    const owner = { table: view.id, ledger: this.ledger, counts, onColdness: () => this.#compareColdness() };
+    const onColdness = () => this.#compareColdness();
+    const owner = { table: view.id, hasRanges: view.ranges !== undefined, ledger: this.ledger, counts, onColdness };
     this.evictor = new Evictor(new KeyRanking(policy, random, clock.monotonicMs()), owner, this.#world);
   }
 

@@ -15,6 +15,7 @@ import { assert, present } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import { Prng } from "../base/prng.ts";
+import { drawByWeight } from "../base/weighted-draw.ts";
 import { appendGroup } from "../binlog/group-writer.ts";
 import { findEffects } from "../commands/multi-slot/slot-effects.ts";
 import { LONG } from "../commands/steps/reply-part.ts";
@@ -278,8 +279,17 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     return result;
   }
 
-  drawSlot(): number {
-    return new Prng(seedInBatch(this.seed, -++this.#readCount)).nextBelow(this.reach.slots);
+  /** Ranges differ in size, so one is drawn in proportion to its keys. */
+  drawSlot(database: number): number {
+    const random = new Prng(seedInBatch(this.seed, -++this.#readCount));
+    const { slots, ranges } = this.reach;
+    if (ranges === undefined) return random.nextBelow(slots);
+    const keyCounts = Array.from({ length: slots }, (_, slot) => {
+      const tx = this.transactionOf(slot);
+      tx.database = database;
+      return tx.recordCount();
+    });
+    return drawByWeight(keyCounts, random.nextFloat()) ?? 0;
   }
 
   noteMiss(): void {
