@@ -9,6 +9,7 @@ import { type LogRun, packLog, packPart, type SlotCheckpoint } from "../../backu
 import { ByteWriter } from "../../node/base/byte-writer.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { readU64, viewOf } from "../../node/binlog/entry.ts";
+import { firstKeysOf } from "../../node/meta/split-keys.ts";
 import { readAddress } from "../../operator/cli/import/address.ts";
 import { type Command, Connection } from "../../operator/cli/import/connection.ts";
 import { ErrorReply, type Reply } from "../../operator/cli/import/reply-parser.ts";
@@ -82,17 +83,20 @@ export class ArchivedNode {
   readonly #folder: string;
   readonly #slots: SlotCheckpoint[] = [];
 
-  private constructor(node: LiveNode, slots: number) {
+  private constructor(node: LiveNode, splitKeys: readonly string[] | undefined) {
+    const slots = [...node.plane.replicas.all()].length;
     const table = { clusterId: LOG_IDENTITY.cluster, id: TABLE, name: "orders", slots, hashSeed: "0000000100000002" };
     this.node = node;
     this.client = new TableClient(node.port);
     this.#folder = tableFolder(table.clusterId, table);
     const document = { ...table, replicas: 1, consistency: "Asynchronous", leaders: "Together" };
-    this.#put(tableKey(this.#folder), packDocument(document));
+    const bounds = splitKeys && [{ fromMs: 0, firstKeys: firstKeysOf(splitKeys) }];
+    const layout = bounds && { leaders: "Spread", distribution: "Range", orderedKeys: true, bounds };
+    this.#put(tableKey(this.#folder), packDocument({ ...document, ...layout }));
   }
 
-  static async start(slots = 4): Promise<ArchivedNode> {
-    return new ArchivedNode(await LiveNode.start({ slots, cacheBytes: 32 * 1024 * 1024 }), slots);
+  static async start(slots = 4, splitKeys?: readonly string[]): Promise<ArchivedNode> {
+    return new ArchivedNode(await LiveNode.start({ slots, splitKeys, cacheBytes: 32 * 1024 * 1024 }), splitKeys);
   }
 
   get url(): string {

@@ -3,6 +3,7 @@
  * All that it logs is kept, and `replayed` makes a second data plane from its log alone.
  */
 
+import { present } from "../../node/base/assert.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
 import type { Calls } from "../../node/calls/calls.ts";
@@ -11,6 +12,9 @@ import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { DataPlane } from "../../node/data-plane.ts";
 import { type ReplicaId, tableId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
+import { firstKeysOf } from "../../node/meta/split-keys.ts";
+import type { Topology } from "../../node/meta/topology.ts";
+import type { TopologySource } from "../../node/meta/topology-source.ts";
 import { type DefaultTableOptions, leadAll, StandaloneTopology } from "../../node/standalone/standalone.ts";
 import { describeNode } from "../../node/status/node-info.ts";
 import { createCalls } from "./test-calls.ts";
@@ -40,6 +44,8 @@ export interface LiveNodeOptions {
   readonly server?: Partial<ClientServerOptions>;
   /** As the flags of `pika node`. */
   readonly table?: Omit<DefaultTableOptions, "standaloneSlots">;
+  /** Make it a Range table with `leaders: Spread`, so that a command over two ranges gets CROSSSLOT. `slots` is then ignored. */
+  readonly splitKeys?: readonly string[] | undefined;
 }
 
 export class LiveNode {
@@ -47,15 +53,13 @@ export class LiveNode {
   readonly plane: DataPlane;
   readonly calls: Calls;
   readonly server: ClientServer;
-  readonly #slots: number;
-  readonly #topology: StandaloneTopology;
+  readonly #topology: TopologySource;
   readonly #others: DataPlane[] = [];
 
   private constructor(plane: DataPlane, options: LiveNodeOptions, complaints: Complaint[]) {
     this.plane = plane;
     this.complaints = complaints;
-    this.#slots = options.slots ?? 4;
-    this.#topology = topologyOf(this.#slots, options.table);
+    this.#topology = topologyOf(options);
     this.calls = createCalls({
       self: LOG_IDENTITY.node,
       log: keepingLogger(complaints),
@@ -95,7 +99,7 @@ export class LiveNode {
     const complaints: Complaint[] = [];
     const plane = makePlane(options, complaints);
     await plane.start();
-    await leadAll(plane.replicas, topologyOf(options.slots ?? 4).current());
+    await leadAll(plane.replicas, topologyOf(options).current());
     // The whole log is kept, for `replayed`.
     for (const replica of plane.replicas.all())
       replica.setFollowerProgress({ needFrom: 1, copiesNeedFrom: Number.POSITIVE_INFINITY, acknowledged: Infinity });
@@ -150,11 +154,20 @@ export class LiveNode {
   }
 }
 
-function topologyOf(standaloneSlots: number, table: LiveNodeOptions["table"] = {}): StandaloneTopology {
-  return new StandaloneTopology(LOG_IDENTITY.cluster, topologyNode(1, { id: LOG_IDENTITY.node }), {
-    ...table,
-    standaloneSlots,
-  });
+function topologyOf({ slots = 4, table, splitKeys }: LiveNodeOptions): TopologySource {
+  const node = topologyNode(1, { id: LOG_IDENTITY.node });
+  const firstKeys = splitKeys && firstKeysOf(splitKeys);
+  const standaloneSlots = firstKeys === undefined ? slots : 2 ** Math.ceil(Math.log2(firstKeys.length));
+  const source = new StandaloneTopology(LOG_IDENTITY.cluster, node, { ...table, standaloneSlots });
+  if (firstKeys === undefined) return source;
+  const { tables, assignments } = source.current();
+  const { leaders: _together, ...hashed } = present(tables.get(TABLE), "the table default");
+  const topology: Topology = {
+    ...source.current(),
+    tables: new Map([[TABLE, { ...hashed, slots: firstKeys.length, firstKeys, orderedKeys: true }]]),
+    assignments: new Map([[TABLE, assignments.get(TABLE)?.slice(0, firstKeys.length) ?? []]]),
+  };
+  return { isConfirmed: true, current: () => topology, onChange: () => () => {} };
 }
 
 function makePlane({ cacheBytes, level, disk = new TestDisk() }: LiveNodeOptions, complaints: Complaint[]): DataPlane {

@@ -20,6 +20,14 @@ const clock: Clock = {
   after: (delayMs, run) => system.after(delayMs / FACTOR, run),
 };
 
+/** An end with split keys is a Range table. */
+export interface BenchShapes {
+  readonly sourceSlots?: number;
+  readonly targetSlots?: number;
+  readonly sourceSplitKeys?: readonly string[];
+  readonly targetSplitKeys?: readonly string[];
+}
+
 export class RestoreBench {
   readonly source: ArchivedNode;
   readonly target: LiveNode;
@@ -39,9 +47,10 @@ export class RestoreBench {
     this.client = new TableClient(target.port);
   }
 
-  static async start({ sourceSlots = 4, targetSlots = 4 } = {}): Promise<RestoreBench> {
-    const target = await LiveNode.start({ slots: targetSlots, cacheBytes: 32 * 1024 * 1024 });
-    const bench = new RestoreBench(await ArchivedNode.start(sourceSlots), target);
+  static async start(shapes: BenchShapes = {}): Promise<RestoreBench> {
+    const { sourceSlots = 4, targetSlots = 4, sourceSplitKeys, targetSplitKeys: splitKeys } = shapes;
+    const target = await LiveNode.start({ slots: targetSlots, splitKeys, cacheBytes: 32 * 1024 * 1024 });
+    const bench = new RestoreBench(await ArchivedNode.start(sourceSlots, sourceSplitKeys), target);
     await new Promise<void>((resolve) => bench.#proxy.listen(0, "127.0.0.1", resolve));
     return bench;
   }
