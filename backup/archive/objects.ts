@@ -10,30 +10,46 @@ import { codeOf, messageOf } from "../../node/base/errors.ts";
 import { backupNameSchema } from "../../node/meta/backup-api.ts";
 import { INTERNAL_DATABASE } from "../../node/meta/databases.ts";
 import {
+  anySlotCountSchema,
   clusterIdSchema,
   consistencySchema,
   countSchema,
+  firstKeysSchema,
   MAX_TABLES,
   replicaCountSchema,
-  slotCountSchema,
   tableIdSchema,
   tableNameSchema,
 } from "../../node/meta/schemas.ts";
+import { findFirstKeysFault } from "../../node/meta/split-keys.ts";
 import { POSITION } from "../../node/wire/binlog-sync.ts";
 import { type Layout, list, record, U16, U32, U64, type ValueOf } from "../../node/wire/layout.ts";
 import type { SnapshotEntry } from "../../node/wire/snapshot.ts";
 import { damagedObject, packContainer, type StoredObject, unpackBody, unpackHeader } from "./container.ts";
 
-/** table.json. The log replays only with this id, slot count and hash seed. The other fields are for people. */
-export const archivedTableSchema = z.object({
+/** The ranges of a table from a time on: each slot's first key in base64, by slot number. */
+const boundsSchema = z.object({ fromMs: countSchema, firstKeys: firstKeysSchema });
+
+const tableFieldsSchema = z.object({
   clusterId: clusterIdSchema,
   id: tableIdSchema,
   name: tableNameSchema,
-  slots: slotCountSchema,
+  slots: anySlotCountSchema,
   hashSeed: z.string().regex(/^[0-9a-f]{16}$/),
   replicas: replicaCountSchema,
   consistency: consistencySchema,
   leaders: z.enum(["Spread", "Together"]),
+  distribution: z.enum(["Hash", "Range"]).default("Hash"),
+  orderedKeys: z.boolean().default(false),
+  /** Exactly in a Range table, oldest first. Ranges do not change yet, so there is one element, from time 0. */
+  bounds: z.array(boundsSchema).min(1).optional(),
+});
+
+/** table.json. The log replays only with this id, slot count and hash seed. The other fields are for people. */
+export const archivedTableSchema = tableFieldsSchema.superRefine(({ distribution, bounds, slots }, context) => {
+  const firstKeys = bounds?.at(-1)?.firstKeys;
+  const isFitting = (distribution === "Range") === (firstKeys !== undefined);
+  const message = isFitting ? firstKeys && findFirstKeysFault(firstKeys, slots) : "belongs exactly to a Range table";
+  if (message !== undefined) context.addIssue({ code: "custom", path: ["bounds"], message });
 });
 export type ArchivedTable = z.infer<typeof archivedTableSchema>;
 

@@ -5,9 +5,11 @@
 
 import { codeOf } from "../../node/base/errors.ts";
 import { type BackupProblem, IDLE_SEAL_MS, type RestorableWindow } from "../../node/meta/backup-api.ts";
+import type { ClusterId } from "../../node/meta/ids.ts";
+import type { TopologyTable } from "../../node/meta/topology.ts";
 import { packDocument } from "../archive/container.ts";
 import { newestLogKeys, readLogHeader } from "../archive/log-reader.ts";
-import { logKey, parseStamp, tableKey } from "../archive/names.ts";
+import { logKey, parseStamp, tableFolder, tableKey } from "../archive/names.ts";
 import { type ArchivedTable, type LogHeader, packLog } from "../archive/objects.ts";
 import { Retrier } from "./retrier.ts";
 import type { TableContext } from "./table-context.ts";
@@ -25,6 +27,16 @@ export interface StoredLog {
   readonly window: RestorableWindow | undefined;
 }
 
+function describeTable(clusterId: ClusterId, table: TopologyTable): ArchivedTable {
+  const { id, name, slots, hashSeed, replicas, consistency, leaders = "Spread", firstKeys } = table;
+  return {
+    ...{ clusterId, id, name, slots, hashSeed, replicas, consistency, leaders },
+    distribution: firstKeys === undefined ? "Hash" : "Range",
+    orderedKeys: table.orderedKeys === true,
+    ...(firstKeys && { bounds: [{ fromMs: 0, firstKeys }] }),
+  };
+}
+
 export class LogUploader {
   /** The newest object in the store. */
   stored: StoredLog | undefined;
@@ -33,6 +45,8 @@ export class LogUploader {
   /** Monotonic. */
   #sealedMs = Number.NEGATIVE_INFINITY;
   #isWanted = false;
+  /** The table.json that this process has stored last. */
+  #description: Buffer | undefined;
 
   constructor(context: TableContext) {
     this.#context = context;
@@ -45,14 +59,11 @@ export class LogUploader {
 
   /** Describes the table in the store, and continues what an earlier archiver has left there. */
   async resume(signal: AbortSignal): Promise<void> {
-    const { store, folder, log, table, topology } = this.#context;
+    const { store, folder, log } = this.#context;
     await this.#retrier.run(signal, async () => {
-      const { id, name, slots, hashSeed, replicas, consistency, leaders = "Spread" } = table;
-      const { clusterId } = topology();
-      const described: ArchivedTable = { clusterId, id, name, slots, hashSeed, replicas, consistency, leaders };
       // The listing goes first, because some servers answer a write to a missing bucket with "access denied".
       const keys = await newestLogKeys(store, folder, { count: RESUMED_HEADERS, signal });
-      await store.put(tableKey(folder), packDocument(described), { signal });
+      await this.#describe(signal);
       const found = await this.#readHeaders(keys, signal);
       log.resume(
         found.map(({ header }) => header),
@@ -91,11 +102,27 @@ export class LogUploader {
     try {
       const key = logKey(folder, { timeMs, run });
       const bytes = await packLog(header, Buffer.concat(body));
-      await this.#retrier.run(signal, () => store.put(key, bytes, { signal }));
+      await this.#retrier.run(signal, async () => {
+        await this.#describe(signal);
+        await store.put(key, bytes, { signal });
+      });
       this.stored = { key, header, window };
     } finally {
       backlog.sizeBytes -= sizeBytes;
     }
+  }
+
+  /** Stores table.json if the table has changed. A table that has left the topology keeps its last description. */
+  async #describe(signal: AbortSignal): Promise<void> {
+    const { store, folder, table, topology } = this.#context;
+    const { clusterId, tables } = topology();
+    const current = tables.get(table.id);
+    const isSame = current !== undefined && tableFolder(clusterId, current) === folder;
+    if (!isSame && this.#description !== undefined) return;
+    const description = packDocument(describeTable(clusterId, isSame ? current : table));
+    if (this.#description?.equals(description)) return;
+    await store.put(tableKey(folder), description, { signal });
+    this.#description = description;
   }
 
   /** Those of the newest readable object's archiver, newest first. */

@@ -8,11 +8,12 @@ import { formatTime } from "../archive/core/spans.ts";
 import { SMALL_READS } from "../archive/documents.ts";
 import type { LogHeader } from "../archive/objects.ts";
 import { readAhead } from "../archive/read-ahead.ts";
+import { describeLayout, readLayout, type TableLayout } from "../archive/table-layout.ts";
 import { problemOf } from "../archive/verify-table.ts";
 import { openStore } from "../store/open-store.ts";
 import { type ArchiveVerbDeps, readContents, spansAsText } from "./archive-contents.ts";
 
-interface ListedTable {
+interface ListedTable extends TableLayout {
   readonly name: string;
   readonly id: number;
   readonly slots: number;
@@ -36,6 +37,7 @@ function describeTable({ folder, table }: CatalogTable, header: LogHeader | unde
     name,
     id,
     slots,
+    ...readLayout(table),
     folder,
     windows: spansAsText(header?.windows ?? []),
     logBytes: header?.logBytes ?? 0,
@@ -74,6 +76,11 @@ function printCluster(output: Output, { clusterId, tables, backups }: ListedClus
     "LOG SINCE",
   ];
   output.table(headings, tables.flatMap(rowsOf));
+  const layouts = tables.flatMap((table) => {
+    const layout = describeLayout(table);
+    return layout === undefined ? [] : [`Table ${table.name} (id ${table.id}): ${layout}`];
+  });
+  for (const line of layouts.length === 0 ? [] : ["", ...layouts]) output.line(line);
   if (backups.length === 0) return;
   output.line();
   output.table(

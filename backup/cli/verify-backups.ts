@@ -7,6 +7,7 @@ import { formatCount, type Output } from "../../operator/cli/output.ts";
 import type { CatalogTable } from "../archive/catalog.ts";
 import { formatSpans, formatTime } from "../archive/core/spans.ts";
 import { tableKey } from "../archive/names.ts";
+import { describeLayout, readLayout } from "../archive/table-layout.ts";
 import { type ArchiveProblem, type TableVerdict, verifyTable } from "../archive/verify-table.ts";
 import { openStore } from "../store/open-store.ts";
 import { type ArchiveContents, type ArchiveVerbDeps, readContents, spansAsText } from "./archive-contents.ts";
@@ -39,6 +40,8 @@ function printTable(output: Output, verified: VerifiedTable): void {
   output.line(
     `Table ${table.name} (cluster ${table.clusterId}, id ${table.id}): ${isIntact(verified) ? "intact" : "DAMAGED"}`,
   );
+  const layout = describeLayout(readLayout(table));
+  if (layout !== undefined) output.line(`  ${layout}`);
   for (const { key, problem } of problems) output.line(`  ${key}: ${problem}`);
   if (problemCount > problems.length)
     output.line(`  and ${formatCount(problemCount - problems.length, "more problem")}`);
@@ -55,6 +58,7 @@ function asJson(verified: VerifiedTable): object {
     clusterId: table.clusterId,
     name: table.name,
     id: table.id,
+    ...readLayout(table),
     folder,
     isIntact: isIntact(verified),
     restorable: spansAsText(verified.restorable),

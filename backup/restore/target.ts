@@ -8,6 +8,7 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
+import type { KeyRanges } from "../../node/meta/key-ranges.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../node/meta/slot.ts";
 import type { Address } from "../../operator/cli/import/address.ts";
 import { type Command, Connection } from "../../operator/cli/import/connection.ts";
@@ -20,6 +21,7 @@ import {
   readNodeId,
   unlessRefused,
 } from "../../operator/cli/import/server.ts";
+import { ASK_RANGES, parseRanges, parseReplicas, type TableRanges } from "../../operator/cli/import/table-ranges.ts";
 
 /** XINFO STREAM has two entries in its reply, and each may be as large as a command. */
 const REPLY_BYTES = 2 * 1024 * 1024 * 1024;
@@ -51,9 +53,12 @@ export class Target {
   isGated = false;
   /** In monotonic ms. Infinity if the table has one node. */
   noWaitUntilMs = 0;
+  /** Of a Range table, after a survey. */
+  ranges: KeyRanges | undefined;
   readonly #lanes = new Set<Lane>();
   readonly #unreachableUntilMs = new Map<string, number>();
-  readonly #leaders = new Array<ClusterNode | undefined>(REDIS_SLOT_COUNT);
+  /** Those that can be reached: by range in a Range table, and otherwise by Redis slot. */
+  #leaders: readonly (ClusterNode | undefined)[] = [];
   /** Tried in turn when the node of the URL fails. */
   #nodes: readonly ClusterNode[] = [];
   #entryIndex = 0;
@@ -96,7 +101,7 @@ export class Target {
 
   /** Valid within `Lane.attempt`. */
   leaderOf(key: Buffer): ClusterNode {
-    return this.#leaders[redisSlotOf(key, 0, key.length)] ?? this.entry;
+    return this.#leaders[this.ranges?.slotOf(key, 0, key.length) ?? redisSlotOf(key, 0, key.length)] ?? this.entry;
   }
 
   /** Reads the leaders and the clock, if something has failed since the last time, or that was long ago. */
@@ -138,33 +143,31 @@ export class Target {
     lane.disconnect();
     const [seconds, microseconds] = itemsOf(await lane.call(this.entry, ["TIME"]));
     this.#clockOffsetMs = Math.round(1000 * Number(seconds) + Number(microseconds) / 1000) - this.clock.wallMs();
+    const distribution = parseRanges((await unlessRefused(lane.call(this.entry, ASK_RANGES))) ?? []);
+    const { leaders, nodes } = distribution ?? (await this.#readHashSlots(lane));
+    const direct = new Set(leaders.filter((leader) => leader !== undefined));
+    // A single node needs no second address, and the one that it announces may be that inside a container.
+    const isAlone = nodes.length <= 1 && !this.#isRedirecting;
+    const isDirect = async (node: ClusterNode) => !isAlone && (await this.#canReach(lane, node));
+    await Promise.all([...direct].map(async (node) => (await isDirect(node)) || direct.delete(node)));
+    this.ranges = distribution?.ranges;
+    this.#leaders = leaders.map((leader) => (leader !== undefined && direct.has(leader) ? leader : undefined));
+    if (nodes.length > 1) this.#nodes = nodes;
+    if (nodes.length <= 1) this.noWaitUntilMs = Number.POSITIVE_INFINITY;
+    else if (this.noWaitUntilMs === Number.POSITIVE_INFINITY) this.noWaitUntilMs = 0;
+  }
+
+  /** The leaders are by Redis slot. */
+  async #readHashSlots(lane: Lane): Promise<Omit<TableRanges, "ranges">> {
     const asked = lane.call(this.entry, ["CLUSTER", "SLOTS"]).catch((error: unknown) => {
       if (!isClusterDisabled(errorReplyOf(error))) throw error;
       return lane.call(this.entry, ["PKCLUSTER", "SLOTS"]);
     });
-    const reply = await unlessRefused(asked);
-    const nodes = new Map<string, ClusterNode>();
-    const ranges = itemsOf(reply ?? []).map((range) => {
-      const [first, last, ...members] = itemsOf(range);
-      const [leader] = members.map(itemsOf).map(([host, port, id]) => {
-        const node = nodes.get(String(id)) ?? { host: String(host), port: Number(port), id: String(id) };
-        nodes.set(String(id), node);
-        return node;
-      });
-      return { first: Number(first), last: Number(last), leader };
-    });
-    const leaders = new Set(ranges.flatMap(({ leader }) => leader ?? []));
-    // A single node needs no second address, and the one that it announces may be that inside a container.
-    const isAlone = nodes.size <= 1 && !this.#isRedirecting;
-    const isDirect = async (node: ClusterNode) => !isAlone && (await this.#canReach(lane, node));
-    await Promise.all([...leaders].map(async (node) => (await isDirect(node)) || leaders.delete(node)));
-    this.#leaders.fill(undefined);
-    for (const { first, last, leader } of ranges) {
-      if (leader !== undefined && leaders.has(leader)) this.#leaders.fill(leader, first, last + 1);
-    }
-    if (nodes.size > 1) this.#nodes = [...nodes.values()];
-    if (nodes.size <= 1) this.noWaitUntilMs = Number.POSITIVE_INFINITY;
-    else if (this.noWaitUntilMs === Number.POSITIVE_INFINITY) this.noWaitUntilMs = 0;
+    const rows = itemsOf((await unlessRefused(asked)) ?? []).map(itemsOf);
+    const { leaders, nodes } = parseReplicas(rows);
+    const bySlot = new Array<ClusterNode | undefined>(REDIS_SLOT_COUNT).fill(undefined);
+    for (const [row, [first, last]] of rows.entries()) bySlot.fill(leaders[row], Number(first), Number(last) + 1);
+    return { leaders: bySlot, nodes };
   }
 
   async #canReach(lane: Lane, node: ClusterNode): Promise<boolean> {

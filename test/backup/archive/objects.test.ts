@@ -1,7 +1,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { packContainer, unpackHeader } from "../../../backup/archive/container.ts";
-import { entriesOfRun, packLog, packPart, unpackLog, unpackPart } from "../../../backup/archive/objects.ts";
+import {
+  archivedTableSchema,
+  entriesOfRun,
+  packLog,
+  packPart,
+  unpackLog,
+  unpackPart,
+} from "../../../backup/archive/objects.ts";
 import { ByteWriter } from "../../../node/base/byte-writer.ts";
 import { anyBytes, anyU16, anyU32, anyU64 } from "../../support/codec-suite.ts";
 
@@ -80,4 +87,17 @@ test("changed contents inside a valid container are read, or refused as damage",
       }
     }),
   );
+});
+
+test.each([
+  ["belongs exactly to a Range table", { distribution: "Range" }],
+  ["belongs exactly to a Range table", { bounds: [{ fromMs: 0, firstKeys: ["", "Zw==", "bg=="] }] }],
+  [
+    "has 2 keys, and the table has 3 slots",
+    { distribution: "Range", bounds: [{ fromMs: 0, firstKeys: ["", "Zw=="] }] },
+  ],
+])("a table is refused where its bounds do not fit: %s", (message, layout) => {
+  const ids = { clusterId: "c".repeat(32), id: 1, name: "orders", hashSeed: "0".repeat(16) };
+  const table = { ...ids, slots: 3, replicas: 1, consistency: "Asynchronous", leaders: "Spread", ...layout };
+  expect(archivedTableSchema.safeParse(table).error?.issues).toMatchObject([{ path: ["bounds"], message }]);
 });

@@ -3,7 +3,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { unpackDocument } from "../../../backup/archive/container.ts";
-import { baseDoneKey, basesFolder, namedBackupKey } from "../../../backup/archive/names.ts";
+import { readTable } from "../../../backup/archive/documents.ts";
+import { baseDoneKey, basesFolder, namedBackupKey, tableKey } from "../../../backup/archive/names.ts";
 import { namedBackupSchema } from "../../../backup/archive/objects.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/archiver-world.ts";
@@ -57,6 +58,25 @@ test("archives a table that was never written", async () => {
   world.startArchiver();
   await world.archived();
   await expectPresentRestorable(world);
+});
+
+test("describes the table's ranges, and describes it again when its settings change", async () => {
+  const world = await ArchiverWorld.create();
+  const firstKeys = ["Zw==", ""];
+  world.table = { ...ORDERS, firstKeys, orderedKeys: true };
+  const running = world.startArchiver();
+  await world.archived();
+  const bounds = [{ fromMs: 0, firstKeys }];
+  expect(await readTable(world.store, FOLDER)).toMatchObject({ distribution: "Range", orderedKeys: true, bounds });
+  world.table = { ...world.table, replicas: 2 };
+  world.epoch++;
+  await world.until(() => world.store.objects.get(tableKey(FOLDER))?.includes('"replicas":2'));
+  await expectPresentRestorable(world);
+  world.table = undefined;
+  world.epoch++;
+  await world.until(() => running.archiver.report.tables.length === 0);
+  await running.stop();
+  expect(await readTable(world.store, FOLDER)).toMatchObject({ replicas: 2, bounds });
 });
 
 test("takes base copies from the followers", async () => {

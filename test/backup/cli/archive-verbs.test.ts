@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { listBackups } from "../../../backup/cli/list-backups.ts";
 import { verifyBackups } from "../../../backup/cli/verify-backups.ts";
+import { firstKeysOf } from "../../../node/meta/split-keys.ts";
 import type { ArchiveQuery } from "../../../operator/cli/backup/backup-verbs.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { ModelArchive } from "../../support/model-archive.ts";
@@ -83,6 +84,26 @@ test("list gives JSON for one table, and warns of a damaged newest object", asyn
     ],
     problems: [{ problem: "it is not an object of a Pika archive" }],
   });
+});
+
+test("list and verify show ranges and ordered keys, and JSON has every split key", async () => {
+  const splitKeys = Array.from({ length: 22 }, (_, i) => `k${i + 10}`);
+  const bounds = [{ fromMs: 0, firstKeys: firstKeysOf(splitKeys).reverse() }];
+  const archive = new ModelArchive({ slots: 23, distribution: "Range", orderedKeys: true, bounds });
+  new ModelArchive({ id: 2, name: "users", orderedKeys: true }, archive.store);
+  await archive.passHour();
+  for (const verb of [listBackups, verifyBackups]) {
+    const { result, text } = await runVerb(verb, archive);
+    expect(result).not.toBe(false);
+    expect(text).toMatch(
+      /orders.*distribution Range, split keys "k10", "k11", .* "k29" and 2 more\n.*users.*distribution Hash, ordered keys\n/s,
+    );
+    const json = JSON.parse((await runVerb(verb, archive, { isJson: true })).text);
+    expect((json.clusters?.[0] ?? json).tables).toMatchObject([
+      { distribution: "Range", orderedKeys: true, splitKeys },
+      { distribution: "Hash", orderedKeys: true },
+    ]);
+  }
 });
 
 test("verify passes an intact archive", async () => {

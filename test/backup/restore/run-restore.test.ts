@@ -7,7 +7,7 @@ import type { Command } from "../../../operator/cli/import/connection.ts";
 import { markMoment } from "../../support/archived-node.ts";
 import { seeds } from "../../support/random-budget.ts";
 import { drawValue } from "../../support/random-values.ts";
-import { RestoreBench } from "../../support/restore-bench.ts";
+import { type BenchShapes, RestoreBench } from "../../support/restore-bench.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const FAR_MS = 4_000_000_000_000;
@@ -44,9 +44,17 @@ function drawChange(random: Prng, isRare: boolean): Command[] {
   return chosen[random.nextBelow(chosen.length)] as Command[];
 }
 
-test.each(seeds({ first: 1, count: 2 }))("every moment comes back, into other slots (seed %i)", async (seed) => {
+/** By seed. Commands over two ranges of a source are refused, and the others go on. */
+const SHAPES: readonly BenchShapes[] = [
+  { sourceSplitKeys: ["k2", "k5"], targetSplitKeys: ["k1", "k1\0", "k25", "tok"] },
+  { sourceSlots: 4, targetSlots: 2 },
+  { sourceSlots: 1, targetSplitKeys: ["k15", "k2"] },
+  { sourceSplitKeys: ["k", "k3"], targetSlots: 2 },
+];
+
+test.each(seeds({ first: 1, count: 4 }))("every moment comes back, into other slots (seed %i)", async (seed) => {
   const random = new Prng(seed);
-  bench = await RestoreBench.start({ sourceSlots: seed % 2 === 0 ? 1 : 4, targetSlots: 2 });
+  bench = await RestoreBench.start(SHAPES[seed % SHAPES.length]);
   const { source } = bench;
   const change = (count: number, isRare = false) =>
     Promise.all(
@@ -125,6 +133,15 @@ test("SORT reads keys of the base copy that no logged command names", async () =
   expect(await bench.client.ask("LRANGE", "names", 0, -1)).toEqual(["one", "two"]);
 });
 
+test("a dry run shows the ranges of both ends", async () => {
+  bench = await RestoreBench.start({ sourceSplitKeys: ["g", "n"], targetSplitKeys: ["k\n", "\xe9"] });
+  await bench.source.copy();
+  await bench.source.seal();
+  await bench.restore({ dryRun: true });
+  expect(bench.output).toContain(', 3 slots, distribution Range, split keys "g", "n"\n');
+  expect(bench.output).toContain('\ntarget: distribution Range, split keys "k\\n", "\xe9"\n');
+});
+
 test("the log runs at its own time, and keys that have expired since stay gone", async () => {
   bench = await RestoreBench.start();
   const { client } = bench.source;
@@ -152,7 +169,7 @@ test("the log runs at its own time, and keys that have expired since stay gone",
 });
 
 test("values above the size of one command come back, also where the target loses a piece", async () => {
-  bench = await RestoreBench.start();
+  bench = await RestoreBench.start({ targetSplitKeys: ["hash", "list", "list\0", "string"] });
   const { source } = bench;
   const text = (i: number) => String(i).padEnd(1000, "\xfe");
   const ids = (from: number, count: number) => times(count, (i) => `${from + i}-1`);

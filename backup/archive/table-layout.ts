@@ -1,0 +1,25 @@
+/** How an archived table divides and orders its keys, in the terms of a PikaTable, for the output of the verbs. */
+
+import { splitKeysOf } from "../../node/meta/split-keys.ts";
+import { nameSome } from "./catalog.ts";
+import type { ArchivedTable } from "./objects.ts";
+
+export interface TableLayout extends Pick<ArchivedTable, "distribution" | "orderedKeys"> {
+  /** Exactly in a Range table: those that give a new table the same ranges. */
+  readonly splitKeys?: readonly string[];
+}
+
+export function readLayout({ distribution, orderedKeys, bounds }: ArchivedTable): TableLayout {
+  const firstKeys = bounds?.at(-1)?.firstKeys;
+  return { distribution, orderedKeys, ...(firstKeys && { splitKeys: splitKeysOf(firstKeys) }) };
+}
+
+/** Example: `distribution Range, split keys "g", "n"`. Undefined for a table that only hashes its keys. */
+export function describeLayout({ orderedKeys, splitKeys }: TableLayout): string | undefined {
+  if (splitKeys !== undefined) return describeRanges(splitKeys);
+  return orderedKeys ? "distribution Hash, ordered keys" : undefined;
+}
+
+export function describeRanges(splitKeys: readonly string[]): string {
+  return `distribution Range, split keys ${nameSome(splitKeys.map((key) => JSON.stringify(key)))}`;
+}
