@@ -18,11 +18,12 @@ import { withoutExpired } from "../../operator/cli/import/field-expiries.ts";
 import { WHOLE_BYTES } from "../../operator/cli/import/key-copier.ts";
 import type { KeyPage, ScanPosition } from "../../operator/cli/import/key-pages.ts";
 import { type CopyOutcome, type Expiry, type KeyTask, KeyWriter } from "../../operator/cli/import/key-writer.ts";
-import { type PieceWriter, WORK_KEY_PREFIX } from "../../operator/cli/import/piece-writer.ts";
+import type { PieceWriter } from "../../operator/cli/import/piece-writer.ts";
 import type { TargetPlan } from "../../operator/cli/import/preflight.ts";
 import type { Server } from "../../operator/cli/import/server.ts";
 import { takesStreamCounters } from "../../operator/cli/import/stream-commands.ts";
 import { type Elements, toPayload, type ValueType } from "../../operator/cli/import/value-reader.ts";
+import { isWorkKey } from "../../operator/cli/import/work-keys.ts";
 import { DamagedFile, FileCursor } from "./file-cursor.ts";
 import { type KeyRecord, RecordReader } from "./file-records.ts";
 import type { FileSurvey } from "./file-survey.ts";
@@ -94,7 +95,7 @@ export class FileKeys {
         names.add(name);
         keyBytes += name.length;
         offset = record.end;
-        if (!name.startsWith(WORK_KEY_PREFIX)) this.#records.set(record.key, record);
+        if (!isWorkKey(name)) this.#records.set(record.key, record);
       }
     }
     return this.#pageUpTo(end);

@@ -45,7 +45,8 @@ export async function introduce(server: Server, facts: ServerFacts, output: Outp
   const count = await countKeys(server, facts);
   const product = `${facts.product}${facts.isSharded ? " Cluster" : ""} ${facts.version}`.trim();
   const size = hasStaleCounts(facts) && count === 0 ? "keys not counted" : formatKeys(count);
-  output.line(`${server.address.side}: ${server.address.label}, ${product}, ${size}`);
+  const ranges = facts.distribution === undefined ? "" : ` in ${facts.distribution.ranges.all.length} ranges`;
+  output.line(`${server.address.side}: ${server.address.label}, ${product}, ${size}${ranges}`);
   return count;
 }
 

@@ -3,11 +3,11 @@
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { Position } from "./journal.ts";
 import { scanKvrocks } from "./kvrocks.ts";
-import { WORK_KEY_PREFIX } from "./piece-writer.ts";
 import { type Names, PikaKeys, typesToList } from "./pika-keys.ts";
 import { itemsOf, type Server, stringsOf } from "./server.ts";
 import { findMasters, type Master, type ServerFacts } from "./survey.ts";
 import type { ValueType } from "./value-reader.ts";
+import { isWorkKey } from "./work-keys.ts";
 
 export type ScanPosition = Pick<Position, "doneMasters" | "master" | "cursor">;
 
@@ -58,7 +58,7 @@ export class KeyPages {
       throw new OperatingError("Interrupted", "the connection to the source was broken");
     }
     const byName = new Map(names.map((key) => [key.toString("latin1"), key]));
-    const keys = [...byName].filter(([name]) => !name.startsWith(WORK_KEY_PREFIX)).map(([, key]) => key);
+    const keys = [...byName].filter(([name]) => !isWorkKey(name)).map(([, key]) => key);
     const done = cursor === "0" ? [...doneMasters, master.identity] : doneMasters;
     return { keys, next: { doneMasters: done, master: master.identity, cursor } };
   }

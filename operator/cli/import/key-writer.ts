@@ -5,7 +5,7 @@
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
-import { PieceWriter, workKeyOf } from "./piece-writer.ts";
+import { PieceWriter, planWorkKey } from "./piece-writer.ts";
 import type { TargetPlan } from "./preflight.ts";
 import { errorReplyOf, type Server, unlessRefused } from "./server.ts";
 import { cutsKeysAtZero, isAtLeast, isPikaBefore4 } from "./survey.ts";
@@ -62,7 +62,14 @@ export class KeyWriter {
     const isStream = async () =>
       isPikaBefore4(this.#plan.target) && Number(await unlessRefused(target.call(["XLEN", key]))) > 0;
     if ((await target.call(["EXISTS", key])) === 0 && !(await isStream())) return false;
-    return this.#plan.canRename || (await target.call(["EXISTS", workKeyOf(key)])) === 0;
+    return !(await this.#isUnfinished(key));
+  }
+
+  /** Whether an earlier try has left a part of the value under its own name. */
+  async #isUnfinished(key: Buffer): Promise<boolean> {
+    if (this.#plan.canRename && this.#plan.target.distribution === undefined) return false;
+    const { name, canRename } = planWorkKey(key, this.#plan);
+    return !canRename && (await this.#target.call(["EXISTS", name])) !== 0;
   }
 
   /** Undefined where the target does not take the payload. */
@@ -76,7 +83,10 @@ export class KeyWriter {
       await this.#target.call(["RESTORE", key, atMs ?? leftMs ?? 0, payload, ...options]);
     } catch (error) {
       // Redis 2.8 has no code word for it.
-      if (/^BUSYKEY|key name is busy/.test(errorReplyOf(error))) return mayBeWritten ? "copied" : "kept";
+      if (/^BUSYKEY|key name is busy/.test(errorReplyOf(error))) {
+        if (await this.#isUnfinished(key)) return undefined;
+        return mayBeWritten ? "copied" : "kept";
+      }
       if (errorReplyOf(error).startsWith("OOM")) return undefined;
       if (codeOf(error) === "Interrupted") task.mayBeWritten = true;
       return toOtherWay(error);

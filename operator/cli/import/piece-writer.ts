@@ -1,44 +1,27 @@
 /**
  * Builds one value in the target from pieces. It grows under a work key of the same slot and gets its name last, so nobody
- * sees half of it. A target without RENAMENX gets it under its own name, and the work key marks it as unfinished meanwhile.
+ * sees half of it. Where no key can be renamed to it, it grows under its own name, and the work key marks it as unfinished.
  *
  * No piece is ever sent again: after a failure the whole value is begun anew. A failover may drop pieces that were
  * acknowledged, so the length is compared with what the replies add up to, less the fields that may have expired.
  */
 
-import { hash } from "node:crypto";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
-import { REDIS_SLOT_COUNT, redisSlotOf } from "../../../node/meta/slot.ts";
 import type { Command } from "./connection.ts";
 import { FieldExpiryWriter } from "./field-expiries.ts";
 import type { TargetPlan } from "./preflight.ts";
 import type { Server } from "./server.ts";
 import { isAtLeast } from "./survey.ts";
 import { type Elements, LENGTH_COMMANDS, type ValueType } from "./value-reader.ts";
+import { workKeyOf } from "./work-keys.ts";
 
-export const WORK_KEY_PREFIX = "pika-import:{";
 /** What an import that is never resumed leaves behind goes by itself after this time. */
 const WORK_KEY_SECONDS = 24 * 60 * 60;
 
-let tagsBySlot: Int32Array | undefined;
-
-/** For each slot, a number whose digits hash to it. */
-function findTags(): Int32Array {
-  const tags = new Int32Array(REDIS_SLOT_COUNT);
-  for (let tag = 1, left = REDIS_SLOT_COUNT; left > 0; tag++) {
-    const text = Buffer.from(String(tag));
-    const slot = redisSlotOf(text, 0, text.length);
-    if (tags[slot] === 0) left--;
-    tags[slot] ||= tag;
-  }
-  return tags;
-}
-
-/** The same in every run, so that a resumed import finds what it left. */
-export function workKeyOf(key: Buffer): Buffer {
-  tagsBySlot ??= findTags();
-  const tag = tagsBySlot[redisSlotOf(key, 0, key.length)];
-  return Buffer.from(`${WORK_KEY_PREFIX}${tag}}${hash("sha256", key, "base64url")}`);
+/** The work key of a key in this target, and whether the value grows there. Otherwise it only marks the value as unfinished. */
+export function planWorkKey(key: Buffer, plan: TargetPlan): { readonly name: Buffer; readonly canRename: boolean } {
+  const { name, isInSlot } = workKeyOf(key, plan.target.distribution?.ranges);
+  return { name, canRename: plan.canRename && isInSlot };
 }
 
 interface GrowingValue {
@@ -67,6 +50,7 @@ export class PieceWriter {
   readonly #plan: TargetPlan;
   readonly #key: Buffer;
   readonly #workKey: Buffer;
+  readonly #canRename: boolean;
   readonly #type: ValueType;
   readonly #onSent: GrowingValue["onSent"];
   readonly #expiries: FieldExpiryWriter;
@@ -80,13 +64,15 @@ export class PieceWriter {
     this.#key = value.key;
     this.#type = value.type;
     this.#onSent = value.onSent;
-    this.#workKey = workKeyOf(value.key);
-    this.into = plan.canRename ? this.#workKey : value.key;
+    const { name, canRename } = planWorkKey(value.key, plan);
+    this.#workKey = name;
+    this.#canRename = canRename;
+    this.into = canRename ? name : value.key;
     this.#expiries = new FieldExpiryWriter(target, this.into, value.nowMs);
   }
 
   async begin(): Promise<void> {
-    if (!this.#plan.canRename) await this.#target.call(["SET", this.#workKey, "unfinished"]);
+    if (!this.#canRename) await this.#target.call(["SET", this.#workKey, "unfinished"]);
     await this.#target.call(["DEL", this.into]);
   }
 
@@ -110,7 +96,7 @@ export class PieceWriter {
     }
     this.#onSent?.(commands.reduce((sum, command) => sum + sizeOfArguments(command), 0));
     this.#isMade = true;
-    if (this.#plan.canRename) await this.#target.call(["EXPIRE", this.into, WORK_KEY_SECONDS]);
+    if (this.#canRename) await this.#target.call(["EXPIRE", this.into, WORK_KEY_SECONDS]);
   }
 
   /** Gives the value its expiry and its name. False where the key exists and may not be replaced. */
@@ -125,7 +111,7 @@ export class PieceWriter {
     };
     if (!(await this.#expiries.areKept()) || !(await prepare())) throw lostPieces();
     options.onNaming();
-    if (!this.#plan.canRename) {
+    if (!this.#canRename) {
       await target.call(["DEL", this.#workKey]);
       return true;
     }
@@ -153,7 +139,7 @@ export class PieceWriter {
 
   async discard(): Promise<void> {
     await this.#target.call(["DEL", this.into]);
-    if (!this.#plan.canRename) await this.#target.call(["DEL", this.#workKey]);
+    if (!this.#canRename) await this.#target.call(["DEL", this.#workKey]);
   }
 
   /** Pika 3 rounds a PEXPIRE down to seconds, which may delete the key, and the replicas of Pika 4.0 always delete it. */

@@ -8,6 +8,7 @@ import { RdbWriter, readRdbVersion } from "../../../node/base/rdb-payload.ts";
 import { countKvrocksDatabases } from "./kvrocks.ts";
 import { errorReplyOf, itemsOf, type Server, stringsOf, unlessRefused } from "./server.ts";
 import { clusterCommandOf, findMasters, identify, isAtLeast, isReplica, type ServerFacts } from "./survey.ts";
+import { ASK_RANGES } from "./table-ranges.ts";
 
 export interface Ends {
   readonly source: Server;
@@ -64,7 +65,13 @@ export async function preflightTarget(target: Server): Promise<TargetPlan> {
 async function probeTarget(target: Server, facts: ServerFacts): Promise<TargetPlan> {
   const canRestore = await checkTarget(target, facts);
   const canRename = /no such key/i.test(await target.call(["RENAMENX", PROBE_KEY, PROBE_KEY]).then(String, refusal));
-  return { target: facts, canRestore, canRename };
+  return { target: facts, canRestore, canRename: canRename && !(await hidesRanges(target, facts)) };
+}
+
+/** A table that does not tell this user its ranges may have some. No work key is then known to lie in the right slot. */
+async function hidesRanges(target: Server, { product, distribution }: ServerFacts): Promise<boolean> {
+  if (product !== "Pika cluster" || distribution !== undefined) return false;
+  return (await target.call(ASK_RANGES).then(String, refusal)).startsWith("NOPERM");
 }
 
 async function refuseUnknownDatabase(server: Server, { product }: ServerFacts): Promise<void> {
@@ -100,10 +107,8 @@ async function sampleKeys(source: Server, facts: ServerFacts): Promise<readonly 
 /** Answers whether the target has RESTORE. */
 async function checkTarget(target: Server, facts: ServerFacts): Promise<boolean> {
   const isCluster = facts.isSharded || facts.product === "Pika cluster";
-  if (
-    isCluster &&
-    /^cluster_state:fail/m.test(String(await unlessRefused(target.call([clusterCommandOf(facts), "INFO"]))))
-  ) {
+  const askState = async () => String(await unlessRefused(target.call([clusterCommandOf(facts), "INFO"])));
+  if (facts.distribution?.leaders.includes(undefined) || (isCluster && /^cluster_state:fail/m.test(await askState()))) {
     throw unfit("the target is not ready: some of its slots have no leader (cluster_state:fail)");
   }
   if (!isCluster && (await isReplica(target))) throw unfit("the target is a replica: give the address of its master");

@@ -4,6 +4,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { parseAnnounced } from "./address.ts";
 import { countKvrocksDatabases } from "./kvrocks.ts";
 import { type ClusterNode, itemsOf, type Server, unlessRefused } from "./server.ts";
+import { ASK_RANGES, parseRanges, type TableRanges } from "./table-ranges.ts";
 
 /** `Pika` is OpenAtomFoundation/pika, and `Pika cluster` this project. */
 export type Product = "Redis" | "Valkey" | "Kvrocks" | "Pika" | "Pika cluster";
@@ -15,6 +16,8 @@ export interface ServerFacts {
   readonly isSharded: boolean;
   /** The fields of INFO. */
   readonly info: ReadonlyMap<string, string>;
+  /** Of a Range table, if the user may ask for its ranges. */
+  readonly distribution?: TableRanges | undefined;
 }
 
 /** A node whose keys SCAN lists. */
@@ -25,6 +28,7 @@ export interface Master {
 }
 
 const INFO_BYTES = 4 * 1024 * 1024;
+const RANGES_BYTES = 16 * 1024 * 1024;
 const MAX_PIKA_DATABASES = 64;
 /** Other products also report the `redis_version` that they imitate. Older releases of Kvrocks call their own `version`. */
 const VERSION_FIELDS = ["pika_version", "valkey_version", "kvrocks_version", "version", "redis_version"];
@@ -43,10 +47,22 @@ export async function identify(server: Server): Promise<ServerFacts> {
   }
   const product = productOf(info);
   const version = VERSION_FIELDS.map((field) => info.get(field)).find(Boolean) ?? "";
-  // Any node of a Pika cluster serves all keys, so a user who may not list the nodes can do without them.
-  if (product === "Pika cluster") await unlessRefused(learnNodes(server, clusterCommandOf({ product, info })));
-  else if (mode === "cluster") await learnNodes(server);
-  return { product, version, isSharded: mode === "cluster" && product !== "Pika cluster", info };
+  if (product === "Pika cluster") {
+    return { product, version, isSharded: false, info, distribution: await learnTable(server, { product, info }) };
+  }
+  if (mode === "cluster") await learnNodes(server);
+  return { product, version, isSharded: mode === "cluster", info };
+}
+
+/** Any node of a Pika cluster serves all keys, so a user who may not list the nodes can do without them. */
+async function learnTable(
+  server: Server,
+  facts: Pick<ServerFacts, "product" | "info">,
+): Promise<TableRanges | undefined> {
+  const distribution = parseRanges((await unlessRefused(server.call(ASK_RANGES, RANGES_BYTES))) ?? []);
+  if (distribution === undefined) await unlessRefused(learnNodes(server, clusterCommandOf(facts)));
+  else if (server.otherNodes.length === 0) server.otherNodes = distribution.nodes;
+  return distribution;
 }
 
 /** A Standalone table refuses CLUSTER, but it has nodes to fall back on like any other. */
