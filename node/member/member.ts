@@ -251,6 +251,7 @@ export class Member {
           quotas: this.#node.quotas,
           loads: this.#loads,
           featureLevel: () => agent.current()?.featureLevel ?? 1,
+          topology: () => agent.current(),
           isReady: () => this.#node.wait.isDone,
           diskBytes: this.#node.diskBytes,
           storage: () => makeEngineReport(this.#node.storage(), this.#options.engine),

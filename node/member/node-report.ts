@@ -21,6 +21,7 @@ import type { Topology } from "../meta/topology.ts";
 import type { Quotas } from "../quota/quotas.ts";
 import type { FollowingStatus } from "../replication/follower.ts";
 import type { NodeReport } from "./manager-agent.ts";
+import { type ReplicaIndex, reportOrderedKeys } from "./ordered-keys-progress.ts";
 import type { Peering } from "./peering.ts";
 import { SlotLoads } from "./slot-loads.ts";
 import { ThreadLoad } from "./thread-load.ts";
@@ -44,6 +45,8 @@ export interface ReportSources {
   /** Absent: nobody else reads the slots' rates. */
   readonly loads?: SlotLoads;
   readonly featureLevel: () => number;
+  /** The one whose epoch the heartbeat names. Absent: no table has ordered keys. */
+  readonly topology?: () => Topology | undefined;
   readonly isReady: () => boolean;
   /** Bytes that the data directory takes. */
   readonly diskBytes: () => number;
@@ -141,8 +144,10 @@ export class NodeReporter implements NodeReport {
       }
     }
     const quotas = this.#sources.quotas?.()?.tables.map(({ status }) => status) ?? [];
+    const orderedKeys = reportOrderedKeys(this.#indexes());
     return {
       ...(quotas.length > 0 && { quotas }),
+      ...(orderedKeys.length > 0 && { orderedKeys }),
       opsPerSecond: Math.max(0, server()?.statistics.commandsPerSecond ?? 0),
       connectedClients: server()?.clients.count ?? 0,
       memoryBytes: measureMemory().rss,
@@ -154,6 +159,16 @@ export class NodeReporter implements NodeReport {
       thread: busyMs && this.#thread.report({ nowMs: clock.monotonicMs(), busyMs: busyMs() }, rates),
       lostWrites: this.#lostWrites(data?.lostEntryCount ?? 0),
     };
+  }
+
+  *#indexes(): Iterable<ReplicaIndex> {
+    const [plane, tables] = [this.#sources.plane(), this.#sources.topology?.()?.tables];
+    if (plane === undefined || !tables?.values().some(({ orderedKeys }) => orderedKeys)) return;
+    for (const { table, slot, replica, shard } of plane.replicas.all()) {
+      if (replica === 0 || !tables.get(table)?.orderedKeys) continue;
+      const { hasKeyIndex: isComplete = false, indexedShare: builtShare = 0 } = plane.engine.slot(table, slot) ?? {};
+      yield { table, replica, keyCount: Math.max(0, shard.recordCount), isComplete, builtShare };
+    }
   }
 
   #lostWrites(entries: number): NodeLoad["lostWrites"] {

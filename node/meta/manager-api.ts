@@ -19,6 +19,7 @@ import {
 } from "./moves-api.ts";
 import { orderedKeysReportSchema, orderedKeysStatusSchema } from "./ordered-keys-report.ts";
 import { quotaReportSchema, quotaStatusSchema } from "./quota-report.ts";
+import { unevenRangeSchema } from "./ranges-api.ts";
 import {
   anySlotCountSchema,
   clientRoutingSchema,
@@ -361,6 +362,8 @@ export const tableReplySchema = z.object({
   quota: quotaStatusSchema.optional(),
   /** Given if `spec` has `orderedKeys`: how far the index is built. It has no effect on `isReady`. */
   orderedKeys: orderedKeysStatusSchema.optional(),
+  /** The ranges that are far larger or hotter than the others; absent: none. It has no effect on `isReady`. */
+  unevenRanges: z.array(unevenRangeSchema).optional(),
   /** The names of the users that ACL SETUSER created; absent: none. The declared ones are in `spec`. */
   dynamicUsers: z.array(userNameSchema).max(MAX_USERS_OF_TABLE).optional(),
   /** For people: what is being waited for, what will not happen by itself. */

@@ -1,17 +1,19 @@
 /** What nodes report about ordered indexes, and the managers' summary of it (docs/formats/metadata.md). */
 
 import { z } from "zod";
-import { countSchema, tableIdSchema } from "./schemas.ts";
+import { countSchema, replicaIdSchema, tableIdSchema } from "./schemas.ts";
 
-const percentSchema = z.int().min(0).max(100);
+export const MAX_LISTED_UNREADY = 64;
 
 /** One node's replicas of a table with ordered keys. */
 export const orderedKeysReportSchema = z.object({
   table: tableIdSchema,
   /** Replicas whose index is complete. */
   readyReplicas: countSchema,
-  /** The highest id among them, or 0. Ids only grow, so this shows whether they are the replicas that the node has now. */
-  newestReady: countSchema,
+  /** Each replica that the node holds with an id up to this one has a complete index, unless it is in `unready`. */
+  knownUpTo: countSchema,
+  /** The lowest ids of the others; absent: none. */
+  unready: z.array(replicaIdSchema).max(MAX_LISTED_UNREADY).optional(),
   /** Keys that are indexed, or lie in a replica whose index is complete. An estimate. */
   indexedKeys: countSchema,
   /** Keys of all its replicas. */
@@ -20,10 +22,10 @@ export const orderedKeysReportSchema = z.object({
 export type OrderedKeysReport = z.infer<typeof orderedKeysReportSchema>;
 
 export const orderedKeysStatusSchema = z.object({
-  /** Every replica has confirmed that its index is complete. */
+  /** Every replica has confirmed that its index is complete. Learners, which serve nobody yet, do not count here. */
   isReady: z.boolean(),
   /** Of the keys of all replicas. It is 100 only if `isReady`. */
-  percent: percentSchema,
+  percent: z.int().min(0).max(100),
   readyReplicas: countSchema,
   replicas: countSchema,
   /** Names of the nodes that have replicas and report nothing about them, at most 10; absent: none. */

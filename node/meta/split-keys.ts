@@ -9,10 +9,12 @@ export const ORDERED_KEYS_LEVEL = 3;
 export const MAX_SPLIT_KEYS = 1023;
 export const MAX_SPLIT_KEY_BYTES = 256;
 
+export const SORT_REMEDY = "sort the keys by their UTF-8 bytes, as LC_ALL=C sort does";
+
 export interface SplitKeyFault {
   /** Of the key at fault; absent if the fault is the whole list's. */
   readonly index?: number;
-  /** Follows the name of the field or of its element: `splitKeys[2]: is empty…`. */
+  /** Follows the name of the field or of its element: `splitKeys.2: may not be empty…`. */
   readonly message: string;
 }
 
@@ -21,7 +23,7 @@ const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /** The first reason why `keys` cannot be a table's split keys. */
 export function findSplitKeyFault(keys: readonly string[]): SplitKeyFault | undefined {
-  if (keys.length === 0) return { message: "is empty, and needs at least one key: n keys make n + 1 ranges" };
+  if (keys.length === 0) return { message: "needs at least one key: n keys make n + 1 ranges" };
   if (keys.length > MAX_SPLIT_KEYS) return { message: `has ${keys.length} keys, and the limit is ${MAX_SPLIT_KEYS}` };
   for (const [index, key] of keys.entries()) {
     const message = findKeyFault(key) ?? findOrderFault(keys[index - 1] ?? "", key);
@@ -31,7 +33,7 @@ export function findSplitKeyFault(keys: readonly string[]): SplitKeyFault | unde
 }
 
 function findKeyFault(key: string): string | undefined {
-  if (key === "") return "is empty: the first range starts at the empty key by itself, so leave it out";
+  if (key === "") return "may not be empty: the first range starts at the empty key by itself, so leave it out";
   if (LONE_SURROGATE.test(key)) return "has half of a surrogate pair (\\uD800 to \\uDFFF), which UTF-8 cannot encode";
   const sizeBytes = Buffer.byteLength(key);
   if (sizeBytes <= MAX_SPLIT_KEY_BYTES) return undefined;
@@ -41,8 +43,8 @@ function findKeyFault(key: string): string | undefined {
 function findOrderFault(previous: string, key: string): string | undefined {
   const order = Buffer.compare(Buffer.from(previous), Buffer.from(key));
   if (order < 0) return undefined;
-  if (order === 0) return `${JSON.stringify(key)} is repeated: list each key once`;
-  return `${JSON.stringify(key)} must come before ${JSON.stringify(previous)}: sort the keys by their UTF-8 bytes, as LC_ALL=C sort does`;
+  if (order === 0) return "repeats the key before it: list each key once";
+  return `must come before ${JSON.stringify(previous)}: ${SORT_REMEDY}`;
 }
 
 /** `TopologyTable.firstKeys` of a new table: `["g", "n"]` gives `["", "Zw==", "bg=="]`. */

@@ -125,7 +125,8 @@ export function diffTopology(from: Topology, to: Topology): TopologyDelta {
 function diffTable(before: TopologyTable | undefined, table: TopologyTable): TableChange {
   const { firstKeys, ...rest } = copyTable(table);
   if (firstKeys === undefined) return rest;
-  return isSameData(before?.firstKeys, firstKeys) ? { ...rest, keepsFirstKeys: true } : { ...rest, firstKeys };
+  const isKnown = before?.hashSeed === table.hashSeed && isSameData(before.firstKeys, firstKeys);
+  return isKnown ? { ...rest, keepsFirstKeys: true } : { ...rest, firstKeys };
 }
 
 function diffAssignments(from: Topology, to: Topology): Record<string, AssignmentChange> {
@@ -218,7 +219,7 @@ function applyTableChange(
 ): Decoded<TopologyTable> {
   const { keepsFirstKeys, ...table } = change;
   if (keepsFirstKeys) {
-    const firstKeys = before?.firstKeys;
+    const firstKeys = before?.hashSeed === table.hashSeed ? before.firstKeys : undefined;
     if (firstKeys?.length === table.slots) return { ok: true, value: { ...table, firstKeys } };
     return { ok: false, path: `${path}.keepsFirstKeys`, message: `this node has no ${table.slots} first keys to keep` };
   }

@@ -125,6 +125,11 @@ export const nodeOptions = {
     choices: ["7.0", "7.4"],
     help: "Redis version that a node without managers reports, and whose reply forms it uses",
   },
+  orderedKeys: {
+    kind: "flag",
+    default: false,
+    help: "keep an ordered index of the keys on a node without managers; it is built, or removed, in the background",
+  },
   cacheBytes: {
     kind: "bytes",
     default: DEFAULT_CACHE_BYTES,

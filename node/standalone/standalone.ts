@@ -27,6 +27,7 @@ export interface DefaultTableOptions {
   readonly standaloneSlots: number;
   readonly clientRouting?: "forward" | "standalone";
   readonly redisVersion?: "7.0" | "7.4";
+  readonly orderedKeys?: boolean;
 }
 
 export class StandaloneTopology implements TopologySource {
@@ -64,6 +65,7 @@ function makeTopology(clusterId: ClusterId, node: TopologyNode, options: Default
     consistency: "Asynchronous",
     clientRouting: options.clientRouting === "standalone" ? "Standalone" : "Forward",
     ...(options.redisVersion === "7.4" && { redisVersion: "7.4" }),
+    ...(options.orderedKeys && { orderedKeys: true }),
     hashSeed: clusterId.slice(0, 16),
     passwordHashes: [],
     leaders: "Together",

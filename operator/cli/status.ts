@@ -14,6 +14,7 @@ import { findFragility } from "../api/v1alpha1/failover.ts";
 import { describeBlockers, membersOf, recommendEngine } from "../api/v1alpha1/storage-engines.ts";
 import { listBackupLines, printArchive, summarizeBackup } from "./backup/backup-status.ts";
 import { describeMoves } from "./move-wait.ts";
+import { printOrderedTables } from "./ordered-tables.ts";
 import { formatCount, type Output } from "./output.ts";
 import { listQuotaFindings, printQuotas, printUsers } from "./table-limits.ts";
 
@@ -62,6 +63,7 @@ export async function runStatus(
     ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING", "CONSISTENCY"],
     tables.map(tableRow),
   );
+  printOrderedTables(tables, output);
   printQuotas(tables, output);
   printUsers(tables, output);
   if (status.backup) printArchive(status.backup, backups ?? [], output);
@@ -84,6 +86,7 @@ function printFindings(
     const lostMajority = table.isSettling ? undefined : describeLostMajority(table.slots);
     if (lostMajority !== undefined) output.line(`error: ${table.name}: ${lostMajority}`);
     for (const line of listQuotaFindings(table)) output.line(line);
+    for (const { message } of table.unevenRanges ?? []) output.line(`warning: ${message}`);
   }
   const obstacles = status.moves?.obstacles.map(({ text }) => text) ?? [];
   for (const text of obstacles) output.line(`obstacle: ${text}`);

@@ -14,6 +14,7 @@ import {
 import type { TableReply } from "../../node/meta/manager-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import { formatTime, listBackupLines, printArchive } from "./backup/backup-status.ts";
+import { describeOrderedKeys } from "./ordered-tables.ts";
 import { formatCount, type Output } from "./output.ts";
 import { listQuotaFindings, printQuotas } from "./table-limits.ts";
 
@@ -74,6 +75,7 @@ export async function runTableStatus(
   }
   const findings = [
     ...listQuotaFindings(table),
+    ...(table.unevenRanges ?? []).map(({ message }) => `warning: ${message}`),
     ...listBackupLines(backup?.tables.length ? backup : undefined, [], [table]),
     ...table.notes.map((note) => `note: ${note}`),
     ...describeMissing(details),
@@ -113,6 +115,8 @@ function printHead(
   output.line(`table     ${table.name}   ${readiness}   ${mode}, ${formatCount(table.replicas, "replica")}`);
   output.line(`data      ${formatCount(table.keys, "key")}, ${formatBytes(table.bytes)}`);
   output.line(`slots     ${withLeader}/${total} with a leader, ${underReplicated} under-replicated, ${lost} lost`);
+  const order = describeOrderedKeys(table);
+  if (order !== undefined) output.line(`ordered   ${order}`);
   if (details) {
     output.line(`lag       ${describeLag(details.slots)}`);
     output.line(`traffic   ${describeTraffic(details.traffic)}`);

@@ -51,6 +51,9 @@ const table = (more: Spec = {}): Spec => ({ clusterRef: { name: "c1" }, ...more 
 const inEtcd = (more: Spec): Spec => etcd({ external: { ...external, ...more } });
 const backup = (more: Spec): Spec => ({ nodes: {}, backup: { url: "s3://bucket/prefix", ...more } });
 const restore = (more: Spec = {}): Spec => table({ restore: more });
+const ranges = (splitKeys: readonly unknown[], more: Spec = {}): Spec =>
+  table({ distribution: "Range", splitKeys, ...more });
+const MOST_KEYS = Array.from({ length: 1023 }, (_, index) => `${1000 + index}`.padStart(256, "k"));
 const TIME = "2026-12-27T09:30:00Z";
 const certManager = { issuerRef: { name: "i" } };
 const clientCertificates = { caSecretRef: { name: "ca", key: "ca.crt" } };
@@ -185,7 +188,25 @@ const CREATED: readonly (readonly [what: string, resource: Resource, spec: Spec,
   ["a table with too long a name", TABLES, table({ tableName: "a".repeat(41) }), "may not be more than 40"],
   ["a table without a name of its own", TABLES, table({ tableName: "" }), ""],
   ["a table that is spread by hash", TABLES, table({ distribution: "Hash" }), ""],
-  ["a table that is spread otherwise", TABLES, table({ distribution: "Range" }), 'Unsupported value: "Range"'],
+  ["a table that is spread otherwise", TABLES, table({ distribution: "Ring" }), 'Unsupported value: "Ring"'],
+  ["ordered keys", TABLES, table({ orderedKeys: true, clientRouting: "Redirect" }), ""],
+  ["ranges", TABLES, ranges(["g", "n"], { orderedKeys: true, clientRouting: "Standalone" }), ""],
+  ["the most and longest split keys", TABLES, ranges(MOST_KEYS), ""],
+  ["split keys in the order of UTF-8", TABLES, ranges(["Z", "a", "a\u0000", "\uff5e", "\u{1f600}"]), ""],
+  ["split keys in the order of UTF-16", TABLES, ranges(["\u{1f600}", "\uff5e"]), "spec.splitKeys[1] is out of order"],
+  ["unsorted split keys", TABLES, ranges(["a", "n", "g", "b"]), "spec.splitKeys[2] is out of order"],
+  ["an unsorted last key", TABLES, ranges(MOST_KEYS.with(-1, "0")), "spec.splitKeys[1022] is out of order"],
+  ["all split keys unsorted", TABLES, ranges(MOST_KEYS.toReversed()), "spec.splitKeys[1] is out of order"],
+  ["a repeated split key", TABLES, ranges(["a", "g", "g"]), "spec.splitKeys[2] repeats the key before it"],
+  ["an empty split key", TABLES, ranges(["", "g"]), "spec.splitKeys[0] in body should be at least 1 chars"],
+  ["a split key of 258 bytes", TABLES, ranges(["a", "é".repeat(129)]), "a split key has at most 256 bytes"],
+  ["a split key that is a number", TABLES, ranges([100]), "spec.splitKeys[0] in body must be of type string"],
+  ["too many split keys", TABLES, ranges([...MOST_KEYS, "z"]), "must have at most 1023 items"],
+  ["no split key", TABLES, ranges([]), "spec.splitKeys in body should have at least 1 items"],
+  ["ranges without split keys", TABLES, table({ distribution: "Range" }), "spec.splitKeys must be set with"],
+  ["split keys without ranges", TABLES, table({ splitKeys: ["g"] }), "spec.splitKeys has no meaning with"],
+  ["ranges without order", TABLES, ranges(["g"], { orderedKeys: false }), "spec.orderedKeys cannot be false"],
+  ["ranges that redirect", TABLES, ranges(["g"], { clientRouting: "Redirect" }), "clientRouting cannot be Redirect"],
 ];
 
 const fixed = (field: string) => `spec.${field} cannot be changed`;
@@ -372,7 +393,15 @@ const CHANGED: readonly (readonly [what: string, resource: Resource, from: Spec,
     table({ consistency: "Consistent", replicas: 3 }),
     "",
   ],
-  // There is one distribution: the rule is for the day when there is another, and must not stand in the way until then.
+  ["a table gets ranges", TABLES, table(), ranges(["g"]), fixed("distribution")],
+  ["a table loses its ranges", TABLES, ranges(["g"]), table(), fixed("distribution")],
+  ["a split key changes", TABLES, ranges(["g", "n"]), ranges(["g", "m"]), fixed("splitKeys")],
+  ["a split key is added", TABLES, ranges(["g"]), ranges(["g", "n"]), "restore a backup into it"],
+  ["the most split keys stay", TABLES, ranges(MOST_KEYS), ranges(MOST_KEYS, { replicas: 3 }), ""],
+  ["the ignored slots of ranges change", TABLES, ranges(["g"], { slots: 2 }), ranges(["g"]), ""],
+  ["ranges redirect later", TABLES, ranges(["g"]), ranges(["g"], { clientRouting: "Redirect" }), "cannot be Redirect"],
+  ["ordered keys are switched on", TABLES, table(), table({ orderedKeys: true }), ""],
+  ["ordered keys are switched off", TABLES, table({ orderedKeys: true }), table({ orderedKeys: false }), ""],
   ["the distribution is named", TABLES, table(), table({ distribution: "Hash" }), ""],
   ["the distribution is named no more", TABLES, table({ distribution: "Hash" }), table(), ""],
   ["replicas and routing change", TABLES, table(), table({ replicas: 3, clientRouting: "Redirect" }), ""],
@@ -467,14 +496,13 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
   });
 
   test("every rule is refused by a row, and names field and remedy", () => {
-    // Some have tests of their own, and one no value yet that it could refuse.
+    // Some have tests of their own.
     const elsewhere = [
       "metadata.name must",
       "a table may not be called",
       "a zone that still has nodes",
       "spec.restore cannot be removed",
       "once status.restore.time is set",
-      fixed("distribution"),
     ];
     const refusals = [...CREATED.map((row) => row[3]), ...CHANGED.map((row) => row[4]), ...elsewhere];
     const rules = [

@@ -165,6 +165,20 @@ const PIKA_TABLE: Resource = {
       description: "Size and quota.maxBytes.",
       priority: 1,
     },
+    {
+      name: "Distribution",
+      type: "string",
+      jsonPath: ".spec.distribution",
+      description: "How keys are spread over slots.",
+      priority: 1,
+    },
+    {
+      name: "Indexed",
+      type: "integer",
+      jsonPath: ".status.orderedKeys.percent",
+      description: "Percentage of the ordered index that is built.",
+      priority: 1,
+    },
     MESSAGE,
   ],
 };

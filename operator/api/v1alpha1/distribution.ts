@@ -24,11 +24,12 @@ export interface DistributionFault {
 
 export type KeyLayout = Pick<TableSpec, "slots" | "orderedKeys" | "splitKeys">;
 
-export const RANGE_NEEDS_KEYS = "is required with distribution: Range, and n keys make n + 1 ranges";
-export const KEYS_NEED_RANGE = "needs distribution: Range";
-export const RANGE_IS_ORDERED = "cannot be false with distribution: Range, which always keeps keys in order";
+export const RANGE_NEEDS_KEYS = "must be set with distribution Range: n keys make n + 1 ranges";
+export const KEYS_NEED_RANGE = "has no meaning with distribution Hash: set distribution to Range, or leave it out";
+export const RANGE_IS_ORDERED =
+  "cannot be false with distribution Range, which always keeps keys in order: leave it out";
 export const RANGE_CANNOT_REDIRECT =
-  "cannot be Redirect with distribution: Range, because cluster clients find a key's node by its hash: use Forward or Standalone";
+  "cannot be Redirect with distribution Range, because cluster clients find a key's node by its hash: use Forward or Standalone";
 export const RANGES_ARE_FIXED =
   "cannot be changed: create a new table and copy the data with pika import, or restore a backup into it with spec.restore";
 
@@ -61,7 +62,7 @@ export function findRangeChange(stored: KeyLayout, wanted: KeyLayout): Distribut
   const index = has.findIndex((key, at) => key !== wants[at]);
   const difference =
     has.length === wants.length
-      ? `${JSON.stringify(has[index])} as splitKeys[${index}]`
+      ? `another key at splitKeys[${index}]`
       : `${has.length + 1} ranges, not ${wants.length + 1}`;
   return { field: "splitKeys", message: `has ${difference}, and splitKeys ${RANGES_ARE_FIXED}` };
 }

@@ -10,6 +10,8 @@ import { z } from "zod";
 export interface ValidationRule {
   readonly rule: string;
   readonly message: string;
+  /** Computes the message instead, where that names a value. */
+  readonly messageExpression?: string;
   /** Where the message points to. */
   readonly fieldPath?: string;
 }

@@ -162,8 +162,15 @@ function describe(issue: z.core.$ZodIssue, plain: unknown): string {
     if (issue.code === "invalid_type" && issue.path.length > 1) return "is no text: put the value into quotes";
     return issue.code === "invalid_format" ? "is not base64; a plain value goes into stringData" : issue.message;
   }
-  const given = value === undefined ? "is missing" : `is ${JSON.stringify(value)}`;
+  const given = value === undefined ? "is missing" : `is ${shorten(JSON.stringify(value))}`;
   return `${given}; ${issue.message.replace(/^Invalid (input|option): /, "")}`;
+}
+
+/** A list may have a thousand entries, and the reason must not get lost behind them. */
+const MAX_SHOWN_LENGTH = 200;
+
+function shorten(text: string): string {
+  return text.length > MAX_SHOWN_LENGTH ? `${text.slice(0, MAX_SHOWN_LENGTH - 1).toWellFormed()}…` : text;
 }
 
 function locate(place: Place, path: readonly (string | number)[], message: string): ManifestProblem {

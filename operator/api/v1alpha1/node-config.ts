@@ -32,6 +32,7 @@ const OWN_OPTIONS: ReadonlySet<string> = new Set([
   "standaloneSlots",
   "clientRouting",
   "redisVersion",
+  "orderedKeys",
   "passwordFile",
   "protectedMode",
 ]);

@@ -14,6 +14,23 @@ export const tableStatus = z
       .optional()
       .describe("Number of replicas of each slot, including when the spec leaves it to the default."),
     slots: slotCounts.optional(),
+    distribution: z
+      .enum(["Hash", "Range"])
+      .optional()
+      .describe(
+        "How the existing table spreads its keys. Present if it has ordered keys; any other table hashes them.",
+      ),
+    orderedKeys: z
+      .strictObject({
+        percent: z
+          .int()
+          .min(0)
+          .max(100)
+          .optional()
+          .describe("Percentage of the index that is built. It is 100 only once every replica has confirmed that."),
+      })
+      .optional()
+      .describe("Progress of the ordered index. Present while the table has ordered keys."),
     keys: z
       .int()
       .min(0)

@@ -22,7 +22,14 @@ import {
   secretKeyRef,
   withRules,
 } from "./fields.ts";
-import { EVICTION_NEEDS_LIMIT, QUOTA_RULES, TABLE_SPEC_RULES, USER_RULES } from "./table-rules.ts";
+import {
+  EVICTION_NEEDS_LIMIT,
+  QUOTA_RULES,
+  SPLIT_KEY_RULES,
+  SPLIT_KEYS_RULES,
+  TABLE_SPEC_RULES,
+  USER_RULES,
+} from "./table-rules.ts";
 
 /** 1, 2, 4 … 16384. */
 const SLOT_COUNTS = Array.from({ length: 15 }, (_, power) => 2 ** power);
@@ -99,9 +106,10 @@ const quota = z
 const splitKeys = splitKeysSchema
   .meta({
     ...ATOMIC_LIST,
+    ...withRules(SPLIT_KEYS_RULES),
     minItems: 1,
     maxItems: MAX_SPLIT_KEYS,
-    items: { type: "string", minLength: 1, maxLength: MAX_SPLIT_KEY_BYTES },
+    items: { type: "string", minLength: 1, maxLength: MAX_SPLIT_KEY_BYTES, ...withRules(SPLIT_KEY_RULES) },
   })
   .describe(
     "With distribution Range, the first key of each range but the first: n keys make n + 1 ranges. Each has 1 to 256 bytes, and they ascend by their UTF-8 bytes. They cannot be changed.",

@@ -1,12 +1,21 @@
 /** The rules of a PikaTable that types cannot say, in CEL; see cluster-rules.ts for how they are written. */
 
+import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS, SORT_REMEDY } from "../../../node/meta/split-keys.ts";
 import { TWO_REPLICAS_FAULT } from "./consistency.ts";
+import {
+  KEYS_NEED_RANGE,
+  RANGE_CANNOT_REDIRECT,
+  RANGE_IS_ORDERED,
+  RANGE_NEEDS_KEYS,
+  RANGES_ARE_FIXED,
+} from "./distribution.ts";
 import { RESOURCE_NAME_RULE, type ValidationRule } from "./fields.ts";
 
 /** The name in the cluster. On the root, where the object's own name is known, which it is by default. */
 const TABLE_NAME = "has(self.spec.tableName) && self.spec.tableName != '' ? self.spec.tableName : self.metadata.name";
 
 const IS_CONSISTENT = "(has(self.consistency) && self.consistency == 'Consistent')";
+const IS_RANGE = "(has(self.distribution) && self.distribution == 'Range')";
 const LEADERS = "(has(self.leaders) ? self.leaders : 'Spread')";
 
 function ofOld(expression: string): string {
@@ -36,6 +45,57 @@ export const USER_RULES: readonly ValidationRule[] = [
   },
 ];
 
+/** `maxLength` counts characters. */
+export const SPLIT_KEY_RULES: readonly ValidationRule[] = [
+  {
+    rule: `size(bytes(self)) <= ${MAX_SPLIT_KEY_BYTES}`,
+    message: `a split key has at most ${MAX_SPLIT_KEY_BYTES} bytes in UTF-8: use a prefix of the key`,
+  },
+];
+
+/**
+ * A rule about each split key and the one before it, whose message has the index of the first key at fault.
+ * The CEL of Kubernetes 1.31 has no loop over indexes, so two literal lists count through them as `BLOCK * a + b`.
+ */
+function ofNeighbours(isFault: (key: string, previous: string) => string, reason: string): ValidationRule {
+  const digits = JSON.stringify(Array.from({ length: BLOCK }, (_, digit) => digit));
+  const at = `${BLOCK} * a + b`;
+  const isFaultAt = `${at} > 0 && ${at} < size(self) && ${isFault(`self[${at}]`, `self[${at} - 1]`)}`;
+  const hasFault = `${digits}.exists(b, ${isFaultAt})`;
+  const index = `${digits}.filter(a, ${hasFault}).map(a, ${BLOCK} * a + ${digits}.filter(b, ${isFaultAt})[0])[0]`;
+  return {
+    rule: `!${digits}.exists(a, ${hasFault})`,
+    message: `a key of spec.splitKeys ${reason}`,
+    messageExpression: `'spec.splitKeys[%d] ${reason}'.format([${index}])`,
+  };
+}
+
+const BLOCK = Math.ceil(Math.sqrt(MAX_SPLIT_KEYS));
+
+/** Kubernetes 1.31 takes an indexed element for a string of any length, so `==` and `<` would exceed its cost budget. */
+export const SPLIT_KEYS_RULES: readonly ValidationRule[] = [
+  ofNeighbours((key, previous) => `${key} in [${previous}]`, "repeats the key before it: list each key once"),
+  ofNeighbours((key, previous) => `![dyn(${previous}), dyn(${key})].isSorted()`, `is out of order: ${SORT_REMEDY}`),
+];
+
+const DISTRIBUTION_RULES: readonly ValidationRule[] = [
+  { rule: `!${IS_RANGE} || has(self.splitKeys)`, message: `spec.splitKeys ${RANGE_NEEDS_KEYS}` },
+  { rule: `${IS_RANGE} || !has(self.splitKeys)`, message: `spec.splitKeys ${KEYS_NEED_RANGE}` },
+  {
+    rule: `!${IS_RANGE} || !has(self.orderedKeys) || self.orderedKeys`,
+    message: `spec.orderedKeys ${RANGE_IS_ORDERED}`,
+  },
+  {
+    rule: `!${IS_RANGE} || !has(self.clientRouting) || self.clientRouting != 'Redirect'`,
+    message: `spec.clientRouting ${RANGE_CANNOT_REDIRECT}`,
+  },
+  { rule: `${IS_RANGE} == ${ofOld(IS_RANGE)}`, message: `spec.distribution ${RANGES_ARE_FIXED}` },
+  {
+    rule: "!has(self.splitKeys) || !has(oldSelf.splitKeys) || self.splitKeys == oldSelf.splitKeys",
+    message: `spec.splitKeys ${RANGES_ARE_FIXED}`,
+  },
+];
+
 export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
   {
     rule: "self.clusterRef.name == oldSelf.clusterRef.name",
@@ -44,11 +104,11 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
       "spec.clusterRef cannot be changed: this PikaTable belongs to another cluster. For a table of the same name in " +
       "each cluster, give this object another metadata.name and put the table's name in spec.tableName, such as tableName: default",
   },
-  cannotChange("slots", "(has(self.slots) ? self.slots : 64) == (has(oldSelf.slots) ? oldSelf.slots : 64)"),
   cannotChange(
-    "distribution",
-    "(has(self.distribution) ? self.distribution : 'Hash') == (has(oldSelf.distribution) ? oldSelf.distribution : 'Hash')",
+    "slots",
+    `${IS_RANGE} || (has(self.slots) ? self.slots : 64) == (has(oldSelf.slots) ? oldSelf.slots : 64)`,
   ),
+  ...DISTRIBUTION_RULES,
   {
     rule: "!has(self.tableName) || self.tableName == '' || (self.tableName != 'admin' && self.tableName.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$'))",
     message:

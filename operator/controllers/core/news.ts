@@ -10,6 +10,7 @@ import { ENGINE_BLOCKED } from "./engine-status.ts";
 import { INCIDENT_CONDITIONS } from "./failover-conditions.ts";
 import { REBUILD_ALLOWED } from "./metadata-rebuild.ts";
 import { MONITORING_APPLIED } from "./monitoring-status.ts";
+import { INDEX_BUILDING, ORDERED_KEYS_READY } from "./ordered-keys-status.ts";
 import { TABLES_ORPHANED } from "./orphaned-tables.ts";
 import { ENGINE_APPLIED } from "./plan-engine.ts";
 import { ACCESS_AT_RISK, FIELDS_REFUSED, QUOTA_REACHED } from "./table-conditions.ts";
@@ -43,6 +44,8 @@ const BEGINS: Readonly<Record<string, News["type"]>> = {
   MemoryAtRisk: "Warning",
   CertificateAtRisk: "Warning",
   NodeNearlyFull: "Warning",
+  RangeTooLarge: "Warning",
+  RangeTooHot: "Warning",
   [FIELDS_REFUSED]: "Warning",
   [ACCESS_AT_RISK]: "Warning",
   [QUOTA_REACHED]: "Warning",
@@ -67,6 +70,7 @@ export function newsOfTable(before: ToldTable | undefined, after: ToldTable): Ne
     ...newsOfBegins(before, after),
     ...newsOfMajority(before, after),
     ...newsOfRestore(before, after),
+    ...newsOfIndex(before, after),
     ...progress,
   ];
 }
@@ -76,6 +80,19 @@ function newsOfRestore(before: ToldTable | undefined, after: ToldTable): News[] 
   if (completionTime === undefined || before?.restore?.completionTime !== undefined) return [];
   const message = `the restore to ${time} completed at ${completionTime}`;
   return [{ type: "Normal", reason: "Restored", action: "Restore", message }];
+}
+
+/** A replica that restarts or moves is no news here. */
+function newsOfIndex(before: Told | undefined, after: Told): News[] {
+  const [was, is] = [find(before, ORDERED_KEYS_READY), find(after, ORDERED_KEYS_READY)];
+  const news = { type: "Normal", action: "Index" } as const;
+  if (is === undefined) {
+    // While its cluster is gone, a table has no such condition either.
+    const isKnown = find(after, "Available") !== undefined;
+    return was && isKnown ? [{ ...news, reason: "IndexRemoved", message: "the ordered index is switched off" }] : [];
+  }
+  const isNew = was === undefined || (was.reason === INDEX_BUILDING && is.status === "True");
+  return isNew ? [{ ...news, reason: is.reason, message: is.message }] : [];
 }
 
 function newsOfBackup(before: Told | undefined, after: Told): News[] {

@@ -21,11 +21,22 @@ export function judgeOrphans({ live, orphanedTables }: ClusterObservation): Cond
   return [makeCondition(TABLES_ORPHANED, true, { reason: "PikaTableMissing", message: lines.join("\n") })];
 }
 
+/** A condition's message is limited, and all tables share it. */
+const MAX_SPLIT_KEYS_LENGTH = 120;
+
+function listLayoutFields(name: string, { slots, splitKeys, orderedKeys }: TableReply["spec"]): string[] {
+  if (splitKeys === undefined) return [`slots: ${slots}`, ...(orderedKeys ? ["orderedKeys: true"] : [])];
+  const list = JSON.stringify(splitKeys);
+  const shown =
+    list.length > MAX_SPLIT_KEYS_LENGTH ? `<table.spec.splitKeys of kubectl pika status --table ${name} --json>` : list;
+  return ["distribution: Range", `splitKeys: ${shown}`];
+}
+
 function describe({ name, spec }: TableReply): string {
   const hasPassword = spec.passwordHashes.length > 0;
   const fields = [
     `tableName: ${name}`,
-    `slots: ${spec.slots}`,
+    ...listLayoutFields(name, spec),
     ...(spec.replicas === null ? [] : [`replicas: ${spec.replicas}`]),
     ...(spec.consistency === "Consistent" ? ["consistency: Consistent"] : []),
     ...(spec.leaders === "Together" ? ["leaders: Together"] : []),

@@ -6,6 +6,7 @@ import {
   describeLostMajority,
   describeModeChange,
 } from "../../api/v1alpha1/consistency.ts";
+import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/distribution.ts";
 import { minInSyncOf } from "../../api/v1alpha1/failover.ts";
 import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";
 import { tablePlacementOf } from "../../api/v1alpha1/placement.ts";
@@ -93,7 +94,10 @@ function planSpec(
       known,
     };
   }
-  const held = findRestoreFault(observation, known) ?? judgeLevel(observation, users.features);
+  const held =
+    judgeDistribution(observation, known) ??
+    findRestoreFault(observation, known) ??
+    judgeLevel(observation, users.features);
   if (held) return { unfinished: held, desired: undefined, known };
   const base = requestOf(
     observation,
@@ -113,6 +117,14 @@ function planSpec(
     return { unfinished: fail("Immutable", message), desired: undefined, known };
   }
   return { unfinished: retry("Applying", "sending the spec to the managers"), desired: request, known };
+}
+
+/** The API server has checked the fields, but cannot know the table that a PikaTable adopts. */
+function judgeDistribution({ spec }: TableObservation, known: TableReply | undefined): Unfinished | undefined {
+  const fault = findDistributionFault(spec);
+  if (fault) return fail("InvalidSpec", `spec.${fault.field} ${fault.message}`);
+  const change = known && findRangeChange(known.spec, keyLayoutOf(spec));
+  return change && fail("Immutable", `spec.${change.field}: the existing table ${known.name} ${change.message}`);
 }
 
 function levelTwoFields(spec: TableObservation["spec"]) {
@@ -216,7 +228,7 @@ function requestOf(observation: TableObservation, passwordHashes: string[]): Put
     generation: live.metadata.generation ?? 0,
     ...(manager.kind === "Leads" ? { adopt: manager.clusterId as NonNullable<PutTableRequest["adopt"]> } : {}),
     spec: {
-      slots: spec.slots,
+      ...keyLayoutOf(spec),
       replicas: spec.replicas ?? defaultReplicasOf(spec),
       consistency: spec.consistency,
       clientRouting: spec.clientRouting,

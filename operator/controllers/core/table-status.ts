@@ -11,9 +11,11 @@ import { type LiveCluster, lastSyncMs } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
 import { lastConvertedMs } from "./engine-status.ts";
 import { judgeAvailable } from "./failover-conditions.ts";
+import { judgeOrderedKeys, orderedKeysPartOf } from "./ordered-keys-status.ts";
 import { doubtOfTable } from "./password-doubts.ts";
 import { RESTORING, restorePartOf } from "./plan-restore.ts";
 import type { TablePlan } from "./plan-table.ts";
+import { judgeRanges } from "./range-conditions.ts";
 import { judgeQuota, judgeUsers, quotaPartOf } from "./table-conditions.ts";
 import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
 import { settleUsage, sizeText, tableUsageOf } from "./usage.ts";
@@ -55,6 +57,7 @@ function describeTable(observation: TableObservation, plan: TablePlan): TableSta
     ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
     ...(plan.binding === undefined ? {} : { binding: { name: plan.binding } }),
     ...(plan.userBindings?.length ? { userBindings: plan.userBindings.map((name) => ({ name })) } : {}),
+    ...orderedKeysPartOf(observation, known),
     ...quotaPartOf(observation, known, usage?.values.bytes),
     ...restorePartOf(observation, plan.isSaid && known, plan.unfinished),
     conditions: progressConditions(tableProgressOf(observation, plan), [
@@ -63,6 +66,8 @@ function describeTable(observation: TableObservation, plan: TablePlan): TableSta
       ...judgeCrowding(observation, plan),
       ...judgeUsers(observation, plan),
       ...judgeQuota(observation, known),
+      ...judgeRanges(observation, known),
+      ...judgeOrderedKeys(observation, known),
     ]),
   };
 }

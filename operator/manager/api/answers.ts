@@ -17,10 +17,12 @@ import { type ClusterState, findNode, findTable, type NodeRecord, type TableReco
 import { listConsensusNotes } from "../core/consensus-notes.ts";
 import { holdingsOf } from "../core/holdings.ts";
 import { describeMachine } from "../core/locations.ts";
+import { describeOrderedKeys } from "../core/ordered-keys-status.ts";
 import { describeSpread } from "../core/replica-spread.ts";
 import { countNodes, countSlots, describeTable, judgeRestart, type KnownEpochs, listBehind } from "../core/status.ts";
 import type { NodeObservation } from "../heartbeats.ts";
 import type { LeaderSession } from "../leader-session.ts";
+import { viewOrderedKeys } from "../ordered-keys-view.ts";
 import { sumQuotas } from "../quota-status.ts";
 import { NO_LOAD } from "../table-load-book.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
@@ -52,10 +54,11 @@ function knownEpochs(session: LeaderSession): KnownEpochs {
 
 /** What the nodes have reported, summed for each table. */
 function sumReports({ session, state }: Question) {
-  return { loads: session.loads(), quotas: sumQuotas(session, state) };
+  return { loads: session.loads(), quotas: sumQuotas(session, state), indexes: viewOrderedKeys(session.heartbeats) };
 }
 
-function tableOf(question: Question, record: TableRecord, { loads, quotas } = sumReports(question)): TableReply {
+function tableOf(question: Question, record: TableRecord, reports = sumReports(question)): TableReply {
+  const { loads, quotas, indexes } = reports;
   const { session, state, wallMs } = question;
   const load = loads.get(record.table.id) ?? NO_LOAD;
   const knownEpochOf = knownEpochs(session);
@@ -67,9 +70,18 @@ function tableOf(question: Question, record: TableRecord, { loads, quotas } = su
   }
   const restore = session.backups.restoreOf(record);
   if (restore?.state === "restoring") described.notes.push(describeRestore(restore));
+  const unevenRanges = session.insight.ranges.of(record);
+  if (unevenRanges.length > 0) described.unevenRanges = unevenRanges;
   const quota = quotas.get(record.table.id);
+  const orderedKeys = describeOrderedKeys(state, record, indexes);
   const isSettling = session.settlingReason !== undefined;
-  return { ...described, ...(restore && { restore }), ...(quota && { quota }), ...settling(isSettling) };
+  return {
+    ...described,
+    ...(restore && { restore }),
+    ...(quota && { quota }),
+    ...(orderedKeys && { orderedKeys }),
+    ...settling(isSettling),
+  };
 }
 
 function describeRestore({ progress }: RestoreStatus): string {

@@ -74,9 +74,18 @@ import {
   type MovesReply,
   movesReplySchema,
 } from "../../../node/meta/moves-api.ts";
+import {
+  type ProposalQuery,
+  type ProposalReply,
+  proposalReplySchema,
+  type RangesReply,
+  rangesReplySchema,
+} from "../../../node/meta/ranges-api.ts";
+import { ORDERED_KEYS_LEVEL } from "../../../node/meta/split-keys.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
 import { decodeTopology } from "../../../node/meta/topology-codec.ts";
 import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/verify-api.ts";
+import { describeLevelRefusal } from "../core/field-levels.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
   /** Base URLs; the first that answers is used until it fails. */
@@ -205,8 +214,17 @@ export class ManagerClient {
     return this.#ask({ method: "GET", path: tablePath(name) }, tableReplySchema);
   }
 
-  putTable(name: string, request: PutTableRequest): Promise<{ clusterId: string; epoch: number }> {
-    return this.#ask({ method: "PUT", path: tablePath(name), body: request }, changedSchema);
+  /** Managers before 0.3.0 would drop `splitKeys` and create a hash table. They refuse 0 slots, so a Range table is sent with that. */
+  async putTable(name: string, request: PutTableRequest): Promise<{ clusterId: string; epoch: number }> {
+    const isRange = request.spec.splitKeys !== undefined || request.spec.distribution === "Range";
+    const body = isRange ? { ...request, spec: { ...request.spec, slots: 0 } } : request;
+    try {
+      return await this.#ask({ method: "PUT", path: tablePath(name), body }, changedSchema);
+    } catch (error) {
+      if (!(isRange && error instanceof OperatingError && error.data.path === "spec.slots")) throw error;
+      const { message, path } = describeLevelRefusal({ field: "distribution", level: ORDERED_KEYS_LEVEL });
+      throw new OperatingError("NotSupported", message, { data: { path }, cause: error });
+    }
   }
 
   deleteTable(name: string, request: DeleteTableRequest): Promise<{ clusterId: string; epoch: number }> {
@@ -256,6 +274,16 @@ export class ManagerClient {
   /** The hottest and the largest keys. Each call draws new samples, at most one every two seconds. */
   tableKeys(name: string): Promise<KeysReply> {
     return this.#watch(`${tablePath(name)}/keys`, keysReplySchema, "hot and large keys");
+  }
+
+  tableRanges(name: string): Promise<RangesReply> {
+    return this.#watch(`${tablePath(name)}/ranges`, rangesReplySchema, "ranges or propose split keys");
+  }
+
+  /** Changes nothing. Each call has the nodes draw a sample, unless they have just done so. */
+  proposeSplitKeys(name: string, { count, by }: ProposalQuery): Promise<ProposalReply> {
+    const query = new URLSearchParams({ by, ...(count && { count: String(count) }) });
+    return this.#watch(`${tablePath(name)}/split-keys?${query}`, proposalReplySchema, "ranges or propose split keys");
   }
 
   slowCommands(name: string): Promise<SlowCommandsReply> {

@@ -22,6 +22,7 @@ import { commonGaps, type Gap, isInGap } from "../../../node/meta/gaps.ts";
 import { type NodeId, type TableId, tableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { MAX_NODES, MAX_TABLES } from "../../../node/meta/schemas.ts";
+import { splitKeysOf } from "../../../node/meta/split-keys.ts";
 import { listDeclared, listDynamic } from "../../../node/meta/table-users.ts";
 import type { Replica, SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
 import { withFoundMarks } from "./backup-marks.ts";
@@ -174,7 +175,7 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
   const namesake = findTable(state, table.name);
   const tables = new Map(state.tables);
   if (namesake === undefined) tables.set(table.id, foundRecord(table, found, input));
-  else if (!state.assignments.has(namesake.table.id) && namesake.table.slots === table.slots) {
+  else if (!state.assignments.has(namesake.table.id) && hasSameLayout(namesake.table, table)) {
     // Who wished it before the nodes were heard meant this one.
     tables.delete(namesake.table.id);
     const { id, hashSeed } = table;
@@ -185,19 +186,35 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
   return { ...state, tables, assignments };
 }
 
+/** Whether every key has the same slot in both. */
+function hasSameLayout(a: TopologyTable, b: TopologyTable): boolean {
+  return a.slots === b.slots && isSameData(a.firstKeys, b.firstKeys);
+}
+
 function foundRecord(table: TopologyTable, found: Topology, { nowMs }: AdoptionInput): TableRecord {
-  const spec = { ...specFieldsOf(table), slots: table.slots, replicas: table.replicas };
+  const ranges = table.firstKeys && { splitKeys: splitKeysOf(table.firstKeys) };
+  const spec = { ...specFieldsOf(table), slots: table.slots, replicas: table.replicas, ...ranges };
   const usersEpoch = table.users && found.epoch;
   return { ...NOBODY, spec, createdMs: nowMs, credentialsEpoch: found.epoch, usersEpoch, table };
 }
 
 /** The mutable fields of the spec that a topology shows. */
 function specFieldsOf(table: TopologyTable) {
-  const { consistency, clientRouting, minInSyncReplicas, leaders, redisVersion, quota } = table;
+  const { consistency, clientRouting, minInSyncReplicas, leaders, redisVersion, quota, orderedKeys } = table;
   const declared = listDeclared(table.users).map(({ id: _id, ...user }) => user);
   const users = declared.length > 0 ? declared : undefined;
   const passwordHashes = [...table.passwordHashes];
-  return { consistency, clientRouting, minInSyncReplicas, leaders, redisVersion, quota, users, passwordHashes };
+  return {
+    consistency,
+    clientRouting,
+    minInSyncReplicas,
+    leaders,
+    redisVersion,
+    quota,
+    orderedKeys,
+    users,
+    passwordHashes,
+  };
 }
 
 function withFoundUsers(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {

@@ -48,6 +48,8 @@ export interface TableRecord extends Intent {
   readonly createdMs: number;
   /** The first epoch whose topology has its present passwords and declared users. */
   readonly credentialsEpoch?: number | undefined;
+  /** The first epoch whose topology has `orderedKeys` since it was last switched on. Absent: from the start, or never. */
+  readonly orderedKeysEpoch?: number | undefined;
   /** The epoch of the last ACL SETUSER or DELUSER. */
   readonly usersEpoch?: number | undefined;
   /** `[request id, deleted users]` of the latest of these, oldest first (table-users.ts). */

@@ -36,6 +36,7 @@ import {
 import { describeLevelRefusal, findLaterField, findUnstorableField } from "./field-levels.ts";
 import { consensusOf } from "./majorities.ts";
 import { defaultReplicas, wantedReplicas } from "./plan.ts";
+import { findRangeSizeFault } from "./range-limits.ts";
 import { confirmWish } from "./stale-wishes.ts";
 import { declareUsers, findDeclaredFault, findLoginClash, type UsersFault } from "./table-users.ts";
 
@@ -115,7 +116,7 @@ function roomFault(state: ClusterState, record: TableRecord): DesiredFault | und
   const perNode = Math.ceil(count / nodes);
   if (perNode <= MAX_REPLICAS_OF_NODE) return undefined;
   const message = `each node would hold ${perNode} replicas of slots, more than ${MAX_REPLICAS_OF_NODE}: use fewer slots or replicas, or add nodes`;
-  return { code: "NotSupported", message, path: "spec.slots" };
+  return { code: "NotSupported", message, path: record.spec.splitKeys ? "spec.splitKeys" : "spec.slots" };
 }
 
 /** What a put brings along that is not in the request. */
@@ -175,8 +176,10 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   // Put again as it is, nothing is stored: clients repeat what they had no answer to, and some put all their tables.
   if (isSameWish && isSeenAlike && isPlacedAlike) return { ok: true, state };
   const credentialsEpoch = isAsBefore ? current.credentialsEpoch : comingEpoch(state);
-  const record: TableRecord = { ...accepted, owner, generation, spec, table, credentialsEpoch };
-  const full = wantedReplicas(record, 1) > current.table.replicas ? roomFault(state, record) : undefined;
+  const switchedOn = table.orderedKeys && !current.table.orderedKeys && { orderedKeysEpoch: comingEpoch(state) };
+  const record: TableRecord = { ...accepted, owner, generation, spec, table, credentialsEpoch, ...switchedOn };
+  const isGrowing = wantedReplicas(record, 1) > current.table.replicas;
+  const full = findRangeSizeFault(state, table) ?? (isGrowing ? roomFault(state, record) : undefined);
   if (full) return { ok: false, fault: full };
   return {
     ok: true,
@@ -252,7 +255,7 @@ function createTable(
     credentialsEpoch: comingEpoch(state),
     table: { id, name, slots: spec.slots, replicas: 1, hashSeed, ...fieldsForNodes(state, spec), ...ranges },
   };
-  const full = roomFault(state, record);
+  const full = findRangeSizeFault(state, record.table) ?? roomFault(state, record);
   if (full) return { ok: false, fault: full };
   const replicas = wantedReplicas(record, defaultReplicas(state));
   const counters = { ...state.counters, nextTableId: id + 1 };

@@ -2,7 +2,7 @@
  * Where replicas go. Pure and deterministic: the same nodes, loads and slots give the same placement.
  * Invariants: never two replicas of a slot on one node; replicas of a slot are on different machines, and then in
  * different zones, as far as the nodes allow; a fresh table's leaders differ by at most one between nodes, and lie in contiguous blocks of slots
- * (so CLUSTER SLOTS is short); what is already placed does not move, and unchanged slots stay the same objects.
+ * (so CLUSTER SLOTS is short) unless they are interleaved; what is already placed does not move, and unchanged slots stay the same objects.
  */
 
 import { assert, present } from "../../../node/base/assert.ts";
@@ -70,6 +70,8 @@ export interface PlacementInput {
   readonly ids: ReplicaIdSource;
   /** All slots get the same nodes. A missing replica then goes to the first of `nodes` with the lowest `colocationCost`. */
   readonly isTogether?: boolean;
+  /** Neighbouring slots get different leaders. Neighbouring ranges of keys tend to be large or busy together. */
+  readonly isInterleaved?: boolean;
 }
 
 /** A whole new table: every slot with a leader in term 1. */
@@ -83,6 +85,7 @@ export function placeTable(slotCount: number, input: PlacementInput): readonly S
   }
   const firstSlots = quotas.map((_, i) => quotas.slice(0, i).reduce((sum, quota) => sum + quota, 0));
   const groups: NodeId[][] = Array.from({ length: slotCount }, () => []);
+  let placedCount = 0;
   // One slot of each leader in turn, so that no node's followers are chosen before the others have theirs.
   for (let round = 0; round < Math.max(...quotas); round++) {
     for (const [i, node] of input.nodes.entries()) {
@@ -95,7 +98,7 @@ export function placeTable(slotCount: number, input: PlacementInput): readonly S
         group.push(chosen);
         table.addReplica(chosen, false);
       }
-      groups[(firstSlots[i] as number) + round] = group;
+      groups[input.isInterleaved ? placedCount++ : (firstSlots[i] as number) + round] = group;
     }
   }
   const slots = groups.map((group) => ({

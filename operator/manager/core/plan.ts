@@ -141,7 +141,15 @@ function placeTables(state: ClusterState, context: PlanContext): ClusterState {
     const { table } = record;
     const allowed = nodes.filter((node) => isAllowed(record, node)).map((node) => locate(state, node));
     const isTogether = table.leaders === "Together";
-    const slots = placeTable(table.slots, { nodes: allowed, replicas: table.replicas, loads, ids, isTogether });
+    const isInterleaved = table.firstKeys !== undefined;
+    const slots = placeTable(table.slots, {
+      nodes: allowed,
+      replicas: table.replicas,
+      loads,
+      ids,
+      isTogether,
+      isInterleaved,
+    });
     const isConsistent = table.consistency === "Consistent";
     assignments.set(table.id, isConsistent ? slots.map((slot) => ({ ...slot, consensus: "on" })) : slots);
   }

@@ -23,9 +23,10 @@ import {
   tableIdSchema,
   urlSchema,
 } from "../../../node/meta/schemas.ts";
+import { splitKeysOf } from "../../../node/meta/split-keys.ts";
 import type { SlotAssignment, TopologyTable } from "../../../node/meta/topology.ts";
 import { topologyNodeSchema, topologyTableSchema } from "../../../node/meta/topology-codec.ts";
-import type { Settings } from "../core/cluster-state.ts";
+import type { Settings, TableRecord } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import type { MetadataEntry } from "./metadata-store.ts";
 import { type Appended, readAssignment, type StoredState } from "./stored-assignment.ts";
@@ -67,6 +68,7 @@ const RECORDS = {
     generation: countSchema,
     createdMs: countSchema,
     credentialsEpoch: countSchema.optional(),
+    orderedKeysEpoch: countSchema.optional(),
     usersEpoch: countSchema.optional(),
     userChanges: z.array(z.tuple([startIdSchema, countSchema])).optional(),
     table: topologyTableSchema as z.ZodType<TopologyTable>,
@@ -118,6 +120,16 @@ export function encodeSettings(settings: Settings): Buffer {
   return Buffer.from(JSON.stringify({ schema: "settings", version, ...settings, desired }));
 }
 
+/** Split keys can be large, so a record holds them once, as the table's first keys. */
+export function encodeTable(record: TableRecord): Buffer {
+  return encodeRecord("table", { ...record, spec: { ...record.spec, splitKeys: undefined } });
+}
+
+function withSplitKeys(record: TableRecord): TableRecord {
+  const { firstKeys } = record.table;
+  return firstKeys === undefined ? record : { ...record, spec: { ...record.spec, splitKeys: splitKeysOf(firstKeys) } };
+}
+
 /** The fields of a record. @throws OperatingError `BadRecord`, also for a version that this program does not know. */
 export function decodeRecord<K extends RecordKind>(kind: K, entry: MetadataEntry): FieldsOf<K> {
   decode(ENVELOPES[kind] as z.ZodType, entry);
@@ -150,7 +162,7 @@ export function decodeState(keys: MetadataKeys, entries: readonly MetadataEntry[
   const settings = one("settings");
   const gaps = byKey.get(keys.gaps);
   const nodes = new Map(all("node", keys.nodes).map((record) => [record.node.id, record]));
-  const tables = new Map(all("table", keys.tables).map((record) => [record.table.id, record]));
+  const tables = new Map(all("table", keys.tables).map((record) => [record.table.id, withSplitKeys(record)]));
   const backups = new Map(all("backup", keys.backups).map((record) => [record.id, record]));
   const assignments = new Map<TableId, readonly SlotAssignment[]>();
   const appended = new Map<TableId, Appended>();

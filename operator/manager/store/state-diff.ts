@@ -10,7 +10,7 @@ import { addGap, type Gaps } from "../../../node/meta/gaps.ts";
 import { type ClusterState, copyLimitsOf, externalAccessOf, withoutTable } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import { type MetadataWrite, transactionBytes } from "./metadata-store.ts";
-import { encodeRecord, encodeSettings } from "./records.ts";
+import { encodeRecord, encodeSettings, encodeTable } from "./records.ts";
 import { deleteChanges, type StoredState, withAppended, writeAssignment } from "./stored-assignment.ts";
 
 /** Writes of one transaction, with room to the 128 of etcd for the epoch and what callers add. */
@@ -135,7 +135,7 @@ function* tableChanges(current: StoredState, next: ClusterState, keys: MetadataK
     const before = current.tables.get(id);
     if (before === record) continue;
     yield {
-      writes: [put(keys.table(id), encodeRecord("table", record))],
+      writes: [put(keys.table(id), encodeTable(record))],
       isVisible: before?.table !== record.table,
       apply: (state) => ({ ...state, tables: new Map(state.tables).set(id, record) }),
     };

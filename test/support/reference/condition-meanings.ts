@@ -402,6 +402,16 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
       BlockedByNetworkPolicy: "False. `networkPolicy.clients` has no `ipBlock`. This does not affect `Ready`.",
     },
   },
+  RangeTooLarge: {
+    on: "PikaTable",
+    meaning: "Present while one range is far larger than the others. It does not affect `Ready`.",
+    reasons: { RangeTooLarge: "The message names the slot. `kubectl pika ranges TABLE` proposes even split keys." },
+  },
+  RangeTooHot: {
+    on: "PikaTable",
+    meaning: "Present while one range gets far more commands than the others. It does not affect `Ready`.",
+    reasons: { RangeTooHot: "The message names the slot. `kubectl pika status --table TABLE` shows the hottest keys." },
+  },
   QuotaReached: {
     on: "PikaTable",
     meaning:
@@ -409,6 +419,16 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
     reasons: {
       TableFull: "The table is at `quota.maxBytes`, and writes that grow it get `OOM`.",
       Throttled: "Commands are delayed to keep them within `quota.maxOpsPerSecond`.",
+    },
+  },
+  OrderedKeysReady: {
+    on: "PikaTable",
+    meaning:
+      "Present while the table has ordered keys. `status.orderedKeys.percent` has the progress. It does not affect `Ready`.",
+    reasons: {
+      IndexComplete: "True. Every replica has confirmed that its ordered index is complete.",
+      IndexBuilding: "False. The index was switched on and is being built. Commands work without it.",
+      IndexUnconfirmed: "False. The index was complete, and a new or restarted replica has not confirmed its own yet.",
     },
   },
   PasswordDoubtful: {
@@ -431,6 +451,7 @@ export const EVENTS: Readonly<Record<string, string>> = {
   Draining: "A scale-in started to move the replicas off a node.",
   FeatureLevelRaised: "The feature level rose. It cannot be lowered.",
   Healed: "An object that was `Stalled` is ready.",
+  IndexRemoved: "`orderedKeys` was switched off. The nodes delete the index in the background.",
   MajorityRestored: "Every slot of the consistent tables has a majority of its replicas again.",
   MovesEnded: "No replicas are moving any more.",
   MovesStarted: "Replicas started to move.",

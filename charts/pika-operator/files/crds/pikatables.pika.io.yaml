@@ -72,6 +72,16 @@ spec:
           jsonPath: .status.quota.summary
           description: Size and quota.maxBytes.
           priority: 1
+        - name: Distribution
+          type: string
+          jsonPath: .spec.distribution
+          description: How keys are spread over slots.
+          priority: 1
+        - name: Indexed
+          type: integer
+          jsonPath: .status.orderedKeys.percent
+          description: Percentage of the ordered index that is built.
+          priority: 1
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
@@ -100,10 +110,20 @@ spec:
               x-kubernetes-validations:
                 - rule: self.clusterRef.name == oldSelf.clusterRef.name
                   message: "spec.clusterRef cannot be changed: this PikaTable belongs to another cluster. For a table of the same name in each cluster, give this object another metadata.name and put the table's name in spec.tableName, such as tableName: default"
-                - rule: "(has(self.slots) ? self.slots : 64) == (has(oldSelf.slots) ? oldSelf.slots : 64)"
+                - rule: "(has(self.distribution) && self.distribution == 'Range') || (has(self.slots) ? self.slots : 64) == (has(oldSelf.slots) ? oldSelf.slots : 64)"
                   message: "spec.slots cannot be changed: create a new table and copy the data with pika import"
-                - rule: "(has(self.distribution) ? self.distribution : 'Hash') == (has(oldSelf.distribution) ? oldSelf.distribution : 'Hash')"
-                  message: "spec.distribution cannot be changed: create a new table and copy the data with pika import"
+                - rule: "!(has(self.distribution) && self.distribution == 'Range') || has(self.splitKeys)"
+                  message: "spec.splitKeys must be set with distribution Range: n keys make n + 1 ranges"
+                - rule: (has(self.distribution) && self.distribution == 'Range') || !has(self.splitKeys)
+                  message: "spec.splitKeys has no meaning with distribution Hash: set distribution to Range, or leave it out"
+                - rule: "!(has(self.distribution) && self.distribution == 'Range') || !has(self.orderedKeys) || self.orderedKeys"
+                  message: "spec.orderedKeys cannot be false with distribution Range, which always keeps keys in order: leave it out"
+                - rule: "!(has(self.distribution) && self.distribution == 'Range') || !has(self.clientRouting) || self.clientRouting != 'Redirect'"
+                  message: "spec.clientRouting cannot be Redirect with distribution Range, because cluster clients find a key's node by its hash: use Forward or Standalone"
+                - rule: (has(self.distribution) && self.distribution == 'Range') == (has(oldSelf.distribution) && oldSelf.distribution == 'Range')
+                  message: "spec.distribution cannot be changed: create a new table and copy the data with pika import, or restore a backup into it with spec.restore"
+                - rule: "!has(self.splitKeys) || !has(oldSelf.splitKeys) || self.splitKeys == oldSelf.splitKeys"
+                  message: "spec.splitKeys cannot be changed: create a new table and copy the data with pika import, or restore a backup into it with spec.restore"
                 - rule: "!has(self.tableName) || self.tableName == '' || (self.tableName != 'admin' && self.tableName.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$'))"
                   message: spec.tableName must be at most 40 lower-case letters, digits and '-', starting with a letter, and not 'admin', which is the administrator
                 - rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : (has(self.consistency) && self.consistency == 'Consistent') ? 3 : 2)"
@@ -131,7 +151,7 @@ spec:
                   maxLength: 40
                 slots:
                   type: integer
-                  description: Number of slots, a power of two. It cannot be changed. A table with one slot behaves like a single Redis server.
+                  description: Number of slots, a power of two. It cannot be changed. A table with one slot behaves like a single Redis server. Ignored with distribution Range.
                   enum:
                     - 1
                     - 2
@@ -170,10 +190,34 @@ spec:
                   default: Asynchronous
                 distribution:
                   type: string
-                  description: How keys are spread over slots.
+                  description: How keys are spread over slots. Hash uses Redis Cluster's rule. Range gives each slot a range of keys between two splitKeys, implies orderedKeys, and needs feature level 3. It cannot be changed.
                   enum:
                     - Hash
+                    - Range
                   default: Hash
+                splitKeys:
+                  type: array
+                  description: "With distribution Range, the first key of each range but the first: n keys make n + 1 ranges. Each has 1 to 256 bytes, and they ascend by their UTF-8 bytes. They cannot be changed."
+                  minItems: 1
+                  maxItems: 1023
+                  x-kubernetes-list-type: atomic
+                  x-kubernetes-validations:
+                    - rule: "![0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(a, [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(b, 32 * a + b > 0 && 32 * a + b < size(self) && self[32 * a + b] in [self[32 * a + b - 1]]))"
+                      message: "a key of spec.splitKeys repeats the key before it: list each key once"
+                      messageExpression: "'spec.splitKeys[%d] repeats the key before it: list each key once'.format([[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].filter(a, [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(b, 32 * a + b > 0 && 32 * a + b < size(self) && self[32 * a + b] in [self[32 * a + b - 1]])).map(a, 32 * a + [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].filter(b, 32 * a + b > 0 && 32 * a + b < size(self) && self[32 * a + b] in [self[32 * a + b - 1]])[0])[0]])"
+                    - rule: "![0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(a, [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(b, 32 * a + b > 0 && 32 * a + b < size(self) && ![dyn(self[32 * a + b - 1]), dyn(self[32 * a + b])].isSorted()))"
+                      message: "a key of spec.splitKeys is out of order: sort the keys by their UTF-8 bytes, as LC_ALL=C sort does"
+                      messageExpression: "'spec.splitKeys[%d] is out of order: sort the keys by their UTF-8 bytes, as LC_ALL=C sort does'.format([[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].filter(a, [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(b, 32 * a + b > 0 && 32 * a + b < size(self) && ![dyn(self[32 * a + b - 1]), dyn(self[32 * a + b])].isSorted())).map(a, 32 * a + [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].filter(b, 32 * a + b > 0 && 32 * a + b < size(self) && ![dyn(self[32 * a + b - 1]), dyn(self[32 * a + b])].isSorted())[0])[0]])"
+                  items:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                    x-kubernetes-validations:
+                      - rule: size(bytes(self)) <= 256
+                        message: "a split key has at most 256 bytes in UTF-8: use a prefix of the key"
+                orderedKeys:
+                  type: boolean
+                  description: Keeps an ordered index of the keys, so that KEYS and SCAN with a prefix and the range commands read only what they return. It can be changed, and the index is built in the background. Defaults to false, or to true with distribution Range. Needs feature level 3.
                 passwordSecretRef:
                   type: object
                   description: Password of the table. A password under <key>-previous in the same Secret is accepted too. If unset, anybody who can connect can use the table.
@@ -517,6 +561,21 @@ spec:
                       type: string
                       description: Slots with a leader and all slots, such as 64/64.
                       maxLength: 32
+                distribution:
+                  type: string
+                  description: How the existing table spreads its keys. Present if it has ordered keys; any other table hashes them.
+                  enum:
+                    - Hash
+                    - Range
+                orderedKeys:
+                  type: object
+                  description: Progress of the ordered index. Present while the table has ordered keys.
+                  properties:
+                    percent:
+                      type: integer
+                      description: Percentage of the index that is built. It is 100 only once every replica has confirmed that.
+                      minimum: 0
+                      maximum: 100
                 keys:
                   type: integer
                   format: int64
