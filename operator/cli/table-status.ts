@@ -6,7 +6,6 @@ import type { BackupStatus } from "../../node/meta/backup-api.ts";
 import {
   type KeysReply,
   MAX_KEY_BYTES,
-  type MissingNode,
   type SlotsReply,
   type SlowCommandsReply,
   type Traffic,
@@ -14,6 +13,7 @@ import {
 import type { TableReply } from "../../node/meta/manager-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import { formatTime, listBackupLines, printArchive } from "./backup/backup-status.ts";
+import { describeMissing, quoteKey } from "./insight-text.ts";
 import { describeOrderedKeys } from "./ordered-tables.ts";
 import { formatCount, type Output } from "./output.ts";
 import { listQuotaFindings, printQuotas } from "./table-limits.ts";
@@ -29,11 +29,6 @@ const IDLE: Traffic = {
   missesPerSecond: 0,
   clients: 0,
   latencyMs: null,
-};
-const MISSING_TEXTS: Readonly<Record<MissingNode["reason"], string>> = {
-  down: "is down",
-  silent: "did not answer in time",
-  tooOld: "runs a version before 0.3.0",
 };
 
 export type TableStatusSource = Pick<
@@ -78,7 +73,7 @@ export async function runTableStatus(
     ...(table.unevenRanges ?? []).map(({ message }) => `warning: ${message}`),
     ...listBackupLines(backup?.tables.length ? backup : undefined, [], [table]),
     ...table.notes.map((note) => `note: ${note}`),
-    ...describeMissing(details),
+    ...describeGaps(details),
   ];
   if (findings.length > 0) output.line();
   for (const line of findings) output.line(line);
@@ -172,7 +167,7 @@ function printSlots({ nodes, moves }: SlotsReply, output: Output): void {
 
 function printSlowCommands({ commands }: SlowCommandsReply, output: Output): void {
   const rows = commands.map(({ atMs, durationMicros, node, client, args }) => {
-    const line = args.map((arg) => (/^[^ "]+$/.test(arg) ? arg : quote(arg))).join(" ");
+    const line = args.map((arg) => (/^[^ "]+$/.test(arg) ? arg : quoteKey(arg))).join(" ");
     const shown = line.length > MAX_COMMAND_LENGTH ? `${line.slice(0, MAX_COMMAND_LENGTH - 1).toWellFormed()}…` : line;
     return [formatTime(atMs).replace(".000", ""), `${(durationMicros / 1000).toFixed(1)} ms`, node, client, shown];
   });
@@ -184,7 +179,7 @@ function printKeys({ hot, large, sampledKeys, totalKeys }: KeysReply, output: Ou
     `${database}`,
     `${slot}`,
     node,
-    keyBytes > MAX_KEY_BYTES ? `${quote(key)}… (${keyBytes} bytes)` : quote(key),
+    keyBytes > MAX_KEY_BYTES ? `${quoteKey(key)}… (${keyBytes} bytes)` : quoteKey(key),
   ];
   const headings = ["DB", "SLOT", "NODE", "KEY"];
   const hottest = hot.map((key) => [
@@ -211,15 +206,8 @@ function printList(
   if (list.rows.length > 0) output.table(list.headings, list.rows.slice(0, MAX_ROWS));
 }
 
-/** As redis-cli reads it back. The managers have escaped all but the quotes. */
-function quote(escaped: string): string {
-  return `"${escaped.replaceAll('"', '\\"')}"`;
-}
-
-function describeMissing(details: TableDetails | undefined): string[] {
+function describeGaps(details: TableDetails | undefined): string[] {
   if (details === undefined)
     return ["note: managers before 0.3.0 cannot show slots by node, traffic, slow commands, or hot and large keys"];
-  const missing = [details.slots, details.keys, details.slowCommands].flatMap((reply) => reply.missing);
-  const lines = missing.map(({ node, reason }) => `note: ${node} ${MISSING_TEXTS[reason]}, so its figures are missing`);
-  return [...new Set(lines)];
+  return describeMissing([details.slots, details.keys, details.slowCommands].flatMap((reply) => reply.missing));
 }
