@@ -21,7 +21,7 @@ export const MAX_EVENT_TABLES = 8;
 const rateSchema = z.number().min(0);
 
 /** The nodes whose part an answer lacks. `silent`: it did not answer in time. `tooOld`: it runs a version before 0.3.0. */
-const missingSchema = z.array(z.object({ node: nodeNameSchema, reason: z.enum(["down", "silent", "tooOld"]) }));
+export const missingSchema = z.array(z.object({ node: nodeNameSchema, reason: z.enum(["down", "silent", "tooOld"]) }));
 export type MissingNode = z.infer<typeof missingSchema>[number];
 
 /** Over the last second or two. A command counts on the node that its client is connected to. */
@@ -198,7 +198,11 @@ export type EventKind =
   | "Table"
   | "Backup"
   | "BackupGap"
-  | "Restore";
+  | "Restore"
+  | "RangeTooLarge"
+  | "RangeTooHot"
+  | "RangeSizeEven"
+  | "RangeLoadEven";
 
 /** Steps of one kind that follow each other closely are one event, whose `untilMs`, tables and text then change. */
 export const clusterEventSchema = z.object({
@@ -211,6 +215,8 @@ export const clusterEventSchema = z.object({
   kind: z.string(),
   severity: z.enum(["info", "warning", "error"]),
   node: nodeNameSchema.optional(),
+  /** Of an event about one range of one table. */
+  slot: countSchema.optional(),
   /** The first MAX_EVENT_TABLES of the `tableCount` tables that it concerns. */
   tables: z.array(tableNameSchema),
   tableCount: countSchema,

@@ -8,6 +8,7 @@ import { DURATION_BUCKETS } from "../base/durations.ts";
 import { MAX_KEY_BYTES, MAX_SHOWN_KEYS, MAX_SLOW_COMMANDS, slowEntrySchema } from "./insight-api.ts";
 import { countSchema, MAX_TABLES, nodeIdSchema, tableIdSchema } from "./schemas.ts";
 import { REDIS_SLOT_COUNT } from "./slot.ts";
+import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "./split-keys.ts";
 
 /** Nodes that know this feature level answer, whatever the cluster's level is. */
 export const INSIGHT_LEVEL = 3;
@@ -17,12 +18,18 @@ export const INSIGHT_POLL_MS = 5000;
 export const MAX_QUESTIONS = 32;
 /** A node names more hot keys than are shown, because a key's reads may be spread over its replicas. */
 export const MAX_REPORTED_HOT_KEYS = 2 * MAX_SHOWN_KEYS;
+/** Limits of one node's sample. Each range can have a sample of its own. */
+export const MAX_SAMPLE_KEYS = 32_768;
+export const MAX_SAMPLE_SLOTS = MAX_SPLIT_KEYS + 1;
 
 const questionSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("live") }),
   z.object({ kind: z.enum(["slots", "keys", "slow"]), table: tableIdSchema }),
+  // From the size of the whole table, a node finds its share of the sample.
+  z.object({ kind: z.literal("sample"), table: tableIdSchema, tableKeys: countSchema, tableBytes: countSchema }),
 ]);
 export type NodeQuestion = z.infer<typeof questionSchema>;
+export type QuestionOf<Kind extends NodeQuestion["kind"]> = Extract<NodeQuestion, { readonly kind: Kind }>;
 
 /** What was counted within `elapsedMs`, and the clients now. `durations` has the buckets of base/durations.ts. */
 const countsSchema = z.object({
@@ -74,11 +81,34 @@ const slowAnswerSchema = z.object({
   commands: z.array(slowEntrySchema).max(MAX_SLOW_COMMANDS),
 });
 
+/** `[key, bytes of the key with its value]`. The key is cut, and has one character a byte. */
+const sampledKeysSchema = z.array(z.tuple([z.string().max(MAX_SPLIT_KEY_BYTES), z.int().min(1)])).max(MAX_SAMPLE_KEYS);
+
+const slotSampleSchema = z.object({
+  slot: countSchema,
+  /** Of this slot, and of those that it stands for on a node with very many. */
+  keys: countSchema,
+  bytes: countSchema,
+  /** At random, over all databases. Empty where time ran out. */
+  drawn: sampledKeysSchema,
+  /** Keys that are known to be large. They are not among `drawn`. */
+  large: sampledKeysSchema,
+});
+export type SlotSample = z.infer<typeof slotSampleSchema>;
+
+const sampleAnswerSchema = z.object({
+  kind: z.literal("sample"),
+  /** The slots that it leads, empty ones too. */
+  led: z.array(countSchema).max(REDIS_SLOT_COUNT),
+  slots: z.array(slotSampleSchema).max(MAX_SAMPLE_SLOTS),
+});
+
 const answerSchema = z.discriminatedUnion("kind", [
   liveAnswerSchema,
   slotsAnswerSchema,
   keysAnswerSchema,
   slowAnswerSchema,
+  sampleAnswerSchema,
 ]);
 export type NodeAnswer = z.infer<typeof answerSchema>;
 export type AnswerOf<Kind extends NodeAnswer["kind"]> = Extract<NodeAnswer, { readonly kind: Kind }>;

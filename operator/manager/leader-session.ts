@@ -153,6 +153,7 @@ export class LeaderSession {
       token: options.token,
       mayBeAlive: (node) => this.mayBeAlive(node),
       backupOf: (state) => this.backups.status(state),
+      loadsOf: (table) => (this.settlingReason === undefined ? this.mover.latestLoadsOf(table) : undefined),
     });
     this.incidents = new Incidents(deps.clock, (step) => this.#noteIncident(step));
     this.shown = new HandOverGrace(this.observed, deps.clock);

@@ -15,7 +15,7 @@ import type { FailoverView } from "./core/failover.ts";
 import { Takers } from "./core/hand-overs.ts";
 import { holdMoves } from "./core/held-moves.ts";
 import { holdingsOf } from "./core/holdings.ts";
-import type { MoveView } from "./core/move-layout.ts";
+import type { MoveView, SlotLoads } from "./core/move-layout.ts";
 import { beginMoves } from "./core/move-marks.ts";
 import { chooseStarts, explainWaits } from "./core/move-starts.ts";
 import { PLACEMENT_WAIT_MS } from "./core/plan.ts";
@@ -80,6 +80,11 @@ export class Mover {
     this.machines.note(request);
     this.#loads.note(request, nowMs);
     return this.progress.note(request);
+  }
+
+  /** The slots' figures as of the last plan, without the average that moves are planned by. */
+  latestLoadsOf(table: TableId): SlotLoads | undefined {
+    return this.#loads.latestOf(table);
   }
 
   pin(table: TableId, slot: number): void {

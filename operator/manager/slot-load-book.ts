@@ -18,6 +18,7 @@ interface Report {
 
 export class SlotLoadBook {
   readonly #tables = new Map<TableId, SlotLoads>();
+  readonly #latest = new Map<TableId, SlotLoads>();
   readonly #unread = new Map<NodeId, Report>();
   readonly #reportedMs = new Map<NodeId, number>();
 
@@ -33,13 +34,11 @@ export class SlotLoadBook {
   /** Takes the reports since the last time, in one walk over all slots. */
   read({ assignments }: ClusterState): void {
     if (this.#unread.size === 0) return;
-    for (const table of this.#tables.keys()) if (!assignments.has(table)) this.#tables.delete(table);
+    for (const book of [this.#tables, this.#latest])
+      for (const table of book.keys()) if (!assignments.has(table)) book.delete(table);
     for (const [table, slots] of assignments) {
-      const known = this.#tables.get(table) ?? {
-        bytes: new Float64Array(slots.length),
-        opsPerSecond: new Float64Array(slots.length),
-      };
-      this.#tables.set(table, known);
+      const known = loadsIn(this.#tables, table, slots.length);
+      const latest = loadsIn(this.#latest, table, slots.length);
       slots.forEach(({ replicas, leader }, index) => {
         const replica = replicas[leader];
         const report = replica && this.#unread.get(replica.node);
@@ -48,6 +47,8 @@ export class SlotLoadBook {
         // A slot that is left out is empty, or came to the node after the report. So its bytes only fade.
         known.bytes[index] = bytes ?? Math.floor((1 - report.share) * (known.bytes[index] ?? 0));
         known.opsPerSecond[index] = report.share * ops + (1 - report.share) * (known.opsPerSecond[index] ?? 0);
+        latest.bytes[index] = bytes ?? 0;
+        latest.opsPerSecond[index] = ops;
       });
     }
     this.#unread.clear();
@@ -56,4 +57,15 @@ export class SlotLoadBook {
   of(table: TableId): SlotLoads | undefined {
     return this.#tables.get(table);
   }
+
+  /** As last reported, without any average. A slot that has just changed its leader may seem empty. */
+  latestOf(table: TableId): SlotLoads | undefined {
+    return this.#latest.get(table);
+  }
+}
+
+function loadsIn(book: Map<TableId, SlotLoads>, table: TableId, slotCount: number): SlotLoads {
+  const loads = book.get(table) ?? { bytes: new Float64Array(slotCount), opsPerSecond: new Float64Array(slotCount) };
+  book.set(table, loads);
+  return loads;
 }

@@ -23,6 +23,10 @@ const LANES: Readonly<Record<EventKind, EventView["kind"]>> = {
   NodeUp: "node",
   NodeRetired: "node",
   Table: "other",
+  RangeTooLarge: "other",
+  RangeTooHot: "other",
+  RangeSizeEven: "other",
+  RangeLoadEven: "other",
 };
 const LANE_BY_KIND = new Map(Object.entries(LANES));
 

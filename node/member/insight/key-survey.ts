@@ -107,7 +107,7 @@ async function drawRecords(
 }
 
 /** Undefined where the key is gone, or this node does not lead its slot. */
-async function measureKey(
+export async function measureKey(
   clock: Clock,
   shard: SlotShard | undefined,
   { database, key }: Candidate,

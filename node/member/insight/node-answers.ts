@@ -8,6 +8,7 @@ import type { DataPlane } from "../../data-plane.ts";
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import { MAX_SLOW_COMMANDS } from "../../meta/insight-api.ts";
 import type { AnswerOf, NodeAnswer, NodeQuestion } from "../../meta/insight-relay.ts";
+import { drawKeys } from "./key-draw.ts";
 import { surveyKeys } from "./key-survey.ts";
 import { TrafficMeter } from "./traffic-meter.ts";
 
@@ -40,6 +41,7 @@ export class NodeAnswers {
 
   readonly answer = async (question: NodeQuestion, signal: AbortSignal): Promise<NodeAnswer> => {
     const { clock, plane } = this.#sources;
+    const world = { clock, shards: plane.executors, engine: plane.engine, random: Math.random };
     switch (question.kind) {
       case "live":
         return await this.#traffic.measure(signal);
@@ -47,10 +49,10 @@ export class NodeAnswers {
         return this.#listSlots(question.table);
       case "slow":
         return this.#listSlowCommands(question.table);
-      case "keys": {
-        const world = { clock, shards: plane.executors, engine: plane.engine, random: Math.random };
+      case "keys":
         return await surveyKeys(world, question.table, signal);
-      }
+      case "sample":
+        return await drawKeys(world, question, signal);
     }
   };
 

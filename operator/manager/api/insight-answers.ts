@@ -21,7 +21,7 @@ import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { listRunningMoves } from "./move-steps.ts";
 
-type WaitingCall = Question & { readonly signal: AbortSignal };
+export type WaitingCall = Question & { readonly signal: AbortSignal };
 
 /** What the nodes answered, and the cluster as it is after the wait for them. */
 interface Survey<Kind extends NodeQuestion["kind"]> {
@@ -31,12 +31,15 @@ interface Survey<Kind extends NodeQuestion["kind"]> {
   readonly missing: MissingNode[];
 }
 
-const BUSY = `this manager is waiting for the answers to ${MAX_QUESTIONS} other questions; try again`;
+export const BUSY = fault(
+  "Busy",
+  `this manager is waiting for the answers to ${MAX_QUESTIONS} other questions; try again`,
+);
 const NAME_ORDER = new Intl.Collator("en", { numeric: true });
 
 export async function answerLive(call: WaitingCall): Promise<ApiReply> {
   const survey = await askNodes(call, { kind: "live" }, memberIds(call.state));
-  if (survey === undefined) return fault("Busy", BUSY);
+  if (survey === undefined) return BUSY;
   const { state, answers, missing } = survey;
   const total = new TrafficSum();
   const sums = new Map<TableId, TrafficSum>();
@@ -78,7 +81,7 @@ export async function answerSlots(call: WaitingCall, name: string): Promise<ApiR
   const table = findTable(call.state, name)?.table.id;
   if (table === undefined) return noTable(name);
   const survey = await askNodes(call, { kind: "slots", table }, listHolders(call.state, table));
-  if (survey === undefined) return fault("Busy", BUSY);
+  if (survey === undefined) return BUSY;
   const { state, conditions, answers, missing } = survey;
   const holders = sortByName(state, listHolders(state, table)).map((id) => ({
     id,
@@ -102,7 +105,7 @@ export async function answerKeys(call: WaitingCall, name: string): Promise<ApiRe
   const table = findTable(call.state, name)?.table.id;
   if (table === undefined) return noTable(name);
   const survey = await askNodes(call, { kind: "keys", table }, listHolders(call.state, table));
-  if (survey === undefined) return fault("Busy", BUSY);
+  if (survey === undefined) return BUSY;
   const answers = [...survey.answers].map(([id, keys]) => ({ ...keys, node: nameOf(survey.state, id) }));
   return answer({ table: name, ...joinKeyLists(answers), missing: survey.missing } satisfies KeysReply);
 }
@@ -112,7 +115,7 @@ export async function answerSlowCommands(call: WaitingCall, name: string): Promi
   const table = findTable(call.state, name)?.table.id;
   if (table === undefined) return noTable(name);
   const survey = await askNodes(call, { kind: "slow", table }, memberIds(call.state));
-  if (survey === undefined) return fault("Busy", BUSY);
+  if (survey === undefined) return BUSY;
   const commands = [...survey.answers]
     .flatMap(([id, slow]) => slow.commands.map((command) => ({ ...command, node: nameOf(survey.state, id) })))
     .sort((a, b) => b.atMs - a.atMs)
@@ -140,7 +143,7 @@ export async function answerInsightPoll(call: WaitingCall, node: NodeId): Promis
 }
 
 /** Undefined where too many other questions are open. */
-async function askNodes<Kind extends NodeQuestion["kind"]>(
+export async function askNodes<Kind extends NodeQuestion["kind"]>(
   call: WaitingCall,
   question: NodeQuestion & { readonly kind: Kind },
   nodes: readonly NodeId[],
@@ -181,10 +184,10 @@ function sortByName(state: ClusterState, nodes: readonly NodeId[]): NodeId[] {
   return nodes.toSorted((a, b) => NAME_ORDER.compare(nameOf(state, a), nameOf(state, b)));
 }
 
-function nameOf(state: ClusterState, node: NodeId): string {
+export function nameOf(state: ClusterState, node: NodeId): string {
   return state.nodes.get(node)?.node.name ?? node;
 }
 
-function noTable(name: string): ApiReply {
+export function noTable(name: string): ApiReply {
   return fault("NotFound", `there is no table ${name}`);
 }

@@ -3,7 +3,8 @@
 import { z } from "zod";
 import { errorReplySchema } from "../../../node/base/error-reply.ts";
 import { PROOF_HEADERS } from "../../../node/base/request-proof.ts";
-import { ROUTES, type Route } from "./routes.ts";
+import type { Route } from "./routes/route.ts";
+import { ROUTES } from "./routes.ts";
 
 /** The document; the same for every manager of one version. */
 export function makeOpenApi(programVersion: string): object {

@@ -7,6 +7,7 @@ import type { FailoverView } from "../core/failover.ts";
 import { BackupWatch } from "./backup-watch.ts";
 import { NodeWatch } from "./node-watch.ts";
 import { QuestionRelay } from "./question-relay.ts";
+import { type LoadsOf, RangeWatch } from "./range-watch.ts";
 import { Timeline, type TimelineDeps } from "./timeline.ts";
 
 /** The backup's status takes a walk over all tables. */
@@ -15,12 +16,14 @@ const BACKUP_WATCH_MS = 5000;
 export interface InsightDeps extends TimelineDeps {
   readonly mayBeAlive: (node: NodeId) => boolean;
   readonly backupOf: (state: ClusterState) => BackupStatus | undefined;
+  readonly loadsOf: LoadsOf;
 }
 
 export class Insight {
   readonly relay: QuestionRelay;
   readonly timeline: Timeline;
   readonly nodes: NodeWatch;
+  readonly ranges: RangeWatch;
   readonly #deps: InsightDeps;
   readonly #backup: BackupWatch;
   #backupWatchedMs = Number.NEGATIVE_INFINITY;
@@ -30,12 +33,14 @@ export class Insight {
     this.relay = new QuestionRelay(deps.clock);
     this.timeline = new Timeline(deps);
     this.nodes = new NodeWatch(this.timeline, deps.mayBeAlive);
+    this.ranges = new RangeWatch(this.timeline, deps.loadsOf);
     this.#backup = new BackupWatch(this.timeline);
   }
 
   /** Notes the events that are no change of the metadata, and stores what is due. Each plan calls it. */
   watch(state: ClusterState, view: FailoverView): void {
     this.nodes.watch(state, view);
+    this.ranges.watch(state, view);
     if (view.nowMs - this.#backupWatchedMs >= BACKUP_WATCH_MS) {
       this.#backupWatchedMs = view.nowMs;
       this.#backup.watch(this.#deps.backupOf(state));

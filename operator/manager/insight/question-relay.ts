@@ -33,6 +33,7 @@ const TIMES: Readonly<Record<NodeQuestion["kind"], { readonly freshMs: number; r
   slots: { freshMs: 500, waitMs: 300 },
   slow: { freshMs: 500, waitMs: 300 },
   keys: { freshMs: 2000, waitMs: 1000 },
+  sample: { freshMs: STALE_MS - FIRST_WAIT_MS, waitMs: FIRST_WAIT_MS },
 };
 
 interface OpenQuestion {

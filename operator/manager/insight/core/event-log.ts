@@ -22,6 +22,7 @@ export interface EventStep {
   /** Absent: `info`. */
   readonly severity?: ClusterEvent["severity"];
   readonly node?: string | undefined;
+  readonly slot?: number | undefined;
   readonly tables?: readonly string[];
   /** Absent: now. A step with a time of its own may be reported again, and is taken once. */
   readonly atMs?: number;
@@ -61,7 +62,7 @@ export class EventLog {
 
   /** The page that has changed, and whether the event is a new one. Undefined for a repeated step. */
   add(step: EventStep, nowMs: number): { readonly page: number; readonly isNew: boolean } | undefined {
-    const { kind, severity = "info", node, atMs = nowMs, joins } = step;
+    const { kind, severity = "info", node, slot, atMs = nowMs, joins } = step;
     for (const [name, { untilMs }] of this.#open) if (untilMs < nowMs) this.#open.delete(name);
     const name = `${kind} ${node} ${joins?.name}`;
     const open = this.#open.get(name);
@@ -80,7 +81,8 @@ export class EventLog {
       return undefined;
     const id = first?.id ?? this.#takeId();
     const times = first === undefined || first.atMs >= atMs ? { atMs } : { atMs: first.atMs, untilMs: atMs };
-    const subject = { ...(node !== undefined && { node }), tables: named, tableCount: tables.size };
+    const place = { ...(node !== undefined && { node }), ...(slot !== undefined && { slot }) };
+    const subject = { ...place, tables: named, tableCount: tables.size };
     this.#events.set(id, { id, ...times, kind, severity, ...subject, text });
     if (joins !== undefined) this.#open.set(name, { id, counts, tables, untilMs: nowMs + joins.withinMs });
     return { page: pageOf(id), isNew: first === undefined };

@@ -59,9 +59,10 @@ export function mapSlots(slots: readonly SlotAssignment[], view: SlotMapView): S
   return { ...map, nodes, layouts, layout };
 }
 
-function measureSlots(
+/** The figures of each slot: its leader's answer, or else what the heartbeats said. */
+export function measureSlots(
   slots: readonly SlotAssignment[],
-  { answers, loads, observed }: SlotMapView,
+  { answers, loads, observed }: Omit<SlotMapView, "holders">,
 ): Omit<SlotMap, "nodes" | "layouts" | "layout"> {
   const bytes = slots.map((_, index) => Math.round(loads?.bytes[index] ?? 0));
   const opsPerSecond = slots.map((_, index) => Math.round(loads?.opsPerSecond[index] ?? 0));

@@ -1,0 +1,57 @@
+/** The calls about backups and restores. */
+
+import {
+  backupReportReplySchema,
+  backupReportSchema,
+  backupRequestSchema,
+  holdBackupsRequestSchema,
+  namedBackupSchema,
+  namedBackupsReplySchema,
+  restoreStepReplySchema,
+  restoreStepSchema,
+} from "../../../../node/meta/backup-api.ts";
+import { answerBackupReport, answerBackups, answerCreateBackup, answerHoldBackups } from "../backup-steps.ts";
+import { answerRestoreStep } from "../restore-steps.ts";
+import { type Route, route } from "./route.ts";
+
+export const BACKUP_ROUTES: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/v1/backup/report",
+    summary: "The archiver reports what can be restored, and learns which named backups are wanted.",
+    body: backupReportSchema,
+    reply: backupReportReplySchema,
+    run: (call, _query, body) => answerBackupReport(call, body),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/backups",
+    summary: "The named backups that are pending, held or recently finished.",
+    reply: namedBackupsReplySchema,
+    run: answerBackups,
+  }),
+  route({
+    method: "POST",
+    path: "/v1/backups",
+    summary: "Requests a named backup. The same id again returns its state.",
+    body: backupRequestSchema,
+    reply: namedBackupSchema,
+    run: (call, _query, body) => answerCreateBackup(call, body),
+  }),
+  route({
+    method: "PUT",
+    path: "/v1/backups/held",
+    summary: "Declares all named backups that retention must keep, and releases the others.",
+    body: holdBackupsRequestSchema,
+    reply: namedBackupsReplySchema,
+    run: (call, _query, body) => answerHoldBackups(call, body.backups),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/restore",
+    summary: "A node relays a PKRESTORE command, which closes or opens a table or reports a restore's progress.",
+    body: restoreStepSchema,
+    reply: restoreStepReplySchema,
+    run: (call, _query, body) => answerRestoreStep(call, body),
+  }),
+];

@@ -1,0 +1,101 @@
+/** The imperative steps: hand-overs, failovers, moves, drains, and the acceptance of a loss. */
+
+import {
+  changedReplySchema,
+  failoverReplySchema,
+  failoverRequestSchema,
+  handOverReplySchema,
+  handOverRequestSchema,
+} from "../../../../node/meta/leadership-api.ts";
+import {
+  acceptLossRequestSchema,
+  drainRequestSchema,
+  nodeStepReplySchema,
+  retireRequestSchema,
+} from "../../../../node/meta/manager-api.ts";
+import { cancelReplySchema, moveSlotRequestSchema, movesReplySchema } from "../../../../node/meta/moves-api.ts";
+import { answerHandOver, answerNodeFailover, answerSlotFailover } from "../leadership-steps.ts";
+import { answerCancel, answerMoveSlot, answerMoves, answerRebalance } from "../move-steps.ts";
+import { answerDrain, answerRetire } from "../node-steps.ts";
+import { type Route, route } from "./route.ts";
+
+export const STEP_ROUTES: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/v1/tables/{name}/accept-loss",
+    summary: "Restarts a table's lost slots empty.",
+    body: acceptLossRequestSchema,
+    reply: changedReplySchema,
+    run: ({ session, params }, _query, body) => session.acceptLoss(params.name ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/{node}/drain",
+    summary:
+      "Starts or cancels the drain of a node. A draining node gets no new replicas. From feature level 2 on, its replicas move to other nodes.",
+    body: drainRequestSchema,
+    reply: nodeStepReplySchema,
+    run: (call, _query, body) => answerDrain(call, call.params.node ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/{node}/retire",
+    summary: "Permanently removes a node that is drained, empty and stopped.",
+    body: retireRequestSchema,
+    reply: nodeStepReplySchema,
+    run: (call, _query, body) => answerRetire(call, call.params.node ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/{node}/hand-over",
+    summary: "Evicts a node's leaders. The node leads no slots until it restarts.",
+    body: handOverRequestSchema,
+    reply: handOverReplySchema,
+    run: (call, _query, body) => answerHandOver(call, call.params.node ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/{node}/failover",
+    summary: "Followers take over the slots that a node leads.",
+    body: failoverRequestSchema,
+    reply: failoverReplySchema,
+    run: (call, _query, body) => answerNodeFailover(call, call.params.node ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/tables/{name}/slots/{slot}/failover",
+    summary: "A follower takes over one slot.",
+    body: failoverRequestSchema,
+    reply: failoverReplySchema,
+    run: (call, _query, body) => answerSlotFailover(call, call.params, body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/tables/{name}/slots/{slot}/move",
+    summary: "A replica of a slot, or of a whole table that leads together, begins to move to another node.",
+    body: moveSlotRequestSchema,
+    reply: changedReplySchema,
+    run: (call, _query, body) => answerMoveSlot(call, call.params, body),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/moves",
+    summary: "The moves that run, and those that a rebalance would add.",
+    reply: movesReplySchema,
+    run: answerMoves,
+  }),
+  route({
+    method: "POST",
+    path: "/v1/moves/rebalance",
+    summary: "Starts all planned moves, including those that were cancelled or have failed.",
+    reply: movesReplySchema,
+    run: answerRebalance,
+  }),
+  route({
+    method: "POST",
+    path: "/v1/moves/cancel",
+    summary: "Cancels the running moves. No move starts until a rebalance, a drain or a change of placement.",
+    reply: cancelReplySchema,
+    run: answerCancel,
+  }),
+];

@@ -1,0 +1,126 @@
+/**
+ * Cuts weighted keys into ranges of about the same weight. Pure. Keys have one character a byte.
+ *
+ * Invariants
+ * 1. The cuts ascend, are valid split keys, and leave no range without one of the keys.
+ * 2. There are fewer ranges than wanted only where no more split keys separate the keys.
+ * 3. A group of keys, such as `user:42:*`, is not cut if it fills at most half a range, unless too few ranges would be left.
+ */
+
+import type { Measure } from "../../../../node/meta/ranges-api.ts";
+import { findKeyBetween } from "./key-between.ts";
+
+/** A cut moves by up to this share of a range if that makes its key shorter. */
+const SHORTER_WITHIN = 0.02;
+const SEPARATORS = /[:/|#]/g;
+
+export type Weights = Readonly<Record<Measure, number>>;
+
+/** A sampled key, with the keys and bytes that it stands for. */
+export interface WeightedKey extends Weights {
+  readonly key: string;
+  /** Set if it stands for all keys from `key` up to this split key, of which none is known. No cut falls among them. */
+  readonly endKey?: string | undefined;
+}
+
+/** Keys that stay together. */
+export interface Part extends Weights {
+  /** The split key before them; "" for the first. */
+  readonly firstKey: string;
+}
+
+/** A part that no split key can cut. */
+interface Atom extends Part {
+  /** Its first sampled key. */
+  readonly key: string;
+}
+
+/** At most `count` ranges, in their order. */
+export function cutEvenly(sample: readonly WeightedKey[], count: number, by: Measure): Part[] {
+  const atoms = findAtoms(sample);
+  const weights = atoms.map((atom) => atom[by]);
+  const starts = atoms.length <= count ? [...atoms.keys()] : chooseStarts(atoms, sumUp(weights, count), count);
+  return starts.map((start, index) => {
+    const own = atoms.slice(start, starts[index + 1]);
+    const total = (measure: Measure): number => own.reduce((sum, atom) => sum + atom[measure], 0);
+    return { firstKey: (atoms[start] as Atom).firstKey, keys: total("keys"), bytes: total("bytes") };
+  });
+}
+
+function findAtoms(sample: readonly WeightedKey[]): Atom[] {
+  const atoms: Atom[] = [];
+  let previous: WeightedKey | undefined;
+  for (const one of sample.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0))) {
+    const { key, keys, bytes } = one;
+    const firstKey = previous === undefined ? "" : (previous.endKey ?? findKeyBetween(previous.key, key));
+    if (firstKey === undefined) {
+      const last = atoms.pop() as Atom;
+      atoms.push({ ...last, keys: last.keys + keys, bytes: last.bytes + bytes });
+    } else atoms.push({ firstKey, key, keys, bytes });
+    previous = one;
+  }
+  return atoms;
+}
+
+/**
+ * The weight before each atom, and at last that of all. An atom counts as one range at most: a huge key gets a range of its
+ * own, and the other keys share the other ranges evenly.
+ */
+function sumUp(weights: readonly number[], count: number): Float64Array {
+  const ascending = Float64Array.from(weights).sort();
+  let rest = ascending.reduce((sum, weight) => sum + weight, 0);
+  let rangesLeft = count;
+  for (let at = ascending.length - 1; rangesLeft > 1 && (ascending[at] as number) > rest / rangesLeft; at--) {
+    rest -= ascending[at] as number;
+    rangesLeft--;
+  }
+  const sums = new Float64Array(weights.length + 1);
+  for (const [at, weight] of weights.entries())
+    sums[at + 1] = (sums[at] as number) + Math.min(weight, rest / rangesLeft);
+  return sums;
+}
+
+/** The index of each range's first atom. There are more atoms than ranges. */
+function chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number): number[] {
+  const before = (at: number): number => sums[at] as number;
+  const lengthAt = (at: number): number => (atoms[at] as Atom).firstKey.length;
+  const starts = [0];
+  for (let rangesLeft = count; rangesLeft > 1; rangesLeft--) {
+    const start = starts.at(-1) as number;
+    const fair = (before(atoms.length) - before(start)) / rangesLeft;
+    const distanceOf = (at: number): number => Math.abs(before(at) - before(start) - fair);
+    // Each range that follows needs an atom.
+    const isAllowed = (at: number): boolean => at > start && at <= atoms.length - rangesLeft + 1;
+    const nearest = (places: readonly number[]): number | undefined =>
+      places.filter(isAllowed).sort((a, b) => distanceOf(a) - distanceOf(b))[0];
+    const beyond = findFirst(start + 1, atoms.length - rangesLeft + 1, (at) => before(at) >= before(start) + fair);
+    const exact = nearest([beyond - 1, beyond]) as number;
+    const isNear = (at: number): boolean => isAllowed(at) && distanceOf(at) <= SHORTER_WITHIN * fair;
+    const near = [exact];
+    for (const step of [-1, 1]) for (let at = exact + step; isNear(at); at += step) near.push(at);
+    const shortest = near.sort((a, b) => lengthAt(a) - lengthAt(b) || distanceOf(a) - distanceOf(b))[0] as number;
+    const small = listGroupsCut(atoms, shortest).filter(([first, end]) => before(end) - before(first) <= fair / 2);
+    starts.push(small.map(nearest).find((at) => at !== undefined) ?? shortest);
+  }
+  return starts;
+}
+
+/** The first atom and the end of each group that a cut before the atom `at` would divide, the widest first. */
+function listGroupsCut(atoms: readonly Atom[], at: number): [first: number, end: number][] {
+  const { firstKey } = atoms[at] as Atom;
+  return [...firstKey.matchAll(SEPARATORS)].map(({ index }) => {
+    const prefix = firstKey.slice(0, index + 1);
+    const isInside = (place: number): boolean => (atoms[place] as Atom).key.startsWith(prefix);
+    return [findFirst(0, at, isInside), findFirst(at, atoms.length, (place) => !isInside(place))];
+  });
+}
+
+/** The first index from `low` on for which `holds`, which then holds for all later ones. `high` if there is none before it. */
+function findFirst(low: number, high: number, holds: (index: number) => boolean): number {
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (holds(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

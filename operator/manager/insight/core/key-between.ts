@@ -1,0 +1,62 @@
+/**
+ * A short split key that separates two keys. Pure.
+ * Keys may be any bytes, but a split key is UTF-8 text of limited length, so some pairs have none.
+ * All strings here have one character a byte, so `<` compares them as keys are compared.
+ */
+
+import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/split-keys.ts";
+
+/** One well-formed character of more than one byte. */
+const WIDE_CHARACTER =
+  /[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f])[\x80-\xbf]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}/y;
+const SURROGATES = { first: 0xd800, count: 0x800 };
+const CHARACTER_COUNT = 0x110000 - SURROGATES.count;
+
+/** A split key with `lower < key <= upper` and as few characters as possible. Undefined if there is none. */
+export function findKeyBetween(lower: string, upper: string): string | undefined {
+  let shared = 0;
+  while (shared < lower.length && lower[shared] === upper[shared]) shared++;
+  for (let at = 0; at < MAX_SPLIT_KEY_BYTES; ) {
+    const kept = characterAt(lower, at);
+    if (kept === undefined || at + kept.length > shared) {
+      const head = lower.slice(0, at);
+      const fits = (last: string | undefined): last is string =>
+        last !== undefined && at + last.length <= MAX_SPLIT_KEY_BYTES && head + last > lower && head + last <= upper;
+      // A prefix of a real key is the easiest to read.
+      const own = characterAt(upper, at);
+      if (fits(own)) return head + own;
+      const next = findCharacterAbove(lower.slice(at, at + 4));
+      if (fits(next)) return head + next;
+    }
+    if (kept === undefined) break;
+    at += kept.length;
+  }
+  return undefined;
+}
+
+function characterAt(key: string, at: number): string | undefined {
+  if (key.charCodeAt(at) < 0x80) return key[at];
+  WIDE_CHARACTER.lastIndex = at;
+  return WIDE_CHARACTER.exec(key)?.[0];
+}
+
+/** The smallest one. UTF-8 keeps the order of code points, so it can be searched for. */
+function findCharacterAbove(bytes: string): string | undefined {
+  let [low, high] = [0, CHARACTER_COUNT];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (encode(middle) > bytes) high = middle;
+    else low = middle + 1;
+  }
+  return low < CHARACTER_COUNT ? encode(low) : undefined;
+}
+
+/** @param rank among the code points that are no surrogates. */
+function encode(rank: number): string {
+  const code = rank < SURROGATES.first ? rank : rank + SURROGATES.count;
+  if (code < 0x80) return String.fromCharCode(code);
+  const tail = (shift: number): number => 0x80 | ((code >> shift) & 0x3f);
+  if (code < 0x800) return String.fromCharCode(0xc0 | (code >> 6), tail(0));
+  if (code < 0x10000) return String.fromCharCode(0xe0 | (code >> 12), tail(6), tail(0));
+  return String.fromCharCode(0xf0 | (code >> 18), tail(12), tail(6), tail(0));
+}

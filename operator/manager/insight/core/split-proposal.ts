@@ -1,0 +1,111 @@
+/** Proposes split keys from the samples of a table's slots. Pure. */
+
+import type { SlotSample } from "../../../../node/meta/insight-relay.ts";
+import type { KeyRange } from "../../../../node/meta/key-ranges.ts";
+import type { Measure, ProposalReply } from "../../../../node/meta/ranges-api.ts";
+import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/split-keys.ts";
+import { cutEvenly, type Part, type WeightedKey } from "./even-cuts.ts";
+import { countOf } from "./event-log.ts";
+import { roundFigure } from "./traffic.ts";
+
+/** With fewer sampled keys for each range, the note warns of chance. */
+const ENOUGH_KEYS = 100;
+/** A range with so many times its fair share gets a note. */
+const UNEVEN_RATIO = 1.5;
+
+export interface TableSample {
+  /** From the leaders that have answered. They leave out empty slots. */
+  readonly slots: readonly SlotSample[];
+  /** The other slots, with their bytes by the last heartbeats. */
+  readonly unanswered: readonly { readonly slot: number; readonly bytes: number }[];
+  /** The present ranges; empty for a table with hash distribution. */
+  readonly ranges: readonly KeyRange[];
+}
+
+export type Proposal = Omit<ProposalReply, "table" | "missing">;
+
+export function proposeSplitKeys(sample: TableSample, count: number, by: Measure): Proposal {
+  const keys = sample.slots.flatMap(weighSlot);
+  const unseen = weighUnseenRanges(sample, keys);
+  const parts = keys.length === 0 ? [] : cutEvenly([...keys, ...unseen], count, by);
+  const [allKeys, allBytes] = [sum(parts, "keys"), sum(parts, "bytes")];
+  const shareOf = ({ keys, bytes }: Part) => ({
+    keys: roundFigure(keys / allKeys),
+    bytes: roundFigure(bytes / allBytes),
+  });
+  const totalKeys = sum(sample.slots, "keys");
+  const proposal = {
+    ...{ count, by, sampledKeys: Math.min(keys.length, totalKeys), totalKeys },
+    splitKeys: parts.slice(1).map(({ firstKey }) => Buffer.from(firstKey, "latin1").toString()),
+    shares: parts.length > 1 ? parts.map(shareOf) : [],
+  };
+  const gaps = keys.length === 0 ? [] : describeGaps(sample, unseen.length);
+  return { ...proposal, notes: [...gaps, ...describeLimits(proposal, sample)] };
+}
+
+/** Known large keys stand for themselves. The drawn keys share what is left of the slot's keys and bytes. */
+function weighSlot({ keys, bytes, drawn, large }: SlotSample): WeightedKey[] {
+  const bytesOf = (list: SlotSample["drawn"]): number => list.reduce((total, [, sizeBytes]) => total + sizeBytes, 0);
+  const keyScale = Math.max(1, (keys - large.length) / drawn.length);
+  const byteScale = Math.max(1, (bytes - bytesOf(large)) / bytesOf(drawn));
+  return [
+    ...large.map(([key, sizeBytes]) => ({ key, keys: 1, bytes: sizeBytes })),
+    ...drawn.map(([key, sizeBytes]) => ({ key, keys: keyScale, bytes: sizeBytes * byteScale })),
+  ];
+}
+
+/** A range without a sample keeps its weight and its bounds. In a hash table the other slots stand for such a slot. */
+function weighUnseenRanges({ slots, unanswered, ranges }: TableSample, seen: readonly WeightedKey[]): WeightedKey[] {
+  const keysPerByte = sum(seen, "keys") / sum(seen, "bytes");
+  const unseen = new Map([
+    ...unanswered.map(({ slot, bytes }) => [slot, { keys: bytes * keysPerByte, bytes }] as const),
+    ...slots.filter(({ drawn, large }) => drawn.length + large.length === 0).map((one) => [one.slot, one] as const),
+  ]);
+  return ranges.flatMap(({ slot, firstKey, endKey }) => {
+    const { keys = 0, bytes = 0 } = unseen.get(slot) ?? {};
+    return bytes > 0 ? [{ key: firstKey.toString("latin1"), endKey: endKey?.toString("latin1"), keys, bytes }] : [];
+  });
+}
+
+function describeGaps({ unanswered, ranges }: TableSample, unseenCount: number): string[] {
+  if (ranges.length === 0 && unanswered.length > 0)
+    return [`${countOf(unanswered.length, "slot")} gave no sample, so the other slots stand for the whole table`];
+  const unknownCount = unanswered.filter(({ bytes }) => bytes === 0).length;
+  return [
+    ...(unseenCount > 0 ? [`${countOf(unseenCount, "range")} gave no sample, so no split key falls inside`] : []),
+    ...(unknownCount > 0
+      ? [`${countOf(unknownCount, "range")} gave no sample and no size, which counts as empty`]
+      : []),
+  ];
+}
+
+function describeLimits(proposal: Omit<Proposal, "notes">, { unanswered }: TableSample): string[] {
+  const { count, by, splitKeys, shares, sampledKeys, totalKeys } = proposal;
+  if (sampledKeys === 0 && unanswered.length > 0) return ["no node gave a sample: try again when the nodes answer"];
+  if (sampledKeys === 0) return [totalKeys === 0 ? "the table is empty" : "the sample had only expired keys"];
+  const inseparable = `no split key can separate keys that differ only after ${MAX_SPLIT_KEY_BYTES} bytes, after bytes that are not UTF-8, or by their database`;
+  if (splitKeys.length + 1 < count) {
+    const why =
+      sampledKeys < count
+        ? `there ${sampledKeys === 1 ? "is" : "are"} only ${countOf(sampledKeys, "key")} to go by`
+        : inseparable;
+    return [`the keys allow ${countOf(splitKeys.length + 1, "range")} instead of ${count}: ${why}`];
+  }
+  const notes: string[] = [];
+  const most = Math.max(...shares.map((share) => share[by]));
+  if (most > UNEVEN_RATIO / count) {
+    const why = by === "bytes" ? `a large key cannot be divided, and ${inseparable}` : inseparable;
+    const cause = sampledKeys < 4 * count ? "there are too few keys" : why;
+    notes.push(`one range would hold ${Math.round(100 * most)}% of the ${by}: ${cause}`);
+  }
+  const keysPerRange = Math.round(sampledKeys / count);
+  if (sampledKeys < totalKeys && keysPerRange < ENOUGH_KEYS) {
+    const error = `about ${Math.round(100 / Math.sqrt(keysPerRange))}%`;
+    notes.push(`the sample has ${countOf(keysPerRange, "key")} for each range, so the true sizes differ by ${error}`);
+  }
+  return notes;
+}
+
+function sum(list: readonly Readonly<Record<Measure, number>>[], measure: Measure): number {
+  return list.reduce((total, one) => total + one[measure], 0);
+}

@@ -1,0 +1,70 @@
+/**
+ * When a range is far larger or hotter than the others of its table (docs/operations/ranges.md). Pure.
+ * A range is compared with the mean of the others, so two ranges are enough. The limits for the end of a warning are lower than
+ * those for its start, and both must hold for a while, so figures near a limit raise one warning.
+ */
+
+import type { UnevenKind } from "../../../../node/meta/ranges-api.ts";
+
+interface Limits {
+  /** Times the mean of the other ranges. */
+  readonly ratio: number;
+  /** Bytes, or commands a second. */
+  readonly least: number;
+}
+
+const MIB = 1024 * 1024;
+export const UNEVEN_LIMITS: Readonly<Record<UnevenKind, { readonly start: Limits; readonly end: Limits }>> = {
+  RangeTooLarge: { start: { ratio: 4, least: 64 * MIB }, end: { ratio: 3, least: 32 * MIB } },
+  RangeTooHot: { start: { ratio: 4, least: 500 }, end: { ratio: 3, least: 250 } },
+};
+export const RAISE_AFTER_MS = 30_000;
+export const CLEAR_AFTER_MS = 10 * 60_000;
+
+/**
+ * - `inherited`: an earlier manager may have warned, and did not record the slot.
+ * - `suspected`: the slot has been above the limits for a start since `sinceMs`.
+ * - `raised`: there is a warning. Since `calmSinceMs` the slot has been below the limits for its end.
+ */
+export type Unevenness =
+  | { readonly stage: "even" | "inherited" }
+  | { readonly stage: "suspected"; readonly slot: number; readonly sinceMs: number }
+  | { readonly stage: "raised"; readonly slot: number; readonly calmSinceMs?: number };
+
+export const EVEN: Unevenness = { stage: "even" };
+
+export interface Reading {
+  readonly kind: UnevenKind;
+  /** By slot. */
+  readonly figures: Float64Array;
+  readonly nowMs: number;
+}
+
+export function advanceUnevenness(before: Unevenness, { kind, figures, nowMs }: Reading): Unevenness {
+  const { start, end } = UNEVEN_LIMITS[kind];
+  const total = figures.reduce((sum, figure) => sum + figure, 0);
+  const exceeds = (slot: number, { ratio, least }: Limits): boolean => {
+    const figure = figures[slot] ?? 0;
+    return figures.length > 1 && figure >= least && figure * (figures.length - 1) >= ratio * (total - figure);
+  };
+  if (before.stage === "raised") {
+    if (exceeds(before.slot, end)) return { stage: "raised", slot: before.slot };
+    const calmSinceMs = before.calmSinceMs ?? nowMs;
+    return nowMs - calmSinceMs < CLEAR_AFTER_MS ? { ...before, calmSinceMs } : EVEN;
+  }
+  if (before.stage === "suspected" && exceeds(before.slot, start))
+    return nowMs - before.sinceMs < RAISE_AFTER_MS ? before : { stage: "raised", slot: before.slot };
+  const slot = figures.indexOf(Math.max(...figures));
+  if (before.stage === "inherited") return exceeds(slot, end) ? { stage: "raised", slot } : EVEN;
+  return exceeds(slot, start) ? { stage: "suspected", slot, sinceMs: nowMs } : EVEN;
+}
+
+/** What is wrong and what to do, without a key. */
+export function describeUneven(kind: UnevenKind, table: string, slot: number): string {
+  const range = `the range in slot ${slot} of table ${table}`;
+  const restore = "restore the table into a new one with those (docs/operations/ranges.md)";
+  if (kind === "RangeTooLarge")
+    return `${range} is far larger than the others: \`pika ranges ${table}\` proposes even split keys; ${restore}`;
+  const look = `\`pika status --table ${table}\` shows the hottest keys`;
+  return `${range} gets far more commands than the others: ${look}; if many keys share the load, choose split keys inside that range, and ${restore}`;
+}

@@ -1,0 +1,139 @@
+/**
+ * The warnings about ranges that are far larger or hotter than the others, from the figures in the nodes' heartbeats.
+ * A new leading manager finds the open warnings in the time line, so it repeats none that is still listed there.
+ */
+
+import type { TableId } from "../../../node/meta/ids.ts";
+import type { ClusterEvent, EventKind } from "../../../node/meta/insight-api.ts";
+import { UNEVEN_KINDS, type UnevenKind, type UnevenRange } from "../../../node/meta/ranges-api.ts";
+import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
+import type { FailoverView } from "../core/failover.ts";
+import type { SlotLoads } from "../core/move-layout.ts";
+import { isLed } from "../core/status.ts";
+import type { EventStep } from "./core/event-log.ts";
+import { advanceUnevenness, describeUneven, EVEN, type Unevenness } from "./core/uneven-range.ts";
+import type { Timeline } from "./timeline.ts";
+
+/** Nodes measure their slots this often. */
+const WATCH_MS = 5000;
+/** More changes of one kind at once become one event, so that 1,000 tables do not displace the time line. */
+const MAX_SINGLE_EVENTS = 3;
+
+const KINDS: Readonly<Record<UnevenKind, { figure: keyof SlotLoads; end: EventKind; adjective: string }>> = {
+  RangeTooLarge: { figure: "bytes", end: "RangeSizeEven", adjective: "larger" },
+  RangeTooHot: { figure: "opsPerSecond", end: "RangeLoadEven", adjective: "hotter" },
+};
+
+/** A warning that has begun or ended. */
+interface Change {
+  readonly kind: UnevenKind;
+  readonly isRaised: boolean;
+  readonly table: string;
+  readonly slot: number;
+}
+
+/** The figures of a table's slots. Undefined while they are not known. */
+export type LoadsOf = (table: TableId) => SlotLoads | undefined;
+
+export class RangeWatch {
+  readonly #timeline: Timeline;
+  readonly #loadsOf: LoadsOf;
+  readonly #tables = new Map<TableId, Record<UnevenKind, Unevenness>>();
+  /** What earlier managers have noted about ranges, the newest first. */
+  #inherited: readonly ClusterEvent[] | undefined;
+  #watchedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(timeline: Timeline, loadsOf: LoadsOf) {
+    this.#timeline = timeline;
+    this.#loadsOf = loadsOf;
+  }
+
+  /** The table's open warnings. */
+  of({ table }: TableRecord): UnevenRange[] {
+    return UNEVEN_KINDS.flatMap((kind) => {
+      const known = this.#tables.get(table.id)?.[kind];
+      if (known?.stage !== "raised") return [];
+      return [{ kind, slot: known.slot, message: describeUneven(kind, table.name, known.slot) }];
+    });
+  }
+
+  watch(state: ClusterState, view: FailoverView): void {
+    this.#inherited ??= this.#timeline.list()?.filter(({ kind }) => kind.startsWith("Range"));
+    const inherited = this.#inherited;
+    if (inherited === undefined || view.nowMs - this.#watchedMs < WATCH_MS) return;
+    for (const id of this.#tables.keys()) if (!state.tables.has(id)) this.#tables.delete(id);
+    const changes: Change[] = [];
+    for (const [id, record] of state.tables) {
+      if (record.table.firstKeys === undefined) continue;
+      const known = this.#tables.get(id) ?? {
+        RangeTooLarge: recall(inherited, record, "RangeTooLarge"),
+        RangeTooHot: recall(inherited, record, "RangeTooHot"),
+      };
+      this.#tables.set(id, known);
+      const loads = this.#loadsOf(id);
+      // Until the first figures come, each plan looks for them.
+      if (loads !== undefined) this.#watchedMs = view.nowMs;
+      // A restore fills one range after the other, and a range without a leader makes the others look hot.
+      const isComparable = !record.table.isRestoring && state.assignments.get(id)?.every((slot) => isLed(slot, view));
+      changes.push(...advance(known, { table: record.table.name, loads: isComparable ? loads : undefined, view }));
+    }
+    for (const alike of Map.groupBy(changes, ({ kind, isRaised }) => `${kind} ${isRaised}`).values())
+      for (const step of describeChanges(alike)) this.#timeline.note(step);
+  }
+}
+
+/** Updates `known`. Without `loads`, a warning stays and a suspicion ends. */
+function advance(
+  known: Record<UnevenKind, Unevenness>,
+  {
+    table,
+    loads,
+    view,
+  }: { readonly table: string; readonly loads: SlotLoads | undefined; readonly view: FailoverView },
+): Change[] {
+  return UNEVEN_KINDS.flatMap((kind): Change[] => {
+    const before = known[kind];
+    const unjudged = before.stage === "suspected" ? EVEN : before;
+    const figures = loads?.[KINDS[kind].figure];
+    const after = figures ? advanceUnevenness(before, { kind, figures, nowMs: view.nowMs }) : unjudged;
+    known[kind] = after;
+    if (before.stage === "suspected" && after.stage === "raised")
+      return [{ kind, isRaised: true, table, slot: after.slot }];
+    return before.stage === "raised" && after.stage === "even"
+      ? [{ kind, isRaised: false, table, slot: before.slot }]
+      : [];
+  });
+}
+
+/** @param alike changes of one kind and direction. */
+function describeChanges(alike: readonly Change[]): EventStep[] {
+  const steps = alike.map(({ kind, isRaised, table, slot }): EventStep => {
+    if (isRaised) return { kind, severity: "warning", tables: [table], slot, text: describeUneven(kind, table, slot) };
+    const text = `the range in slot ${slot} of table ${table} is no longer far ${KINDS[kind].adjective} than the others`;
+    return { kind: KINDS[kind].end, tables: [table], slot, text };
+  });
+  if (steps.length <= MAX_SINGLE_EVENTS) return steps;
+  const { kind, isRaised } = alike[0] as Change;
+  const what = `a range that is far ${KINDS[kind].adjective} than the others`;
+  const text = isRaised
+    ? `${alike.length} tables have ${what}: \`pika status\` names the slots`
+    : `${alike.length} tables no longer have ${what}`;
+  return [{ ...(steps[0] as EventStep), slot: undefined, tables: alike.map(({ table }) => table), text }];
+}
+
+/** What the events say about a table. One that does not name all of its tables may be about any. */
+function recall(events: readonly ClusterEvent[], { table, createdMs }: TableRecord, kind: UnevenKind): Unevenness {
+  let mayHaveEnded = false;
+  for (const event of events) {
+    // Older events are about another table of this name.
+    if (event.atMs < createdMs) break;
+    const isNamed = event.tables.includes(table.name);
+    if (!isNamed && event.tableCount === event.tables.length) continue;
+    if (event.kind === kind)
+      return event.slot === undefined || mayHaveEnded ? { stage: "inherited" } : { stage: "raised", slot: event.slot };
+    if (event.kind !== KINDS[kind].end) continue;
+    if (isNamed) break;
+    mayHaveEnded = true;
+  }
+  return EVEN;
+}
