@@ -2,6 +2,7 @@
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { DEFAULT_RANGES, MAX_RANGES, MEASURES, type Measure, MIN_RANGES } from "../../node/meta/ranges-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import { runAcceptLoss } from "./accept-loss.ts";
 import type { StepDeps } from "./at-epoch.ts";
@@ -37,7 +38,7 @@ export function addClusterVerbs(program: Command, finder: ClusterFinder, deps: C
     return { command, connect };
   };
   const verbs = [addFailover, addHandOver, addRebalance, addMove, addCancel, addDrain, addRetire, addAcceptLoss];
-  for (const addVerb of [...verbs, addVerify]) addVerb(add, deps);
+  for (const addVerb of [...verbs, addVerify, addRanges]) addVerb(add, deps);
   for (const command of commands) finder.addOptions(command, "managers");
 }
 
@@ -201,5 +202,24 @@ function addVerify(add: AddVerb, deps: ClusterVerbDeps): void {
       const { runVerify } = await import("./verify/verify.ts");
       const options = { table, slot: flags.slot, isJson: flags.output === "json" };
       if (!(await runVerify(await connect(), options, deps))) deps.setExitCode(1);
+    });
+}
+
+function parseRangeCount(text: string): number {
+  if (/^\d+$/.test(text) && Number(text) >= MIN_RANGES && Number(text) <= MAX_RANGES) return Number(text);
+  throw new InvalidArgumentError(`a number from ${MIN_RANGES} to ${MAX_RANGES} is allowed.`);
+}
+
+function addRanges(add: AddVerb, deps: ClusterVerbDeps): void {
+  const { command, connect } = add("ranges", "list a table's ranges, and propose even split keys from its data");
+  const countHelp = `how many ranges to propose (default: as many as the table has, or ${DEFAULT_RANGES} for a hash table)`;
+  command
+    .argument("<table>")
+    .option("--count <number>", countHelp, parseRangeCount)
+    .addOption(new Option("--by <measure>", "what the proposal evens out").choices(MEASURES).default("bytes"))
+    .addOption(outputFormat("output format; yaml prints only the proposal").choices(["text", "json", "yaml"]))
+    .action(async (table: string, flags: { count?: number; by: Measure; output: "text" | "json" | "yaml" }) => {
+      const { runRanges } = await import("./ranges/run-ranges.ts");
+      await runRanges(await connect(), { table, count: flags.count, by: flags.by, format: flags.output }, deps);
     });
 }

@@ -10,7 +10,7 @@ export const REDACTED = "[redacted]";
 type Fields = Readonly<Record<string, unknown>>;
 
 /** The names of fields that hold a secret, or keys of a table. References, such as `passwordSecretRef`, do not end like this. */
-const SECRET_FIELD = /(password|passwd|requirepass|token|secret|secretIds|hash(es)?|splitKeys)$/i;
+const SECRET_FIELD = /(password|passwd|requirepass|token|secret|secretIds|hash(es)?|(split|first)Keys)$/i;
 /** Annotations that Kubernetes and the operator write. `last-applied-configuration` is a copy of the manifest. */
 const KNOWN_ANNOTATION =
   /^(pika\.io|([a-z.]+\.)?kubernetes\.io)\/(?!last-applied-configuration|description|change-cause)/;
@@ -25,6 +25,8 @@ const IN_TEXT: readonly (readonly [RegExp, string])[] = [
   [/([?&][\w-]*(?:token|signature|credential|key|secret|password)=)[^\s&"]*/gi, `$1${REDACTED}`],
   [new RegExp(String.raw`\b(key|field|member|group|consumer|library) ${QUOTED}`, "g"), `$1 ${REDACTED}`],
   [/(with args beginning with).*/g, `$1 ${REDACTED}`],
+  // A refusal of split keys quotes them after the field's name.
+  [/((?:split|first)Keys\b[^"'\n]*)["'][^\n]*/g, `$1${REDACTED}`],
   // A container's last log lines are quoted in its status and in conditions.
   [new RegExp(`("(?:${CLIENT_FIELDS.join("|")}|message|stack)":)${QUOTED}`, "g"), `$1"${REDACTED}"`],
 ];

@@ -1,0 +1,103 @@
+/** `pika ranges`: a table's ranges, and split keys that would divide it evenly. It changes nothing. */
+
+import { delay } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { escapeBytes } from "../../../node/base/escape-bytes.ts";
+import { formatBytes } from "../../../node/base/format-bytes.ts";
+import type { ProposalQuery, ProposalReply, ShownRange } from "../../../node/meta/ranges-api.ts";
+import type { ManagerClient } from "../../manager/api/client.ts";
+import type { StepDeps } from "../at-epoch.ts";
+import { describeMissing, quoteKey } from "../insight-text.ts";
+import { formatCount, type Output } from "../output.ts";
+import { formatSplitKeys, formatVisibleJson } from "./split-keys-text.ts";
+
+/** A manager does not wait long for a node's sample, but keeps one that comes late for the next call. */
+const RETRIES = { count: 2, pauseMs: 1000 };
+
+export type RangesSource = Pick<ManagerClient, "table" | "tableRanges" | "proposeSplitKeys">;
+
+export interface RangesOptions extends ProposalQuery {
+  readonly table: string;
+  readonly format: "text" | "json" | "yaml";
+}
+
+/** @throws the client's OperatingError, or `NoProposal` if only YAML is wanted and there are no split keys. */
+export async function runRanges(source: RangesSource, options: RangesOptions, deps: StepDeps): Promise<void> {
+  const { output } = deps;
+  const table = await source.table(options.table);
+  const proposal = await askProposal(source, options, deps);
+  const { ranges, missing } = await source.tableRanges(table.name);
+  const notes = [
+    ...proposal.notes.map((note) => `note: ${note}`),
+    ...describeMissing([...missing, ...proposal.missing]),
+  ];
+  if (options.format === "yaml") {
+    if (proposal.splitKeys.length === 0)
+      throw new OperatingError("NoProposal", [`there are no split keys for table ${table.name}`, ...notes].join("\n"));
+    for (const note of notes) output.line(`# ${note}`);
+    return output.line(formatSplitKeys(proposal.splitKeys).trimEnd());
+  }
+  const { name, keys, bytes, unevenRanges = [] } = table;
+  const distribution = ranges.length > 0 ? "Range" : "Hash";
+  if (options.format === "json")
+    return output.line(formatVisibleJson({ table: name, distribution, ranges, unevenRanges, proposal, missing }));
+  const layout = ranges.length > 0 ? formatCount(ranges.length, "range") : "hash distribution, so no ranges";
+  output.line(`table ${name}: ${layout}, ${formatCount(keys, "key")}, ${formatBytes(bytes)}`);
+  printRanges(ranges, output);
+  const findings = [...unevenRanges.map(({ message }) => `warning: ${message}`), ...notes];
+  printProposal(proposal, output);
+  if (findings.length > 0) output.line();
+  for (const line of findings) output.line(line);
+  if (proposal.splitKeys.length === 0) return;
+  output.line();
+  output.line("# A table keeps its ranges. Restore it into a new PikaTable with this (docs/operations/ranges.md):");
+  output.line(formatSplitKeys(proposal.splitKeys).trimEnd());
+}
+
+async function askProposal(source: RangesSource, options: RangesOptions, deps: StepDeps): Promise<ProposalReply> {
+  for (let retryCount = 0; ; retryCount++) {
+    const proposal = await source.proposeSplitKeys(options.table, { count: options.count, by: options.by });
+    if (retryCount === RETRIES.count || !proposal.missing.some(({ reason }) => reason === "silent")) return proposal;
+    await delay(deps.clock, RETRIES.pauseMs, deps.signal);
+  }
+}
+
+function printRanges(ranges: readonly ShownRange[], output: Output): void {
+  if (ranges.length === 0) return;
+  output.line();
+  output.table(
+    ["SLOT", "LEADER", "KEYS", "SIZE", "OPS/S", "FROM", "BELOW"],
+    ranges.map(({ slot, leader, keys, bytes, opsPerSecond, firstKey, endKey }) => [
+      `${slot}`,
+      leader ?? "-",
+      `${keys ?? "-"}`,
+      formatBytes(bytes),
+      `${opsPerSecond}`,
+      ...formatBounds(firstKey, endKey),
+    ]),
+  );
+}
+
+function printProposal({ splitKeys, shares, by, sampledKeys, totalKeys }: ProposalReply, output: Output): void {
+  output.line();
+  if (splitKeys.length === 0) {
+    output.line("proposal: none");
+    return;
+  }
+  const basis = sampledKeys < totalKeys ? `a sample of ${sampledKeys} of ${totalKeys} keys` : `all ${totalKeys} keys`;
+  output.line(`proposal: ${shares.length} ranges with even ${by}, from ${basis}`);
+  const bounds = ["", ...splitKeys.map((key) => escapeBytes(Buffer.from(key)))];
+  const percent = (share: number): string => `${(100 * share).toFixed(shares.length > 100 ? 2 : 1)}%`;
+  output.table(
+    ["KEYS", "SIZE", "FROM", "BELOW"],
+    shares.map(({ keys, bytes }, index) => [
+      percent(keys),
+      percent(bytes),
+      ...formatBounds(bounds[index] as string, bounds[index + 1] ?? null),
+    ]),
+  );
+}
+
+function formatBounds(firstKey: string, endKey: string | null): string[] {
+  return [firstKey === "" ? "(start)" : quoteKey(firstKey), endKey === null ? "(end)" : quoteKey(endKey)];
+}
