@@ -10,6 +10,7 @@
  *   POST /api/actions/preview  Action → Preview                 changes nothing
  *   POST /api/actions/confirm  Confirmation → Outcome
  *   POST /api/manifest         ManifestChange → Manifest        changes nothing
+ *   POST /api/split-keys       SplitRequest → SplitProposal     changes nothing
  *
  * The link is `http://127.0.0.1:PORT/#token=TOKEN`. Every later request has `Authorization: Bearer SESSION`, and
  * every POST has `Content-Type: application/json`. A reply that is not 200 is a Refusal.
@@ -256,6 +257,55 @@ export interface LargeKeyView extends KeyView {
   readonly bytes: number;
 }
 
+export interface RangeView {
+  readonly slot: number;
+  /** "" for the first range. */
+  readonly firstKey: string;
+  /** The first key of the next range; null for the last. */
+  readonly endKey: string | null;
+  readonly leader: string | null;
+  readonly keys: number | null;
+  readonly bytes: number;
+  readonly opsPerSecond: number;
+  /** The managers warn that it is far larger, or hotter, than the others. */
+  readonly isTooLarge: boolean;
+  readonly isTooHot: boolean;
+}
+
+export interface IndexView {
+  readonly state: "ready" | "building" | "unknown";
+  readonly percent: number;
+  readonly readyReplicas: number;
+  readonly replicas: number;
+  /** Nodes that have replicas and report nothing about their indexes. */
+  readonly silentNodes: readonly string[];
+}
+
+export interface RangesView {
+  readonly distribution: "Hash" | "Range";
+  /** In the order of their keys; empty for a hash table. */
+  readonly ranges: readonly RangeView[] | null;
+  /** null for a table without ordered keys. */
+  readonly index: IndexView | null;
+}
+
+/** `count` ranges, even in bytes or in keys. */
+export interface SplitRequest {
+  readonly table: string;
+  readonly count: number;
+  readonly by: "bytes" | "keys";
+}
+
+export interface SplitProposal {
+  /** The shares are estimates, from 0 to 1. Empty if the data allow no split key; `notes` then says why. */
+  readonly ranges: readonly { readonly firstKey: string; readonly keyShare: number; readonly byteShare: number }[];
+  /** A part of a PikaTable; null without ranges. */
+  readonly yaml: string | null;
+  readonly sampledKeys: number;
+  readonly totalKeys: number;
+  readonly notes: readonly string[];
+}
+
 export interface TableView extends Frame {
   readonly table: TableRow;
   readonly health: Health;
@@ -263,6 +313,7 @@ export interface TableView extends Frame {
   readonly nodes: readonly NodeView[];
   /** null while the table is not placed, or the managers have not given its slots. */
   readonly slots: SlotMap | null;
+  readonly ranges: RangesView;
   readonly moves: MovesView | null;
   readonly quota: QuotaView | null;
   /** null if the table is not archived. */

@@ -15,6 +15,7 @@ import { Loaded, Skeleton } from "./parts/loaded.tsx";
 import { route } from "./state/location.ts";
 import { frame } from "./state/polling.ts";
 import { access } from "./state/server.ts";
+import { ProposalDialog } from "./table/proposal-dialog.tsx";
 import { TablePage } from "./table/table.tsx";
 import { ConnectionBanner, TopBar } from "./top-bar.tsx";
 
@@ -23,6 +24,15 @@ const CLOSED = {
   noSession: ["Open the console from its link", "This browser has no session, or the console was started again since."],
   noServer: ["The console does not answer", "Its process has ended, or it is too busy to reply."],
 } as const;
+
+function AskedDialog({ subject }: { subject: NonNullable<typeof asked.value> }) {
+  if ("action" in subject) return <ActionDialog action={subject.action} />;
+  return "change" in subject ? (
+    <ManifestDialog change={subject.change} />
+  ) : (
+    <ProposalDialog request={subject.request} />
+  );
+}
 
 export function App() {
   const main = useRef<HTMLElement>(null);
@@ -64,9 +74,7 @@ export function App() {
       <footer class="page-foot muted">
         Pika console {frame.value?.cluster.consoleVersion} · <a href="/licenses.txt">Licenses</a>
       </footer>
-      {state === "granted" &&
-        subject &&
-        ("action" in subject ? <ActionDialog action={subject.action} /> : <ManifestDialog change={subject.change} />)}
+      {state === "granted" && subject && <AskedDialog subject={subject} />}
     </>
   );
 }

@@ -4,14 +4,16 @@ import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import type { EventsReply, KeysReply, LiveReply, SlotsReply, SlowCommandsReply } from "../../node/meta/insight-api.ts";
 import type { TableReply } from "../../node/meta/manager-api.ts";
+import type { RangesReply } from "../../node/meta/ranges-api.ts";
 import type { Topology } from "../../node/meta/topology.ts";
 import { isAtRest } from "../../operator/cli/move-wait.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
-import type { ClusterInfo, EventsView, Frame, Overview, TableView } from "../api/views.ts";
+import type { ClusterInfo, EventsView, Frame, Overview, SplitProposal, SplitRequest, TableView } from "../api/views.ts";
 import { describeEvents, describeIncidents } from "./core/event-views.ts";
 import { HistoryBook } from "./core/history.ts";
 import { describeOutage, explainGaps, type Gap } from "./core/limitations.ts";
 import { viewOverview, viewTable } from "./core/page-views.ts";
+import { viewProposal } from "./core/range-views.ts";
 import type { ClusterReplies, Snapshot, Target } from "./core/snapshot.ts";
 import { presentValueOf, type Reading, SharedRead } from "./shared-read.ts";
 
@@ -24,6 +26,7 @@ const MAX_WATCHED_TABLES = 16;
 
 interface TableReads {
   readonly slots: SharedRead<SlotsReply>;
+  readonly ranges: SharedRead<RangesReply>;
   readonly keys: SharedRead<KeysReply>;
   readonly slowCommands: SharedRead<SlowCommandsReply>;
 }
@@ -71,8 +74,10 @@ export class ClusterViews {
     if (snapshot === undefined) throw new OperatingError("ManagerUnavailable", frame().outage?.reason ?? "");
     const table = findTable(snapshot, name);
     const topology = isTooOld(slots) ? (await this.#topology.read()).last?.value : undefined;
+    const ranges = table.spec.splitKeys && (await reads.ranges.read());
     const gaps = [
       gapOf("the figures of slots", slots),
+      ...(ranges ? [gapOf("the figures of ranges", ranges)] : []),
       gapOf("hot and large keys", keys),
       gapOf("slow commands", slow),
     ];
@@ -81,9 +86,14 @@ export class ClusterViews {
     const details = { table, topology, slots: latest(slots), keys: latest(keys), slowCommands: latest(slow) };
     return viewTable(
       snapshot,
-      { ...details, frame: shown, history: this.#history.read(table.id) },
+      { ...details, ranges: ranges && latest(ranges), frame: shown, history: this.#history.read(table.id) },
       this.#options.target,
     );
+  }
+
+  /** @throws the managers' OperatingError. */
+  async proposeSplitKeys({ table, count, by }: SplitRequest): Promise<SplitProposal> {
+    return viewProposal(await this.#managers.proposeSplitKeys(table, { count, by }));
   }
 
   async events(): Promise<EventsView> {
@@ -121,6 +131,7 @@ export class ClusterViews {
   #readsOf(name: string): TableReads {
     const reads = this.#tables.get(name) ?? {
       slots: new SharedRead(() => this.#managers.tableSlots(name), STATE_MS, this.#clock),
+      ranges: new SharedRead(() => this.#managers.tableRanges(name), STATE_MS, this.#clock),
       keys: new SharedRead(() => this.#managers.tableKeys(name), SAMPLES_MS, this.#clock),
       slowCommands: new SharedRead(() => this.#managers.slowCommands(name), SAMPLES_MS, this.#clock),
     };
@@ -160,7 +171,7 @@ function isTooOld({ failure }: Reading<unknown>): boolean {
 
 function gapOf(
   what: string,
-  reading: Reading<LiveReply | SlotsReply | KeysReply | SlowCommandsReply | EventsReply>,
+  reading: Reading<LiveReply | SlotsReply | RangesReply | KeysReply | SlowCommandsReply | EventsReply>,
 ): Gap {
   const value = presentValueOf(reading);
   return { what, failure: reading.failure, missing: value && "missing" in value ? value.missing : [] };

@@ -17,7 +17,13 @@ import type { Refusal, SessionReply } from "../api/views.ts";
 import type { Actions } from "./actions.ts";
 import type { ClusterViews } from "./cluster-views.ts";
 import { findForeignSign } from "./core/request-guard.ts";
-import { actionSchema, confirmationSchema, manifestChangeSchema, sessionRequestSchema } from "./core/requests.ts";
+import {
+  actionSchema,
+  confirmationSchema,
+  manifestChangeSchema,
+  sessionRequestSchema,
+  splitRequestSchema,
+} from "./core/requests.ts";
 import type { Target } from "./core/snapshot.ts";
 import { adaptCommands } from "./core/wording.ts";
 
@@ -117,6 +123,9 @@ export function createApp(deps: AppDeps): Hono {
   });
   app.post("/api/manifest", async (context) =>
     context.json(await actions.writeManifest(await readBody(context, manifestChangeSchema))),
+  );
+  app.post("/api/split-keys", async (context) =>
+    context.json(await views.proposeSplitKeys(await readBody(context, splitRequestSchema))),
   );
   app.all("*", (context) => {
     const { method, path } = context.req;

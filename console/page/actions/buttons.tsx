@@ -1,10 +1,12 @@
 /** The buttons that open a dialog. None of them changes anything by itself. */
 
 import { signal } from "@preact/signals";
-import type { Action, ManifestChange } from "../../api/views.ts";
+import type { Action, ManifestChange, SplitRequest } from "../../api/views.ts";
 
 /** What the open dialog is about. */
-export const asked = signal<{ readonly action: Action } | { readonly change: ManifestChange } | null>(null);
+export const asked = signal<
+  { readonly action: Action } | { readonly change: ManifestChange } | { readonly request: SplitRequest } | null
+>(null);
 
 export const ACTION_LABELS: Readonly<Record<Action["kind"], string>> = {
   handOver: "Hand over",
@@ -46,4 +48,8 @@ export function ActionButton({ action, isSmall = false }: { action: Action; isSm
 
 export function ManifestButton({ change, isSmall = false }: { change: ManifestChange; isSmall?: boolean }) {
   return <DialogButton label={CHANGE_LABELS[change.kind]} isSmall={isSmall} subject={{ change }} />;
+}
+
+export function ProposalButton({ request }: { request: SplitRequest }) {
+  return <DialogButton label="Propose split keys" isSmall subject={{ request }} />;
 }

@@ -49,6 +49,15 @@ export function Prose({ text }: { text: string }) {
   );
 }
 
+/** What a user wrote. Long text is cut after two lines. Its title and a selection have all of it. */
+export function Verbatim({ text }: { text: string }) {
+  return (
+    <code class="verbatim" title={text}>
+      {text}
+    </code>
+  );
+}
+
 export function Empty({ title, children }: Partial<Parent> & { title: string }) {
   return (
     <div class="empty">

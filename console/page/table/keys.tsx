@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 import type { HotKeyView, KeyView, LargeKeyView, SlowCommandView } from "../../api/views.ts";
 import { formatArguments, formatBytes, formatLatency, formatMoment, formatRate } from "../core/format.ts";
-import { Card, Empty, Share } from "../parts/elements.tsx";
+import { Card, Empty, Share, Verbatim } from "../parts/elements.tsx";
 import { usePages } from "../parts/pages.tsx";
 import { openSlot } from "./slot-map.tsx";
 
@@ -44,15 +44,6 @@ function Listing<T>(props: {
       )}
       {pager}
     </Card>
-  );
-}
-
-/** Long text is cut after two lines. Its title and a selection have all of it. */
-function Verbatim({ text }: { text: string }) {
-  return (
-    <code class="verbatim" title={text}>
-      {text}
-    </code>
   );
 }
 

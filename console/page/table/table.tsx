@@ -11,6 +11,7 @@ import { Badge, Bar, Card, Empty, Fact } from "../parts/elements.tsx";
 import { HealthPanel } from "../parts/health.tsx";
 import { Moves } from "../parts/moves.tsx";
 import { HotKeys, LargeKeys, SlowCommands } from "./keys.tsx";
+import { Ranges } from "./ranges.tsx";
 import { openSlot, SlotMapCard } from "./slot-map.tsx";
 
 export function TablePage({ view }: { view: TableView }) {
@@ -40,6 +41,7 @@ export function TablePage({ view }: { view: TableView }) {
           </Empty>
         </Card>
       )}
+      <Ranges table={table.name} slots={table.slots} view={view.ranges} />
       <Moves moves={view.moves} />
       <div class="columns three">
         <Replication table={table} map={view.slots} />

@@ -34,11 +34,16 @@ export function explainGaps(gaps: readonly Gap[]): string[] {
     ...[...Map.groupBy(failed, ({ why }) => why)].map(
       ([why, group]) => `Not shown: ${group.map(({ what }) => what).join("; ")}. ${why}`,
     ),
-    ...[...Map.groupBy(missing, ({ reason }) => reason)].map(([reason, group]) => {
-      const names = joinNames([...new Set(group.map(({ node }) => node))]);
-      return `Traffic, keys and slow commands leave out ${names} (${MISSING_REASONS[reason]}).`;
-    }),
+    ...explainMissing("Traffic, keys and slow commands leave out", missing),
   ];
+}
+
+/** One sentence for each reason. @param opening the words before the nodes' names. */
+export function explainMissing(opening: string, missing: readonly MissingNode[]): string[] {
+  return [...Map.groupBy(missing, ({ reason }) => reason)].map(([reason, group]) => {
+    const names = joinNames([...new Set(group.map(({ node }) => node))]);
+    return `${opening} ${names} (${MISSING_REASONS[reason]}).`;
+  });
 }
 
 export function describeOutage(failure: Failure, lastAnswerMs: number | undefined, target: Target): Outage {

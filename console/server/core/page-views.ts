@@ -10,11 +10,13 @@ import {
   type SlowCommandsReply,
 } from "../../../node/meta/insight-api.ts";
 import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { RangesReply } from "../../../node/meta/ranges-api.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
 import type { Frame, Health, History, KeyView, Overview, SlowCommandView, TableView } from "../../api/views.ts";
 import { listNodeViews } from "./node-views.ts";
 import { diagnoseCluster, diagnoseTable } from "./problems.ts";
 import { viewClusterBackup, viewMoves, viewTableBackup } from "./progress-views.ts";
+import { viewRanges } from "./range-views.ts";
 import { mapSlots, mapTopology } from "./slot-map.ts";
 import type { Snapshot, Target } from "./snapshot.ts";
 import { describeQuota, describeTableRow, indexRates } from "./table-rows.ts";
@@ -30,6 +32,7 @@ interface TableDetails extends Surroundings {
   readonly slots: SlotsReply | undefined;
   /** In place of `slots`, from managers before 0.3.0. */
   readonly topology: Topology | undefined;
+  readonly ranges: RangesReply | undefined;
   readonly keys: KeysReply | undefined;
   readonly slowCommands: SlowCommandsReply | undefined;
 }
@@ -83,6 +86,7 @@ export function viewTable(snapshot: Snapshot, details: TableDetails, target: Tar
     },
     nodes,
     slots: map,
+    ranges: viewRanges(table, details.ranges),
     moves: viewMoves(
       snapshot.status.moves,
       moves.filter((move) => distinct.get(`${move.slot} ${move.from}`) === move),

@@ -2,8 +2,9 @@
 
 import { z } from "zod";
 import { backupNameSchema } from "../../../node/meta/backup-api.ts";
+import { MAX_RANGES, MEASURES, MIN_RANGES } from "../../../node/meta/ranges-api.ts";
 import { MAX_TABLES, nodeNameSchema, tableNameSchema } from "../../../node/meta/schemas.ts";
-import type { Action, Confirmation, ManifestChange, SessionRequest } from "../../api/views.ts";
+import type { Action, Confirmation, ManifestChange, SessionRequest, SplitRequest } from "../../api/views.ts";
 
 const secretSchema = z.string().max(128);
 
@@ -20,6 +21,14 @@ export const actionSchema: z.ZodType<Action> = z.discriminatedUnion("kind", [
     tables: z.array(tableNameSchema).min(1).max(MAX_TABLES).optional(),
   }),
 ]);
+
+const RANGE_COUNT_FAULT = `must be a number from ${MIN_RANGES} to ${MAX_RANGES}`;
+
+export const splitRequestSchema: z.ZodType<SplitRequest> = z.strictObject({
+  table: tableNameSchema,
+  count: z.int(RANGE_COUNT_FAULT).min(MIN_RANGES, RANGE_COUNT_FAULT).max(MAX_RANGES, RANGE_COUNT_FAULT),
+  by: z.enum(MEASURES),
+});
 
 /** The resources' own schemas check the values (manifests.ts). */
 export const manifestChangeSchema: z.ZodType<ManifestChange> = z.discriminatedUnion("kind", [

@@ -20,10 +20,18 @@ interface Fault {
   readonly nodes?: readonly string[];
 }
 
+const UNEVEN_NAMES = new Map([
+  ["RangeTooLarge", "a range that is too large"],
+  ["RangeTooHot", "a range that is too hot"],
+]);
+
 export function findTableProblems(snapshot: Snapshot): Finding[] {
   const down = snapshot.nodes.filter((node) => isDown(conditionOf(node, snapshot))).map(({ name }) => name);
   const faults = snapshot.tables.flatMap((table) =>
-    [...findSlotFaults(table, down), ...findLimits(table, snapshot)].map((fault) => ({ ...fault, table: table.name })),
+    [...findSlotFaults(table, down), ...findLimits(table, snapshot), ...findUnevenRanges(table)].map((fault) => ({
+      ...fault,
+      table: table.name,
+    })),
   );
   const groups = Map.groupBy(faults, ({ verb, remedy }) => `${verb[0]} ${remedy}`);
   return [...groups.values()].flatMap((group) => {
@@ -72,6 +80,13 @@ function findWorstFault({ slots }: TableReply, down: readonly string[]): Fault |
   const remedy = `They are served, but another failure could stop them. ${catchUp}`;
   const verb = ["is under-replicated", "are under-replicated"] as const;
   return { severity: "warning", slots: underReplicated, verb, remedy, nodes: down };
+}
+
+function findUnevenRanges({ unevenRanges = [] }: TableReply): Fault[] {
+  return unevenRanges.map(({ kind, message }) => {
+    const what = UNEVEN_NAMES.get(kind) ?? "an uneven range";
+    return { severity: "warning", verb: [`has ${what}`, `have ${what}`], remedy: toSentence(message) };
+  });
 }
 
 function findLimits(table: TableReply, { nodes }: Snapshot): Fault[] {

@@ -5,7 +5,7 @@ import type { Target } from "./snapshot.ts";
 const MAX_LISTED = 3;
 /** The verbs that both programs have, and that take the flags which select a cluster. */
 const CLUSTER_COMMAND =
-  /`pika ((?:status|failover|handover|rebalance|move|cancel|drain|retire|accept-loss|verify|backup|logs)\b[^`]*)`/g;
+  /`pika ((?:status|failover|handover|rebalance|move|cancel|drain|retire|accept-loss|verify|ranges|backup|logs)\b[^`]*)`/g;
 
 /** `a`, `a and b`, `a, b, c and 2 more`. */
 export function joinNames(names: readonly string[]): string {

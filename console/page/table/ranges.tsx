@@ -1,0 +1,118 @@
+/** A table's ranges and the state of its ordered index. Bounds are users' keys, and are only ever text nodes. */
+
+import type { IndexView, RangesView, RangeView } from "../../api/views.ts";
+import { ProposalButton } from "../actions/buttons.tsx";
+import { countOf, formatBytes, formatCount, formatRate, formatShare } from "../core/format.ts";
+import { Badge, Bar, Card, Empty, Verbatim } from "../parts/elements.tsx";
+import { usePages } from "../parts/pages.tsx";
+import { openSlot } from "./slot-map.tsx";
+
+const PAGE_SIZE = 16;
+const DEFAULT_COUNT = 16;
+const INDEX_BADGES = {
+  ready: { level: "ok", text: "Ordered index ready" },
+  building: { level: "info", text: "Building the ordered index" },
+  unknown: { level: "unknown", text: "Ordered index not known yet" },
+} as const;
+
+export function Ranges({ table, slots, view }: { table: string; slots: number; view: RangesView }) {
+  const { distribution, ranges, index } = view;
+  const isHash = distribution === "Hash";
+  const layout = isHash ? "None: this table spreads its keys by hash" : `${countOf(slots, "range")} in key order`;
+  const tools = (
+    <>
+      {index ? <Badge {...INDEX_BADGES[index.state]} /> : <span class="chip">no ordered index</span>}
+      <ProposalButton request={{ table, count: isHash ? DEFAULT_COUNT : slots, by: "bytes" }} />
+    </>
+  );
+  return (
+    <Card title="Ranges" note={layout} tools={tools}>
+      {index?.state === "building" && <IndexProgress index={index} />}
+      {ranges === null && <Empty title="Not available">A note at the end of this page says why.</Empty>}
+      {ranges !== null && ranges.length > 0 && <RangeList ranges={ranges} />}
+    </Card>
+  );
+}
+
+function IndexProgress({ index }: { index: IndexView }) {
+  const silence = index.silentNodes.length > 0 ? `, no report from ${index.silentNodes.join(", ")}` : "";
+  return (
+    <div class="total-progress index-progress">
+      <span class="muted">
+        {index.readyReplicas} of {countOf(index.replicas, "replica")} complete{silence}
+      </span>
+      <progress aria-label="Build of the ordered index" max={100} value={index.percent} />
+      <b>{formatShare(index.percent / 100)}</b>
+    </div>
+  );
+}
+
+function RangeList({ ranges }: { ranges: readonly RangeView[] }) {
+  const { shown, pager } = usePages(ranges, PAGE_SIZE);
+  const mostBytes = Math.max(1, ...ranges.map(({ bytes }) => bytes));
+  const mostOps = Math.max(1, ...ranges.map(({ opsPerSecond }) => opsPerSecond));
+  return (
+    <>
+      <table class="grid ranges">
+        <thead>
+          <tr>
+            {["From", "Below", "Slot", "Leader", "Keys", "Size", "Load"].map((heading) => (
+              <th key={heading} scope="col" class={/From|Below|Leader/.test(heading) ? "" : "number"}>
+                {heading}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {shown.map((range) => (
+            <tr key={range.slot}>
+              <Bound text={range.firstKey} open="the start" />
+              <Bound text={range.endKey} open="the end" />
+              <td class="number">
+                <button
+                  type="button"
+                  class="link"
+                  aria-label={`Show slot ${range.slot}`}
+                  onClick={() => openSlot(range.slot)}
+                >
+                  {range.slot}
+                </button>
+              </td>
+              <td class="muted">{range.leader ?? "none"}</td>
+              <td class="number">{formatCount(range.keys)}</td>
+              <Figure
+                text={formatBytes(range.bytes)}
+                share={range.bytes / mostBytes}
+                warning={range.isTooLarge && "too large"}
+              />
+              <Figure
+                text={formatRate(range.opsPerSecond)}
+                share={range.opsPerSecond / mostOps}
+                warning={range.isTooHot && "too hot"}
+              />
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {pager}
+    </>
+  );
+}
+
+/** @param props.open what stands for a bound that there is not. */
+export function Bound({ text, open }: { text: string | null; open: string }) {
+  return <td class="bound">{text ? <Verbatim text={text} /> : <span class="muted">{open}</span>}</td>;
+}
+
+/** The bar compares the figure with the highest of the table. */
+function Figure({ text, share, warning }: { text: string; share: number; warning: string | false }) {
+  return (
+    <td class="number">
+      <div class="figure">
+        {warning && <Badge level="warning" text={warning} />}
+        <Bar share={share} />
+        <span>{text}</span>
+      </div>
+    </td>
+  );
+}
