@@ -8,6 +8,7 @@ import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { Prng } from "../base/prng.ts";
 import { Rests } from "../base/rests.ts";
+import { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { Announcer } from "../shard/announcer.ts";
@@ -19,6 +20,7 @@ import { Backlog } from "./backlog.ts";
 import { BlockedCalls } from "./blocked.ts";
 import { Bus } from "./bus.ts";
 import { findDeposed } from "./core/takeovers.ts";
+import { CursorPeers } from "./cursor-peers.ts";
 import { FollowerReads } from "./follower-reads.ts";
 import { HeldReplies } from "./held-replies.ts";
 import { Lane } from "./lane.ts";
@@ -49,7 +51,7 @@ export interface CallsDeps {
   readonly writeDelayMs: () => number;
   /** How long this thread has waited for a core since its start. */
   readonly coreWaitMs: () => number;
-  /** Seed of what need not be unpredictable (RANDOMKEY over slots). */
+  /** Seed of what need not be unpredictable (RANDOMKEY over slots, SCAN's cursors). */
   readonly seed: number;
   /** The end of a turn has failed: the node must stop. */
   readonly fatal: (error: unknown) => void;
@@ -120,7 +122,7 @@ export class Calls implements Service {
     this.asker = asker;
     this.held = held;
     this.followerReads = new FollowerReads(world, executors);
-    this.split = new SplitCalls(world, new Prng(deps.seed));
+    this.split = new SplitCalls(world, new Prng(deps.seed), this.#openCursors());
     this.waits = new ReplicaWaits(world, deps.waitFollowers);
     this.answerer = new Answerer({ world, tables: this.tables, requests: new PeerRequests(this) });
   }
@@ -175,6 +177,14 @@ export class Calls implements Service {
       held.noteChange();
       this.asker.wake();
     });
+  }
+
+  /** The seed has only 32 bits, so the time helps to keep this process's cursors apart from those of the one before. */
+  #openCursors(): CursorPeers {
+    const { self, seed, clock, executors } = this.#deps;
+    const cursors = new ScanCursors(self, new Prng(seed).nextBelow(2 ** 48) + 1024 * Math.floor(clock.wallMs()));
+    executors.scriptRuns?.useCursors(cursors);
+    return new CursorPeers(cursors, this.bus, this.routes);
   }
 
   /** The turn's entries reach the followers' sockets before any reply leaves, so a killed process loses next to nothing. */

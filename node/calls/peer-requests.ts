@@ -5,6 +5,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import { readyCommand } from "../commands/blocking/ready.ts";
+import { keyPieceCommand } from "../commands/keys/key-piece.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import type { DataCommand } from "../commands/table/command.ts";
 import { mayBlock } from "../commands/table/command.ts";
@@ -18,7 +19,7 @@ import { acrossCall, batchCall, type CallTarget, commandCall, LED_SLOTS, type Sl
 import type { SplitCalls } from "./split.ts";
 import type { Watch } from "./watch.ts";
 
-const PEER_COMMANDS = [...dataCommands, readyCommand];
+const PEER_COMMANDS = [...dataCommands, readyCommand, keyPieceCommand];
 const MISPLACED =
   "ERR the keys of a forwarded command do not belong to the slot that it was sent to: nothing was executed";
 
@@ -67,6 +68,7 @@ export class PeerRequests {
     const command = this.#check(target, argv);
     if (typeof command !== "object") return command;
     if (target.slot !== LED_SLOTS) return this.#callOf(target, command, argv);
+    if (command === keyPieceCommand) return split.callOfPiece({ ...target, command, argv });
     if (command.fanOut?.over !== "leaders") return ERRORS.crossSlot;
     // By another topology this node may lead other slots than the peer means: some would be missed, or asked twice.
     return forward.epoch === routes.epoch ? split.callOfLeader({ ...target, command, argv }, routes.self) : undefined;

@@ -1,12 +1,15 @@
 /**
  * Commands that concern several slots, as tasks that call these slots and join the replies: split by key (MGET), sent
- * to all leaders (DBSIZE), from slot to slot by a cursor (SCAN), or over all keys in steps (key-range-walk.ts).
+ * to all leaders (DBSIZE), from slot to slot by a cursor (SCAN), over all keys in steps (key-range-walk.ts),
+ * or along the ordered index (ordered-walk.ts).
  */
 
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import type { Prng } from "../base/prng.ts";
+import { readPieceQuestion } from "../commands/keys/key-piece.ts";
 import { readKeyRange } from "../commands/keys/key-ranges.ts";
+import { type OrderedScan, readOrderedScan, slotsOfSearch } from "../commands/keys/key-search.ts";
 import { joinLeaders } from "../commands/multi-slot/leader-join.ts";
 import { ScanJoin } from "../commands/multi-slot/scan-join.ts";
 import type { DataCommand } from "../commands/table/command.ts";
@@ -17,10 +20,13 @@ import { ERRORS } from "../resp/error-texts.ts";
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply, isNilReply, lineEnd } from "../resp/reply-scan.ts";
 import type { RouteTable } from "./core/route.ts";
+import type { CursorPeers } from "./cursor-peers.ts";
 import { joinParts, splitByKeys } from "./fan-out.ts";
 import { KeyRangeWalk } from "./key-range-walk.ts";
 import type { CallWorld } from "./open-call.ts";
+import { OrderedWalk } from "./ordered-walk.ts";
 import { Parts } from "./parts.ts";
+import { askRandomKey } from "./random-key.ts";
 import { errorReply, execAbortText } from "./refusals.ts";
 import { render } from "./replies.ts";
 import {
@@ -48,21 +54,38 @@ export interface TableCommand {
 export class SplitCalls {
   readonly #world: CallWorld;
   readonly #random: Prng;
+  readonly #cursors: CursorPeers;
 
-  constructor(world: CallWorld, random: Prng) {
+  constructor(world: CallWorld, random: Prng, cursors: CursorPeers) {
+    this.#cursors = cursors;
     this.#world = world;
     this.#random = random;
   }
 
   /** The call that runs a command with a `fanOut` over the whole table. */
   callOf(what: TableCommand): TaskCall {
-    const over = what.command.fanOut?.over;
+    const { table, command, argv } = what;
+    const { fanOut } = command;
     return taskOf(what, this.#world.routes.self, (reply) => {
-      if (over === "keys") return this.#runByKeys(what, reply);
-      if (what.command.isWalk) return this.#walkTable(what, reply);
-      if (what.command.isWrite && what.table.isTogether) return { reply: this.#runAsOne(what) };
-      return { reply: over === "cursor" ? this.#scan(what) : this.#runOnLeaders(what) };
+      if (fanOut?.over === "keys") return this.#runByKeys(what, reply);
+      if (table.ranges !== undefined && fanOut?.over === "leaders" && fanOut.join === "anyValue")
+        return { reply: askRandomKey(this.#world, what, this.#random) };
+      const scan = readOrderedScan(command, argv, table);
+      if (typeof scan === "object")
+        return new OrderedWalk(this.#world, this.#cursors, what).overTable(scan, () => this.#walkRecords(what, scan));
+      if (command.isWalk) return this.#walkTable(what, reply);
+      if (command.isWrite && table.isTogether) return { reply: this.#runAsOne(what) };
+      return { reply: fanOut?.over === "cursor" ? this.#scan(what) : this.#runOnLeaders(what) };
     });
+  }
+
+  /** The call that answers a peer's KEYPIECE over several slots. A text is the error. */
+  callOfPiece(what: TableCommand): TaskCall | string {
+    const argv = what.argv.own();
+    const question = readPieceQuestion(argv);
+    if (question === undefined || question.slots.some((slot) => slot >= what.table.slots)) return ERRORS.syntax;
+    const walk = new OrderedWalk(this.#world, this.#cursors, { ...what, argv });
+    return taskOf(what, this.#world.routes.self, () => walk.overSlots(question));
   }
 
   /** The call that runs a command on the slots that a node leads by today's topology. */
@@ -73,6 +96,17 @@ export class SplitCalls {
       if (what.command.isWalk) return this.#beginWalk(what, reply)?.overSlots(slots);
       return { reply: this.#runOnSlots(what, slots) };
     });
+  }
+
+  /** Answers without the ordered index. */
+  #walkRecords(what: TableCommand, { kind, search }: OrderedScan): RunningTask {
+    if (kind === "scan") return { reply: this.#scan(what, new Set(slotsOfSearch(what.table, search))) };
+    if (kind === "keys") return { reply: this.#runOnLeaders(what) };
+    let task: RunningTask | undefined;
+    const error = render(what.protocol, (reply) => {
+      task = this.#walkTable(what, reply);
+    });
+    return task ?? { reply: Promise.resolve(error) };
   }
 
   #walkTable(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
@@ -183,8 +217,8 @@ export class SplitCalls {
     return render(protocol, (reply) => joinLeaders({ join: fanOut.join, pick }, replies, reply));
   }
 
-  async #scan({ table, protocol, command, argv }: TableCommand): Promise<Buffer> {
-    const join = new ScanJoin(argv, table.slots);
+  async #scan({ table, protocol, command, argv }: TableCommand, met?: ReadonlySet<number>): Promise<Buffer> {
+    const join = new ScanJoin(argv, table.slots, met);
     const parts = new Parts(this.#world);
     while (!join.isDone) {
       const question = join.question();

@@ -66,6 +66,28 @@ export function matchesAll(pattern: ByteRange): boolean {
   return pattern.end - pattern.start === 1 && pattern.buf[pattern.start] === STAR;
 }
 
+/** The bytes with which all matches of a pattern begin. */
+export interface LiteralPrefix {
+  readonly prefix: Buffer;
+  /** What a match has behind them. With `something`, only `matchesGlob` can tell. */
+  readonly rest: "nothing" | "anything" | "something";
+}
+
+/** Reads up to the first wildcard or class, but no more than `maxBytes` bytes of the prefix. */
+export function readLiteralPrefix(pattern: ByteRange, maxBytes: number): LiteralPrefix {
+  const { buf, end } = pattern;
+  const bytes = Buffer.allocUnsafe(Math.min(maxBytes, end - pattern.start));
+  let length = 0;
+  let at = pattern.start;
+  while (at < end && length < maxBytes && buf[at] !== STAR && buf[at] !== QUESTION && buf[at] !== OPEN) {
+    if (buf[at] === BACKSLASH && at + 1 < end) at++;
+    bytes[length++] = buf[at++] as number;
+  }
+  const prefix = bytes.subarray(0, length);
+  if (at === end) return { prefix, rest: "nothing" };
+  return { prefix, rest: at + 1 === end && buf[at] === STAR ? "anything" : "something" };
+}
+
 /** Where the pattern goes on when its element at `start` (not a star) takes `byte`; -1 when it does not. */
 function matchElement(pattern: Uint8Array, start: number, end: number, byte: number): number {
   const element = pattern[start] as number;

@@ -1,6 +1,7 @@
 /** The port ScriptRuns over the slots of this node. */
 
 import { assert, present } from "../base/assert.ts";
+import type { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import type { ScriptHost } from "../commands/table/command.ts";
 import type { TableReach } from "../commands/table/key-slots.ts";
 import type { TableId } from "../meta/ids.ts";
@@ -20,6 +21,10 @@ export class HeldTables implements ScriptRuns {
 
   useHost(host: ScriptHost): void {
     this.#node.scripts = host;
+  }
+
+  useCursors(cursors: ScanCursors): void {
+    this.#node.cursors = cursors;
   }
 
   hold({ table, slot }: { table: TableId; slot: number }, reach: TableReach): HeldTable {

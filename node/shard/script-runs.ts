@@ -4,6 +4,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import type { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import type { CommandRunner, DataCommand, ScriptHost } from "../commands/table/command.ts";
 import type { TableReach } from "../commands/table/key-slots.ts";
 import type { TableId } from "../meta/ids.ts";
@@ -42,4 +43,6 @@ export interface ScriptRuns {
   /** The slot must be served. */
   hold(at: { readonly table: TableId; readonly slot: number }, reach: TableReach): HeldTable;
   useHost(host: ScriptHost): void;
+  /** Scripts and transactions share the cursors of the node's clients. */
+  useCursors(cursors: ScanCursors): void;
 }

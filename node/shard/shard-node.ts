@@ -9,6 +9,7 @@ import type { Prng } from "../base/prng.ts";
 import { Rests } from "../base/rests.ts";
 import type { Binlog } from "../binlog/binlog.ts";
 import { EntryHeader } from "../binlog/entry.ts";
+import type { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import { ReplyPart, WHOLE_REPLY } from "../commands/steps/reply-part.ts";
 import type { Command, DataContext, ScriptHost } from "../commands/table/command.ts";
 import { lookups } from "../datatypes/record.ts";
@@ -108,8 +109,9 @@ export class ShardNode {
   };
   /** The replica of a slot on this node. Set by who keeps them. */
   findSlot: (table: TableId, slot: number) => RunSlot | undefined = () => undefined;
-  /** These three are set through ScriptRuns. */
+  /** These four are set through ScriptRuns. */
   scripts: ScriptHost | undefined;
+  cursors: ScanCursors | undefined;
   readonly heldTables = new Set<TableId>();
   finished: FinishedRun | undefined;
   /** Long writes wait here by their key, and the replays of long writes under one name. */

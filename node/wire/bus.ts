@@ -19,6 +19,7 @@ export const TOPICS = {
   monitor: 6,
   eventSettings: 7,
   quota: 8,
+  scanCursors: 9,
   scriptDenials: 16,
 } as const;
 

@@ -1,6 +1,7 @@
 /**
  * Pika's SCANX, PKSCANRANGE and PKRSCANRANGE: keys of one type in byte order.
  * What is executed here reads a whole slot at once, as an EXEC must. Outside of one, calls/key-range-walk.ts answers in steps.
+ * In a table with ordered keys neither is used: see key-search.ts.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -67,7 +68,7 @@ export const keyRangeCommands = defineCommands(
       execute: executeKeyRange,
       ...OVER_TABLE,
       categories: ["dangerous"],
-      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table | Pika's: reads the keys of a type in byte order, from a key on.",
+      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table. With ordered keys, a seek for each slot plus the keys that it passes | Pika's: reads the keys of a type in byte order, from a key on.",
     },
     {
       name: "pkscanrange",
@@ -77,7 +78,7 @@ export const keyRangeCommands = defineCommands(
       execute: executeKeyRange,
       ...OVER_TABLE,
       categories: ["dangerous"],
-      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table | Pika's: reads the keys of a type between two keys, in byte order.",
+      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table. With ordered keys, a seek for each slot plus the keys that it passes | Pika's: reads the keys of a type between two keys, in byte order.",
     },
     {
       name: "pkrscanrange",
@@ -87,7 +88,7 @@ export const keyRangeCommands = defineCommands(
       execute: executeKeyRange,
       ...OVER_TABLE,
       categories: ["dangerous"],
-      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table | Pika's: reads the keys of a type between two keys, in reverse byte order.",
+      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table. With ordered keys, a seek for each slot plus the keys that it passes | Pika's: reads the keys of a type between two keys, in reverse byte order.",
     },
   ],
   NEW_COMMANDS_LEVEL,

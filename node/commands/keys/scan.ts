@@ -3,6 +3,7 @@
  * only the hash counts: SCAN on a slot takes the low 32 bits of its cursor and answers the hash to go on from, 0 at
  * the slot's end. scan-join.ts walks the slots. What exists during the whole scan is seen at least once, because the
  * order of records is that of their hashes and all records of one hash come in one call.
+ * key-search.ts says which calls the ordered index answers instead.
  */
 
 import { type ByteRange, matchesAll, matchesGlob } from "../../datatypes/glob.ts";
@@ -12,6 +13,7 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { NO_KEYS } from "../table/keys.ts";
+import { hashCursorOf } from "./scan-cursors.ts";
 import { readCursor, readScanOptions, type ScanOptions } from "./scan-options.ts";
 
 const record = new LiveRecord();
@@ -46,7 +48,7 @@ function executeScan({ argv, reply, tx }: DataContext): void {
     reply.error(options);
     return;
   }
-  const { next, keys } = scanSlot(tx, cursor % TWO_32, options);
+  const { next, keys } = scanSlot(tx, hashCursorOf(cursor) % TWO_32, options);
   reply.array(2);
   reply.bulkText(String(Math.max(0, next)));
   reply.array(keys.length);
@@ -96,7 +98,7 @@ export const scanCommands = defineCommands("generic", [
     execute: executeKeys,
     fanOut: { over: "leaders", join: "arrays" },
     categories: ["dangerous"],
-    docs: "1.0.0 | O(N) where N is the number of keys of the table | Returns all keys that match a pattern.",
+    docs: "1.0.0 | O(N) where N is the number of keys of the table. With ordered keys, a seek for each slot plus the keys that have the prefix | Returns all keys that match a pattern.",
   },
   {
     name: "scan",
@@ -105,6 +107,6 @@ export const scanCommands = defineCommands("generic", [
     keys: NO_KEYS,
     execute: executeScan,
     fanOut: { over: "cursor" },
-    docs: "2.8.0 | O(1) for a call, O(N) for the whole walk | Walks over the keys of the table, some at each call.",
+    docs: "2.8.0 | O(1) for a call, O(N) for the whole walk. With ordered keys and a prefix, a seek for each slot plus COUNT for a call | Walks over the keys of the table, some at each call.",
   },
 ]);

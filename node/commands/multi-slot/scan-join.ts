@@ -8,11 +8,13 @@
  *
  * `stop` ends it early after any answer (the slots of another node can wait for the client's next call). A slot's error
  * becomes the reply. A cursor that was never given out is taken as it is; beyond the last slot it ends the walk.
+ * A cursor of the ordered index begins it again.
  */
 
 import { Argv } from "../../base/argv.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
+import { hashCursorOf } from "../keys/scan-cursors.ts";
 import { readCursor, readScanOptions } from "../keys/scan-options.ts";
 
 const TWO_32 = 2 ** 32;
@@ -29,6 +31,7 @@ export class ScanJoin {
   /** MATCH and TYPE as the client gave them last. */
   readonly #filters = new Map<string, Buffer>();
   readonly #slotCount: number;
+  readonly #met: ReadonlySet<number> | undefined;
   readonly #database: number;
   readonly #parts: Buffer[] = [];
   #hash = 0;
@@ -37,9 +40,10 @@ export class ScanJoin {
   #askedSlots = 0;
   #error: Buffer | string | undefined;
 
-  /** @param argv the client's SCAN, its arity checked; @param slotCount of the table. */
-  constructor(argv: Argv, slotCount: number) {
+  /** @param argv the client's SCAN, its arity checked; @param slotCount of the table; @param met no other slot is asked. */
+  constructor(argv: Argv, slotCount: number, met?: ReadonlySet<number>) {
     this.#slotCount = slotCount;
+    this.#met = met;
     this.#database = argv.database;
     const cursor = readCursor(argv, 1);
     const options = readScanOptions(argv, { from: 2, allowsType: true });
@@ -51,8 +55,9 @@ export class ScanJoin {
     for (let i = 2; i < argv.count; i += 2)
       this.#filters.set(argv.text(i).toUpperCase(), Buffer.from(argv.view(i + 1)));
     this.#filters.delete("COUNT");
-    this.slot = Math.floor(cursor / TWO_32);
-    this.#hash = cursor % TWO_32;
+    this.slot = Math.floor(hashCursorOf(cursor) / TWO_32);
+    this.#hash = hashCursorOf(cursor) % TWO_32;
+    this.#skipUnmet();
     this.#wanted = options.count;
     this.isDone = this.slot >= slotCount;
   }
@@ -81,6 +86,7 @@ export class ScanJoin {
     if (keysAt < reply.length) this.#parts.push(Buffer.from(reply.subarray(keysAt)));
     this.#askedSlots++;
     if (this.#hash === 0) this.slot++;
+    this.#skipUnmet();
     const isFull = this.#keyCount >= this.#wanted || this.#askedSlots >= MAX_SLOTS_PER_CALL;
     if (this.#hash !== 0 || isFull || this.slot >= this.#slotCount) this.isDone = true;
   }
@@ -100,6 +106,10 @@ export class ScanJoin {
       reply.array(this.#keyCount);
       for (const part of this.#parts) reply.raw(part);
     }
+  }
+
+  #skipUnmet(): void {
+    for (; this.slot < this.#slotCount && this.#met?.has(this.slot) === false; this.slot++) this.#hash = 0;
   }
 }
 

@@ -1,0 +1,130 @@
+/** KeyList: the keys of a reply, collected in steps. It keeps them as RESP bytes, which take a third of the room of strings. */
+
+import { isPauseDue, type Steps } from "../../base/steps.ts";
+import { type Bytes, NO_BYTES, Shortlist } from "../../datatypes/shortlist.ts";
+import { checkReplyRoom, type ReplyWriter } from "../../resp/reply.ts";
+import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
+import { bytesOf, textOf } from "./key-search.ts";
+
+/** Keys are turned into bytes when they take this much. */
+const CHUNK_BYTES = 16 * 1024;
+/** About what RESP adds to a key. */
+const FRAME_BYTES = 7;
+
+export class KeyList {
+  count = 0;
+  sizeBytes = 0;
+  readonly #chunks: Buffer[] = [];
+  #newest: string[] = [];
+  #chunkedBytes = 0;
+
+  /** @throws OperatingError `ReplyTooLong` */
+  push(key: string): void {
+    if (this.sizeBytes - this.#chunkedBytes >= CHUNK_BYTES) this.#closeChunk();
+    this.#newest.push(key);
+    this.count++;
+    this.sizeBytes += key.length + FRAME_BYTES;
+  }
+
+  /** Takes back the key that was pushed last. It works once. */
+  pop(): string {
+    this.count--;
+    return this.#newest.pop() as string;
+  }
+
+  /** The keys, some at a time. */
+  *batches(): Iterable<readonly string[]> {
+    for (const chunk of this.#chunks) yield readBulks(chunk, 0);
+    yield this.#newest;
+  }
+
+  /** Writes the array of the keys. */
+  write(reply: ReplyWriter): void {
+    reply.array(this.count);
+    for (const chunk of this.#chunks) reply.raw(chunk);
+    reply.raw(encodeBulks(this.#newest));
+  }
+
+  /** The bytes of `head`, followed by the array of the keys. */
+  *render(head = ""): Steps<Buffer> {
+    const pieces = [bytesOf(`${head}*${this.count}\r\n`), ...this.#chunks, encodeBulks(this.#newest)];
+    const bytes = Buffer.allocUnsafe(pieces.reduce((sum, { length }) => sum + length, 0));
+    let at = 0;
+    for (const [index, piece] of pieces.entries()) {
+      at += piece.copy(bytes, at);
+      if (index % 8 === 7) yield;
+    }
+    return bytes;
+  }
+
+  #closeChunk(): void {
+    checkReplyRoom(this.sizeBytes);
+    this.#chunks.push(encodeBulks(this.#newest));
+    this.#newest = [];
+    this.#chunkedBytes = this.sizeBytes;
+  }
+}
+
+/** Orders keys that come in any order, and keeps the first `limit`. It stands in for an index that is not complete. */
+export class KeySorter {
+  readonly #list: Shortlist;
+
+  constructor(limit: number, isReverse: boolean) {
+    this.#list = new Shortlist({ limit, isDescending: isReverse, checkRoom: checkReplyRoom });
+  }
+
+  *add(names: Iterable<Bytes>): Steps {
+    for (const name of names) {
+      if (this.#list.add({ score: 0, name, payload: NO_BYTES, note: 0 })) yield* this.#list.cut();
+      if (isPauseDue(name.end - name.start)) yield;
+    }
+  }
+
+  *finish(): Steps<KeyList> {
+    const keys = new KeyList();
+    for (const index of yield* this.#list.orderInSteps()) {
+      this.#list.stand(index);
+      const key = textOf(this.#list.name);
+      keys.push(key);
+      if (isPauseDue(key.length)) yield;
+    }
+    return keys;
+  }
+}
+
+/** The reply of KEYS with its keys in order. */
+export function* sortKeysReply(reply: Buffer): Steps<Buffer> {
+  const sorter = new KeySorter(Number.POSITIVE_INFINITY, false);
+  yield* sorter.add(findBulks(reply, lineEnd(reply, 0)));
+  return yield* (yield* sorter.finish()).render();
+}
+
+export function encodeBulk(text: string): string {
+  return `$${text.length}\r\n${text}\r\n`;
+}
+
+/** The bulk strings from `buf[from]` to the end. They share one string's memory. */
+export function readBulks(buf: Buffer, from: number): string[] {
+  const text = buf.toString("latin1");
+  const bulks: string[] = [];
+  for (let at = from; at < buf.length; ) {
+    const start = text.indexOf("\n", at) + 1;
+    const end = start + headerNumber(buf, at);
+    bulks.push(text.slice(start, end));
+    at = end + 2;
+  }
+  return bulks;
+}
+
+function* findBulks(buf: Buffer, from: number): Iterable<Bytes> {
+  for (let at = from; at < buf.length; ) {
+    const start = lineEnd(buf, at);
+    const end = start + headerNumber(buf, at);
+    yield { buf, start, end };
+    at = end + 2;
+  }
+}
+
+function encodeBulks(keys: readonly string[]): Buffer {
+  return bytesOf(keys.map(encodeBulk).join(""));
+}

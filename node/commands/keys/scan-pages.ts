@@ -1,0 +1,42 @@
+/** How much one call of KEYS, SCAN or a range command reads from the ordered index, within a transaction and outside. */
+
+import type { Argv } from "../../base/argv.ts";
+import type { SlotLayout } from "../../meta/slot.ts";
+import type { KeyList } from "./key-list.ts";
+import type { PieceRequest } from "./key-piece.ts";
+import { type OrderedScan, searchFrom, slotsOfSearch } from "./key-search.ts";
+import type { ScanScope } from "./scan-cursors.ts";
+
+type Scan = Extract<OrderedScan, { kind: "scan" }>;
+
+/** A SCAN ends its page once it has skipped so many keys, or ten times its COUNT if that is more. */
+export const SCAN_SKIPPED_KEYS = 1000;
+/** Each call seeks in every slot of a hash table. A page has one key for so many slots, or a walk would be all seeks. */
+const SLOTS_A_KEY = 8;
+
+/** KEYS reads all keys. A range command reads its page, and the key that starts the next one. */
+export function requestOf(scan: Exclude<OrderedScan, Scan>): PieceRequest {
+  const count = scan.kind === "keys" ? Number.POSITIVE_INFINITY : scan.count + 1;
+  return { search: scan.search, count, maxSkipped: Number.POSITIVE_INFINITY };
+}
+
+/** Takes the key that starts the next page off the keys of a range command. It is empty after the last page. */
+export function takeNextKey(keys: KeyList, limit: number): string {
+  return keys.count > limit ? keys.pop() : "";
+}
+
+/** What a SCAN reads from a position on, and in which slots. */
+export function scanRequestOf(
+  layout: SlotLayout,
+  scan: Scan,
+  position: string,
+): { readonly request: PieceRequest; readonly slots: readonly number[] } {
+  const search = searchFrom(scan.search, position);
+  const slots = slotsOfSearch(layout, search);
+  const count = Math.max(scan.count, layout.ranges === undefined ? Math.floor(slots.length / SLOTS_A_KEY) : 0);
+  return { request: { search, count, maxSkipped: Math.max(SCAN_SKIPPED_KEYS, 10 * count) }, slots };
+}
+
+export function scopeOf(table: number, { database }: Argv, scan: Scan): ScanScope {
+  return { table, database, prefix: scan.search.low };
+}
