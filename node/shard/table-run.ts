@@ -17,6 +17,8 @@ import { OperatingError } from "../base/errors.ts";
 import { Prng } from "../base/prng.ts";
 import { drawByWeight } from "../base/weighted-draw.ts";
 import { appendGroup } from "../binlog/group-writer.ts";
+import { slotInTransaction } from "../commands/keys/key-search.ts";
+import type { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import { findEffects } from "../commands/multi-slot/slot-effects.ts";
 import { LONG } from "../commands/steps/reply-part.ts";
 import { BLOCK, type DataCommand, type ScriptHost, UNFINISHED } from "../commands/table/command.ts";
@@ -46,7 +48,8 @@ import { LARGE_COMMAND_BYTES } from "./sampling/key-sampler.ts";
 import type { LastingRun } from "./script-runs.ts";
 import type { MutableStamp, ShardNode } from "./shard-node.ts";
 import { type LastingTransaction, MAX_ENTRY_BYTES, type SlotData, TOO_LARGE } from "./slot-data.ts";
-import { type TableSlots, type TableWalk, walkTable } from "./whole-table.ts";
+import type { TableSlots, TableWalk } from "./table-walk.ts";
+import { walkTable } from "./whole-table.ts";
 
 /** Thrown where a slot that the run needs is not served here now. */
 export const NOT_SERVED: unique symbol = Symbol("not served");
@@ -135,6 +138,10 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     return present(this.#node.scripts, "the node's scripts");
   }
 
+  get cursors(): ScanCursors | undefined {
+    return this.#node.cursors;
+  }
+
   get hasWrites(): boolean {
     return this.#shares.some((share) => dataOf(share).hasChanges());
   }
@@ -175,7 +182,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   /** Runs a command, which may be a program. BLOCK: it has found nothing, and has written no reply. */
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | typeof OUT_OF_REACH | void {
     const slot = slotOfCommand(command, argv, this.reach);
-    if (!mayRunTogether(this.reach, this.#home.log.slot, slot)) return OUT_OF_REACH;
+    const reached = slot === ALL_SLOTS ? slotInTransaction(command, argv, this.reach) : slot;
+    if (!mayRunTogether(this.reach, this.#home.log.slot, reached)) return OUT_OF_REACH;
     if (slot === LONG_KEY) return reply.error(ERRORS.keyTooLong);
     // As in Redis, trackers hear of a flush also where it finds nothing to remove.
     const { listener } = this.#node.changes;

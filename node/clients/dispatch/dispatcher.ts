@@ -21,6 +21,7 @@ import {
   type TaskCall,
 } from "../../calls/slot-call.ts";
 import type { Turn } from "../../calls/turn.ts";
+import { readOrderedScan } from "../../commands/keys/key-search.ts";
 import { goesKeyByKey } from "../../commands/multi-slot/key-by-key.ts";
 import type { CommandRegistry } from "../../commands/registry.ts";
 import type { Command, DataCommand, SessionCommand } from "../../commands/table/command.ts";
@@ -208,7 +209,9 @@ export class Dispatcher {
     if (slot < 0) {
       if (slot === LONG_KEY) return this.#refuse(client, ERRORS.keyTooLong);
       isAcross = slot === SEVERAL_SLOTS && mayRunTogether(table, NO_KEYS, slot);
-      const isOverTable = slot === ALL_SLOTS && (table.slots > 1 || command.isWalk);
+      const isOverTable =
+        slot === ALL_SLOTS &&
+        (table.slots > 1 || command.isWalk || readOrderedScan(command, argv, table) !== undefined);
       if (isOverTable || (slot === SEVERAL_SLOTS && !isAcross)) {
         if (canSplit(command, slot)) return this.#runSplit(client, command, argv);
         if (goesKeyByKey(command) && table.featureLevel >= NEW_COMMANDS_LEVEL) {
