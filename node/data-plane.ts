@@ -71,6 +71,8 @@ export interface DataPlaneOptions {
   readonly hasPeers: (table: TableId, slot: number) => boolean;
   /** Whether an archiver reads the table's log. */
   readonly isArchived?: (table: TableId) => boolean;
+  /** Whether a table has an ordered index, as far as is known at startup. `replicas.switchIndexes` has the last word. */
+  readonly hasOrderedKeys?: (table: TableId) => boolean;
   /** The feature level of new entries. */
   readonly level: () => number;
 }
@@ -146,6 +148,7 @@ export class DataPlane implements Service {
       ceilingOf: (space) => this.executors.find(space.table as TableId, space.slot)?.followersAcknowledged ?? Infinity,
       commitIndexOf: (space) => this.executors.find(space.table as TableId, space.slot)?.commitIndex ?? Infinity,
       hasRoom: () => this.#room.makeRoom(),
+      isDiskLow: () => !this.#room.hasRoom,
     });
   }
 
@@ -370,6 +373,7 @@ export class DataPlane implements Service {
       copies,
       files,
       hashKeyOf,
+      hasOrderedKeys: this.#options.hasOrderedKeys,
       history: new LogHistory(log, files, paths.root),
       lostWritesDirectory: paths.lostWrites,
       onLostWrites: (lost) => {

@@ -181,6 +181,7 @@ class PikaNode implements RunningNode {
     directory.join(cluster);
     const topology = new StandaloneTopology(cluster, this.#describe(directory.identity.node), this.#options);
     const plane = await this.#startPlane(directory, cluster, () => topology.current());
+    plane.replicas.switchIndexes(topology.current().tables);
     await this.#wait.until("its slots to be led", leadAll(plane.replicas, topology.current()));
     await this.#serveAlone(directory, plane, topology);
   }
@@ -304,6 +305,7 @@ class PikaNode implements RunningNode {
         hashKeyOf: (table) => hashKeyOf(topology(), table),
         hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
         isArchived: (table) => topology()?.tables.get(table)?.isArchived === true,
+        hasOrderedKeys: (table) => topology()?.tables.get(table)?.orderedKeys === true,
         level: () => topology()?.featureLevel ?? 1,
       },
       {

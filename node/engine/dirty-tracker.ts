@@ -22,10 +22,12 @@ import { encodeEntry } from "./entry-encoder.ts";
 import type { Ref, Slab } from "./slab.ts";
 import type { FrozenSet, SlotSpace } from "./slot-space.ts";
 
+const LONG_AGO_TICK = -1_000_000;
+
 export class DirtyTracker {
   /** Bytes of all changes since the start. An entry counts each time it changes. */
   changedBytes = 0;
-  /** Bytes of all dirty entries with their headers, frozen ones and copies of those included. */
+  /** Bytes of all dirty entries with their headers, frozen ones and copies of those included, and of unflushed index entries. */
   sizeBytes = 0;
   /** Counts the flusher's rounds: the age of what is dirty. */
   tick = 0;
@@ -106,6 +108,12 @@ export class DirtyTracker {
     this.queue.push(space);
   }
 
+  /** Has the slot flushed in the next round, as if it had waited long. */
+  hurry(space: SlotSpace): void {
+    this.enqueue(space);
+    space.queuedSinceTick = LONG_AGO_TICK;
+  }
+
   /** Dirty entries that are not frozen. It walks the queue. */
   countQueuedEntries(): number {
     return this.queue.reduce((sum, { dirty }) => sum + (dirty?.count ?? 0), 0);
@@ -123,6 +131,7 @@ export class DirtyTracker {
       droppedTrees: new Set(space.droppedTrees),
       droppedGenerations: space.droppedGenerations,
       staleExpiryKeys: space.staleExpiryKeys,
+      index: space.index?.freeze(),
       unseenPages: space.unseenPages,
       early: new EarlyWrites(),
       dirtySinceMs: space.dirtySinceMs,
@@ -170,6 +179,7 @@ export class DirtyTracker {
       if (ref !== 0) this.afterChange(space, ref);
     }
     this.endFrozen(space, frozen);
+    frozen.index?.index.thaw();
     if (!frozen.isAbandoned) {
       space.droppedTrees = [...frozen.droppedTrees, ...space.droppedTrees];
       frozen.staleExpiryKeys.addAll(space.staleExpiryKeys);

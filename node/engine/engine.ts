@@ -1,6 +1,6 @@
 /**
  * The node's data: one database, one cache in front of it, the slots' states, and what runs behind them (flusher,
- * collectors, expirer). Those who execute log entries use it like this:
+ * collectors, expirer, index builder). Those who execute log entries use it like this:
  *
  *   const space = engine.openSlot({ table, slot, hashKey }, replica)
  *   const tx = engine.begin(space, nowMs, seed)
@@ -15,6 +15,7 @@ import { assert } from "../base/assert.ts";
 import { readU64, writeU64 } from "../base/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
+import type { BackgroundDeps } from "./background-rounds.ts";
 import type { DirtyList } from "./dirty-list.ts";
 import { DirtyTracker } from "./dirty-tracker.ts";
 import { chunkBytesFor, type EngineOptions } from "./engine-options.ts";
@@ -33,6 +34,8 @@ import {
   slotKeyRange,
 } from "./key-codec.ts";
 import { KeyspaceCollector } from "./keyspace-collector.ts";
+import { IndexBuilder } from "./ordered/index-builder.ts";
+import { IndexSwitch } from "./ordered/index-switch.ts";
 import { OverlayTransaction } from "./overlay-transaction.ts";
 import { dropPagesAhead } from "./pages-ahead.ts";
 import { ReadPath } from "./read-path.ts";
@@ -64,6 +67,8 @@ export interface EngineDeps {
   readonly commitIndexOf?: FlusherDeps["commitIndexOf"];
   /** See FlusherDeps; always when absent. */
   readonly hasRoom?: FlusherDeps["hasRoom"];
+  /** Whether the disk has so little room that no ordered index is built; never when absent. */
+  readonly isDiskLow?: () => boolean;
 }
 
 export interface EngineStats {
@@ -79,6 +84,9 @@ export interface EngineStats {
   readonly flushedBytes: number;
   readonly isReadAsynchronous: boolean;
   readonly readAverageUs: number;
+  /** Pieces of ordered indexes that were read since the start, and the bytes of those that are kept. */
+  readonly indexReads: number;
+  readonly indexPieceBytes: number;
 }
 
 export interface StoredSlot {
@@ -94,6 +102,8 @@ export class Engine {
   readonly expirer: Expirer;
   readonly incoming: IncomingGenerations;
   readonly sampler: RecordSampler;
+  readonly indexes: IndexSwitch;
+  readonly indexBuilder: IndexBuilder;
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #cache: RecordCache;
@@ -164,6 +174,19 @@ export class Engine {
     const begin = (space: SlotSpace, nowMs: number, seed: number) => this.begin(space, nowMs, seed);
     this.keyspaces = new KeyspaceCollector({ ...background, begin, isBehind: () => this.flusher.writeDelayMs() > 0 });
     this.expirer = new Expirer({ ...background, begin });
+    this.indexes = new IndexSwitch({ store, dirty, pieces: reads.pieces });
+    this.indexBuilder = this.#createIndexBuilder(background, deps);
+  }
+
+  #createIndexBuilder(background: BackgroundDeps, { isDiskLow }: EngineDeps): IndexBuilder {
+    return new IndexBuilder({
+      ...background,
+      indexes: this.indexes,
+      pieces: this.#reads.pieces,
+      runAlone: (work) => this.flusher.runAlone(work),
+      write: (batch) => this.flusher.write(batch, { sync: true }),
+      isDiskLow: isDiskLow ?? (() => false),
+    });
   }
 
   /** Opens the database and reads what slots it has. */
@@ -190,6 +213,7 @@ export class Engine {
     this.garbage.start();
     this.keyspaces.start();
     this.expirer.start();
+    this.indexBuilder.start();
   }
 
   /** Flushes all that can be flushed and closes the database. Idempotent. */
@@ -205,7 +229,8 @@ export class Engine {
 
   /** Ends the background work without a flush, as a crash would, but for the database, which stays open. */
   async abandon(): Promise<void> {
-    await Promise.all([this.expirer.stop(), this.keyspaces.stop(), this.garbage.stop(), this.flusher.stop()]);
+    const parts = [this.indexBuilder, this.expirer, this.keyspaces, this.garbage, this.flusher];
+    await Promise.all(parts.map((part) => part.stop()));
   }
 
   /** Slots whose data the database has and that were not opened (or dropped) yet. */
@@ -237,7 +262,10 @@ export class Engine {
       space.droppedGenerations.push(stored.generation);
       this.#cache.dirty.enqueue(space);
     }
-    if (isSame) this.garbage.noteStored(space);
+    if (isSame) {
+      this.garbage.noteStored(space);
+      this.indexes.load(space);
+    }
     return space;
   }
 
@@ -252,6 +280,7 @@ export class Engine {
     this.#byGeneration.delete(space.generation | 0);
     this.#cache.dirty.abandon(space);
     this.#cache.dirty.forget(space);
+    this.indexes.forget(space);
   }
 
   /**
@@ -410,6 +439,8 @@ export class Engine {
       flushedBytes: this.flusher.flushedBytes,
       isReadAsynchronous: this.#reads.mode.isAsynchronous,
       readAverageUs: this.#reads.mode.averageUs,
+      indexReads: this.#reads.pieces.readCount,
+      indexPieceBytes: this.#reads.pieces.sizeBytes,
     };
   }
 
@@ -431,6 +462,7 @@ export class Engine {
     dirty.forget(space);
     this.#byGeneration.delete(space.generation | 0);
     space.restoreFlushed();
+    this.indexes.load(space);
     this.#byGeneration.set(space.generation | 0, space);
   }
 
@@ -454,6 +486,7 @@ export class Engine {
     space.generation = this.#nextGeneration++;
     this.#byGeneration.set(space.generation | 0, space);
     space.startEmpty();
+    this.indexes.startEmpty(space);
     this.#cache.dirty.enqueue(space);
     this.garbage.noteDropped();
     return abandoned;

@@ -1,5 +1,5 @@
 /**
- * Makes one batch of the frozen sets of some slots: entries by key, what changed since as it was, markers of dropped
+ * Makes one batch of the frozen sets of some slots: entries by key, what changed since as it was, the ordered index, markers of dropped
  * trees and generations, the slot record, and the node's counters.
  * Invariant: a batch holds a slot's frozen set whole or not at all, but for pages that went ahead of it.
  * Where a slot's data is dropped while it is being
@@ -11,6 +11,7 @@ import { PAGE_KEY_BYTES } from "./cache-entry.ts";
 import { KeyPack, SORTED_TOGETHER } from "./dirty-list.ts";
 import { encodeEntry } from "./entry-encoder.ts";
 import { countersKey, droppedGenerationKey, droppedTreeKey, incomingGenerationKey, slotKey } from "./key-codec.ts";
+import { encodeIndexChanges, putIndexState } from "./ordered/index-flush.ts";
 import { Pace } from "./pace.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { encodeSlotRecord } from "./slot-record.ts";
@@ -87,6 +88,7 @@ async function encodeEntries({ frozen }: FlushPart, batch: StoreBatch, deps: Flu
     if (ref !== 0) encodeEntry(slab, ref, deps.cache.isOfTrees(ref, frozen.droppedTrees) ? dropped : target);
     if (pace.isDue(step)) await pace.nextTurn();
   }
+  if (frozen.index !== undefined && !frozen.isAbandoned) await encodeIndexChanges(frozen.index, batch, pace);
   return erasedBytes;
 }
 
@@ -115,6 +117,7 @@ function finishPart({ space, frozen }: FlushPart, batch: StoreBatch, erasedBytes
     frozen.record = { ...frozen.record, sizeBytes: Math.max(0, frozen.record.sizeBytes - erasedBytes) };
   const { generation } = frozen.record;
   frozen.early.addTo(batch);
+  if (frozen.index !== undefined) putIndexState(frozen.index, batch, frozen.record);
   for (const tree of frozen.droppedTrees) batch.put(droppedTreeKey(generation, tree), NOTHING);
   for (const dropped of frozen.droppedGenerations) batch.put(droppedGenerationKey(dropped), NOTHING);
   if (space.markedGenerations?.has(generation)) batch.delete(incomingGenerationKey(generation));

@@ -469,6 +469,7 @@ export class Flusher {
     const { cache, clock, onDroppedMarked } = this.#deps;
     space.flushed = frozen.record;
     space.settleCount++;
+    frozen.index?.index.settle();
     if (frozen.droppedGenerations.length > 0) onDroppedMarked();
     if (frozen.droppedTrees.size > 0) space.mayHaveDroppedTrees = true;
     if (frozen.nextExpiryMs <= space.nextExpiryMs && !frozen.isAbandoned) {

@@ -7,7 +7,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { readU32, readU64, writeU32, writeU64 } from "../base/bytes.ts";
+import { copyRange, readU32, readU64, writeU32, writeU64 } from "../base/bytes.ts";
 import type { Keyspace } from "../meta/databases.ts";
 import type { StoreRange } from "./store.ts";
 import type { PageNumber, TreeId } from "./transaction.ts";
@@ -22,6 +22,8 @@ const KIND_EXPIRY = 0x03;
 export const KIND_DROPPED_TREE = 0x04;
 /** A record of another key space than 0. */
 const KIND_KEYSPACE_RECORD = 0x05;
+const KIND_INDEX_ENTRY = 0x06;
+const KIND_INDEX_STATE = 0x07;
 
 /** The kind byte within generation 0. */
 const NODE_COUNTERS = 0x01;
@@ -34,6 +36,8 @@ const PREFIX_BYTES = 9;
 export const KEYSPACES = 2 ** 32;
 /** Where the user key starts in the key of an expiry entry. */
 export const EXPIRY_KEY_OFFSET = PREFIX_BYTES + 12;
+/** Where the user key starts in the key of an entry of the ordered index. */
+export const INDEX_KEY_OFFSET = PREFIX_BYTES + 4;
 const TREE_BYTES = 6;
 const TWO_32 = 0x1_0000_0000;
 const MAX_TREE_ID = 2 ** 48 - 1;
@@ -229,6 +233,46 @@ export function parseDroppedTreeKey(key: Buffer): TreeId {
 
 export function droppedTreeRange(generation: Generation, limit: number): StoreRange {
   return { ...kindRange(generation, KIND_DROPPED_TREE), limit };
+}
+
+/**
+ * Whether keys of this kind belong to the ordered index, which each replica keeps for itself.
+ * A base copy ends at the first such key, so no kind that holds data may sort after them.
+ */
+export function isIndexKind(kind: number): boolean {
+  return kind === KIND_INDEX_ENTRY || kind === KIND_INDEX_STATE;
+}
+
+/** Writes the key of an index entry. `out` must have INDEX_KEY_OFFSET bytes more than the user key. */
+export function writeIndexKey(out: Buffer, { generation, keyspace }: RecordPlace, userKey: KeyBytes): Buffer {
+  writeU64(out, 0, generation);
+  out[8] = KIND_INDEX_ENTRY;
+  writeU32(out, PREFIX_BYTES, keyspace);
+  copyRange(userKey.buf, userKey.start, userKey.end, out, INDEX_KEY_OFFSET);
+  return out;
+}
+
+/** The index entries of a key space whose user keys lie from `gte` up to `lt`, or to the end. */
+export function indexRange(place: RecordPlace, gte: Buffer, lt: Buffer | undefined): StoreRange {
+  const bound = (keyspace: Keyspace, buf: Buffer) => {
+    // A bound that is longer than every key compares with them as its beginning does.
+    const end = Math.min(buf.length, MAX_USER_KEY_BYTES + 1);
+    const out = Buffer.allocUnsafe(INDEX_KEY_OFFSET + end);
+    return writeIndexKey(out, { generation: place.generation, keyspace }, { buf, start: 0, end });
+  };
+  const low = bound(place.keyspace, gte);
+  if (lt !== undefined) return { gte: low, lt: bound(place.keyspace, lt) };
+  const isLast = place.keyspace === KEYSPACES - 1;
+  return { gte: low, lt: isLast ? wholeIndexRange(place.generation).lt : bound(place.keyspace + 1, Buffer.alloc(0)) };
+}
+
+/** All index entries of a generation. */
+export function wholeIndexRange(generation: Generation): StoreRange {
+  return kindRange(generation, KIND_INDEX_ENTRY);
+}
+
+export function indexStateKey(generation: Generation): Buffer {
+  return newKey(generation, KIND_INDEX_STATE, 0);
 }
 
 /** All keys of a generation. */

@@ -6,11 +6,22 @@
 
 import { assert } from "../base/assert.ts";
 import { OperatingError } from "../base/errors.ts";
-import type { Store, StoreBatch, StoreEntry, StoreIterator, StorePin, StoreRange, StoreSnapshot } from "./store.ts";
+import { sliceOf } from "./range-slice.ts";
+import type {
+  RangeRead,
+  RangeSlice,
+  Store,
+  StoreBatch,
+  StoreEntry,
+  StoreIterator,
+  StorePin,
+  StoreRange,
+  StoreSnapshot,
+} from "./store.ts";
 
 /** What a test may make go wrong; all may be changed at any time. */
 export interface MemoryStoreFaults {
-  /** Awaited before each `getMany` and each slice of an iterator. */
+  /** Awaited before each `getMany`, each `readRanges` and each slice of an iterator. */
   delayRead?: () => Promise<void>;
   /** Called in each `getSync`; to let a fake clock pass. */
   onReadSync?: () => void;
@@ -189,6 +200,17 @@ export class MemoryStore implements Store {
       },
       close: async () => {},
     };
+  }
+
+  async readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[]> {
+    const checkOpen = this.#opening();
+    const slices = reads.map((read) => {
+      const entries = entriesOf(this.#data, { gte: read.gte, lt: read.lt });
+      return sliceOf(read.isReverse ? entries.toReversed() : entries, read);
+    });
+    await this.faults.delayRead?.();
+    checkOpen();
+    return slices;
   }
 
   async compact(_range: StoreRange): Promise<void> {

@@ -8,6 +8,9 @@ import { OperatingError } from "../base/errors.ts";
 import { FLAG_PAGE, hashPage, PAGE_KEY_BYTES, writePageKey } from "./cache-entry.ts";
 import { pageKey } from "./key-codec.ts";
 import type { LoadedRange, ScanStart } from "./loaded-range.ts";
+import type { IndexPiece } from "./ordered/index-piece.ts";
+import type { PieceRequest } from "./ordered/piece-loader.ts";
+import type { SlotIndex } from "./ordered/slot-index.ts";
 import type { MissedEntry, ReadPath } from "./read-path.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import { MISS, type PageNumber, type TreeId } from "./transaction.ts";
@@ -24,7 +27,8 @@ const MAX_ENTRIES = 2048;
 
 type Missed =
   | { readonly kind: "entries"; readonly entries: MissedEntry[] }
-  | { readonly kind: "range"; readonly start: ScanStart; readonly limit: number };
+  | { readonly kind: "range"; readonly start: ScanStart; readonly limit: number }
+  | { readonly kind: "piece"; readonly index: SlotIndex; readonly piece: IndexPiece };
 
 export class Misses {
   count = 0;
@@ -65,6 +69,7 @@ export class Misses {
     this.#missed = undefined;
     assert(missed !== undefined, "something was missed");
     if (missed.kind === "range") return this.#reads.loadRange(missed.start, missed.limit);
+    if (missed.kind === "piece") return this.#reads.pieces.load(missed.index, missed.piece);
     if (missed.entries.length === 1) return this.#reads.load(missed.entries[0] as MissedEntry);
     return Promise.all(missed.entries.map((entry) => this.#reads.load(entry))).then(() => undefined);
   }
@@ -108,6 +113,17 @@ export class Misses {
   missRange(start: ScanStart): never {
     const tooShort = this.#reads.ranges.lastFrom(start);
     this.#missRecords(start, tooShort ? tooShort.limit * RANGE_GROWTH : this.#firstRangeEntries());
+  }
+
+  /** The piece of the stored index that an ordered scan begins with. Ends the attempt if that has to be read. */
+  indexPiece(request: PieceRequest): IndexPiece {
+    const { pieces } = this.#reads;
+    const found = pieces.find(request);
+    if (found !== undefined) return found;
+    this.count++;
+    this.#missed = { kind: "piece", index: request.index, piece: pieces.prepare(request) };
+    this.#hasMissed = true;
+    throw MISS;
   }
 
   #firstRangeEntries(): number {

@@ -24,10 +24,12 @@ export class OverlayCommit {
     const cache = this.#cache;
     const { count } = this.#overlay;
     const isAlone = count === 1;
+    const { index } = space;
     for (let i = 0; i < count; i++) {
       const entry = this.#overlay.at(i);
       space.expiringCount += entry.expiringDelta;
       space.databases?.count(entry.keyspace, entry.countDelta, entry.expiringDelta);
+      if (index !== undefined && entry.pageFlag === 0) index.noteChange(entry);
       if (entry.storedDueMs !== 0) dropStoredExpiry(space, entry);
       if (entry.state === OVERLAY_WRITTEN) {
         if (entry.pageFlag === 0) noteExpiry(space, entry.dueMs);

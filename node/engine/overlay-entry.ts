@@ -5,7 +5,7 @@
 
 import type { Keyspace } from "../meta/databases.ts";
 import { FLAG_PAGE, hashPage, PAGE_KEY_BYTES, writePageKey } from "./cache-entry.ts";
-import { hasRecordExpiry, recordDueMs } from "./record-format.ts";
+import { hasAnyExpiry, hasRecordExpiry, recordDueMs, recordEndMs, recordType } from "./record-format.ts";
 import type { Ref } from "./slab.ts";
 import type { PageNumber, TreeId, View } from "./transaction.ts";
 
@@ -43,6 +43,9 @@ export class OverlayEntry {
   hadExpiry = false;
   /** Of a record that the database has, or gets by a flush that has begun: the time of its expiry entry; else 0. */
   storedDueMs = 0;
+  /** Of a record that existed: what the ordered index says of it. */
+  oldType = 0;
+  oldEndMs = 0;
   /** The value is `head` and then `body[bodyStart, bodyEnd)`. */
   head: Buffer = EMPTY;
   body: Buffer = EMPTY;
@@ -102,6 +105,8 @@ export class OverlayEntry {
   setPreviousExpiry(buf: Buffer, start: number, isStored: boolean): void {
     this.hadExpiry = hasRecordExpiry(buf, start);
     this.storedDueMs = isStored ? recordDueMs(buf, start) : 0;
+    this.oldType = recordType(buf, start);
+    this.oldEndMs = hasAnyExpiry(buf, start) ? recordEndMs(buf, start) : 0;
   }
 
   setValue(head: Buffer, body: Buffer, bodyStart: number, bodyEnd: number): void {
@@ -152,6 +157,16 @@ export class OverlayEntry {
   /** Of a written record: when its new value or the first of its fields expires, or 0. */
   get dueMs(): number {
     return this.head.length > 0 ? recordDueMs(this.head, 0) : recordDueMs(this.body, this.bodyStart);
+  }
+
+  /** Of a written record: the type of its new value. */
+  get type(): number {
+    return this.head.length > 0 ? recordType(this.head, 0) : recordType(this.body, this.bodyStart);
+  }
+
+  /** Of a written record: from when its new value counts as absent, or 0. */
+  get endMs(): number {
+    return this.head.length > 0 ? recordEndMs(this.head, 0) : recordEndMs(this.body, this.bodyStart);
   }
 
   /** By how much it changes the number of records: -1, 0 or 1. */

@@ -17,12 +17,15 @@
 import { assert } from "../base/assert.ts";
 import { type HashKey, hash32 } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
-import type { Keyspace, ReplacedDatabases } from "../meta/databases.ts";
+import { INTERNAL_DATABASE, type Keyspace, type ReplacedDatabases } from "../meta/databases.ts";
 import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE, FLAG_PARITY, PageKey } from "./cache-entry.ts";
 import { DatabaseOverlay } from "./database-overlay.ts";
 import { type DeadBytes, visitTrees } from "./dead-bytes.ts";
 import { pageKey, recordKey, recordKeyOffset } from "./key-codec.ts";
+import type { KeySpan } from "./key-span.ts";
 import { lostPage, Misses } from "./misses.ts";
+import { scanOrdered } from "./ordered/key-scan.ts";
+import { OverlayKeys } from "./ordered/overlay-keys.ts";
 import { Overlay, type TouchedVisitor } from "./overlay.ts";
 import { OverlayCommit } from "./overlay-commit.ts";
 import {
@@ -41,7 +44,14 @@ import { scanKeyspace } from "./record-scan.ts";
 import { ScanOrder } from "./scan-order.ts";
 import type { Ref } from "./slab.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "./transaction.ts";
+import {
+  type KeyVisitor,
+  type PageChange,
+  type PageNumber,
+  type Transaction,
+  type TreeId,
+  View,
+} from "./transaction.ts";
 import type { SlotChanges, TransactionDeps } from "./transaction-deps.ts";
 
 const EMPTY = Buffer.alloc(0);
@@ -75,6 +85,8 @@ export class OverlayTransaction implements Transaction {
   #nextTreeId = 1;
   /** Made by the first scan. */
   #scanOrder: ScanOrder | undefined;
+  /** Made by the first ordered scan after a write. */
+  #overlayKeys: OverlayKeys | undefined;
   #countDelta = 0;
   /** A lasting transaction adds to the cache only what it reads from the database. */
   #trimmedAtReads = 0;
@@ -343,11 +355,18 @@ export class OverlayTransaction implements Transaction {
   }
 
   hasKeyIndex(): boolean {
-    return false;
+    return this.#activeSpace().hasKeyIndex;
   }
 
-  scanKeys(): undefined {
-    assert(this.hasKeyIndex(), "keys are scanned in order only where the index is complete");
+  scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined {
+    const space = this.#activeSpace();
+    assert(space.hasKeyIndex, "keys are scanned in order only where the index is complete");
+    const { database, keyspace, isEmptied, map } = this.#databases;
+    assert(database !== INTERNAL_DATABASE, "the internal database has no ordered index");
+    const isBlank = isEmptied || (map?.keyCounts[database] ?? (database === 0 ? space.keyCount : 0)) === 0;
+    if (this.#hasWrites) this.#overlayKeys ??= new OverlayKeys(this.#overlay);
+    const index = isBlank ? undefined : space.index;
+    return scanOrdered({ space, keyspace, index, changed: this.#overlayKeys, misses: this.#misses }, span, visit);
   }
 
   recordCount(): number {
@@ -374,6 +393,7 @@ export class OverlayTransaction implements Transaction {
     this.#undoEdits(space);
     this.#overlay.clear();
     this.#scanOrder = undefined;
+    this.#overlayKeys = undefined;
     this.#discarded.length = 0;
     this.#loadedValues = undefined;
     this.#countDelta = 0;
@@ -399,6 +419,7 @@ export class OverlayTransaction implements Transaction {
     if (this.#isLasting) space.lastingCount--;
     this.#overlay.clear();
     this.#scanOrder = undefined;
+    this.#overlayKeys = undefined;
     this.#edits.end();
     if (this.#discarded.length > 0) this.#discarded.length = 0;
     this.#space = undefined;

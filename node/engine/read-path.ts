@@ -11,11 +11,12 @@ import type { Keyspace } from "../meta/databases.ts";
 import { type KeyBytes, recordKey, recordKeyOffset, recordRange } from "./key-codec.ts";
 import { saltOf } from "./keyspace-salt.ts";
 import { LoadedRanges, type ScanStart } from "./loaded-range.ts";
+import { PieceLoader } from "./ordered/piece-loader.ts";
 import { FIRST_READ_MODE, keysPerPoolRead, nextReadMode, type ReadMode, shouldOverlap } from "./read-mode.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { RecordPack } from "./record-pack.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import type { Store } from "./store.ts";
+import type { RangeRead, RangeSlice, Store } from "./store.ts";
 
 /** While reads are asynchronous, every so manieth is made here all the same, to see whether the disk became fast: at 1 ms
  * a read that costs 8 µs for each miss. */
@@ -50,6 +51,7 @@ export class ReadPath {
   limit = Number.POSITIVE_INFINITY;
   /** What `loadRange` has read. */
   readonly ranges = new LoadedRanges();
+  readonly pieces = new PieceLoader({ read: (reads) => this.#readRanges(reads), tick: () => this.#cache.dirty.tick });
   readonly #store: Store;
   readonly #cache: RecordCache;
   readonly #clock: Clock;
@@ -198,6 +200,17 @@ export class ReadPath {
       await iterator.close();
     }
     this.ranges.add({ space, keyspace, generation, settleCount, fromHash, limit, pack });
+  }
+
+  async #readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[] | undefined> {
+    while (this.#paused !== undefined) await this.#paused.resumed;
+    const pauseCount = this.#pauseCount;
+    try {
+      return await this.#store.readRanges(reads);
+    } catch (error) {
+      if (pauseCount !== this.#pauseCount) return undefined;
+      throw this.#failed(error);
+    }
   }
 
   /** A database that cannot be read may be broken: the node ends, as after a failed sync. */

@@ -16,6 +16,8 @@ import { DatabaseMap } from "./database-map.ts";
 import { DeadBytes } from "./dead-bytes.ts";
 import { type DirtyList, type EarlyWrites, KeyPack } from "./dirty-list.ts";
 import type { Generation } from "./key-codec.ts";
+import { builtShare } from "./ordered/build-position.ts";
+import type { FrozenIndex, SlotIndex } from "./ordered/slot-index.ts";
 import { MAX_TERM_ENDS, type SlotRecord } from "./slot-record.ts";
 import type { TreeId } from "./transaction.ts";
 
@@ -29,6 +31,7 @@ export interface FrozenSet {
   readonly droppedGenerations: readonly Generation[];
   /** Entries of the expiry index that are of no more use. */
   readonly staleExpiryKeys: KeyPack;
+  readonly index: FrozenIndex | undefined;
   /** See SlotSpace. */
   unseenPages: KeyPack;
   /** `dirtySinceMs` of the slot when it was frozen. */
@@ -124,6 +127,10 @@ export class SlotSpace {
   /** In the space of a draft (value-draft.ts): the slot from which it reads the pages that it has not changed. */
   origin: SlotSpace | undefined;
   arriving: ArrivingPages | undefined;
+  /** The ordered index, also while it is built or removed. Set by ordered/index-switch.ts alone. */
+  index: SlotIndex | undefined;
+  /** Undefined until the slot is told what its table wants. */
+  isIndexWanted: boolean | undefined;
 
   constructor(identity: SlotIdentity, record: SlotRecord, isComplete: boolean) {
     this.table = identity.table;
@@ -155,6 +162,16 @@ export class SlotSpace {
   /** What a quota counts: `sizeBytes` without what was deleted, as far as that is known. */
   get usedBytes(): number {
     return this.deadBytes?.liveBytes(this) ?? Math.max(0, this.sizeBytes);
+  }
+
+  get hasKeyIndex(): boolean {
+    return this.index?.isComplete === true;
+  }
+
+  /** How much of the ordered index is built, from 0 to 1. */
+  get indexedShare(): number {
+    if (this.index?.buildFrom === undefined) return Number(this.hasKeyIndex);
+    return builtShare(this.index.buildFrom, this.flushed.databases);
   }
 
   /** Bytes of entries that no freeze has taken yet. */

@@ -41,6 +41,24 @@ export interface StoreEntry {
   readonly value: Buffer;
 }
 
+/** A read of the first or the last entries of a range. */
+export interface RangeRead extends StoreRange {
+  /** At least 1. */
+  readonly limit: number;
+  /** It ends with the entry at which keys and values reach this. */
+  readonly maxBytes: number;
+  readonly isReverse: boolean;
+}
+
+/** Entries in the order of their read. Entry i has the key `buf[bounds[2i], bounds[2i + 1])`, and its value ends at `bounds[2i + 2]`. */
+export interface RangeSlice {
+  readonly buf: Buffer;
+  readonly bounds: Int32Array;
+  readonly count: number;
+  /** The range ended before a limit was reached. */
+  readonly isEnd: boolean;
+}
+
 /** One moment of the database, from which iterators and pins are made. Must be closed at once: see leveldb-store.ts. */
 export interface StoreSnapshot {
   close(): Promise<void>;
@@ -84,6 +102,8 @@ export interface Store {
   /** Pins the moment of `snapshot`, or the present. The pin outlives the snapshot, and so does an iterator. */
   pin(snapshot?: StoreSnapshot): StorePin;
   iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator;
+  /** One slice for each read, with every write that had ended at the call. Many reads cost less together than one by one. */
+  readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[]>;
   /** Gives the disk back what deleted keys of the range still take. */
   compact(range: StoreRange): Promise<void>;
 }

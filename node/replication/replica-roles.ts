@@ -128,6 +128,7 @@ export class ReplicaRoles {
     const topology = source.current();
     if (topology === undefined) return;
     host.openKnown();
+    host.switchIndexes(topology.tables);
     const displaced = displacedIds(topology);
     const wanted = wantedReplicas(topology, self).map((replica) => {
       const log = host.find(replica.table, replica.slot);

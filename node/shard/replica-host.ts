@@ -16,6 +16,9 @@ export interface ReplicaPlacement {
   readonly replica: ReplicaId;
 }
 
+/** The tables of a topology. */
+export type IndexedTables = ReadonlyMap<TableId, { readonly orderedKeys?: true | undefined }>;
+
 export interface ReplicaHost {
   readonly lease: Lease;
   readonly leaderships: Leaderships;
@@ -23,6 +26,8 @@ export interface ReplicaHost {
   find(table: TableId, slot: number): ReplicaLog | undefined;
   /** Opens replicas whose table was not known when the node started, and is now: before a role is given to any. */
   openKnown(): void;
+  /** Gives each replica an ordered index or removes it, as its table says. Replicas that are made later get the same. */
+  switchIndexes(tables: IndexedTables): void;
   /** Drops replicas whose table is still not known and was deleted, as far as is known. @returns how many. */
   dropUnknown(isDeleted: (table: TableId) => boolean): Promise<number>;
   /** Every replica of this node, also those whose role is not known yet. */

@@ -12,12 +12,13 @@ import type { SlotPositionRecord } from "../binlog/local-record.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { RetentionSlot } from "../binlog/retention.ts";
 import type { Engine } from "../engine/engine.ts";
+import type { SlotSpace } from "../engine/slot-space.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { EngineSlotData } from "./engine-slot-data.ts";
 import type { Leaderships } from "./leaderships.ts";
 import type { Lease } from "./lease.ts";
 import type { LogHistory } from "./log-history.ts";
-import type { ReplicaHost, ReplicaPlacement } from "./replica-host.ts";
+import type { IndexedTables, ReplicaHost, ReplicaPlacement } from "./replica-host.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
 import { SlotReplica, type SlotReplicaDeps } from "./slot-replica.ts";
@@ -33,6 +34,8 @@ export interface SlotHostDeps extends SlotReplicaDeps {
   readonly shards: Shards;
   /** The hash key of a table; undefined where the node does not know the table. */
   readonly hashKeyOf: (table: TableId) => HashKey | undefined;
+  /** See DataPlaneOptions. */
+  readonly hasOrderedKeys?: ((table: TableId) => boolean) | undefined;
 }
 
 export class SlotHost implements ReplicaHost {
@@ -40,6 +43,7 @@ export class SlotHost implements ReplicaHost {
   readonly #replicas = new Map<SlotShard, SlotReplica>();
   /** Recovered logs of slots whose table is not known: kept as they are until it is. */
   #closed: readonly SlotLog[] = [];
+  #indexedTables: IndexedTables | undefined;
 
   constructor(deps: SlotHostDeps) {
     this.#deps = deps;
@@ -83,6 +87,23 @@ export class SlotHost implements ReplicaHost {
       if (hashKey !== undefined) this.#open(log, hashKey);
       return hashKey === undefined;
     });
+  }
+
+  switchIndexes(tables: IndexedTables): void {
+    this.#indexedTables = tables;
+    const { engine } = this.#deps;
+    for (const { table, slot } of this.#replicas.keys()) {
+      const space = engine.slot(table, slot);
+      if (space !== undefined) this.#switchIndex(table, space);
+    }
+  }
+
+  /** The topology that a node starts with may be old, so it removes no index. */
+  #switchIndex(id: TableId, space: SlotSpace): void {
+    const { engine, hasOrderedKeys } = this.#deps;
+    const table = this.#indexedTables?.get(id);
+    if (table !== undefined) engine.indexes.set(space, table.orderedKeys === true);
+    else if (hasOrderedKeys?.(id)) engine.indexes.set(space, true);
   }
 
   /** Drops data that the log says have no replica any more: a drop that a crash interrupted. */
@@ -195,6 +216,7 @@ export class SlotHost implements ReplicaHost {
   #open(log: SlotLog, hashKey: HashKey): SlotReplica {
     const { engine, node, shards } = this.#deps;
     const space = engine.openSlot({ table: log.table, slot: log.slot, hashKey }, log.replica);
+    this.#switchIndex(log.table, space);
     const data = new EngineSlotData(engine, space);
     const shard = new SlotShard(node, log, { data, state: data.state });
     const replica = new SlotReplica(shard, this.#deps);

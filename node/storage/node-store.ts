@@ -12,6 +12,8 @@ import { MemoryStore } from "../engine/memory-store.ts";
 import { PackedBatch, unpack } from "../engine/packed-batch.ts";
 import {
   isStoreDamage,
+  type RangeRead,
+  type RangeSlice,
   type StoreBatch,
   type StoreIterator,
   type StorePin,
@@ -114,6 +116,10 @@ export class NodeStore implements DiskStore {
       next: (count, maxBytes) => iterator.next(count, maxBytes).catch(this.#rethrow),
       close: () => iterator.close(),
     };
+  }
+
+  readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[]> {
+    return this.#current.readRanges(reads).catch(this.#rethrow);
   }
 
   compact(range: StoreRange): Promise<void> {

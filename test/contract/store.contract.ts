@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { Store, StoreEntry, StoreRange, StoreSnapshot } from "../../node/engine/store.ts";
+import type { RangeRead, RangeSlice, Store, StoreEntry, StoreRange, StoreSnapshot } from "../../node/engine/store.ts";
 import { budget } from "../support/random-budget.ts";
 
 const bytes = (text: string) => Buffer.from(text, "latin1");
@@ -30,6 +30,24 @@ async function put(store: Store, entries: Record<string, string | undefined>, sy
 
 const text = (entries: readonly StoreEntry[]) =>
   entries.map(({ key, value }) => `${key.toString("latin1")}=${value.toString("latin1")}`);
+
+function sliceText({ buf, bounds, count, isEnd }: RangeSlice): { entries: string[]; isEnd: boolean } {
+  const part = (at: number) => buf.toString("latin1", bounds[at], bounds[at + 1]);
+  return { entries: Array.from({ length: count }, (_, i) => `${part(2 * i)}=${part(2 * i + 1)}`), isEnd };
+}
+
+function expectedSlice(model: ReadonlyMap<string, string | undefined>, read: RangeRead): ReturnType<typeof sliceText> {
+  const [gte, lt] = [read.gte.toString("latin1"), read.lt.toString("latin1")];
+  const keys = [...model.keys()].filter((key) => key >= gte && key < lt && model.get(key) !== undefined).sort();
+  const entries: string[] = [];
+  let sizeBytes = 0;
+  for (const key of read.isReverse ? keys.toReversed() : keys) {
+    entries.push(`${key}=${model.get(key)}`);
+    sizeBytes += key.length + (model.get(key)?.length ?? 0);
+    if (entries.length === read.limit || sizeBytes >= read.maxBytes) return { entries, isEnd: false };
+  }
+  return { entries, isEnd: true };
+}
 
 export function describeStore(name: string, create: () => Promise<Store>): void {
   describe(`${name} is a Store`, () => {
@@ -99,6 +117,32 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(await keysOf({ gte: bytes("a"), lt: bytes("c"), limit: 2 })).toEqual(["a", "a\0"]);
       expect(await keysOf({ gte: bytes("d"), lt: bytes("e") })).toEqual([]);
       expect(await keysOf({ gte: bytes("c"), lt: bytes("\xff\xff") })).toEqual(["c", "\xff"]);
+    });
+
+    test("ranges are read together, from either end, up to a count or a size", async () => {
+      const key = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), minLength: 1, maxLength: 3 });
+      const limits = { limit: fc.integer({ min: 1, max: 9 }), maxBytes: fc.integer({ min: 1, max: 40 }) };
+      const read = fc.record({ bounds: fc.tuple(key, key), isReverse: fc.boolean(), ...limits });
+      const change = fc.tuple(key, fc.constantFrom(undefined, "", "v", "value"));
+      const model = new Map<string, string | undefined>();
+      const property = fc.asyncProperty(fc.array(change), fc.array(read), async (changes, reads) => {
+        await put(store, Object.fromEntries(changes));
+        for (const [name, value] of changes) model.set(name, value);
+        const asked = reads.map(({ bounds, ...rest }) => {
+          const [gte, lt] = bounds.toSorted().map(bytes) as [Buffer, Buffer];
+          return { ...rest, gte, lt };
+        });
+        expect((await store.readRanges(asked)).map(sliceText)).toEqual(asked.map((one) => expectedSlice(model, one)));
+      });
+      await fc.assert(property, { numRuns: budget(30) });
+    });
+
+    test("the longest keys count towards the size of a read, and bound a reverse one", async () => {
+      const keys = ["a", "b", "c", "d"].map((last) => "k".repeat(65_555) + last);
+      await put(store, Object.fromEntries(keys.map((key) => [key, "1"])));
+      const read = { gte: bytes("k"), lt: bytes(keys[3] as string), limit: 9, maxBytes: 100_000, isReverse: true };
+      const slices = await store.readRanges([read]);
+      expect(slices.map(sliceText)).toEqual([{ entries: [`${keys[2]}=1`, `${keys[1]}=1`], isEnd: false }]);
     });
 
     test("a slice is as long as it was asked for, however large the values", async () => {

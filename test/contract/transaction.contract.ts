@@ -6,10 +6,15 @@
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { hash32 } from "../../node/base/hash.ts";
+import { MAX_USER_KEY_BYTES } from "../../node/engine/key-codec.ts";
+import type { KeySpan } from "../../node/engine/key-span.ts";
 import { HEADER_BYTES } from "../../node/engine/page.ts";
 import {
   hasRecordExpiry,
+  RECORD_HASH,
   RECORD_STRING,
+  type RecordHeader,
+  recordHeaderBytes,
   recordPayloadStart,
   writeRecordHeader,
 } from "../../node/engine/record-format.ts";
@@ -25,6 +30,8 @@ export interface TransactionHarness {
 }
 
 const HEAD = Buffer.from([RECORD_STRING]);
+const FAR_EXPIRY_MS = 5_000_000_000_000;
+export const ALL_KEYS: KeySpan = { gte: Buffer.alloc(0), lt: undefined, isReverse: false, expectedCount: 100 };
 
 export function readText(tx: Transaction, key: string): string | undefined {
   const buf = Buffer.from(`[${key}]`);
@@ -42,7 +49,7 @@ export function writeText(tx: Transaction, key: string, value: string): void {
 /** A head of a record that expires, a fresh one: heads must stay as they are until the commit. */
 function expiringHead(): Buffer {
   const head = Buffer.alloc(9);
-  writeRecordHeader(head, 0, { type: RECORD_STRING, isTree: false, expireAtMs: 5_000_000_000_000 });
+  writeRecordHeader(head, 0, { type: RECORD_STRING, isTree: false, expireAtMs: FAR_EXPIRY_MS });
   return head;
 }
 
@@ -52,7 +59,7 @@ function writeExpiringText(tx: Transaction, key: string, value: string): void {
   tx.writeRecord({ buf, start: 0, end: buf.length }, expiringHead(), body, 0, body.length);
 }
 
-function deleteText(tx: Transaction, key: string): void {
+export function deleteText(tx: Transaction, key: string): void {
   const buf = Buffer.from(key);
   tx.deleteRecord(buf, 0, buf.length);
 }
@@ -90,6 +97,30 @@ export function inHashOrder(
   ]);
   return seen.sort(([a], [b]) => hashOf(a) - hashOf(b) || (a < b ? -1 : 1));
 }
+
+/** `key type end` for the keys of a span, by scans that stop after `count` keys each. */
+export function scanInOrder(tx: Transaction, span = ALL_KEYS, count = Number.POSITIVE_INFINITY): string[] {
+  const found: string[] = [];
+  for (let rest: KeySpan | undefined = span; rest !== undefined; ) {
+    let left = count;
+    rest = tx.scanKeys(rest, (key, type, endMs) => {
+      expect(left).toBeGreaterThan(0);
+      found.push(`${key.buf.toString("utf8", key.start, key.end)} ${type} ${endMs}`);
+      return --left > 0;
+    });
+  }
+  return found;
+}
+
+/** What `scanInOrder` must answer for a model. */
+function inKeyOrder({ records, expiring }: DatabaseModel, { gte, lt, isReverse }: KeySpan): string[] {
+  const keys = [...records.keys()].map((name) => Buffer.from(name)).sort(Buffer.compare);
+  const within = keys.filter((name) => name.compare(gte) >= 0 && (lt === undefined || name.compare(lt) < 0));
+  const lines = within.map((name) => `${name} ${RECORD_STRING} ${expiring.has(`${name}`) ? FAR_EXPIRY_MS : 0}`);
+  return isReverse ? lines.reverse() : lines;
+}
+
+const COMPARED_SPANS = [ALL_KEYS, { ...ALL_KEYS, gte: Buffer.from("ab"), lt: Buffer.from("d"), isReverse: true }];
 
 export type Operation =
   | { readonly kind: "write"; readonly key: string; readonly value: string }
@@ -327,6 +358,9 @@ export function compareWithModel(tx: Transaction, model: SlotModel): void {
       names.map((name) => records.get(name)),
       inHashOrder(tx, records, expiring),
     ]);
+    if (database === INTERNAL_DATABASE || !tx.hasKeyIndex()) continue;
+    const ordered = COMPARED_SPANS.map((span) => scanInOrder(tx, span));
+    expect(ordered).toEqual(COMPARED_SPANS.map((span) => inKeyOrder(model.of(database), span)));
   }
   const view = new View();
   for (const [number, bytes] of model.pages) {
@@ -447,6 +481,80 @@ export function describeTransaction(name: string, create: () => Promise<Transact
         }),
         { numRuns: budget(60) },
       );
+    });
+  });
+}
+
+/** `create` gives an empty slot with an ordered index. `describeTransaction` on such a slot compares the index with its model too. */
+export function describeOrderedKeys(name: string, create: () => Promise<TransactionHarness>): void {
+  describe(`${name} visits keys in order`, () => {
+    let slot: TransactionHarness;
+
+    beforeEach(async () => {
+      slot = await create();
+    });
+
+    afterEach(async () => {
+      await slot.close();
+    });
+
+    test("within any bounds, in both directions, stopping anywhere, with the overlay on top", async () => {
+      const text = fc.string({ unit: fc.constantFrom("\0", "a", "b", "é"), maxLength: 5 });
+      const bound = text.map((each) => Buffer.from(each));
+      const span = fc.record({
+        ...{ gte: bound, lt: fc.option(bound, { nil: undefined }) },
+        ...{ isReverse: fc.boolean(), expectedCount: fc.integer({ min: 1, max: 50 }) },
+      });
+      const change = fc.record({ kind: fc.constantFrom("write", "writeExpiring", "delete"), key: text, value: text });
+      const changes = fc.array(change, { maxLength: 20 });
+      let model = new SlotModel();
+      const property = fc.asyncProperty(
+        fc.tuple(changes, changes, span, fc.nat(9)),
+        async ([kept, open, asked, count]) => {
+          model = await slot.run((tx) => {
+            const next = model.clone();
+            for (const each of kept) applyOperation(tx, next, each);
+            return next;
+          });
+          await slot.run((tx) => {
+            const next = model.clone();
+            expect(scanInOrder(tx, asked, count + 1)).toEqual(inKeyOrder(next.of(0), asked));
+            for (const each of open) applyOperation(tx, next, each);
+            expect(scanInOrder(tx, asked, count + 1)).toEqual(inKeyOrder(next.of(0), asked));
+          }, false);
+        },
+      );
+      await fc.assert(property, { numRuns: budget(25) });
+    });
+
+    test("with the type of each key, and the time at which it or its last field expires", async () => {
+      const hash = { type: RECORD_HASH, isTree: false, firstFieldExpiryMs: 10 } as const;
+      const write = (name: string, header: RecordHeader) =>
+        slot.run((tx) => {
+          const head = Buffer.alloc(recordHeaderBytes(header));
+          writeRecordHeader(head, 0, header);
+          tx.writeRecord({ buf: Buffer.from(name), start: 0, end: 1 }, head, HEAD, 0, 1);
+        });
+      await write("a", { ...hash, expireAtMs: 0, lastFieldExpiryMs: 20 });
+      await write("b", { ...hash, expireAtMs: 15, lastFieldExpiryMs: 20 });
+      await write("c", { ...hash, expireAtMs: 0, lastFieldExpiryMs: 0 });
+      await write("d", { type: RECORD_STRING, isTree: false, expireAtMs: 0 });
+      expect(await slot.run((tx) => scanInOrder(tx))).toEqual(["a 3 20", "b 3 15", "c 3 0", "d 1 0"]);
+      await write("a", { ...hash, expireAtMs: 0, lastFieldExpiryMs: 0 });
+      await write("c", { ...hash, expireAtMs: 0, lastFieldExpiryMs: 30 });
+      await write("d", { type: RECORD_HASH, isTree: false, expireAtMs: 0 });
+      expect(await slot.run((tx) => scanInOrder(tx))).toEqual(["a 3 0", "b 3 15", "c 3 30", "d 3 0"]);
+    });
+
+    test("also the longest ones, between bounds that are longer than any key", async () => {
+      const stem = "k".repeat(MAX_USER_KEY_BYTES - 1);
+      for (const last of ["c", "", "a", "d", "b"]) await slot.run((tx) => writeText(tx, stem + last, "v"));
+      const [gte, lt] = ["a", "c"].map((last) => Buffer.from(stem + last.padEnd(200_000, "\0"))) as [Buffer, Buffer];
+      const tails = async (span: KeySpan) =>
+        (await slot.run((tx) => scanInOrder(tx, span, 1))).map((line) => line.slice(stem.length, -4));
+      expect(await tails(ALL_KEYS)).toEqual(["", "a", "b", "c", "d"]);
+      expect(await tails({ ...ALL_KEYS, gte, lt })).toEqual(["b", "c"]);
+      expect(await tails({ ...ALL_KEYS, gte, lt, isReverse: true })).toEqual(["c", "b"]);
     });
   });
 }

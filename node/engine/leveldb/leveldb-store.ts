@@ -10,7 +10,17 @@ import type { OperatingError } from "../../base/errors.ts";
 import { createLevelDatabase, type LevelDatabase } from "../../base/level-database.ts";
 import { type CheckStep, type DiskStore, notOpenError, refuseDamagedLog, storeError } from "../disk-store.ts";
 import { LEVEL_TABLE_BYTES, openTablesWithin } from "../engine-options.ts";
-import type { StoreBatch, StoreIterator, StorePin, StoreRange, StoreSnapshot } from "../store.ts";
+import { sliceOf } from "../range-slice.ts";
+import type {
+  RangeRead,
+  RangeSlice,
+  StoreBatch,
+  StoreEntry,
+  StoreIterator,
+  StorePin,
+  StoreRange,
+  StoreSnapshot,
+} from "../store.ts";
 import { StatisticsSum, type StoreStatistics } from "../store-statistics.ts";
 import { InfoLog } from "./info-log.ts";
 import { type IteratorEvents, LevelIterator } from "./level-iterator.ts";
@@ -247,10 +257,38 @@ export class LevelStore implements DiskStore {
   }
 
   iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator {
+    return this.#iterate(range, false, snapshot);
+  }
+
+  readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[]> {
+    return this.#convert("reading a range", () => Promise.all(reads.map((read) => this.#readRange(read))));
+  }
+
+  async #readRange(read: RangeRead): Promise<RangeSlice> {
+    const iterator = this.#iterate(read, read.isReverse);
+    const entries: StoreEntry[] = [];
+    try {
+      for (let sizeBytes = 0; sizeBytes < read.maxBytes; ) {
+        // The iterator counts only the bytes of values. With a limit of one, it stops at the library's high-water mark.
+        const slice = await iterator.next(read.limit, 1);
+        if (slice.length === 0) break;
+        for (const entry of slice) {
+          entries.push(entry);
+          sizeBytes += entry.key.length + entry.value.length;
+        }
+      }
+    } finally {
+      await iterator.close();
+    }
+    return sliceOf(entries, read);
+  }
+
+  #iterate(range: StoreRange, isReverse: boolean, snapshot?: StoreSnapshot): StoreIterator {
     const own = snapshot instanceof LevelStoreSnapshot ? undefined : this.#opened().snapshot();
     const iterator = this.#opened().iterator({
       gte: range.gte,
       lt: range.lt,
+      reverse: isReverse,
       highWaterMarkBytes: HIGH_WATER_BYTES,
       snapshot: Object.create(own ?? (snapshot as LevelStoreSnapshot).handle, UNCOUNTED),
     });

@@ -77,6 +77,7 @@ export interface Binding {
     Record<
       | "ALWAYS_CREATE_NEW_BUFFER_FLAG"
       | "ITERATOR_INCLUDE_VALUES_FLAG"
+      | "ITERATOR_REVERSE_FLAG"
       | "ITERATOR_CONTEXT_IS_TRANSACTION_FLAG"
       | "ITERATOR_RESULT_FAST",
       number

@@ -8,7 +8,8 @@ import { present } from "../../base/assert.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { CheckStep } from "../disk-store.ts";
 import { bufferOf, type Chunks, freeChunks } from "../packed-batch.ts";
-import type { WriteOptions } from "../store.ts";
+import { type PackedSlices, SlicePacker } from "../range-slice.ts";
+import type { RangeRead, WriteOptions } from "../store.ts";
 import type { StoreStatistics } from "../store-statistics.ts";
 import {
   loadBinding,
@@ -35,6 +36,12 @@ const ANY_KEY = Buffer.alloc(1);
 export interface SentRange {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
+}
+
+/** The bounds have one character for each byte: a string is sent faster than a buffer. */
+export interface SentRead extends Omit<RangeRead, "gte" | "lt"> {
+  readonly gte: string;
+  readonly lt: string;
 }
 
 interface Open {
@@ -140,6 +147,21 @@ export class DatabaseHost {
     this.#iterators.delete(id);
     iterator?.native.return();
     if (iterator?.snapshot !== undefined) this.releaseSnapshot(iterator.snapshot);
+  }
+
+  readRanges(reads: readonly SentRead[]): PackedSlices {
+    const { ranges } = this.#opened;
+    const packer = new SlicePacker();
+    for (const read of reads) {
+      const range = { gte: Buffer.from(read.gte, "latin1"), lt: Buffer.from(read.lt, "latin1") };
+      const iterator = ranges.open(range, undefined, read.isReverse);
+      try {
+        packer.endSlice(ranges.visit(iterator, (key, value) => packer.add(key, value, read)));
+      } finally {
+        iterator.return();
+      }
+    }
+    return packer.take();
   }
 
   compact({ gte, lt }: SentRange): Promise<void> {

@@ -23,10 +23,12 @@ export class RangeReader {
   }
 
   /** An empty bound is no bound. */
-  open({ gte, lt }: StoreRange, snapshot?: NativeTransaction): NativeIterator {
+  open({ gte, lt }: StoreRange, snapshot?: NativeTransaction, isReverse = false): NativeIterator {
     const { Iterator, constants } = loadBinding();
     const flags =
-      constants.ITERATOR_INCLUDE_VALUES_FLAG | (snapshot ? constants.ITERATOR_CONTEXT_IS_TRANSACTION_FLAG : 0);
+      constants.ITERATOR_INCLUDE_VALUES_FLAG |
+      (isReverse ? constants.ITERATOR_REVERSE_FLAG : 0) |
+      (snapshot ? constants.ITERATOR_CONTEXT_IS_TRANSACTION_FLAG : 0);
     this.#key.whole.set(gte);
     this.#key.whole.set(lt, gte.length);
     return new Iterator(snapshot ?? this.#database, flags, gte.length, gte.length, gte.length + lt.length);

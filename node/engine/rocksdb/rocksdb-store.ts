@@ -12,7 +12,10 @@ import { assert } from "../../base/assert.ts";
 import type { OperatingError } from "../../base/errors.ts";
 import { type CheckStep, type DiskStore, notOpenError, refuseDamagedLog, storeError } from "../disk-store.ts";
 import { bufferOf, type Chunks, freeChunks, PackedBatch, unpack } from "../packed-batch.ts";
+import { unpackSlices } from "../range-slice.ts";
 import type {
+  RangeRead,
+  RangeSlice,
   StoreBatch,
   StoreEntry,
   StoreIterator,
@@ -23,7 +26,7 @@ import type {
 } from "../store.ts";
 import { StatisticsSum, type StoreStatistics } from "../store-statistics.ts";
 import { loadBinding, type NativeDatabase, readMany } from "./binding.ts";
-import type { SentRange } from "./database-host.ts";
+import type { SentRange, SentRead } from "./database-host.ts";
 import { StoreThread } from "./store-thread.ts";
 import { chooseOpenFiles, isWorthReopening, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
 
@@ -180,6 +183,15 @@ export class RocksStore implements DiskStore {
     };
   }
 
+  readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[]> {
+    return this.#read(this.#opening, "reading a range", async ({ thread }) => {
+      const packed = await thread.call("readRanges", [reads.map(toSentRead)]);
+      const sizeBytes = packed.chunks.reduce((sum, { buffer }) => sum + buffer.byteLength, 0);
+      this.#options.onIterated?.(packed.chunks.length, sizeBytes);
+      return unpackSlices(packed);
+    });
+  }
+
   async compact(range: StoreRange): Promise<void> {
     const { thread, refusal } = this.#opened();
     if (refusal === undefined) await this.#convert("compacting", thread.call("compact", [toSent(range)]));
@@ -268,6 +280,10 @@ export class RocksStore implements DiskStore {
 /** Sending a Buffer to another thread would copy the whole pool that it lies in. */
 function copyOf(key: Buffer): Uint8Array {
   return new Uint8Array(key);
+}
+
+function toSentRead({ gte, lt, limit, maxBytes, isReverse }: RangeRead): SentRead {
+  return { gte: gte.toString("latin1"), lt: lt.toString("latin1"), limit, maxBytes, isReverse };
 }
 
 function toSent({ gte, lt }: StoreRange): SentRange {

@@ -1,5 +1,5 @@
 import type { Transaction } from "../../../node/engine/transaction.ts";
-import { describeTransaction } from "../../contract/transaction.contract.ts";
+import { describeOrderedKeys, describeTransaction } from "../../contract/transaction.contract.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
 
 function harnessOf(map: MapTransaction) {
@@ -17,4 +17,5 @@ function harnessOf(map: MapTransaction) {
   };
 }
 
-describeTransaction("MapTransaction", async () => harnessOf(new MapTransaction()));
+describeTransaction("MapTransaction", async () => harnessOf(new MapTransaction({ isIndexed: true })));
+describeOrderedKeys("MapTransaction", async () => harnessOf(new MapTransaction({ isIndexed: true })));

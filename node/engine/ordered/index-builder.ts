@@ -1,0 +1,153 @@
+/**
+ * Builds and removes ordered indexes in the background.
+ *
+ * Invariants
+ * 1. Work on an index begins after a flush has stored its state. From that flush on, every flush keeps the entries of a build
+ *    right, and none adds to the entries of a removal.
+ * 2. A turn reads and writes while no flush is under way. So an entry is made from the record that the database has.
+ * 3. The entries and the position after them are one synced batch, so a build goes on after a crash or in a snapshot's receiver.
+ */
+
+import { INTERNAL_DATABASE } from "../../meta/databases.ts";
+import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
+import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "../garbage.ts";
+import { indexStateKey, recordKeyOffset, recordKeyspace, wholeIndexRange } from "../key-codec.ts";
+import { Pace } from "../pace.ts";
+import { sliceBytes, sliceKey } from "../range-slice.ts";
+import { recordEndMs, recordType } from "../record-format.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import type { RangeRead, RangeSlice, StoreBatch, StoreRange } from "../store.ts";
+import { afterRange, buildRange, positionOf } from "./build-position.ts";
+import { encodeIndexState, writeIndexEntry } from "./index-format.ts";
+import type { IndexSwitch } from "./index-switch.ts";
+import type { PieceLoader } from "./piece-loader.ts";
+import type { SlotIndex } from "./slot-index.ts";
+
+const REST_MS = 250;
+/** What a turn reads. Small slots share a turn, and with it a sync. */
+export const TURN = { entryCount: 4096, sizeBytes: 4 * 1024 * 1024, slotCount: 64 };
+
+export interface IndexBuilderDeps extends BackgroundDeps {
+  readonly indexes: IndexSwitch;
+  readonly pieces: PieceLoader;
+  /** See Flusher. */
+  readonly runAlone: (work: () => Promise<void>) => Promise<void>;
+  readonly write: (batch: StoreBatch) => Promise<void>;
+  /** Builds wait meanwhile. Removals go on. */
+  readonly isDiskLow: () => boolean;
+}
+
+/** One slot's part of a turn. */
+interface Step {
+  readonly space: SlotSpace;
+  readonly index: SlotIndex;
+  readonly read: RangeRead;
+}
+
+export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
+  readonly #turns: SlotTurns;
+
+  constructor(deps: IndexBuilderDeps) {
+    super(deps, REST_MS);
+    this.#turns = new SlotTurns(deps.spaces, (space) => this.#hasWork(space));
+  }
+
+  #hasWork({ index }: SlotSpace): boolean {
+    if (index === undefined || !index.isStored || index.isComplete) return false;
+    return !index.isMaintained || !this.deps.isDiskLow();
+  }
+
+  protected async turn(): Promise<boolean> {
+    this.deps.pieces.dropOld();
+    const spaces = this.#nextSpaces();
+    if (spaces.size === 0) return false;
+    const emptied: StoreRange[] = [];
+    await this.deps.runAlone(async () => {
+      const ready = [...spaces].filter((space) => this.#hasWork(space));
+      if (ready.length > 0) await this.#work(planSteps(ready), emptied);
+    });
+    for (const range of emptied) await this.deps.store.compact(range);
+    return true;
+  }
+
+  #nextSpaces(): ReadonlySet<SlotSpace> {
+    const spaces = new Set<SlotSpace>();
+    for (let count = 0; count < TURN.entryCount && spaces.size < TURN.slotCount; ) {
+      const space = this.#turns.next();
+      if (space === undefined || spaces.has(space)) break;
+      spaces.add(space);
+      count += space.keyCount;
+    }
+    return spaces;
+  }
+
+  /** Adds to `emptied` the ranges that are worth a compaction. */
+  async #work(steps: readonly Step[], emptied: StoreRange[]): Promise<void> {
+    const { store, clock, write } = this.deps;
+    const slices = await store.readRanges(steps.map(({ read }) => read));
+    const batch = store.newBatch();
+    const pace = new Pace(clock);
+    const positions: (Buffer | undefined)[] = [];
+    for (const [i, step] of steps.entries()) {
+      const slice = slices[i] as RangeSlice;
+      for (let position = 0; position < slice.count; position++) {
+        if (step.index.isMaintained) indexRecord(batch, step.index, { slice, position });
+        else batch.delete(sliceKey(slice, position));
+        if (pace.isDue(batch.operationCount)) await pace.nextTurn();
+      }
+      positions.push(endStep(batch, step, slice));
+    }
+    await write(batch);
+    for (const [i, step] of steps.entries()) {
+      if (step.index.isMaintained) step.index.buildFrom = positions[i];
+      else emptied.push(...this.#noteRemoved(step, slices[i] as RangeSlice, positions[i]));
+    }
+  }
+
+  /** Returns the range to compact, if there is one. */
+  #noteRemoved({ space, index }: Step, slice: RangeSlice, next: Buffer | undefined): StoreRange[] {
+    index.removeFrom = next;
+    index.removedBytes += sliceBytes(slice);
+    if (next === undefined && space.index === index) this.deps.indexes.endRemoval(space);
+    if (index.removedBytes < (next === undefined ? COMPACT_FROM_BYTES : COMPACT_STEP_BYTES)) return [];
+    index.removedBytes = 0;
+    const { gte, lt } = wholeIndexRange(index.generation);
+    return [{ gte, lt: next ?? lt }];
+  }
+
+  /** A position moves only after its batch was written. */
+  protected forgetProgress(): void {}
+}
+
+function planSteps(spaces: readonly SlotSpace[]): Step[] {
+  const maxBytes = TURN.sizeBytes / spaces.length;
+  return spaces.map((space) => {
+    const index = space.index as SlotIndex;
+    const { generation, buildFrom, removeFrom } = index;
+    const { gte, lt } = buildFrom ? buildRange(generation, buildFrom) : wholeIndexRange(generation);
+    return { space, index, read: { gte: removeFrom ?? gte, lt, limit: TURN.entryCount, maxBytes, isReverse: false } };
+  });
+}
+
+function indexRecord(batch: StoreBatch, { generation }: SlotIndex, at: { slice: RangeSlice; position: number }): void {
+  const { slice, position } = at;
+  const buf = sliceKey(slice, position);
+  const keyspace = recordKeyspace(buf);
+  if (keyspace === INTERNAL_DATABASE) return;
+  const valueStart = slice.bounds[2 * position + 1] as number;
+  const [type, endMs] = [recordType(slice.buf, valueStart), recordEndMs(slice.buf, valueStart)];
+  writeIndexEntry(batch, { generation, keyspace }, { buf, start: recordKeyOffset(buf), end: buf.length, type, endMs });
+}
+
+/** Adds the index's state after the slice to the batch. Returns where the work goes on, or undefined at its end. */
+function endStep(batch: StoreBatch, { space, index }: Step, slice: RangeSlice): Buffer | undefined {
+  const stateKey = indexStateKey(index.generation);
+  const next = slice.isEnd ? undefined : keyBehind(sliceKey(slice, slice.count - 1));
+  if (index.buildFrom === undefined) {
+    if (next === undefined) batch.delete(stateKey);
+    return next;
+  }
+  const buildFrom = next ? positionOf(next) : afterRange(index.buildFrom, space.flushed.databases !== undefined);
+  batch.put(stateKey, encodeIndexState({ isMaintained: true, buildFrom }, space.flushed));
+  return buildFrom;
+}

@@ -1,0 +1,74 @@
+/**
+ * A piece of a slot's ordered index as the database had it.
+ * Invariant: the slice, overridden by `flushedSince` and then by the slot's unflushed keys, is the index as it is now, between
+ * `gte` and `lt`. So a flush during the read, or soon after it, does not make a scan read again.
+ */
+
+import { compareRanges } from "../../base/bytes.ts";
+import type { Keyspace } from "../../meta/databases.ts";
+import { INDEX_KEY_OFFSET } from "../key-codec.ts";
+import { type KeySpan, keyAbove } from "../key-span.ts";
+import { sliceKey } from "../range-slice.ts";
+import type { RangeSlice } from "../store.ts";
+import type { KeyBlock } from "./key-block.ts";
+
+export class IndexPiece {
+  readonly keyspace: Keyspace;
+  readonly isReverse: boolean;
+  /** The most entries that are read for it. */
+  readonly limit: number;
+  /** The keys that it is wanted for, and once it is read, those that it covers. */
+  gte: Buffer;
+  lt: Buffer | undefined;
+  /** Undefined while it is being read. */
+  slice: RangeSlice | undefined;
+  /** What was flushed since it was asked for, the oldest first. */
+  readonly flushedSince: KeyBlock[] = [];
+  /** Flushes since it was read. */
+  flushCount = 0;
+  /** The flusher's tick at which it was read. */
+  tick = 0;
+  /** Whether the scan that asked for it has had it. */
+  isUsed = false;
+
+  constructor(keyspace: Keyspace, span: KeySpan, limit: number) {
+    this.keyspace = keyspace;
+    this.isReverse = span.isReverse;
+    this.limit = limit;
+    // The bounds may lie in a client's input.
+    this.gte = Buffer.from(span.gte);
+    this.lt = span.lt && Buffer.from(span.lt);
+  }
+
+  fill(slice: RangeSlice, tick: number): void {
+    this.slice = slice;
+    this.tick = tick;
+    if (slice.isEnd) return;
+    const last = sliceKey(slice, slice.count - 1).subarray(INDEX_KEY_OFFSET);
+    if (this.isReverse) this.gte = Buffer.from(last);
+    else this.lt = keyAbove(last);
+  }
+
+  /** Whether a scan of the span can begin with it. */
+  serves(keyspace: Keyspace, span: KeySpan): boolean {
+    if (!this.#isAlike(keyspace, span)) return false;
+    if (span.isReverse) return compareBounds(this.gte, span.lt) < 0 && compareBounds(span.lt, this.lt) <= 0;
+    return compareBounds(this.gte, span.gte) <= 0 && compareBounds(span.gte, this.lt) < 0;
+  }
+
+  /** Whether the span begins where the piece ends. */
+  precedes(keyspace: Keyspace, span: KeySpan): boolean {
+    if (!this.#isAlike(keyspace, span)) return false;
+    return (span.isReverse ? compareBounds(this.gte, span.lt) : compareBounds(this.lt, span.gte)) === 0;
+  }
+
+  #isAlike(keyspace: Keyspace, { isReverse }: KeySpan): boolean {
+    return this.slice !== undefined && this.keyspace === keyspace && this.isReverse === isReverse;
+  }
+}
+
+/** Undefined is above every key. */
+export function compareBounds(one: Buffer | undefined, other: Buffer | undefined): number {
+  if (one === undefined || other === undefined) return Number(one === undefined) - Number(other === undefined);
+  return compareRanges(one, 0, one.length, other, 0, other.length);
+}

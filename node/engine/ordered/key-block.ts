@@ -1,0 +1,194 @@
+/**
+ * Keys with a type and a number each, in one buffer: found by their hashes, and kept in a few sorted runs.
+ * Sorting is a merge sort that proceeds as keys arrive. The runs follow the binary digits of the count, so a key takes part in
+ * at most 14 merges, and no merge takes long.
+ *
+ *   entry   key length u16, type u8, 1 byte unused, number f64, key space u32, key, zeros up to a multiple of 4 bytes
+ *
+ * An entry is known by its offset, which never changes.
+ */
+
+import { compareRanges, copyRange } from "../../base/bytes.ts";
+import type { Keyspace } from "../../meta/databases.ts";
+
+const TYPE_AT = 2;
+const NUMBER_AT = 4;
+const KEYSPACE_AT = 12;
+const KEY_AT = 16;
+/** A full block takes no more keys, so that growing never copies much. */
+const FULL = { count: 64 * 1024, sizeBytes: 2 * 1024 * 1024 };
+const FIRST = { count: 8, sizeBytes: 256 };
+/** Merging two halves of this takes a quarter of a millisecond. */
+const MAX_RUN = 16 * 1024;
+/** Keys are sorted in groups, while their part of the block is in the CPU's cache. */
+const SORTED_TOGETHER = 128;
+/** Longer keys are compared natively. */
+const LOOP_COMPARE_BYTES = 128;
+/** What an entry takes in the table and in the order. */
+const LOOKUP_BYTES = 20;
+
+const leftHalf = new Int32Array(MAX_RUN / 2);
+
+/** A record's key, as an overlay entry has it. */
+export interface HashedKey {
+  readonly hash: number;
+  readonly keyspace: Keyspace;
+  readonly keyBuf: Buffer;
+  readonly keyStart: number;
+  readonly keyEnd: number;
+}
+
+export class KeyBlock {
+  count = 0;
+  buf = Buffer.allocUnsafeSlow(FIRST.sizeBytes);
+  #view = new DataView(this.buf.buffer);
+  #length = 0;
+  /** Offsets. The first `#sortedCount` are in runs. */
+  #order = new Int32Array(FIRST.count);
+  #sortedCount = 0;
+  /** Pairs of hash and offset + 1, open addressing, at most half full. */
+  #table = new Int32Array(4 * FIRST.count);
+
+  get isFull(): boolean {
+    return this.count >= FULL.count || this.#length >= FULL.sizeBytes;
+  }
+
+  get sizeBytes(): number {
+    return this.#length + LOOKUP_BYTES * this.count;
+  }
+
+  /** The key's entry, or −1. */
+  find({ hash, keyspace, keyBuf, keyStart, keyEnd }: HashedKey): number {
+    const table = this.#table;
+    const mask = table.length - 1;
+    for (let place = (hash << 1) & mask; table[place + 1] !== 0; place = (place + 2) & mask) {
+      const at = (table[place + 1] as number) - 1;
+      if (table[place] !== (hash | 0) || this.keyspaceOf(at) !== keyspace) continue;
+      if (compareRanges(this.buf, at + KEY_AT, this.keyEnd(at), keyBuf, keyStart, keyEnd) === 0) return at;
+    }
+    return -1;
+  }
+
+  /** Copies a key that the block does not have, and returns its entry, which must then be `set`. */
+  add({ hash, keyspace, keyBuf, keyStart, keyEnd }: HashedKey): number {
+    const at = this.#length;
+    const end = (at + KEY_AT + keyEnd - keyStart + 3) & ~3;
+    if (end > this.buf.length) this.#growBuffer(end);
+    if (this.count === this.#order.length) this.#growLookups();
+    const view = this.#view;
+    view.setUint32(end - 4, 0);
+    view.setUint16(at, keyEnd - keyStart, true);
+    view.setUint32(at + KEYSPACE_AT, keyspace);
+    copyRange(keyBuf, keyStart, keyEnd, this.buf, at + KEY_AT);
+    this.#length = end;
+    this.#order[this.count++] = at;
+    enter(this.#table, hash, at + 1);
+    if (this.count - this.#sortedCount >= SORTED_TOGETHER) this.#sort();
+    return at;
+  }
+
+  set(at: number, type: number, number: number): void {
+    this.buf[at + TYPE_AT] = type;
+    this.#view.setFloat64(at + NUMBER_AT, number, true);
+  }
+
+  typeOf(at: number): number {
+    return this.buf[at + TYPE_AT] as number;
+  }
+
+  numberOf(at: number): number {
+    return this.#view.getFloat64(at + NUMBER_AT, true);
+  }
+
+  keyspaceOf(at: number): Keyspace {
+    return this.#view.getUint32(at + KEYSPACE_AT);
+  }
+
+  keyStart(at: number): number {
+    return at + KEY_AT;
+  }
+
+  keyEnd(at: number): number {
+    return at + KEY_AT + this.#view.getUint16(at, true);
+  }
+
+  /** All entries, run after run. Valid until the next `add`. */
+  sorted(): Int32Array {
+    this.#sort();
+    return this.#order;
+  }
+
+  /** Where the run ends that begins at `from`. */
+  runEnd(from: number): number {
+    return from + Math.min(MAX_RUN, 1 << (31 - Math.clz32(this.count - from)));
+  }
+
+  #sort(): void {
+    while (this.#sortedCount < this.count) {
+      const end = ++this.#sortedCount;
+      for (let width = 1; width < MAX_RUN && (end & width) === 0; width *= 2) this.#merge(end - width, width);
+    }
+  }
+
+  /** Merges the runs of `width` entries on both sides of `middle`. */
+  #merge(middle: number, width: number): void {
+    const order = this.#order;
+    if (this.#isBefore(order[middle - 1] as number, order[middle] as number)) return;
+    let out = middle - width;
+    for (let i = 0; i < width; i++) leftHalf[i] = order[out + i] as number;
+    let left = 0;
+    for (let right = middle; left < width && right < middle + width; ) {
+      const one = leftHalf[left] as number;
+      const other = order[right] as number;
+      if (this.#isBefore(one, other)) {
+        order[out++] = one;
+        left++;
+      } else {
+        order[out++] = other;
+        right++;
+      }
+    }
+    while (left < width) order[out++] = leftHalf[left++] as number;
+  }
+
+  /** By key space, then by key. The zeros behind a key let it be compared four bytes at a time. */
+  #isBefore(one: number, other: number): boolean {
+    const view = this.#view;
+    const oneLength = view.getUint16(one, true);
+    const otherLength = view.getUint16(other, true);
+    const end = KEY_AT + Math.min(oneLength, otherLength, LOOP_COMPARE_BYTES);
+    for (let i = KEYSPACE_AT; i < end; i += 4) {
+      const oneWord = view.getUint32(one + i);
+      const otherWord = view.getUint32(other + i);
+      if (oneWord !== otherWord) return oneWord < otherWord;
+    }
+    if (end < KEY_AT + LOOP_COMPARE_BYTES) return oneLength < otherLength;
+    return this.buf.compare(this.buf, other + end, this.keyEnd(other), one + end, this.keyEnd(one)) < 0;
+  }
+
+  #growBuffer(leastBytes: number): void {
+    const larger = Buffer.allocUnsafeSlow(Math.max(leastBytes, 2 * this.buf.length));
+    this.buf.copy(larger, 0, 0, this.#length);
+    this.buf = larger;
+    this.#view = new DataView(larger.buffer);
+  }
+
+  #growLookups(): void {
+    const order = new Int32Array(2 * this.count);
+    order.set(this.#order);
+    this.#order = order;
+    const old = this.#table;
+    this.#table = new Int32Array(4 * order.length);
+    for (let place = 0; place < old.length; place += 2) {
+      if (old[place + 1] !== 0) enter(this.#table, old[place] as number, old[place + 1] as number);
+    }
+  }
+}
+
+function enter(table: Int32Array, hash: number, value: number): void {
+  const mask = table.length - 1;
+  let place = (hash << 1) & mask;
+  while (table[place + 1] !== 0) place = (place + 2) & mask;
+  table[place] = hash;
+  table[place + 1] = value;
+}

@@ -1,0 +1,151 @@
+/** Cursors over the sorted sources of an ordered scan. Each visits the keys of one key space within a span, in the span's direction. */
+
+import { compareRanges } from "../../base/bytes.ts";
+import type { Keyspace } from "../../meta/databases.ts";
+import { INDEX_KEY_OFFSET } from "../key-codec.ts";
+import type { KeySpan } from "../key-span.ts";
+import type { Overlay } from "../overlay.ts";
+import { OVERLAY_DELETED, OVERLAY_WRITTEN } from "../overlay-entry.ts";
+import type { RangeSlice } from "../store.ts";
+import { View } from "../transaction.ts";
+import { indexValueEndMs, NO_TYPE } from "./index-format.ts";
+import type { KeyBlock } from "./key-block.ts";
+
+/** Positions from `from` up to `end`, which are visited upwards or downwards. */
+interface Positions {
+  readonly from: number;
+  readonly end: number;
+  readonly isDownward: boolean;
+}
+
+export abstract class KeyCursor {
+  /** These three describe the present entry. */
+  readonly key = new View();
+  type = NO_TYPE;
+  endMs = 0;
+  /** Of two cursors at one key, the higher rank has the later state. */
+  rank = 0;
+  #next: number;
+  readonly #stop: number;
+  readonly #step: number;
+
+  constructor({ from, end, isDownward }: Positions) {
+    this.#next = isDownward ? end - 1 : from;
+    this.#stop = isDownward ? from - 1 : end;
+    this.#step = isDownward ? -1 : 1;
+  }
+
+  /** Moves to the first entry, or to the next. False at the end. */
+  advance(): boolean {
+    while (this.#next !== this.#stop) {
+      const position = this.#next;
+      this.#next += this.#step;
+      if (this.show(position)) return true;
+    }
+    return false;
+  }
+
+  /** False if the position says nothing about its key. */
+  protected abstract show(position: number): boolean;
+}
+
+class SliceCursor extends KeyCursor {
+  readonly #bounds: Int32Array;
+
+  constructor({ buf, bounds }: RangeSlice, positions: Positions) {
+    super(positions);
+    this.key.buf = buf;
+    this.#bounds = bounds;
+  }
+
+  protected show(position: number): boolean {
+    const { key } = this;
+    key.start = (this.#bounds[2 * position] as number) + INDEX_KEY_OFFSET;
+    key.end = this.#bounds[2 * position + 1] as number;
+    this.type = key.buf[key.end] as number;
+    this.endMs = indexValueEndMs(key.buf, key.end, this.#bounds[2 * position + 2] as number);
+    return true;
+  }
+}
+
+class RunCursor extends KeyCursor {
+  readonly #block: KeyBlock;
+  readonly #order: Int32Array;
+  readonly #overlay: Overlay | undefined;
+
+  constructor(block: KeyBlock, positions: Positions, overlay: Overlay | undefined) {
+    super(positions);
+    this.key.buf = block.buf;
+    this.#block = block;
+    this.#order = block.sorted();
+    this.#overlay = overlay;
+  }
+
+  protected show(position: number): boolean {
+    const block = this.#block;
+    const at = this.#order[position] as number;
+    this.key.start = block.keyStart(at);
+    this.key.end = block.keyEnd(at);
+    if (this.#overlay === undefined) {
+      this.type = block.typeOf(at);
+      this.endMs = block.numberOf(at);
+      return true;
+    }
+    const entry = this.#overlay.at(block.numberOf(at));
+    const isWritten = entry.state === OVERLAY_WRITTEN;
+    this.type = isWritten ? entry.type : NO_TYPE;
+    this.endMs = isWritten ? entry.endMs : 0;
+    return isWritten || entry.state === OVERLAY_DELETED;
+  }
+}
+
+/** @param slice was read in the direction of the span. */
+export function sliceCursor(slice: RangeSlice, { gte, lt, isReverse }: KeySpan): KeyCursor {
+  const { buf, bounds, count } = slice;
+  const firstPast = (bound: Buffer) =>
+    firstWhere(0, count, (position) => {
+      const start = (bounds[2 * position] as number) + INDEX_KEY_OFFSET;
+      return compareRanges(buf, start, bounds[2 * position + 1] as number, bound, 0, bound.length) >= 0 !== isReverse;
+    });
+  const low = firstPast(gte);
+  if (isReverse)
+    return new SliceCursor(slice, { from: lt === undefined ? 0 : firstPast(lt), end: low, isDownward: false });
+  return new SliceCursor(slice, { from: low, end: lt === undefined ? count : firstPast(lt), isDownward: false });
+}
+
+export interface RunQuery {
+  readonly keyspace: Keyspace;
+  readonly span: KeySpan;
+  /** Given for a block whose numbers are positions in this overlay. */
+  readonly overlay?: Overlay | undefined;
+}
+
+/** Adds a cursor for each run of the block that has keys in the span. */
+export function addRunCursors(cursors: KeyCursor[], block: KeyBlock, { keyspace, span, overlay }: RunQuery): void {
+  const order = block.sorted();
+  const reaches = (bound: Buffer | undefined) => (position: number) => {
+    const at = order[position] as number;
+    const own = block.keyspaceOf(at);
+    if (own !== keyspace || bound === undefined) return own > keyspace;
+    return compareRanges(block.buf, block.keyStart(at), block.keyEnd(at), bound, 0, bound.length) >= 0;
+  };
+  const [reachesStart, reachesEnd] = [reaches(span.gte), reaches(span.lt)];
+  for (let runStart = 0; runStart < block.count; runStart = block.runEnd(runStart)) {
+    const runEnd = block.runEnd(runStart);
+    const from = firstWhere(runStart, runEnd, reachesStart);
+    if (from === runEnd || reachesEnd(from)) continue;
+    const end = firstWhere(from, runEnd, reachesEnd);
+    cursors.push(new RunCursor(block, { from, end, isDownward: span.isReverse }, overlay));
+  }
+}
+
+/** The first position from which `holds` is true, or `end`. */
+function firstWhere(from: number, end: number, holds: (position: number) => boolean): number {
+  let low = from;
+  for (let high = end; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (holds(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

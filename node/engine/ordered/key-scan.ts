@@ -1,0 +1,117 @@
+/**
+ * `Transaction.scanKeys`: merges a piece of the stored index, the slot's unflushed keys and the overlay. The later ones override
+ * the earlier. A call costs one binary search for each sorted run, and then about one comparison for each key that it passes.
+ * Invariant: nothing between the span's start and the rest that is returned is left out or visited twice.
+ */
+
+import { compareRanges } from "../../base/bytes.ts";
+import type { Keyspace } from "../../meta/databases.ts";
+import { type KeySpan, spanAfter } from "../key-span.ts";
+import type { Misses } from "../misses.ts";
+import type { RecordType } from "../record-format.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import type { KeyVisitor } from "../transaction.ts";
+import { NO_TYPE } from "./index-format.ts";
+import { compareBounds, type IndexPiece } from "./index-piece.ts";
+import { addRunCursors, type KeyCursor, sliceCursor } from "./key-cursors.ts";
+import type { OverlayKeys } from "./overlay-keys.ts";
+import type { SlotIndex } from "./slot-index.ts";
+
+/** A call ends after so many deleted keys, or so many bytes of them. */
+const SKIPPED = { count: 2048, sizeBytes: 256 * 1024 };
+
+export interface KeyScanTarget {
+  readonly space: SlotSpace;
+  readonly keyspace: Keyspace;
+  /** Undefined where the key space has no records but the overlay's. */
+  readonly index: SlotIndex | undefined;
+  readonly changed: OverlayKeys | undefined;
+  readonly misses: Misses;
+}
+
+export function scanOrdered(target: KeyScanTarget, span: KeySpan, visit: KeyVisitor): KeySpan | undefined {
+  const { space, keyspace, index, changed, misses } = target;
+  if (compareBounds(span.gte, span.lt) >= 0) return undefined;
+  if (changed?.catchUp() === false) return span;
+  const piece = index && hasStoredKeys(space, keyspace) ? misses.indexPiece({ index, keyspace, span }) : undefined;
+  const { covered, rest } = cutAtPieceEnd(span, piece);
+  const cursors: KeyCursor[] = piece?.slice ? [sliceCursor(piece.slice, covered)] : [];
+  const query = { keyspace, span: covered };
+  for (const block of piece?.flushedSince ?? []) addRunCursors(cursors, block, query);
+  for (const block of index?.blocks ?? []) addRunCursors(cursors, block, query);
+  for (const block of changed?.blocks ?? []) addRunCursors(cursors, block, { ...query, overlay: changed?.overlay });
+  const last = new Merge(cursors, span.isReverse).visit(visit);
+  return last === undefined ? rest : spanAfter(span, last);
+}
+
+/** As of the last flush. */
+function hasStoredKeys({ flushed, generation }: SlotSpace, keyspace: Keyspace): boolean {
+  if (flushed.generation !== generation) return false;
+  if (flushed.databases === undefined) return keyspace === 0 && flushed.keyCount > 0;
+  return flushed.databases.states.some((state) => state.keyspace === keyspace && state.keyCount > 0);
+}
+
+function cutAtPieceEnd(span: KeySpan, piece: IndexPiece | undefined): { covered: KeySpan; rest?: KeySpan } {
+  if (piece !== undefined && span.isReverse && compareBounds(piece.gte, span.gte) > 0) {
+    return { covered: { ...span, gte: piece.gte }, rest: { ...span, lt: piece.gte } };
+  }
+  if (piece?.lt !== undefined && !span.isReverse && compareBounds(piece.lt, span.lt) < 0) {
+    return { covered: { ...span, lt: piece.lt }, rest: { ...span, gte: piece.lt } };
+  }
+  return { covered: span };
+}
+
+class Merge {
+  /** Those that have an entry. The one that comes first is last. */
+  readonly #cursors: KeyCursor[] = [];
+  readonly #direction: number;
+
+  /** @param cursors the oldest source first. */
+  constructor(cursors: readonly KeyCursor[], isReverse: boolean) {
+    this.#direction = isReverse ? -1 : 1;
+    for (const [rank, cursor] of cursors.entries()) {
+      cursor.rank = rank;
+      this.#advance(cursor);
+    }
+  }
+
+  /** Returns the key after which it stopped, or undefined if all cursors have ended. */
+  visit(visit: KeyVisitor): Buffer | undefined {
+    const cursors = this.#cursors;
+    let skippedCount = 0;
+    let skippedBytes = 0;
+    for (let first = cursors.pop(); first !== undefined; first = cursors.pop()) {
+      while (cursors.length > 0 && compareKeys(cursors[cursors.length - 1] as KeyCursor, first) === 0) {
+        this.#advance(cursors.pop() as KeyCursor);
+      }
+      const { key, type } = first;
+      if (type === NO_TYPE) skippedBytes += key.end - key.start;
+      const goesOn =
+        type === NO_TYPE
+          ? ++skippedCount < SKIPPED.count && skippedBytes < SKIPPED.sizeBytes
+          : visit(key, type as RecordType, first.endMs);
+      if (!goesOn) return key.buf.subarray(key.start, key.end);
+      this.#advance(first);
+    }
+    return undefined;
+  }
+
+  /** Moves a cursor that was taken out, and puts it back in its place unless it has ended. */
+  #advance(cursor: KeyCursor): void {
+    if (!cursor.advance()) return;
+    const cursors = this.#cursors;
+    let low = 0;
+    for (let high = cursors.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      const other = cursors[middle] as KeyCursor;
+      if ((this.#direction * compareKeys(cursor, other) || other.rank - cursor.rank) < 0) low = middle + 1;
+      else high = middle;
+    }
+    for (let at = cursors.push(cursor) - 1; at > low; at--) cursors[at] = cursors[at - 1] as KeyCursor;
+    cursors[low] = cursor;
+  }
+}
+
+function compareKeys({ key: one }: KeyCursor, { key: other }: KeyCursor): number {
+  return compareRanges(one.buf, one.start, one.end, other.buf, other.start, other.end);
+}

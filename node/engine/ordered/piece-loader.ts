@@ -1,0 +1,157 @@
+/**
+ * Reads pieces of ordered indexes for scans, and keeps them for a while. All pieces that are asked for in one event-loop
+ * iteration are read together, because a scan of a table with hash distribution seeks in every slot.
+ *
+ * Invariant: the kept pieces of the node stay within a number of bytes. Those that their scan has not seen yet go last.
+ */
+
+import { nextTurn } from "../../base/clock.ts";
+import type { Keyspace } from "../../meta/databases.ts";
+import { indexRange } from "../key-codec.ts";
+import type { KeySpan } from "../key-span.ts";
+import { sliceBytes } from "../range-slice.ts";
+import type { RangeRead, RangeSlice } from "../store.ts";
+import { IndexPiece } from "./index-piece.ts";
+import type { SlotIndex } from "./slot-index.ts";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+const PIECE = { leastCount: 16, mostCount: 4096, mostBytes: 256 * KIB };
+/** A scan that has used up a piece gets a longer one: it skips deleted keys, or its filter lets few through. */
+const GROWTH = 4;
+/** One call of the store, during which it writes no batch. */
+const TRIP = { pieceCount: 256, entryCount: 32 * 1024, sizeBytes: 4 * MIB };
+/** Only pieces that were used are dropped above the first limit. */
+const KEPT_BYTES = { used: 4 * MIB, all: 32 * MIB };
+/** Each seek looks at all pieces of its slot. */
+const KEPT_USED_PER_SLOT = 16;
+/** Ticks of the flusher after which a piece is dropped. */
+const KEPT_TICKS = 12;
+/** What a piece takes beside its entries. */
+const PIECE_BYTES = 512;
+
+export interface PieceRequest {
+  readonly index: SlotIndex;
+  readonly keyspace: Keyspace;
+  readonly span: KeySpan;
+}
+
+export interface PieceLoaderDeps {
+  /** Gives undefined if the database was closed meanwhile. */
+  readonly read: (reads: readonly RangeRead[]) => Promise<readonly RangeSlice[] | undefined>;
+  readonly tick: () => number;
+}
+
+interface Trip {
+  readonly pieces: IndexPiece[];
+  readonly done: Promise<void>;
+}
+
+export class PieceLoader {
+  /** Pieces that were read since the start. */
+  readCount = 0;
+  /** Of the kept pieces. */
+  sizeBytes = 0;
+  readonly #deps: PieceLoaderDeps;
+  /** All pieces that are kept or being read, the oldest first. */
+  readonly #owners = new Map<IndexPiece, SlotIndex>();
+  readonly #used = new Set<IndexPiece>();
+  #nextTrip: Trip | undefined;
+
+  constructor(deps: PieceLoaderDeps) {
+    this.#deps = deps;
+  }
+
+  /** The newest piece that a scan of the span can begin with. */
+  find({ index, keyspace, span }: PieceRequest): IndexPiece | undefined {
+    let found: IndexPiece | undefined;
+    for (const piece of index.pieces) if (piece.serves(keyspace, span)) found = piece;
+    if (found?.isUsed === false) {
+      found.isUsed = true;
+      this.#used.add(found);
+    }
+    return found;
+  }
+
+  /** Makes the piece that `load` will read. It copies the bounds. */
+  prepare({ index, keyspace, span }: PieceRequest): IndexPiece {
+    // One more tells whether the span ends there.
+    let limit = Math.max(PIECE.leastCount, Math.ceil(span.expectedCount) + 1);
+    for (const piece of index.pieces) if (piece.precedes(keyspace, span)) limit = Math.max(limit, GROWTH * piece.limit);
+    return new IndexPiece(keyspace, span, Math.min(limit, PIECE.mostCount));
+  }
+
+  /** Resolves when the piece is kept, or is of no more use. Rejects as the store does. */
+  load(index: SlotIndex, piece: IndexPiece): Promise<void> {
+    if (index.pieces.size >= KEPT_USED_PER_SLOT) {
+      const oldest = index.pieces.values().find(({ isUsed }) => isUsed);
+      if (oldest !== undefined) this.drop(oldest);
+    }
+    index.pieces.add(piece);
+    this.#owners.set(piece, index);
+    if (this.#nextTrip === undefined || this.#nextTrip.pieces.length === TRIP.pieceCount) {
+      const pieces: IndexPiece[] = [];
+      this.#nextTrip = { pieces, done: nextTurn().then(() => this.#read(pieces)) };
+    }
+    this.#nextTrip.pieces.push(piece);
+    return this.#nextTrip.done;
+  }
+
+  drop(piece: IndexPiece): void {
+    const index = this.#owners.get(piece);
+    if (index === undefined) return;
+    index.pieces.delete(piece);
+    this.#owners.delete(piece);
+    this.#used.delete(piece);
+    this.sizeBytes -= sizeOf(piece);
+  }
+
+  dropOld(): void {
+    const oldestTick = this.#deps.tick() - KEPT_TICKS;
+    for (const piece of this.#owners.keys()) if (piece.slice !== undefined && piece.tick < oldestTick) this.drop(piece);
+  }
+
+  async #read(asked: readonly IndexPiece[]): Promise<void> {
+    if (this.#nextTrip?.pieces === asked) this.#nextTrip = undefined;
+    const pieces = asked.filter((piece) => this.#owners.has(piece));
+    const maxCount = Math.floor(TRIP.entryCount / pieces.length);
+    const maxBytes = Math.min(PIECE.mostBytes, TRIP.sizeBytes / pieces.length);
+    const reads = pieces.map((piece): RangeRead => {
+      const { generation } = this.#owners.get(piece) as SlotIndex;
+      const { gte, lt } = indexRange({ generation, keyspace: piece.keyspace }, piece.gte, piece.lt);
+      return { gte, lt, limit: Math.min(piece.limit, maxCount), maxBytes, isReverse: piece.isReverse };
+    });
+    let slices: readonly RangeSlice[] | undefined;
+    try {
+      slices = await this.#deps.read(reads);
+    } finally {
+      for (const [i, piece] of pieces.entries()) this.#keep(piece, slices?.[i]);
+    }
+    this.#trim();
+  }
+
+  #keep(piece: IndexPiece, slice: RangeSlice | undefined): void {
+    if (slice === undefined) this.drop(piece);
+    else if (this.#owners.has(piece)) {
+      piece.fill(slice, this.#deps.tick());
+      this.sizeBytes += sizeOf(piece);
+      this.readCount++;
+    }
+  }
+
+  #trim(): void {
+    for (const piece of this.#used) {
+      if (this.sizeBytes <= KEPT_BYTES.used) return;
+      this.drop(piece);
+    }
+    for (const piece of this.#owners.keys()) {
+      if (this.sizeBytes <= KEPT_BYTES.all) return;
+      if (piece.slice !== undefined) this.drop(piece);
+    }
+  }
+}
+
+function sizeOf({ slice, gte, lt }: IndexPiece): number {
+  if (slice === undefined) return 0;
+  return PIECE_BYTES + sliceBytes(slice) + slice.bounds.byteLength + gte.length + (lt?.length ?? 0);
+}

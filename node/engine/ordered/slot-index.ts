@@ -1,0 +1,124 @@
+/**
+ * The ordered index of one generation of a slot, as this process knows it: its state, and the entries that the database lacks.
+ * Switching the index off or on, emptying the slot and reverting it all close this object and make another.
+ *
+ * Invariants
+ * 1. While it is maintained, `blocks` has every key whose existence, type or end has changed since the last flush.
+ *    A later block overrides an earlier one.
+ * 2. Frozen blocks do not change. So the index needs no early writes, as cached records do.
+ */
+
+import { INTERNAL_DATABASE } from "../../meta/databases.ts";
+import type { Generation } from "../key-codec.ts";
+import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "../overlay-entry.ts";
+import { type IndexState, NO_TYPE } from "./index-format.ts";
+import type { IndexPiece } from "./index-piece.ts";
+import { KeyBlock } from "./key-block.ts";
+
+/** A piece that was read outlives so many flushes, whose keys it keeps in memory. */
+const PIECE_FLUSHES = 2;
+
+/** What a flush writes of an index. */
+export interface FrozenIndex {
+  readonly index: SlotIndex;
+  readonly blocks: readonly KeyBlock[];
+}
+
+export interface SlotIndexDeps {
+  /** The node's unflushed bytes, which include the blocks. */
+  readonly dirty: { sizeBytes: number };
+  readonly dropPiece: (piece: IndexPiece) => void;
+}
+
+export class SlotIndex implements IndexState {
+  readonly generation: Generation;
+  readonly isMaintained: boolean;
+  buildFrom: Buffer | undefined;
+  /** Whether the database has this state. No build or removal begins before. */
+  isStored = false;
+  /** Whether a batch with this state was given to the database. One that was refused may be there nevertheless. */
+  mayBeStored = false;
+  /** Where the removal goes on: the storage engine would walk over all that was deleted before. */
+  removeFrom: Buffer | undefined;
+  /** Bytes that the removal has deleted. */
+  removedBytes = 0;
+  blocks: KeyBlock[] = [];
+  /** Those that are kept or being read, the oldest first. */
+  readonly pieces = new Set<IndexPiece>();
+  readonly #deps: SlotIndexDeps;
+  #frozenCount = 0;
+
+  constructor(generation: Generation, state: IndexState, deps: SlotIndexDeps) {
+    this.generation = generation;
+    this.isMaintained = state.isMaintained;
+    this.buildFrom = state.buildFrom;
+    this.#deps = deps;
+  }
+
+  get isComplete(): boolean {
+    return this.isMaintained && this.buildFrom === undefined;
+  }
+
+  /** Takes in what a commit does to a record, before the cache does. */
+  noteChange(entry: OverlayEntry): void {
+    // The internal database is never flushed or swapped, so it keeps the key space of its own number.
+    if (!this.isMaintained || entry.keyspace === INTERNAL_DATABASE) return;
+    if (entry.state === OVERLAY_WRITTEN) {
+      const { type, endMs } = entry;
+      if (!entry.existed || type !== entry.oldType || endMs !== entry.oldEndMs) this.#set(entry, type, endMs);
+    } else if (entry.state === OVERLAY_DELETED && entry.existed) {
+      this.#set(entry, NO_TYPE, 0);
+    }
+  }
+
+  freeze(): FrozenIndex {
+    this.#frozenCount = this.blocks.length;
+    return { index: this, blocks: [...this.blocks] };
+  }
+
+  /** What was frozen could not be written. */
+  thaw(): void {
+    this.#frozenCount = 0;
+  }
+
+  /** The database has what was frozen. */
+  settle(): void {
+    this.isStored = true;
+    const flushed = this.#release(this.#frozenCount);
+    if (flushed.length === 0) return;
+    for (const piece of this.pieces) {
+      if (piece.slice !== undefined && ++piece.flushCount > PIECE_FLUSHES) this.#deps.dropPiece(piece);
+      else piece.flushedSince.push(...flushed);
+    }
+  }
+
+  /** It is the slot's index no longer. What a flush has frozen of it may still be written. */
+  close(): void {
+    this.#release(this.blocks.length);
+    for (const piece of this.pieces) this.#deps.dropPiece(piece);
+  }
+
+  #set(entry: OverlayEntry, type: number, endMs: number): void {
+    const { blocks } = this;
+    for (let i = blocks.length - 1; i >= this.#frozenCount; i--) {
+      const block = blocks[i] as KeyBlock;
+      const at = block.find(entry);
+      if (at < 0) continue;
+      block.set(at, type, endMs);
+      return;
+    }
+    if (blocks.length === this.#frozenCount || (blocks[blocks.length - 1] as KeyBlock).isFull)
+      blocks.push(new KeyBlock());
+    const last = blocks[blocks.length - 1] as KeyBlock;
+    const bytesBefore = last.sizeBytes;
+    last.set(last.add(entry), type, endMs);
+    this.#deps.dirty.sizeBytes += last.sizeBytes - bytesBefore;
+  }
+
+  #release(count: number): readonly KeyBlock[] {
+    const released = this.blocks.splice(0, count);
+    this.#frozenCount = 0;
+    for (const { sizeBytes } of released) this.#deps.dirty.sizeBytes -= sizeBytes;
+    return released;
+  }
+}
