@@ -106,6 +106,10 @@ differential: redis-tools ## compare random commands of all families with redis-
 chaos: test-tools ## put five nodes, three managers and etcd through faults under load: MINUTES=10 CONSISTENT=1 (needs root)
 	$(NODE) test/chaos/run.ts --minutes $(or $(MINUTES),10) $(if $(CONSISTENT),--consistent)
 
+.PHONY: chaos-ordered
+chaos-ordered: install ## compare ordered keys with their model on four real nodes, under kills, failovers and moves: MINUTES=5
+	$(NODE) test/chaos/ordered-keys.ts --minutes $(or $(MINUTES),5)
+
 .PHONY: apps
 apps: install ## run real clients and frameworks against three nodes and kill the leader: APPS="celery rq" CONSISTENT=1 (needs their languages)
 	$(NODE) test/apps/run.ts $(if $(CONSISTENT),--consistent) $(APPS)

@@ -1,11 +1,11 @@
-/** A node's machine. Its processes are put together, started and stopped as in node/node.ts, without the ports for clients and HTTP. */
+/** A node's machine. Its processes are put together, started and stopped as in node/node.ts, without the HTTP port. */
 
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { Calls } from "../../../node/calls/calls.ts";
-import type { DataPlane } from "../../../node/data-plane.ts";
+import type { DataPlane, DataPlaneOptions } from "../../../node/data-plane.ts";
 import { awaitsRole, hashKeyOf, topologyOf } from "../../../node/member/known-topology.ts";
 import { LeadershipCalls } from "../../../node/member/leadership-calls.ts";
 import { ManagerAgent } from "../../../node/member/manager-agent.ts";
@@ -29,6 +29,9 @@ interface Surroundings {
   readonly network: Network;
   readonly managers: Managers;
   readonly shape: { readonly fsync: FsyncPolicy };
+  readonly planeOptions?: Partial<DataPlaneOptions>;
+  /** Opens a process's client port. Without it, clients use the process's calls directly. */
+  serveClients?(node: NodeProcess): Promise<void>;
   /** A process has recovered its data, and is about to take part. */
   watch(node: NodeProcess): void;
 }
@@ -182,6 +185,7 @@ export class NodeProcess {
         hashKeyOf: (table) => hashKeyOf(topology(), table),
         hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
         level: () => topology()?.featureLevel ?? 1,
+        ...around.planeOptions,
       },
       clock,
     );
@@ -197,6 +201,8 @@ export class NodeProcess {
       executors: plane.executors,
       topology: routes,
       fatal: this.#fatal,
+      // The cursors that a process gives its clients must differ from those of the last one.
+      ...(around.serveClients && { seed: around.world.random.nextUint32() }),
     });
     const onLostWrites = () => around.world.count("tails set aside");
     this.calls = calls;
@@ -219,6 +225,7 @@ export class NodeProcess {
     await topologyOf(agent);
     plane.replicas.openKnown();
     await calls.start();
+    if (around.serveClients) await around.serveClients(this);
     await this.peering.start();
     await Promise.race([this.peering.settled(), delay(clock, ROLES_WAIT_MS)]);
     this.takesClients = true;

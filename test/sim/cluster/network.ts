@@ -15,6 +15,8 @@ export class Network {
   /** Hosts that refuse connections, and can still make their own. */
   readonly walled = new Set<string>();
   readonly sockets = new Set<Socket>();
+  /** By host: what takes a client's connection. */
+  readonly clientPorts = new Map<string, (socket: EventEmitter) => void>();
   lossShare = 0;
   maxDelayMs = 2;
   /** Whether what was written at once may arrive in parts, of which a reset loses the later ones. */
@@ -52,12 +54,14 @@ export class Network {
     return this.#servers.get(host)?.owner.isAlive === true && !this.walled.has(host);
   }
 
-  /** Stands in for the function of node:net. */
-  readonly createServer = (accept: (socket: Socket) => void) => {
+  /** Stands in for the function of node:net. Only the client port passes options before its listener. */
+  readonly createServer = (accept: (socket: Socket) => void, acceptClient?: (socket: EventEmitter) => void) => {
     const owner = present(this.#world.current, "a process that listens");
     return Object.assign(new EventEmitter(), {
+      address: () => null,
       listen: (_: unknown, done: () => void) => {
-        this.#servers.set(owner.host, { owner, accept });
+        if (acceptClient) this.clientPorts.set(owner.host, acceptClient);
+        else this.#servers.set(owner.host, { owner, accept });
         done();
       },
       close: (done: () => void) => {

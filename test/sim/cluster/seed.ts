@@ -32,11 +32,13 @@ function combineSignals(signals: Iterable<AbortSignal>): AbortSignal {
   return combined.signal;
 }
 
-function setStage(
+async function setStage(
   world: SimulatedWorld,
   seed: number,
   story: string | undefined,
-): { cluster: Cluster; name: string; play: () => Promise<void> } {
+): Promise<{ cluster: Cluster; name: string; play: () => Promise<void> }> {
+  // Only this story needs the client port, which takes long to load.
+  if (story === "ordered") return (await import("./ordered/story.ts")).setOrderedStage(world, seed);
   if (story?.startsWith(FAMILY)) {
     const { shape, name, play } = chooseConsistentScenario(world, seed, story);
     const cluster = new ConsistentCluster(world, shape);
@@ -50,7 +52,7 @@ function setStage(
 export async function runSeed(seed: number, story?: string, print?: (line: string) => void): Promise<SeedResult> {
   const before = process.cpuUsage();
   const world = new SimulatedWorld(seed, print);
-  const { cluster, name, play } = setStage(world, seed, story);
+  const { cluster, name, play } = await setStage(world, seed, story);
   const fail = (error: unknown) => {
     print?.(String((error as Error).stack));
     world.fail(messageOf(error));

@@ -13,6 +13,9 @@ import { MemoryMetadata } from "../../support/memory-metadata-store.ts";
 import type { World } from "../../support/simulated-managers.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
+/** What the wall clock of every process shows when a run begins. */
+export const WALL_START_MS = 1_700_000_000_000;
+
 export class SimulatedWorld implements World {
   readonly clock = new VirtualClock();
   readonly data = new MemoryMetadata(this.clock);
@@ -94,7 +97,7 @@ export class SimulatedWorld implements World {
 export class Process implements Clock {
   readonly host: string;
   isAlive = true;
-  wallOffsetMs = 1_700_000_000_000;
+  wallOffsetMs = WALL_START_MS;
   afterEvent = (): void => {};
   readonly #world: SimulatedWorld;
   readonly #rate: number;

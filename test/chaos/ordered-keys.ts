@@ -1,0 +1,224 @@
+/**
+ * `make chaos-ordered`: `node test/chaos/ordered-keys.ts [--minutes 5]`. The model test of ordered keys on four real nodes with
+ * RocksDB, while nodes are killed, fail over and are drained, and indexes are switched on and off.
+ * TEST_SEED repeats the tables and the faults of an earlier run, but not their timing.
+ */
+
+import { randomInt } from "node:crypto";
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { parseArgs } from "node:util";
+import { delay, SystemClock } from "../../node/base/clock.ts";
+import { Prng } from "../../node/base/prng.ts";
+import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { chooseSplitKeys } from "../support/ordered-model/keys.ts";
+import { ModelClient } from "../support/ordered-model/model-client.ts";
+import type { Commands, Testbed, World } from "../support/ordered-model/testbed.ts";
+import { seedOr } from "../support/random-budget.ts";
+import { ReplyChecker } from "../support/reply-checker.ts";
+import { type Decoded, decodeReplies } from "../support/reply-decoder.ts";
+import { encode } from "../support/resp-client.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const NODES = [0, 1, 2, 3];
+const CALM_REQUESTS = 150;
+const PATIENCE_MS = 120_000;
+const clock = new SystemClock({ keepsAlive: true });
+const epochMs = clock.wallMs();
+const counts = new Map<string, number>();
+const say = (line: string) => process.stdout.write(`${line}\n`);
+
+function createWorld(seed: number): World {
+  const random = new Prng(seed);
+  return {
+    random,
+    get nowMs() {
+      return clock.wallMs() - epochMs;
+    },
+    pick: <T>(list: readonly T[]) => list[random.nextBelow(list.length)] as T,
+    count: (what) => void counts.set(what, (counts.get(what) ?? 0) + 1),
+    note() {},
+  };
+}
+
+/** Sends a pipeline on a connection of its own. Gives its last reply, or undefined if the connection breaks. */
+async function exchange(port: number, commands: Commands): Promise<Decoded | undefined> {
+  const socket: Socket = connect({ host: "127.0.0.1", port, noDelay: true });
+  const checker = new ReplyChecker(2);
+  const chunks: Buffer[] = [];
+  socket.on("error", () => {}).write(Buffer.concat(commands.map(encode)));
+  socket.on("data", (chunk: Buffer) => {
+    chunks.push(chunk);
+    checker.feed(chunk);
+    if (checker.replies.length === commands.length) socket.resetAndDestroy();
+  });
+  await once(socket, "close").catch(() => undefined);
+  return checker.replies.length === commands.length ? decodeReplies(Buffer.concat(chunks)).at(-1) : undefined;
+}
+
+class Table implements Testbed {
+  readonly epochMs = epochMs;
+  readonly name: string;
+  readonly world: World;
+  readonly shape: Testbed["shape"];
+  readonly client: ModelClient;
+  isOrdered: boolean;
+  readonly #isConsistent: boolean;
+
+  /** The four numbers give both distributions with both kinds of leaders, and with both consistencies. */
+  constructor(number: number, seed: number) {
+    this.name = `t${number}`;
+    this.world = createWorld(seed + number);
+    const splitKeys = number & 1 ? chooseSplitKeys(this.world) : undefined;
+    this.shape = {
+      slots: splitKeys ? splitKeys.length + 1 : 8,
+      leaders: number & 2 ? "Together" : "Spread",
+      splitKeys,
+    };
+    this.#isConsistent = (number + (number >> 1) + seed) % 2 === 0;
+    this.isOrdered = number > 0;
+    this.client = new ModelClient(this);
+  }
+
+  get spec(): object {
+    const { slots, leaders, splitKeys } = this.shape;
+    return {
+      ...{ clusterRef: { name: "c" }, replicas: 3, leaders },
+      ...(this.#isConsistent ? { consistency: "Consistent" } : { minInSyncReplicas: 1 }),
+      ...(splitKeys ? { distribution: "Range", splitKeys } : { slots, orderedKeys: this.isOrdered }),
+    };
+  }
+
+  async settle(): Promise<void> {
+    await fault;
+    const isSettled = async () => {
+      const { isReady } = await cluster.ask();
+      const manager = cluster.connect();
+      const index = (await manager.table(this.name).finally(() => manager.close()))?.orderedKeys;
+      const sizes = await Promise.all(NODES.map((node) => this.#send(node, [["DBSIZE"]])));
+      return isReady && (index?.isReady ?? false) === this.isOrdered && sizes.every(Number.isInteger);
+    };
+    await waitFor(isSettled, { timeoutMs: PATIENCE_MS, what: `the table ${this.name} to settle` });
+  }
+
+  async request(commands: Commands): ReturnType<Testbed["request"]> {
+    for (;;) {
+      const node = this.world.pick(NODES);
+      // A write to a node that is down would only end the episode early.
+      if (node === downNode) continue;
+      return { node: `node ${node}, table ${this.name}`, reply: await this.#send(node, commands) };
+    }
+  }
+
+  sendAside(commands: Commands): void {
+    void this.#send(this.world.pick(NODES), commands);
+  }
+
+  #send(node: number, commands: Commands): Promise<Decoded | undefined> {
+    return exchange(cluster.clientPort(node), [["AUTH", this.name, "any"], ...commands]);
+  }
+}
+
+function writeManifest(): string {
+  const object = (kind: string, name: string, spec: object) =>
+    JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec });
+  const nodes = { replicas: NODES.length, config: { cacheBytes: "16Mi" } };
+  const objects = [
+    object("PikaCluster", "c", { nodes }),
+    ...tables.map(({ name, spec }) => object("PikaTable", name, spec)),
+  ];
+  return cluster.write("cluster.yaml", objects.join("\n---\n"));
+}
+
+/** The managers refuse some orders while they are busy with the last one. */
+async function order(...args: string[]): Promise<void> {
+  const run = async () => {
+    const { code, stderr } = await cluster.pika(...args);
+    if (code !== 0) throw new Error(stderr);
+    return true;
+  };
+  await waitFor(run, { timeoutMs: PATIENCE_MS, what: `pika ${args.join(" ")}` });
+}
+
+async function kill(node: number): Promise<void> {
+  const killed = cluster.kill(`node-${node}`);
+  downNode = node;
+  await killed;
+  const isUp = async () => (await exchange(cluster.clientPort(node), [["PING"]])) !== undefined;
+  await waitFor(isUp, { timeoutMs: PATIENCE_MS, what: `node ${node} to answer` });
+  downNode = undefined;
+}
+
+const nameOf = (node: number) => cluster.record.nodes[node]?.name ?? "";
+
+const FAULTS: Readonly<Record<string, (node: number) => Promise<void>>> = {
+  kill,
+  failover: (node) => order("failover", `${world.pick(tables).name}/${node % 2}`),
+  drain: async (node) => {
+    await order("drain", nameOf(node), "--wait");
+    await order("drain", nameOf(node), "--cancel");
+    await order("rebalance", "--wait");
+  },
+  switchAndKill: async (node) => {
+    for (const table of tables.filter(({ shape }) => shape.splitKeys === undefined)) {
+      table.client.expectFaults({ changesSpec: true });
+      table.isOrdered = !table.isOrdered;
+    }
+    await order("apply", "-f", writeManifest());
+    await kill(node);
+  },
+};
+
+async function runEpisode(): Promise<void> {
+  const each = (work: (client: ModelClient) => Promise<void>) => Promise.all(tables.map(({ client }) => work(client)));
+  await each(async (client) => {
+    await client.settle();
+    for (let count = 0; count < CALM_REQUESTS; count++) await client.act();
+  });
+  const [name, inflict] = world.pick(Object.entries(FAULTS));
+  const node = world.pick(NODES);
+  say(`${Math.round(world.nowMs / 1000)} s: ${name}, node ${node}`);
+  world.count(`fault ${name}`);
+  for (const { client } of tables) client.expectFaults();
+  let isOver = false;
+  fault = delay(clock, world.random.nextBelow(200))
+    .then(() => inflict(node))
+    .finally(() => {
+      isOver = true;
+    });
+  const work = each(async (client) => {
+    while (!isOver) await client.act().then(() => delay(clock, 10));
+  });
+  await Promise.all([fault, work]);
+  await each((client) => client.settle().then(() => client.checkAll()));
+}
+
+const { values } = parseArgs({ options: { minutes: { type: "string", default: "5" } } });
+if (!/^\d+(\.\d+)?$/.test(values.minutes)) throw new Error(`--minutes is ${values.minutes}, and must be a number`);
+const seed = seedOr(randomInt(2 ** 31));
+const world = createWorld(~seed);
+const tables = [0, 1, 2, 3].map((number) => new Table(number, seed));
+const cluster = await LocalClusterProcess.create("c", NODES.length);
+let fault = Promise.resolve();
+let downNode: number | undefined;
+
+say(`TEST_SEED=${seed}`);
+try {
+  const { code, stderr } = await cluster.up(writeManifest());
+  if (code !== 0) throw new Error(stderr);
+  const untilMs = world.nowMs + 60_000 * Number(values.minutes);
+  while (world.nowMs < untilMs) await runEpisode();
+  for (const { name } of tables) await order("verify", name);
+  say(
+    `no difference from the model; ${[...counts]
+      .map(([what, count]) => `${what}: ${count}`)
+      .sort()
+      .join(", ")}`,
+  );
+  await cluster.remove();
+} catch (error) {
+  await cluster.down();
+  process.stderr.write(`${(error as Error).stack}\nthe data and logs are kept in ${cluster.dataDir}\n`);
+  // The other tables' clients are still at work.
+  process.exit(1);
+}

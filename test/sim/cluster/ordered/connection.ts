@@ -1,0 +1,101 @@
+/** A client's connection to a simulated node. It takes no time, and breaks when the node's process ends. */
+
+import { EventEmitter } from "node:events";
+import { ReplyChecker } from "../../../support/reply-checker.ts";
+import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
+import { encode } from "../../../support/resp-client.ts";
+import type { NodeProcess } from "../machine.ts";
+
+/** What the client port uses of a socket. Its buffer is never full. */
+class AcceptedSocket extends EventEmitter {
+  readonly remoteAddress = "127.0.0.1";
+  readonly localPort = 1;
+  readonly writableLength = 0;
+  readonly #node: NodeProcess;
+  readonly #receive: (bytes: Buffer) => void;
+  readonly #unread: Buffer[] = [];
+  #isPaused = false;
+
+  constructor(node: NodeProcess, receive: (bytes: Buffer) => void) {
+    super();
+    this.#node = node;
+    this.#receive = receive;
+  }
+
+  setNoDelay(): void {}
+  setKeepAlive(): void {}
+  cork(): void {}
+  uncork(): void {}
+
+  isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.deliver();
+  }
+
+  deliver(...chunks: Buffer[]): void {
+    this.#unread.push(...chunks);
+    this.#node.process.soon(() => {
+      while (!this.#isPaused && this.#unread.length > 0) this.emit("data", this.#unread.shift());
+    });
+  }
+
+  write(data: Buffer | string, done?: string | (() => void)): void {
+    this.#receive(typeof data === "string" ? Buffer.from(data, "latin1") : Buffer.from(data));
+    if (typeof done === "function") this.#node.process.soon(done);
+  }
+
+  destroy(): void {
+    this.#node.machine.around.world.fail(`closed connection: ${this.#node.machine.host} has closed a client`);
+  }
+
+  destroySoon(): void {
+    this.destroy();
+  }
+}
+
+export class Connection {
+  readonly node: NodeProcess;
+  readonly #socket: AcceptedSocket;
+  readonly #checker = new ReplyChecker(2);
+  readonly #chunks: Buffer[] = [];
+  #dueCount = 0;
+
+  constructor(node: NodeProcess) {
+    this.node = node;
+    this.#socket = new AcceptedSocket(node, (bytes) => this.#receive(bytes));
+    const { host, around } = node.machine;
+    node.process.soon(() => around.network.clientPorts.get(host)?.(this.#socket));
+  }
+
+  /** Whether it waits for replies that can still come. */
+  get isWaiting(): boolean {
+    return this.#dueCount > 0 && this.node.process.isAlive;
+  }
+
+  send(commands: readonly (readonly string[])[]): void {
+    this.#chunks.length = 0;
+    this.#dueCount = commands.length;
+    this.node.openCount++;
+    this.#socket.deliver(Buffer.concat(commands.map(encode)));
+  }
+
+  /** The replies to the last `send`; undefined unless all have come. */
+  replies(): Decoded[] | undefined {
+    return this.#dueCount === 0 ? decodeReplies(Buffer.concat(this.#chunks)) : undefined;
+  }
+
+  #receive(bytes: Buffer): void {
+    this.#chunks.push(bytes);
+    this.#checker.feed(bytes);
+    this.#dueCount -= this.#checker.replies.splice(0).length;
+    if (this.#dueCount === 0) this.node.openCount--;
+  }
+}

@@ -1,0 +1,219 @@
+/**
+ * The client that the model follows. It sends one request at a time, each through any node: a command, a MULTI or a script.
+ * A second client writes keys between those that a read asks for, and nodes flush meanwhile.
+ */
+
+import { messageOf } from "../../../node/base/errors.ts";
+import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
+import type { Decoded } from "../reply-decoder.ts";
+import { bytesOf, choosePattern, chooseStems, chooseTail, NOISE, show, TAG } from "./keys.ts";
+import { choosePage, listKeys, readPage, scanInScript, Walk } from "./reads.ts";
+import { errorOf, type Scope, type Step } from "./step.ts";
+import { DATABASES, type Span, TableModel } from "./table-model.ts";
+import type { Commands, Testbed, World } from "./testbed.ts";
+import { chooseWrite, deleteByPattern, deleteUnknownKeys } from "./writes.ts";
+
+export type Wrapping = "alone" | "MULTI" | "script";
+
+const OPEN_WALKS = 4;
+/** The errors that docs/develop/errors.md allows during a fault. */
+const FAULT_ERROR = /CLUSTERDOWN|TRYAGAIN|NOREPLICAS|outcome unknown/;
+/** Its arguments are commands, each behind the count of its words. */
+const RUN_COMMANDS = `
+  local replies, at = {}, 1
+  while at <= #ARGV do
+    local count = tonumber(ARGV[at])
+    replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, at + count))
+    at = at + count + 1
+  end
+  return replies`;
+
+export class ModelClient {
+  readonly model = new TableModel();
+  readonly #cluster: Testbed;
+  readonly #world: World;
+  readonly #stems: readonly string[];
+  readonly #splitKeys: readonly string[] | undefined;
+  #walks: Walk[] = [];
+  /** The cluster has settled since the last fault. No command may fail then. */
+  #isCalm = true;
+  /** Every node knows that the table has ordered keys. */
+  #isOrdered = false;
+
+  constructor(cluster: Testbed) {
+    this.#cluster = cluster;
+    this.#world = cluster.world;
+    this.#stems = chooseStems(cluster.world, cluster.shape.splitKeys ?? []);
+    this.#splitKeys = cluster.shape.splitKeys?.map(bytesOf);
+  }
+
+  /** To be called before each fault and each change of the spec. */
+  expectFaults({ changesSpec = false } = {}): void {
+    this.#isCalm = false;
+    this.#isOrdered &&= !changesSpec;
+    for (const walk of this.#walks) walk.disturb();
+  }
+
+  /** Waits for the end of the faults, and deletes the keys whose outcome is unknown. */
+  async settle(): Promise<void> {
+    await this.#cluster.settle();
+    this.#isCalm = true;
+    this.#isOrdered = this.#cluster.isOrdered;
+    for (const database of DATABASES) {
+      const scope = this.scope({ database });
+      const step = deleteUnknownKeys(scope);
+      if (step) await this.run(scope, [step]);
+    }
+  }
+
+  /** Sends one random request. */
+  async act(): Promise<void> {
+    const world = this.#world;
+    const scope = this.scope();
+    const choice = world.random.nextBelow(100);
+    if (choice < 42) await this.run(scope, [chooseWrite(scope)]);
+    else if (choice < 84) {
+      const walk = choice < 66 ? this.#pickWalk(scope) : undefined;
+      const read = choice < 74 ? () => listKeys(scope) : () => readPage(scope, choosePage(scope));
+      if (world.random.nextBelow(3) === 0) this.#makeNoise(walk?.database ?? scope.database);
+      if (walk) await this.advance(walk, world.pick([1, 1, 2, 3, 10, 30]));
+      else await this.run(scope, [read()]);
+    } else if (choice < 96) await this.#transact();
+    else this.#cluster.sendAside([["SAVE"]]);
+  }
+
+  /** Ends the open walks, and compares every database with the model. */
+  async checkAll(): Promise<void> {
+    for (const walk of this.#walks.splice(0)) while (!walk.isOver) await this.advance(walk, 100);
+    for (const database of DATABASES) {
+      const scope = this.scope({ database });
+      await this.run(scope, [listKeys(scope, { glob: "*", prefix: "", matches: () => true })]);
+      const page = { name: "PKRSCANRANGE", start: "", end: "", limit: 100_000 } as const;
+      for (const type of ["string", "hash", "list", "set", "zset"])
+        await this.run(scope, [readPage(scope, { ...page, type })]);
+    }
+  }
+
+  async advance(walk: Walk, count: number): Promise<void> {
+    const scope = this.scope({ database: walk.database });
+    const isWrapped = this.#cluster.shape.leaders === "Together" && this.#world.random.nextBelow(5) === 0;
+    await this.run(scope, [walk.next(scope, count)], isWrapped ? this.#world.pick(["MULTI", "script"]) : "alone");
+  }
+
+  scope(fixed: Partial<Pick<Scope, "database" | "home" | "isInTransaction">> = {}): Scope {
+    const { model } = this;
+    const world = this.#world;
+    const { database = world.pick([0, 0, 0, ...DATABASES]), home, isInTransaction = false } = fixed;
+    const pickKey = () => {
+      const known = world.random.nextBelow(2) ? model.keysOf(database).filter((key) => key.startsWith(home ?? "")) : [];
+      return known.length > 0 ? world.pick(known) : (home ?? world.pick(this.#stems)) + chooseTail(world);
+    };
+    const pickPrefix = () => {
+      if (world.random.nextBelow(4) > 0) return home ?? world.pick(this.#stems);
+      const key = pickKey();
+      return key.slice(0, Math.max(home?.length ?? 1, key.length - world.random.nextBelow(3)));
+    };
+    const canJoin = (one: string, other: string) =>
+      this.#cluster.shape.leaders === "Together" || this.#slotOf(one) === this.#slotOf(other);
+    const table = { world, model, epochMs: this.#cluster.epochMs, isOrdered: this.#isOrdered };
+    return { ...table, database, home, isInTransaction, pickKey, pickPrefix, canJoin };
+  }
+
+  /** Sends the steps as one request, and judges their replies. */
+  async run(scope: Scope, steps: readonly Step[], wrapping: Wrapping = "alone"): Promise<void> {
+    const world = this.#world;
+    const fromMs = world.nowMs;
+    const { node, reply } = await this.#cluster.request([
+      ["SELECT", `${scope.database}`],
+      ...wrap(scope, steps, wrapping),
+    ]);
+    const span = { fromMs, untilMs: world.nowMs };
+    const request = `database ${scope.database} at ${node}, ${wrapping} ${steps.map(({ command }) => show(command, 150))}`;
+    world.note(request, { reply: show(reply) });
+    if (reply === undefined || FAULT_ERROR.test(errorOf(reply) ?? "")) {
+      if (this.#isCalm) throw new Error(`error reply: ${show(reply)} without a fault, for ${request}`);
+      return await this.#giveUp(steps, span);
+    }
+    const replies = wrapping === "alone" ? [reply] : reply;
+    if (!Array.isArray(replies)) throw new Error(`wrong reply: ${show(reply)}, for ${request}`);
+    for (const [i, step] of steps.entries()) {
+      try {
+        this.#judge(step, replies[i] as Decoded, span);
+      } catch (error) {
+        throw new Error(`${messageOf(error)}, for command ${i + 1} in ${request}`, { cause: error });
+      }
+    }
+    if (wrapping !== "alone") world.count(`requests in a ${wrapping}`);
+  }
+
+  #judge(step: Step, reply: Decoded, span: Span): void {
+    const walks = step.doubt ? this.#walks : [];
+    for (const walk of walks) walk.review(span);
+    step.judge(reply, span);
+    for (const walk of walks) walk.review(span);
+  }
+
+  /** A write that failed may still be on its way, so no other is sent until the cluster has settled. */
+  async #giveUp(steps: readonly Step[], span: Span): Promise<void> {
+    const writes = steps.filter(({ doubt }) => doubt);
+    this.#world.count(writes.length > 0 ? "writes that failed" : "reads that failed");
+    if (writes.length === 0) return;
+    // A SWAPDB may also have moved what a later write of the request has put in doubt.
+    for (const step of [...writes, ...writes]) step.doubt?.();
+    for (const walk of this.#walks) walk.review(span);
+    await this.settle();
+  }
+
+  /** Writes and reads in one MULTI or script. The reads must see the writes before them. */
+  async #transact(): Promise<void> {
+    const world = this.#world;
+    const home = this.#cluster.shape.leaders === "Together" ? undefined : this.#pickHome();
+    const scope = this.scope({ home, isInTransaction: true });
+    const choice = world.random.nextBelow(8);
+    if (choice === 0 && scope.isOrdered) return await this.run(scope, [deleteByPattern(scope)]);
+    if (choice === 1 && scope.isOrdered)
+      return await this.run(scope, [scanInScript(scope, this.#isCalm, choosePattern(world, scope.pickPrefix()))]);
+    const canList = home === undefined || scope.isOrdered;
+    const steps = Array.from({ length: 2 + world.random.nextBelow(6) }, () => {
+      if (!canList || world.random.nextBelow(5) < 3) return chooseWrite(scope);
+      return home === undefined && world.random.nextBelow(2) ? readPage(scope, choosePage(scope)) : listKeys(scope);
+    });
+    await this.run(scope, steps, world.pick(["MULTI", "script"]));
+  }
+
+  /** A prefix whose keys all have one slot. In a Range table it needs no hash tag. */
+  #pickHome(): string {
+    const splitKeys = this.#splitKeys;
+    if (splitKeys === undefined) return TAG;
+    const isCut = (stem: string) => splitKeys.some((key) => key !== stem && key.startsWith(stem));
+    return this.#world.pick(this.#stems.filter((stem) => !isCut(stem)));
+  }
+
+  #slotOf(key: string): number {
+    if (this.#splitKeys) return this.#splitKeys.filter((splitKey) => splitKey <= key).length;
+    return slotOf(Buffer.from(key, "latin1"), 0, key.length, hashLayout(this.#cluster.shape.slots));
+  }
+
+  #pickWalk(scope: Scope): Walk {
+    this.#walks = this.#walks.filter(({ isOver }) => !isOver);
+    if (this.#walks.length < OPEN_WALKS) this.#walks.push(new Walk(scope, this.#isCalm && this.#isOrdered));
+    return this.#world.pick(this.#walks);
+  }
+
+  #makeNoise(database: number): void {
+    const world = this.#world;
+    const commands = Array.from({ length: 8 }, () => {
+      const key = world.pick(this.#stems) + world.pick(["", "1", "3"]) + NOISE;
+      return world.pick([["SET", key, "v"], ["SET", key, "v"], ["DEL", key], ["DEL", key], ["SAVE"]]);
+    });
+    this.#cluster.sendAside([["SELECT", `${database}`], ...commands]);
+  }
+}
+
+function wrap({ home }: Scope, steps: readonly Step[], wrapping: Wrapping): Commands {
+  const commands = steps.map(({ command }) => command);
+  if (wrapping === "alone") return commands;
+  if (wrapping === "MULTI") return [["MULTI"], ...commands, ["EXEC"]];
+  const declared = home === undefined ? ["0"] : ["1", home];
+  return [["EVAL", RUN_COMMANDS, ...declared, ...commands.flatMap((command) => [`${command.length}`, ...command])]];
+}
