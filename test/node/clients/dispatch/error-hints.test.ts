@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { type LogFields, type Logger, silentLogger } from "../../../../node/base/log.ts";
 import { ErrorHints } from "../../../../node/clients/dispatch/error-hints.ts";
+import { KeyRanges } from "../../../../node/meta/key-ranges.ts";
 import { ERRORS } from "../../../../node/resp/error-texts.ts";
 import { freePort } from "../../../support/free-port.ts";
 import { startRedis } from "../../../support/import-bench.ts";
@@ -55,6 +56,14 @@ it("the log names the table, the command and the remedy of a CROSSSLOT", async (
   await client.send(command("RENAME", "a", "b")).expect(`-${ERRORS.crossSlot}\r\n`);
   const message = expect.stringContaining("leaders: Together");
   expect(lines.at(-1)).toMatchObject({ table: "default", command: "rename", reply: "CROSSSLOT", message });
+});
+
+it("the remedy of a CROSSSLOT in a Range table is no hash tag", () => {
+  const { lines, log } = keepingLogger();
+  const table = { name: "t", exists: true, wantsTogether: false, ranges: new KeyRanges([Buffer.alloc(0)]) };
+  const client = { address: "127.0.0.1:1", session: { access: { table } } };
+  new ErrorHints(new VirtualClock(), log).note(Buffer.from(`-${ERRORS.crossSlot}\r\n`), client, "rename");
+  expect(lines).toMatchObject([{ message: expect.stringContaining("a prefix of one range") }]);
 });
 
 it("a hint is logged once a minute for each table, with the number of errors since the last line", async () => {

@@ -1,0 +1,32 @@
+import { expect, test } from "vitest";
+import { Prng } from "../../../../node/base/prng.ts";
+import { drawSlots } from "../../../../node/quota/core/slot-draws.ts";
+
+const sum = (numbers: readonly number[]) => numbers.reduce((total, one) => total + one, 0);
+
+function drawMany(keyCounts: readonly number[], areRanges: boolean): number[][] {
+  const random = new Prng(1);
+  return Array.from({ length: 1000 }, () => drawSlots(keyCounts, areRanges, random));
+}
+
+test.each([false, true])("keys of small and of large slots have the same chance (ranges: %s)", (areRanges) => {
+  const keyCounts = [20_000, 2000, ...Array.from({ length: 40 }, () => 5)];
+  const samples = drawMany(keyCounts, areRanges);
+  const chanceOf = (from: number, to: number) =>
+    sum(samples.map((counts) => sum(counts.slice(from, to)))) / sum(keyCounts.slice(from, to));
+  expect(chanceOf(1, 2) / chanceOf(0, 1)).toBeCloseTo(1, 0.5);
+  expect(chanceOf(2, 42) / chanceOf(0, 1)).toBeCloseTo(1, 0.5);
+});
+
+test("few keys are all taken, once", () => {
+  expect(drawSlots([3, 200, 1], true, new Prng(1))).toEqual([3, 200, 1]);
+  expect(drawSlots([], true, new Prng(1))).toEqual([]);
+});
+
+test("a sample of ranges hardly ever misses the three cold ones among ten", () => {
+  const keyCounts = Array.from({ length: 10 }, () => 10_000);
+  const countMisses = (areRanges: boolean) =>
+    drawMany(keyCounts, areRanges).filter((counts) => sum(counts.slice(0, 3)) === 0).length;
+  expect(countMisses(true)).toBeLessThan(10);
+  expect(countMisses(false)).toBeGreaterThan(100);
+});
