@@ -90,6 +90,8 @@ function anyCommand(random: RandomSource): readonly string[] {
     if (typeof command === "string" || command.isAdmin || words.some((word) => /[^ -~]/.test(word))) continue;
     const isOwnWay = /^(acl\||select$|wait$)/.test(command.name) && !OTHER_COMMANDS.includes(words.join(" "));
     if (command.name.startsWith("sort") && !isPlainSort(argv)) continue;
+    // These conditions read the value, and Redis 7 does not have them.
+    if (command.name === "set" && words.slice(3).some((word) => /^(vx|ifd?(eq|ne))$/i.test(word))) continue;
     // Redis checks no key of a PFMERGE without sources.
     if (command.name === "pfmerge" && words.length === 2) continue;
     if (!isOwnWay && argv.sizeBytes() < 500 && findKeyPositions(command.keys, argv) !== undefined) return words;
