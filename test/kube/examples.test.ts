@@ -85,6 +85,7 @@ test("there are the examples that the documents name", () => {
     "kustomize/shop.yaml",
     "local-backup.yaml",
     "more.yaml",
+    "ordered-keys.yaml",
     "production.yaml",
     "quickstart.yaml",
     "three-zones.yaml",
@@ -101,7 +102,7 @@ describe.each(files.filter((name) => !name.startsWith("gitops/")))("%s", (name) 
     const hasOpenTable = tables.some(({ object }) => object.spec.passwordSecretRef === undefined);
     const hasPassword = secrets.some(({ object }) => (object.data ?? object.stringData) !== undefined);
     expect(hasOpenTable || hasPassword).toBe(
-      ["application.yaml", "quickstart.yaml", "more.yaml", LOCAL_ONLY].includes(name),
+      ["application.yaml", "quickstart.yaml", "more.yaml", "ordered-keys.yaml", LOCAL_ONLY].includes(name),
     );
   });
 

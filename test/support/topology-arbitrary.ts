@@ -67,9 +67,9 @@ function externalArbitrary(): fc.Arbitrary<ExternalAccess | undefined> {
   return fc.constantFrom(undefined, ...[{}, at(6379), at(30_000)].map((addresses) => ({ port: 9224, addresses })));
 }
 
-export function slotsArbitrary(): fc.Arbitrary<readonly SlotAssignment[]> {
+export function slotsArbitrary(counts = [1, 2, 4, 16, 64]): fc.Arbitrary<readonly SlotAssignment[]> {
   return fc
-    .tuple(fc.constantFrom(1, 2, 4, 16, 64), fc.constantFrom(slotArbitrary, markedSlotArbitrary))
+    .tuple(fc.constantFrom(...counts), fc.constantFrom(slotArbitrary, markedSlotArbitrary))
     .chain(([count, slot]) => fc.array(slot(), { minLength: count, maxLength: count }));
 }
 

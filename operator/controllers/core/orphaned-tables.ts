@@ -28,7 +28,9 @@ function listLayoutFields(name: string, { slots, splitKeys, orderedKeys }: Table
   if (splitKeys === undefined) return [`slots: ${slots}`, ...(orderedKeys ? ["orderedKeys: true"] : [])];
   const list = JSON.stringify(splitKeys);
   const shown =
-    list.length > MAX_SPLIT_KEYS_LENGTH ? `<table.spec.splitKeys of kubectl pika status --table ${name} --json>` : list;
+    list.length > MAX_SPLIT_KEYS_LENGTH
+      ? `<table.spec.splitKeys of kubectl pika status --table ${name} -o json>`
+      : list;
   return ["distribution: Range", `splitKeys: ${shown}`];
 }
 

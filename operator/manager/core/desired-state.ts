@@ -178,8 +178,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const credentialsEpoch = isAsBefore ? current.credentialsEpoch : comingEpoch(state);
   const switchedOn = table.orderedKeys && !current.table.orderedKeys && { orderedKeysEpoch: comingEpoch(state) };
   const record: TableRecord = { ...accepted, owner, generation, spec, table, credentialsEpoch, ...switchedOn };
-  const isGrowing = wantedReplicas(record, 1) > current.table.replicas;
-  const full = findRangeSizeFault(state, table) ?? (isGrowing ? roomFault(state, record) : undefined);
+  const full = wantedReplicas(record, 1) > current.table.replicas ? roomFault(state, record) : undefined;
   if (full) return { ok: false, fault: full };
   return {
     ok: true,
@@ -255,7 +254,9 @@ function createTable(
     credentialsEpoch: comingEpoch(state),
     table: { id, name, slots: spec.slots, replicas: 1, hashSeed, ...fieldsForNodes(state, spec), ...ranges },
   };
-  const full = findRangeSizeFault(state, record.table) ?? roomFault(state, record);
+  const tooLarge = findRangeSizeFault(state, record.table);
+  if (tooLarge !== undefined) return refuse("NotSupported", tooLarge, "spec.splitKeys");
+  const full = roomFault(state, record);
   if (full) return { ok: false, fault: full };
   const replicas = wantedReplicas(record, defaultReplicas(state));
   const counters = { ...state.counters, nextTableId: id + 1 };

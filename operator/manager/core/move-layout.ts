@@ -41,6 +41,10 @@ const UNIT_BYTES = 256 * 1024 * 1024;
 const UNIT_OPS = 1000;
 /** A slot weighs more than the others of its table from this multiple of their mean on. */
 const HEAVY_FROM = 1.5;
+/** A slot's extra weight is taken to be uncertain by this share, so that its ups and downs move nothing back and forth. */
+const HEAVY_SLACK = 0.25;
+/** All of a large range's bytes count as extra weight, and bytes change more slowly than load. */
+const RANGE_BYTES_SLACK = 0.05;
 
 export function at(values: Float64Array | Int32Array, index: number): number {
   return values[index] as number;
@@ -129,11 +133,23 @@ export class TableLayout {
     return this.unitCount === 1 ? this.#meanBytes : (this.#loads?.bytes[unit] ?? 0);
   }
 
-  /** Against the other units of the table; most weigh 1. */
+  /** Whether its units are ranges of keys. Unlike hashed slots these differ widely, so their mean says nothing of one. */
+  get hasRanges(): boolean {
+    return this.record.table.firstKeys !== undefined && this.unitCount > 1;
+  }
+
+  /** Against the other units of the table; most hashed slots, and small ranges, weigh 1. */
   weightOf(unit: number): number {
-    const byBytes = this.bytesOf(unit) / Math.max(this.#meanBytes, UNIT_BYTES);
-    const byOps = this.#opsOf(unit) / Math.max(this.#meanOps, UNIT_OPS);
+    const { hasRanges } = this;
+    const byBytes = this.bytesOf(unit) / Math.max(hasRanges ? 0 : this.#meanBytes, UNIT_BYTES);
+    const byOps = this.#opsOf(unit) / Math.max(hasRanges ? 0 : this.#meanOps, UNIT_OPS);
     return 1 + Math.max(0, Math.max(byBytes, byOps) - HEAVY_FROM);
+  }
+
+  /** By how much `weightOf` is uncertain. */
+  slackOf(unit: number): number {
+    const isByBytes = this.hasRanges && this.bytesOf(unit) / UNIT_BYTES >= this.#opsOf(unit) / UNIT_OPS;
+    return (isByBytes ? RANGE_BYTES_SLACK : HEAVY_SLACK) * (this.weightOf(unit) - 1);
   }
 
   /** Against the units of all tables. */

@@ -36,8 +36,7 @@ export interface Shortfall {
   lackingCount: number;
 }
 
-/** Bytes and load are taken to be uncertain by these shares, so that their ups and downs move nothing back and forth. */
-const HEAVY_SLACK = 0.25;
+/** A node's total is taken to be uncertain by this share, so that its ups and downs move nothing back and forth. */
 export const TOTAL_SLACK = 0.1;
 /** A node that can give nothing to so many of a domain's emptiest nodes gives nothing to that domain. */
 const MAX_TRIES = 8;
@@ -283,18 +282,26 @@ export class TableBalance {
     return gift;
   }
 
+  /** The next cell that may move. Of ranges it is the one that gains most: the nearest to half the gap. */
   #findCell({ last, next }: Rings, to: number, most: Limits): number | undefined {
     const layout = this.#layout;
+    const idealWeight = (at(this.#loads, most.from) - at(this.#loads, to)) / 2;
+    let best: number | undefined;
+    let leastMiss = Number.POSITIVE_INFINITY;
     for (let end = at(last, most.from), cell = -1; cell !== end; ) {
       cell = at(next, at(last, most.from));
       last[most.from] = cell;
       const unit = layout.unitOf(cell);
       if (layout.moved[cell] === 1 && !this.#mayRedirect(cell, to)) continue;
       if (layout.weightOf(unit) > most.weight || layout.sizeOf(unit) > most.size) continue;
-      if (layout.costIn(cell, at(this.#fleet.domains.ofNode, to)) > this.#costOf(cell)) continue;
-      if (!this.#fleet.view.isPinned(layout.record.table.id, unit) && this.#takes(to, unit)) return cell;
+      const miss = Math.abs(layout.weightOf(unit) - idealWeight);
+      if (miss >= leastMiss || layout.costIn(cell, at(this.#fleet.domains.ofNode, to)) > this.#costOf(cell)) continue;
+      if (this.#fleet.view.isPinned(layout.record.table.id, unit) || !this.#takes(to, unit)) continue;
+      if (!layout.hasRanges) return cell;
+      best = cell;
+      leastMiss = miss;
     }
-    return undefined;
+    return best;
   }
 
   #mayRedirect(cell: number, to: number): boolean {
@@ -359,8 +366,8 @@ export class TableBalance {
   #weigh(cell: number, sign: 1 | -1): void {
     const node = at(this.#layout.cells, cell);
     if (node === NO_NODE) return;
-    const weight = this.#layout.weightOf(this.#layout.unitOf(cell));
-    this.#loads[node] = at(this.#loads, node) + sign * weight;
-    this.#slacks[node] = at(this.#slacks, node) + sign * HEAVY_SLACK * (weight - 1);
+    const unit = this.#layout.unitOf(cell);
+    this.#loads[node] = at(this.#loads, node) + sign * this.#layout.weightOf(unit);
+    this.#slacks[node] = at(this.#slacks, node) + sign * this.#layout.slackOf(unit);
   }
 }

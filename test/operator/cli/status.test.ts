@@ -120,3 +120,19 @@ test("shows quotas with their use, and users, only where a table has them", asyn
   expect(lines.join("\n")).toMatch(/^error: t: .*OOM.*^warning: t: .*delayed/ms);
   expect((await print({}, {}, {})).join("\n")).not.toMatch(/QUOTA|USER/);
 });
+
+test("lists the tables with ordered keys, and how far their indexes are built", async () => {
+  const orderedKeys = { isReady: false, percent: 40, readyReplicas: 3, replicas: 8, silentNodes: ["n"] };
+  const spec = { passwordHashes: [], splitKeys: ["g"] } as unknown as TableReply["spec"];
+  expect(await print({}, {}, { orderedKeys, spec })).toContainEqual([
+    "t",
+    "range",
+    "building: 40%, 3 of 8 replicas complete, no report from n",
+  ]);
+  expect(await print({}, {}, { orderedKeys: { ...orderedKeys, isReady: true } })).toContainEqual([
+    "t",
+    "hash",
+    "ready",
+  ]);
+  expect((await print({}, {}, {})).flat()).not.toContain("ORDERED");
+});

@@ -247,3 +247,15 @@ test("metadata from an old copy take over the nodes' external addresses", () => 
   const found = { ...toTopology(copy, []), epoch: copy.epoch + 1, external };
   expect(toTopology(adopt(elected(copy, 1), found), []).external).toEqual(external);
 });
+
+test.each([
+  ["the same ranges", { splitKeys: ["g"] }, "r"],
+  ["other ranges", { splitKeys: ["h"] }, "r-lost"],
+  ["as many hashed slots", { slots: 2 }, "r-lost"],
+])("a found Range table becomes the one that was declared meanwhile only with its ranges: %s", (_what, spec, name) => {
+  const { lost, found, restored } = lose((state) => put(withLevel(state, 3), "r", { splitKeys: ["g"] }));
+  const state = adopt(put(withLevel(restored, 3), "r", spec), found);
+  const record = [...state.tables.values()].find(({ table }) => table.hashSeed === identityOf(lost, "r"));
+  expect(record?.table.name.replace(/-\d+$/, "")).toBe(name);
+  expect(record).toMatchObject({ spec: { splitKeys: ["g"] }, table: { firstKeys: ["", "Zw=="], orderedKeys: true } });
+});
