@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type Clock, nextTurn } from "../../node/base/clock.ts";
 import type { HashKey } from "../../node/base/hash.ts";
 import { readU64, viewOf } from "../../node/binlog/entry.ts";
-import { pageKey, recordKeyOffset } from "../../node/engine/key-codec.ts";
+import { isIndexKind, pageKey, recordKeyOffset } from "../../node/engine/key-codec.ts";
 import { isRecordExpired, isRecordTree } from "../../node/engine/record-format.ts";
 import type { Store, StoreIterator } from "../../node/engine/store.ts";
 import { INTERNAL_DATABASE } from "../../node/meta/databases.ts";
@@ -124,7 +124,7 @@ export class SlotRestorer {
     return await this.#plane.begin(slot, base);
   }
 
-  /** Returns the entries that the scratch database needs. It needs no expiry index, since nothing expires there. */
+  /** Returns the entries that the scratch database needs. It needs no index, since nothing expires or is scanned in order there. */
   async #writeUntouched(
     entries: Iterable<SnapshotEntry>,
     { base, touched }: { readonly base: BaseCopy; readonly touched: TouchedKeys },
@@ -135,7 +135,7 @@ export class SlotRestorer {
     for (const entry of entries) {
       const { key, value } = entry;
       const kind = key[0];
-      if (kind === KIND.expiry) continue;
+      if (kind === KIND.expiry || isIndexKind(kind as number)) continue;
       const hashAt = kind === KIND.record ? 1 : 5;
       const isRecord = kind === KIND.record || kind === KIND.keyspaceRecord;
       const database = isRecord ? keyspaces.indexOf(kind === KIND.record ? 0 : key.readUInt32BE(1)) : -1;

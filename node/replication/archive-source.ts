@@ -5,6 +5,7 @@
  * 1. An archiver is no replica. No reply, commit, flush or election waits for it.
  * 2. Of a consistent table it gets only committed entries.
  * 3. Only a serving leader states a slot's time, since a deposed one cannot know that nothing was written since.
+ * 4. A base copy has no ordered index. It is derived from the records, and the target of a restore makes its own.
  */
 
 import { codeOf } from "../base/errors.ts";
@@ -110,7 +111,7 @@ export class ArchiveSource {
       return;
     }
     const target = { channel, stream: id, term: log.term, canResume: false, throttle: undefined };
-    const sender = new SnapshotSender(log, { ...target, cause: "emptyFollower" });
+    const sender = new SnapshotSender(log, { ...target, cause: "emptyFollower", skipsIndex: true });
     senders.set(id, sender);
     void this.#gate.run(() => sender.run(() => {})).finally(() => senders.delete(id));
   }

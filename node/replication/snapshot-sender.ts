@@ -6,6 +6,7 @@
  */
 
 import { messageOf, OperatingError } from "../base/errors.ts";
+import { isIndexKind } from "../engine/key-codec.ts";
 import { cutIntoRanges, describeRange, sizeOfEntries } from "../shard/copy-ranges.ts";
 import type { ReplicaLog, SnapshotSource } from "../shard/replica-log.ts";
 import type { SnapshotCause, SnapshotEntry, SnapshotWants } from "../wire/snapshot.ts";
@@ -40,6 +41,8 @@ export interface SnapshotTarget {
   readonly lastIndex?: number;
   /** Given for a learner. */
   readonly throttle: CopyThrottle | undefined;
+  /** Leaves out the ordered index and its state. They are the last entries of a slot, so they are not even read. */
+  readonly skipsIndex?: boolean;
 }
 
 export class SnapshotSender {
@@ -50,6 +53,7 @@ export class SnapshotSender {
   readonly #untaken: number[] = [];
   readonly #offers: Offer[] = [];
   #entryCount = 0;
+  #hasReachedIndex = false;
   #isCancelled = false;
   #wake: (() => void) | undefined;
 
@@ -139,7 +143,9 @@ export class SnapshotSender {
 
   /** The entries of about one chunk; none at the end, or when the snapshot is not wanted any more. */
   async #read(source: SnapshotSource): Promise<readonly SnapshotEntry[]> {
-    const entries = this.#isWanted() ? await source.next(CHUNK_BYTES) : [];
+    const read = this.#isWanted() && !this.#hasReachedIndex ? await source.next(CHUNK_BYTES) : [];
+    const entries = this.#target.skipsIndex ? read.filter(({ key }) => !isIndexKind(key[0] as number)) : read;
+    this.#hasReachedIndex ||= entries.length < read.length;
     this.#entryCount += entries.length;
     return entries;
   }

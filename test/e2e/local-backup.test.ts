@@ -1,4 +1,4 @@
-/** Backups by manifests under `pika up`: the archiver, named and held backups, a clone by `spec.restore`, and a clean stop. */
+/** Backups by manifests under `pika up`: the archiver, named and held backups, a clone with ranges by `spec.restore`, and a clean stop. */
 
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -41,7 +41,8 @@ test("a clone with a wrong backup name stays closed and says why, and is restore
   await orders.set("k", "before");
   expect(await succeed(cluster.pika("backup", "create", "first", "--wait"))).toContain("backup first is ready");
   await orders.set("k", "after");
-  const cloneOf = (backup: string) => tableText("clone", `${PASSWORD}, restore: {table: orders, backup: ${backup}}`);
+  const fields = `${PASSWORD}, distribution: Range, splitKeys: [g, n]`;
+  const cloneOf = (backup: string) => tableText("clone", `${fields}, restore: {table: orders, backup: ${backup}}`);
 
   const failed = await cluster.apply(writeManifest(cloneOf("frist")), ["--wait"]);
   expect(failed).toMatchObject({ code: 1, stderr: expect.stringMatching(/restore-clone has failed: .*frist/) });

@@ -1,4 +1,4 @@
-/** `pika restore` as a user runs it: from a real archiver's directory into tables of other shapes, with kills on both sides. */
+/** `pika restore` as a user runs it: from a real archive of a Range table into tables of other shapes, with kills on both sides. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -15,8 +15,9 @@ const FILLERS = Array.from({ length: 20_000 }, (_, i) => `filler-${i}`);
 const LIST_LENGTH = 3000;
 const KEY_COUNT = ACCOUNTS.length + FILLERS.length + 1;
 const LIBRARY = "#!lua name=bank\nredis.register_function('answer', function() return 42 end)";
+const SPLIT_KEYS = ["account-3", "filler-1", "filler-13", "filler-16", "filler-3", "filler-7"];
 const TABLES = {
-  orders: "slots: 8, leaders: Together",
+  orders: `distribution: Range, splitKeys: ${JSON.stringify(SPLIT_KEYS)}, leaders: Together`,
   spread: "slots: 32, leaders: Spread",
   redirected: "slots: 4, leaders: Spread, clientRouting: Redirect, consistency: Consistent, replicas: 3",
 };
@@ -133,7 +134,7 @@ test("restores into a consistent table that redirects, and reports to the manage
   await expectOrders(connect("redirected"));
   const managers = cluster.connect();
   const { restore } = await managers.table("redirected").finally(() => managers.close());
-  const progress = { timeMs: Date.parse(beforeFlush), doneSlots: 8, keyCount: KEY_COUNT };
+  const progress = { timeMs: Date.parse(beforeFlush), doneSlots: SPLIT_KEYS.length + 1, keyCount: KEY_COUNT };
   expect(restore).toMatchObject({ state: "restored", progress });
 }, 120_000);
 
@@ -144,4 +145,7 @@ test("a failure before the first key leaves the table open, and a named backup c
   expect(await orders.dbsize()).toBe(0);
   expect(await startRestore("orders", "--backup", "full").ended).toMatchObject({ code: 0 });
   await expectOrders(orders);
+  expect(await orders.keys("account-*")).toEqual(ACCOUNTS.toSorted());
+  const listed = JSON.parse((await cluster.pika("backup", "list", "-o", "json")).stdout);
+  expect(listed.clusters[0].tables).toMatchObject([{ distribution: "Range", splitKeys: SPLIT_KEYS }]);
 }, 120_000);

@@ -73,10 +73,12 @@ export class ArchiverWorld {
     this.#prng = new Prng(seed);
   }
 
-  static async create(seed = 1): Promise<ArchiverWorld> {
+  static async create(seed = 1, table = ORDERS): Promise<ArchiverWorld> {
     const world = new ArchiverWorld(seed);
+    const hasOrderedKeys = () => table.orderedKeys === true;
+    world.table = table;
     for (const [node, machine] of world.machines.entries()) {
-      await machine.start({ isArchived: () => world.table?.isArchived === true });
+      await machine.start({ isArchived: () => world.table?.isArchived === true, hasOrderedKeys });
       await machine.host.create(world.slots.map((slot) => ({ table: TABLE, slot, replica: replicaOf(node, slot) })));
     }
     await world.#takeRoles();

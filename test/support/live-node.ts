@@ -170,7 +170,8 @@ function topologyOf({ slots = 4, table, splitKeys }: LiveNodeOptions): TopologyS
   return { isConfirmed: true, current: () => topology, onChange: () => () => {} };
 }
 
-function makePlane({ cacheBytes, level, disk = new TestDisk() }: LiveNodeOptions, complaints: Complaint[]): DataPlane {
+function makePlane(options: LiveNodeOptions, complaints: Complaint[]): DataPlane {
+  const { cacheBytes, level, disk = new TestDisk() } = options;
   return new DataPlane(
     {
       paths: { root: "/data", binlog: "/data/binlog", lostWrites: "/data/lost-writes" },
@@ -182,6 +183,7 @@ function makePlane({ cacheBytes, level, disk = new TestDisk() }: LiveNodeOptions
       watermarkBytes: 0,
       hashKeyOf: (table) => (table === TABLE ? { k0: 1, k1: 2 } : undefined),
       hasPeers: () => false,
+      hasOrderedKeys: () => options.splitKeys !== undefined || options.table?.orderedKeys === true,
       level: level ?? (() => MAX_FEATURE_LEVEL),
     },
     {

@@ -5,8 +5,9 @@ import { describe, expect, test } from "vitest";
 import { unpackDocument } from "../../../backup/archive/container.ts";
 import { readTable } from "../../../backup/archive/documents.ts";
 import { baseDoneKey, basesFolder, namedBackupKey, tableKey } from "../../../backup/archive/names.ts";
-import { namedBackupSchema } from "../../../backup/archive/objects.ts";
+import { namedBackupSchema, unpackPart } from "../../../backup/archive/objects.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
+import { isIndexKind } from "../../../node/engine/key-codec.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/archiver-world.ts";
 import { budget } from "../../support/random-budget.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
@@ -61,14 +62,14 @@ test("archives a table that was never written", async () => {
 });
 
 test("describes the table's ranges, and describes it again when its settings change", async () => {
-  const world = await ArchiverWorld.create();
   const firstKeys = ["Zw==", ""];
-  world.table = { ...ORDERS, firstKeys, orderedKeys: true };
+  const table = { ...ORDERS, firstKeys, orderedKeys: true } as const;
+  const world = await ArchiverWorld.create(1, table);
   const running = world.startArchiver();
   await world.archived();
   const bounds = [{ fromMs: 0, firstKeys }];
   expect(await readTable(world.store, FOLDER)).toMatchObject({ distribution: "Range", orderedKeys: true, bounds });
-  world.table = { ...world.table, replicas: 2 };
+  world.table = { ...table, replicas: 2 };
   world.epoch++;
   await world.until(() => world.store.objects.get(tableKey(FOLDER))?.includes('"replicas":2'));
   await expectPresentRestorable(world);
@@ -77,6 +78,25 @@ test("describes the table's ranges, and describes it again when its settings cha
   await world.until(() => running.archiver.report.tables.length === 0);
   await running.stop();
   expect(await readTable(world.store, FOLDER)).toMatchObject({ replicas: 2, bounds });
+});
+
+test("a base copy has all that a snapshot has, except the ordered index", async () => {
+  const world = await ArchiverWorld.create(1, { ...ORDERS, orderedKeys: true });
+  await world.write(20);
+  const source = await world.finish(world.machine(0).replica(0).openSnapshot());
+  const kinds: number[] = [];
+  for (let some = await source.next(1024); some.length > 0; some = await source.next(1024)) {
+    kinds.push(...some.map(({ key }) => key[0] as number));
+  }
+  await source.close();
+  expect(kinds.filter(isIndexKind).length).toBeGreaterThan(1);
+  world.startArchiver();
+  await world.archived();
+  const parts = [...world.store.objects].filter(([key]) => /base\/00000\/.*\/\d+$/.test(key));
+  const unpacked = await Promise.all(parts.map(([key, bytes]) => unpackPart({ key, bytes })));
+  const archived = unpacked.flatMap(({ entries }) => [...entries]).map(({ key }) => key[0]);
+  expect(archived).toEqual(kinds.filter((kind) => !isIndexKind(kind)));
+  await expectPresentRestorable(world);
 });
 
 test("takes base copies from the followers", async () => {

@@ -54,7 +54,8 @@ const SHAPES: readonly BenchShapes[] = [
 
 test.each(seeds({ first: 1, count: 4 }))("every moment comes back, into other slots (seed %i)", async (seed) => {
   const random = new Prng(seed);
-  bench = await RestoreBench.start(SHAPES[seed % SHAPES.length]);
+  const shapes = SHAPES[seed % SHAPES.length];
+  bench = await RestoreBench.start(shapes);
   const { source } = bench;
   const change = (count: number, isRare = false) =>
     Promise.all(
@@ -83,6 +84,9 @@ test.each(seeds({ first: 1, count: 4 }))("every moment comes back, into other sl
     await bench.restore({ time: timeOf(timeMs) });
     expect(await bench.client.readAll()).toEqual(expected);
     expect(bench.output).toContain(`moment: ${timeOf(timeMs)}`);
+    const { engine, replicas } = bench.target.plane;
+    const areIndexed = [...replicas.all()].map(({ table, slot }) => engine.slot(table, slot)?.hasKeyIndex);
+    expect(new Set(areIndexed)).toEqual(new Set([shapes?.targetSplitKeys !== undefined]));
   }
   expect(readdirSync(bench.scratchDir)).toEqual([]);
 });
