@@ -49,13 +49,8 @@ export class KeyRanges {
     return this.#slotByRank[this.#findRank(buf, start, end)] as number;
   }
 
-  /** The place of the slot's range in `all`. */
-  rankOf(slot: number): number {
-    return this.#rankBySlot[slot] as number;
-  }
-
   rangeOf(slot: number): KeyRange {
-    return this.all[this.rankOf(slot)] as KeyRange;
+    return this.all[this.#rankBySlot[slot] as number] as KeyRange;
   }
 
   /** The slots whose ranges meet `from <= key < to`, in key order. Without `to` there is no upper bound. */

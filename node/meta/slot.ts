@@ -8,7 +8,7 @@
  * Their slot counts are powers of two, 1 … 16384: whoever takes one from outside checks it with `isSlotCount`.
  */
 
-import { endOfPrefix, KeyRanges } from "./key-ranges.ts";
+import { KeyRanges } from "./key-ranges.ts";
 import { decodeFirstKeys } from "./split-keys.ts";
 
 /** How a table divides its keys among its slots. */
@@ -85,12 +85,6 @@ export function slotOf(buf: Uint8Array, start: number, end: number, layout: Slot
  */
 export function slotsBetween(layout: SlotLayout, from: Uint8Array, to: Uint8Array | undefined): number[] {
   return layout.ranges?.slotsBetween(from, to) ?? Array.from({ length: layout.slots }, (_, slot) => slot);
-}
-
-/** The slots that may hold a key that begins with `prefix`, in the order of `slotsBetween`. A whole hash tag leaves one. */
-export function slotsWithPrefix(layout: SlotLayout, prefix: Uint8Array): number[] {
-  const slot = slotOfPrefix(layout, prefix);
-  return slot === undefined ? slotsBetween(layout, prefix, endOfPrefix(prefix)) : [slot];
 }
 
 /** The slot of all keys that begin with `prefix`, where they have the same. */

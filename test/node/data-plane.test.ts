@@ -4,6 +4,7 @@ import { OperatingError } from "../../node/base/errors.ts";
 import { Routes } from "../../node/calls/routes.ts";
 import { Watch } from "../../node/calls/watch.ts";
 import type { ReplicaId } from "../../node/meta/ids.ts";
+import { hashLayout } from "../../node/meta/slot.ts";
 import { progressOf } from "../../node/replication/core/follower-track.ts";
 import { budget } from "../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../support/test-data-plane.ts";
@@ -136,7 +137,7 @@ test("a WATCH while a full disk keeps the database closed ends its EXEC with nil
   const { node, makeRoom } = await withClosedDatabase();
   const { shard } = node.replica(0);
   const routes = new Routes(nodeIdOf(1), node.clock);
-  const watch = new Watch(routes, { table: { id: TABLE, slots: 1 }, slot: 0 });
+  const watch = new Watch(routes, { table: { id: TABLE, ...hashLayout(1) }, slot: 0 });
   watch.addHere(node.plane.executors, [{ database: 0, key: Buffer.from("a") }]);
   expect(watch.lastMark).toBeUndefined();
   expect(watch.isIntactHere(shard)).toBe(false);

@@ -393,13 +393,15 @@ const subcommands = defineClusterCommands([
 ]);
 
 const ownSubcommands = defineSessionCommands("cluster", [
-  ...Object.entries({ info, myid: myId, nodes, slots }).map(([name, execute]) => ({
-    name: `pkcluster|${name}`,
-    arity: 2,
-    flags: ANY_TIME,
-    execute,
-    docs: `1.0.0 | O(N) for N slots | Pika's: CLUSTER ${name.toUpperCase()}, also in a Standalone table.`,
-  })),
+  ...Object.entries({ info, myid: myId, nodes, slots }).map(
+    ([name, execute]): SessionRow => ({
+      name: `pkcluster|${name}`,
+      arity: 2,
+      flags: ANY_TIME,
+      execute,
+      docs: `1.0.0 | O(N) for N slots | Pika's: CLUSTER ${name.toUpperCase()}, also in a Standalone table.`,
+    }),
+  ),
   {
     name: "pkcluster|ranges",
     arity: 2,

@@ -32,6 +32,7 @@ export interface SessionAccess {
     readonly id: TableId;
     readonly name: string;
     readonly slots: number;
+    readonly ranges: TableView["ranges"];
     readonly isStandalone: boolean;
     readonly isRedis74: boolean;
     readonly limits: TableView["limits"];

@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { endOfPrefix, KeyRanges } from "../../../node/meta/key-ranges.ts";
-import { hashLayout, layoutOf, slotOf, slotOfPrefix, slotsBetween, slotsWithPrefix } from "../../../node/meta/slot.ts";
+import { hashLayout, layoutOf, slotOf, slotOfPrefix, slotsBetween } from "../../../node/meta/slot.ts";
 import { firstKeysOf, MAX_SPLIT_KEYS } from "../../../node/meta/split-keys.ts";
 import { budget } from "../../support/random-budget.ts";
 
@@ -53,7 +53,6 @@ test("the ranges follow each other without a gap", () => {
       const ranges = new KeyRanges(firstKeys);
       const sorted = firstKeys.toSorted(Buffer.compare);
       const ranks = firstKeys.map((key) => sorted.indexOf(key));
-      expect(firstKeys.map((_, slot) => ranges.rankOf(slot))).toEqual(ranks);
       expect(firstKeys.map((_, slot) => ranges.rangeOf(slot))).toEqual(
         ranks.map((rank, slot) => ({ slot, firstKey: sorted[rank], endKey: sorted[rank + 1] })),
       );
@@ -77,7 +76,7 @@ test("a prefix meets its slots in key order, and has a slot of its own if that i
     fc.property(firstKeyLists, keys, (firstKeys, prefix) => {
       const layout = layoutFrom(firstKeys);
       const met = searchSlots(firstKeys, prefix, (key) => hasPrefix(key, prefix));
-      expect(slotsWithPrefix(layout, prefix)).toEqual(met);
+      expect(slotsBetween(layout, prefix, endOfPrefix(prefix))).toEqual(met);
       expect(slotOfPrefix(layout, prefix)).toBe(met.length === 1 ? met[0] : undefined);
     }),
     RUNS,
@@ -110,7 +109,8 @@ test("first keys that leave keys without a slot, or with two, are a fault", () =
 
 test("where keys are hashed, only a whole hash tag narrows a prefix", () => {
   const layout = hashLayout(4);
-  const meet = (prefix: string) => slotsWithPrefix(layout, Buffer.from(prefix));
-  expect(meet("x{a}y")).toEqual([slotOf(Buffer.from("a"), 0, 1, layout)]);
-  for (const prefix of ["", "a", "{a", "{}{a}"]) expect(meet(prefix)).toEqual([0, 1, 2, 3]);
+  const find = (prefix: string) => slotOfPrefix(layout, Buffer.from(prefix));
+  expect(find("x{a}y")).toBe(slotOf(Buffer.from("a"), 0, 1, layout));
+  for (const prefix of ["", "a", "{a", "{}{a}"]) expect(find(prefix)).toBeUndefined();
+  expect(slotsBetween(layout, Buffer.from("a"), Buffer.from("b"))).toEqual([0, 1, 2, 3]);
 });
