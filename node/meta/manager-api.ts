@@ -309,6 +309,9 @@ const requestedSpecSchema = tableSpecSchema
 
 export const putTableRequestSchema = z.object({ ...intentSchema, spec: requestedSpecSchema });
 export type PutTableRequest = z.infer<typeof putTableRequestSchema>;
+export type RequestedSpec = PutTableRequest["spec"];
+/** A request whose spec is in the stored form, so that it can be compared with what the managers have. */
+export type TableDeclaration = Omit<PutTableRequest, "spec"> & { readonly spec: TableSpec };
 
 export const deleteTableRequestSchema = z.object(intentSchema);
 export type DeleteTableRequest = z.infer<typeof deleteTableRequestSchema>;

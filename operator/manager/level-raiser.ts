@@ -4,7 +4,7 @@
  * A new cluster has nothing to take back, and begins at the highest level.
  */
 
-import type { TableSpec } from "../../node/meta/manager-api.ts";
+import type { RequestedSpec } from "../../node/meta/manager-api.ts";
 import { isDesiredCurrent } from "./core/backup-marks.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import { memberIds } from "./core/cluster-state.ts";
@@ -42,7 +42,7 @@ export class LevelRaiser {
   }
 
   /** A new cluster rises at once for a spec that it could not store otherwise. Older nodes that come later are refused. */
-  raiseFor(state: ClusterState, spec: TableSpec): ClusterState {
+  raiseFor(state: ClusterState, spec: RequestedSpec): ClusterState {
     const needed = findUnstorableField(state, spec)?.level;
     if (needed === undefined || state.assignments.size > 0 || !isDesiredCurrent(state)) return state;
     const level = commonLevel(state, this.#deps.managerLevels());

@@ -83,6 +83,7 @@ const LEVEL_THREE_FIELDS = {
   quota: { maxBytes: 2 ** 40 },
   redisVersion: "7.4",
   clientRouting: "Standalone",
+  orderedKeys: true,
 } satisfies Partial<TableSpec>;
 
 function putFields(cluster: VersionedCluster, fields: Partial<TableSpec>): Promise<unknown> {
@@ -94,6 +95,15 @@ function putFields(cluster: VersionedCluster, fields: Partial<TableSpec>): Promi
 async function checkNewFieldsWait(cluster: VersionedCluster): Promise<void> {
   for (const [field, value] of Object.entries(LEVEL_THREE_FIELDS))
     await expect(putFields(cluster, { [field]: value })).rejects.toThrow(`${field} needs feature level 3`);
+  await checkRangesWait(cluster);
+}
+
+/** Two ranges would pass for two hashed slots at a manager that drops `splitKeys`. */
+async function checkRangesWait(cluster: VersionedCluster): Promise<void> {
+  const request = putTableRequest({ slots: 2, splitKeys: ["g"] });
+  const refusal = "distribution needs feature level 3";
+  await expect(cluster.ask((client) => client.putTable("ranges", request))).rejects.toThrow(refusal);
+  await expect(cluster.ask((client) => client.table("ranges"))).rejects.toMatchObject({ code: "NotFound" });
 }
 
 /** Today's manager, which raises the level after two healthy seconds. The imported module changes a class of the sources. */
@@ -210,6 +220,7 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
       await wantReplicas(2, 2);
       await cluster.whenReady(NODES.length);
       await checkForwarding(cluster, "old manager");
+      await checkRangesWait(cluster);
     });
 
     test("they go on under today's manager", async () => {

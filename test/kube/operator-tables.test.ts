@@ -177,6 +177,26 @@ describe.runIf(hasControlPlane())("the operator's tables", () => {
     expect((await tables()).map(({ id }) => id)).toEqual([before?.id]);
   }, 90_000);
 
+  test("with ranges get a slot for each, and are adopted only with the same ranges", async () => {
+    const ranges = (...splitKeys: string[]) => table("r", { distribution: "Range", splitKeys });
+    await place.apply([cluster, ranges("g", "n")]);
+    const { status } = await place.ready("pikatables", "r");
+    expect(status).toMatchObject({ distribution: "Range", slots: { summary: "3/3" }, orderedKeys: {} });
+    const [before] = await tables();
+    expect(before?.spec).toMatchObject({ slots: 3, orderedKeys: true, splitKeys: ["g", "n"] });
+    const replaceWith = async (manifest: Manifest) => {
+      await remove("r");
+      await waitFor(async () => (await place.list(apiVersion, "pikatables")).length === 0);
+      await place.apply([manifest]);
+    };
+    await replaceWith(ranges("g", "m"));
+    const refused = await until("r", "Stalled", "Immutable");
+    expect(conditionOf(refused, "Stalled")?.message).toMatch(/^spec\.splitKeys: the existing table r has another key/);
+    await replaceWith(ranges("g", "n"));
+    const { metadata } = await place.ready("pikatables", "r");
+    expect(await tables()).toMatchObject([{ id: before?.id, owner: metadata.uid }]);
+  }, 90_000);
+
   test("leave their data in the cluster and find them again, or take them along, and wait for no cluster that is gone", async () => {
     const goes = { deletionPolicy: "Delete" };
     await place.apply([cluster, table("kept"), table("gone", goes), table("last", goes)]);

@@ -163,6 +163,15 @@ it("says what it waits for, joins once a manager is there, and gives a start up 
   await play.stop();
 });
 
+it("returns keys in order with --ordered-keys", async () => {
+  const { clientPort } = await start({ orderedKeys: "true" });
+  const redis = new Redis({ port: clientPort, host: "127.0.0.1", retryStrategy: () => null });
+  const keys = Array.from({ length: 50 }, (_, index) => `k${100 + index}`);
+  await Promise.all(keys.map((key) => redis.set(key, "v")));
+  expect(await redis.keys("k*")).toEqual(keys);
+  redis.disconnect();
+});
+
 it("is one Redis 7.4 by its flags, and syncs its log for WAITAOF whatever the policy", async () => {
   const { clientPort } = await start({ clientRouting: "standalone", redisVersion: "7.4", fsync: "no" });
   const redis = new Redis({ port: clientPort, host: "127.0.0.1", retryStrategy: () => null });

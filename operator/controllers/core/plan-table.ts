@@ -1,6 +1,6 @@
 /** The plan of one reconcile of a PikaTable: what it says, and the call to the manager. Pure. */
 
-import type { PutTableRequest, TableReply } from "../../../node/meta/manager-api.ts";
+import type { TableDeclaration, TableReply } from "../../../node/meta/manager-api.ts";
 import {
   DEFAULT_CONSISTENT_REPLICAS,
   describeLostMajority,
@@ -36,7 +36,7 @@ export const TABLE_FINALIZER = "pika.io/table";
 export interface TablePlan {
   readonly unfinished: Unfinished | undefined;
   /** What the manager shall be told; undefined where it knows it, or nothing may be said. */
-  readonly desired: PutTableRequest | undefined;
+  readonly desired: TableDeclaration | undefined;
   /** What the manager says of it. */
   readonly known: TableReply | undefined;
   /** The manager has the spec as it is now. */
@@ -48,7 +48,7 @@ export interface TablePlan {
   /** Absent if the table is not this PikaTable's to change. */
   readonly users?: UsersPlan;
   /** What the manager shall be told if it refuses `desired`, in order, until it accepts one. */
-  readonly fallbacks?: readonly PutTableRequest[];
+  readonly fallbacks?: readonly TableDeclaration[];
 }
 
 export function planTable(observation: TableObservation, hashPassword: (password: string) => string): TablePlan {
@@ -221,12 +221,12 @@ function isOlder(a: LiveTable, b: LiveTable): boolean {
   return aTime === bTime ? aUid < bUid : aTime < bTime;
 }
 
-function requestOf(observation: TableObservation, passwordHashes: string[]): PutTableRequest {
+function requestOf(observation: TableObservation, passwordHashes: string[]): TableDeclaration {
   const { live, spec, manager } = observation;
   return {
     owner: live.metadata.uid ?? "",
     generation: live.metadata.generation ?? 0,
-    ...(manager.kind === "Leads" ? { adopt: manager.clusterId as NonNullable<PutTableRequest["adopt"]> } : {}),
+    ...(manager.kind === "Leads" ? { adopt: manager.clusterId as NonNullable<TableDeclaration["adopt"]> } : {}),
     spec: {
       ...keyLayoutOf(spec),
       replicas: spec.replicas ?? defaultReplicasOf(spec),
@@ -244,7 +244,7 @@ function defaultReplicasOf({ consistency, minInSyncReplicas }: TableObservation[
   return consistency === "Asynchronous" && minInSyncReplicas ? minInSyncReplicas + 1 : null;
 }
 
-function isSaid(known: TableReply, { owner, generation, spec }: PutTableRequest): boolean {
+function isSaid(known: TableReply, { owner, generation, spec }: TableDeclaration): boolean {
   return known.owner === owner && known.generation === generation && canonicalJson(known.spec) === canonicalJson(spec);
 }
 

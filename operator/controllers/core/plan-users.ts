@@ -3,7 +3,7 @@
  * Invariant: nothing that is wrong elsewhere in the spec delays a change of a user, because that change may be a revocation.
  */
 
-import type { PutTableRequest, TableReply } from "../../../node/meta/manager-api.ts";
+import type { TableDeclaration, TableReply } from "../../../node/meta/manager-api.ts";
 import { decodeValues, type Passwords, readPasswords } from "../../api/v1alpha1/passwords.ts";
 import {
   convertFeatures,
@@ -68,7 +68,7 @@ export function planUsersOnly(
   observation: TableObservation,
   known: TableReply | undefined,
   { users: wanted = [] }: TableFeatures,
-): PutTableRequest[] {
+): TableDeclaration[] {
   // Without stored users there is nothing to revoke, and the cluster may lack the feature level for them.
   if (!isOwn(observation, known) || known.spec.users === undefined) return [];
   const { users: stored, ...rest } = known.spec;

@@ -12,6 +12,7 @@ import {
   MAX_POSITIONS,
   type PutClusterRequest,
   type PutTableRequest,
+  type RequestedSpec,
   type TableSpec,
 } from "../../../node/meta/manager-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
@@ -186,12 +187,12 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   };
 }
 
-function toStoredSpec(requested: PutTableRequest["spec"]): TableSpec {
+function toStoredSpec(requested: RequestedSpec): TableSpec {
   const { distribution: _distribution, orderedKeys: _orderedKeys, ...rest } = requested;
   return { ...rest, ...keyLayoutOf(requested) };
 }
 
-function distributionFault(spec: PutTableRequest["spec"]): DesiredResult | undefined {
+function distributionFault(spec: RequestedSpec): DesiredResult | undefined {
   const fault = findDistributionFault(spec);
   return fault && refuse("BadRequest", `${fault.field} ${fault.message}`, `spec.${fault.field}`);
 }

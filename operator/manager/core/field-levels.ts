@@ -5,7 +5,7 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { BACKUP_LEVEL } from "../../../node/meta/backup-api.ts";
-import type { TableSpec } from "../../../node/meta/manager-api.ts";
+import type { RequestedSpec } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { ORDERED_KEYS_LEVEL } from "../../../node/meta/split-keys.ts";
 import { QUOTA_LEVEL } from "../../../node/meta/table-quota.ts";
@@ -19,7 +19,7 @@ export interface FieldLevel {
   readonly level: number;
 }
 
-type FieldRow = FieldLevel & { readonly isUsed: (spec: TableSpec) => boolean };
+type FieldRow = FieldLevel & { readonly isUsed: (spec: RequestedSpec) => boolean };
 
 /** The feature level that brought `redisVersion` and the routing Standalone. */
 const IDENTITY_LEVEL = 3;
@@ -45,17 +45,17 @@ const TABLE_FIELDS: readonly FieldRow[] = [
 ];
 
 /** The first field of the spec that needs a higher feature level than the cluster has. */
-export function findLaterField({ settings }: ClusterState, spec: TableSpec): FieldLevel | undefined {
+export function findLaterField({ settings }: ClusterState, spec: RequestedSpec): FieldLevel | undefined {
   return findFieldAbove(settings.featureLevel, spec);
 }
 
 /** The field of the spec that needs the highest level, if that is above `featureLevel`. */
-export function findFieldAbove(featureLevel: number, spec: TableSpec): FieldLevel | undefined {
+export function findFieldAbove(featureLevel: number, spec: RequestedSpec): FieldLevel | undefined {
   return TABLE_FIELDS.find(({ level, isUsed }) => featureLevel < level && isUsed(spec));
 }
 
 /** The first field of the spec that cannot even be stored at the cluster's level. */
-export function findUnstorableField({ settings }: ClusterState, spec: TableSpec): FieldLevel | undefined {
+export function findUnstorableField({ settings }: ClusterState, spec: RequestedSpec): FieldLevel | undefined {
   return UNSTORABLE_FIELDS.find(({ level, isUsed }) => settings.featureLevel < level && isUsed(spec));
 }
 

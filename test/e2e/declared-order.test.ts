@@ -1,0 +1,45 @@
+/** `orderedKeys` and ranges from a manifest to running nodes, and their progress back into `pika status`. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { expect, onTestFinished, test } from "vitest";
+import { eventually, LocalClusterProcess, ROOT } from "../support/local-cluster.ts";
+
+const EXAMPLE = readFileSync(join(ROOT, "examples/ordered-keys.yaml"), "utf8").replace("replicas: 3", "replicas: 2");
+const UNORDERED = EXAMPLE.replace("orderedKeys: true", "orderedKeys: false");
+const KEYS = Array.from({ length: 500 }, (_, index) => `user:${1000 + index}`);
+
+test("the index of a table with data is switched on and off, and ranges never change", async () => {
+  const cluster = await LocalClusterProcess.create("demo", 2);
+  onTestFinished(() => cluster.remove());
+  expect(await cluster.up(cluster.write("m.yaml", UNORDERED))).toMatchObject({ code: 0 });
+  const managers = cluster.connect();
+  const redis = new Redis({ host: "127.0.0.1", port: cluster.clientPort(0) });
+  onTestFinished(() => {
+    managers.close();
+    redis.disconnect();
+  });
+  const apply = (text: string) => cluster.apply(cluster.write("m.yaml", text), ["--wait"]);
+  const untilIndexed = (name: string) =>
+    eventually(
+      () => managers.table(name),
+      ({ orderedKeys }) => orderedKeys?.isReady === true,
+      60_000,
+    );
+  await Promise.all(KEYS.map((key) => redis.set(key, "v")));
+
+  expect(await apply(EXAMPLE)).toMatchObject({ code: 0 });
+  expect((await untilIndexed("default")).orderedKeys).toMatchObject({ percent: 100, readyReplicas: 128 });
+  expect((await untilIndexed("accounts")).slots.total).toBe(3);
+  expect(await redis.keys("user:*")).toEqual(KEYS);
+  expect((await cluster.status()).stdout).toMatch(/^default +hash +ready\naccounts +range +ready$/m);
+  expect((await cluster.status("--table", "accounts")).stdout).toContain("ordered   3 ranges, index ready");
+
+  const refused = await apply(EXAMPLE.replace('"user:8"', '"user:9"'));
+  expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining("splitKeys cannot be changed")]);
+
+  expect(await apply(UNORDERED)).toMatchObject({ code: 0 });
+  expect(await managers.table("default")).not.toHaveProperty("orderedKeys");
+  expect((await redis.keys("user:*")).sort()).toEqual(KEYS);
+}, 180_000);
