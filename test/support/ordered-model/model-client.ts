@@ -47,6 +47,10 @@ export class ModelClient {
     this.#splitKeys = cluster.shape.splitKeys?.map(bytesOf);
   }
 
+  get #isTogether(): boolean {
+    return this.#cluster.shape.leaders === "Together";
+  }
+
   /** To be called before each fault and each change of the spec. */
   expectFaults({ changesSpec = false } = {}): void {
     this.#isCalm = false;
@@ -95,9 +99,13 @@ export class ModelClient {
   }
 
   async advance(walk: Walk, count: number): Promise<void> {
-    const scope = this.scope({ database: walk.database });
-    const isWrapped = this.#cluster.shape.leaders === "Together" && this.#world.random.nextBelow(5) === 0;
-    await this.run(scope, [walk.next(scope, count)], isWrapped ? this.#world.pick(["MULTI", "script"]) : "alone");
+    const world = this.#world;
+    const scope = this.scope({ database: walk.database, home: walk.home });
+    const canWrap = this.#isTogether || (walk.home !== undefined && scope.isOrdered);
+    const isWrapped = canWrap && walk.isWrapped !== (world.random.nextBelow(30) === 0);
+    // A transaction cannot ask another node for a cursor, so the walk may begin again.
+    if (isWrapped !== walk.isWrapped) walk.isInOrder = false;
+    await this.run(scope, [walk.next(scope, count)], isWrapped ? world.pick(["MULTI", "script"]) : "alone");
   }
 
   scope(fixed: Partial<Pick<Scope, "database" | "home" | "isInTransaction">> = {}): Scope {
@@ -113,8 +121,7 @@ export class ModelClient {
       const key = pickKey();
       return key.slice(0, Math.max(home?.length ?? 1, key.length - world.random.nextBelow(3)));
     };
-    const canJoin = (one: string, other: string) =>
-      this.#cluster.shape.leaders === "Together" || this.#slotOf(one) === this.#slotOf(other);
+    const canJoin = (one: string, other: string) => this.#isTogether || this.#slotOf(one) === this.#slotOf(other);
     const table = { world, model, epochMs: this.#cluster.epochMs, isOrdered: this.#isOrdered };
     return { ...table, database, home, isInTransaction, pickKey, pickPrefix, canJoin };
   }
@@ -167,18 +174,23 @@ export class ModelClient {
   /** Writes and reads in one MULTI or script. The reads must see the writes before them. */
   async #transact(): Promise<void> {
     const world = this.#world;
-    const home = this.#cluster.shape.leaders === "Together" ? undefined : this.#pickHome();
-    const scope = this.scope({ home, isInTransaction: true });
+    const scope = this.#transactionScope();
+    const canList = this.#isTogether || scope.isOrdered;
     const choice = world.random.nextBelow(8);
-    if (choice === 0 && scope.isOrdered) return await this.run(scope, [deleteByPattern(scope)]);
-    if (choice === 1 && scope.isOrdered)
-      return await this.run(scope, [scanInScript(scope, this.#isCalm, choosePattern(world, scope.pickPrefix()))]);
-    const canList = home === undefined || scope.isOrdered;
+    if (choice === 0 && canList) return await this.run(scope, [deleteByPattern(scope)]);
+    if (choice === 1 && canList)
+      return await this.run(scope, [
+        scanInScript(scope, this.#isCalm && scope.isOrdered, choosePattern(world, scope.pickPrefix())),
+      ]);
     const steps = Array.from({ length: 2 + world.random.nextBelow(6) }, () => {
       if (!canList || world.random.nextBelow(5) < 3) return chooseWrite(scope);
-      return home === undefined && world.random.nextBelow(2) ? readPage(scope, choosePage(scope)) : listKeys(scope);
+      return scope.isOrdered && world.random.nextBelow(2) ? readPage(scope, choosePage(scope)) : listKeys(scope);
     });
     await this.run(scope, steps, world.pick(["MULTI", "script"]));
+  }
+
+  #transactionScope(): Scope {
+    return this.scope({ home: this.#isTogether ? undefined : this.#pickHome(), isInTransaction: true });
   }
 
   /** A prefix whose keys all have one slot. In a Range table it needs no hash tag. */
@@ -196,7 +208,10 @@ export class ModelClient {
 
   #pickWalk(scope: Scope): Walk {
     this.#walks = this.#walks.filter(({ isOver }) => !isOver);
-    if (this.#walks.length < OPEN_WALKS) this.#walks.push(new Walk(scope, this.#isCalm && this.#isOrdered));
+    if (this.#walks.length < OPEN_WALKS) {
+      const isWrapped = this.#world.random.nextBelow(4) === 0;
+      this.#walks.push(new Walk(isWrapped ? this.#transactionScope() : scope, this.#isCalm && this.#isOrdered));
+    }
     return this.#world.pick(this.#walks);
   }
 

@@ -60,17 +60,18 @@ export function listKeys(scope: Scope, pattern = choosePattern(scope.world, scop
     const keys = listOf(reply);
     checkNoExtra(filter, keys, span);
     checkNoneMissing(presentKeys(filter, span), keys);
-    checkOrder(scope.isOrdered && pattern.prefix !== "" ? keys : keys.toSorted());
+    checkOrder(scope.isOrdered ? keys : keys.toSorted());
     if (keys.length > 1) scope.world.count("KEYS with several keys");
   };
   return { command: ["KEYS", pattern.glob], judge };
 }
 
 /** A script that walks from the first cursor to the last. */
-export function scanInScript(scope: Scope, isInOrder: boolean, pattern: Pattern): Step {
+export function scanInScript(scope: Scope, isIndexed: boolean, pattern: Pattern): Step {
   const { world, home } = scope;
   const declared = home === undefined ? ["0"] : ["1", home];
   const command = ["EVAL", WHOLE_SCAN, ...declared, "MATCH", pattern.glob, "COUNT", world.pick(["7", "40", "1000"])];
+  const isInOrder = isIndexed && pattern.prefix !== "";
   const { judge } = listKeys({ ...scope, isOrdered: isInOrder }, pattern);
   return { command, judge: (reply, span) => judge(isInOrder ? reply : [...new Set(listOf(reply))], span) };
 }
@@ -93,7 +94,9 @@ export function choosePage(scope: Scope): Page {
   if (!bounds.includes("")) bounds.sort();
   const [start = "", end = ""] = name === "PKRSCANRANGE" ? bounds.reverse() : bounds;
   const type = name !== "SCANX" && world.random.nextBelow(4) === 0 ? "string_with_value" : world.pick(RANGE_TYPES);
-  const pattern = world.random.nextBelow(3) === 0 ? choosePattern(world, scope.pickPrefix()) : undefined;
+  // In a transaction on a Spread table, the pattern keeps the command within its slot.
+  const hasPattern = scope.home !== undefined || world.random.nextBelow(3) === 0;
+  const pattern = hasPattern ? choosePattern(world, scope.pickPrefix()) : undefined;
   return { name, type, start, end, pattern, limit: world.pick([1, 2, 10, 40, 1000]) };
 }
 
@@ -134,6 +137,9 @@ export function readPage(scope: Scope, { name, type, start, end, pattern, limit 
 export class Walk {
   readonly database: number;
   readonly pattern: Pattern;
+  /** Whether its calls are in transactions and scripts. */
+  readonly isWrapped: boolean;
+  readonly home: string | undefined;
   isOver = false;
   /** The index was complete at its start, and nothing has disturbed it. Its keys must then ascend. */
   isInOrder: boolean;
@@ -151,6 +157,8 @@ export class Walk {
     const type = world.random.nextBelow(5) === 0 ? world.pick(SCAN_TYPES) : undefined;
     this.database = database;
     this.pattern = pattern;
+    this.isWrapped = scope.isInTransaction;
+    this.home = scope.home;
     this.isInOrder = isIndexed && pattern.prefix !== "";
     this.#filter = { model, database, type, matches: pattern.matches };
   }

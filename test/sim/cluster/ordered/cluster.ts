@@ -4,7 +4,7 @@ import { present } from "../../../../node/base/assert.ts";
 import { delay, every } from "../../../../node/base/clock.ts";
 import { ClientServer } from "../../../../node/clients/client-server.ts";
 import type { DataPlaneOptions } from "../../../../node/data-plane.ts";
-import type { Store } from "../../../../node/engine/store.ts";
+import { MemoryStore } from "../../../../node/engine/memory-store.ts";
 import type { TableReply } from "../../../../node/meta/manager-api.ts";
 import type { Consistency, SlotAssignment } from "../../../../node/meta/topology.ts";
 import { tableSpec } from "../../../support/cluster-states.ts";
@@ -32,7 +32,6 @@ export class OrderedCluster extends Cluster implements Testbed {
   faultsEndMs = 0;
   /** Called with the key of each entry that a node reads from its store. */
   onStoreRead: ((key: Buffer) => void) | undefined;
-  readonly #watchedStores = new Set<Store>();
   readonly #connections = new Map<NodeProcess, Record<"own" | "aside", Connection>>();
 
   constructor(world: SimulatedWorld, shape: OrderedShape) {
@@ -178,24 +177,24 @@ export class OrderedCluster extends Cluster implements Testbed {
       const isRunning = node?.takesClients && this.world.current === clock;
       return isRunning ? delay(clock, this.world.random.nextBelow(3)) : Promise.resolve();
     };
-    if (this.#watchedStores.has(store)) return;
-    this.#watchedStores.add(store);
-    const [iterate, getMany, getSync] = [
-      store.iterate.bind(store),
-      store.getMany.bind(store),
-      store.getSync.bind(store),
-    ];
+    const { iterate, getMany, getSync, readRanges } = MemoryStore.prototype;
     const note = (key: Buffer) => this.onStoreRead?.(key);
     store.getSync = (key) => {
       note(key);
-      return getSync(key);
+      return getSync.call(store, key);
     };
     store.getMany = (keys, snapshot) => {
       keys.forEach(note);
-      return getMany(keys, snapshot);
+      return getMany.call(store, keys, snapshot);
+    };
+    store.readRanges = async (reads) => {
+      const slices = await readRanges.call(store, reads);
+      for (const { buf, bounds, count } of slices)
+        for (let i = 0; i < count; i++) note(buf.subarray(bounds[2 * i], bounds[2 * i + 1]));
+      return slices;
     };
     store.iterate = (range, snapshot) => {
-      const iterator = iterate(range, snapshot);
+      const iterator = iterate.call(store, range, snapshot);
       const next: typeof iterator.next = async (count, maxBytes) => {
         const entries = await iterator.next(count, maxBytes);
         for (const { key } of entries) note(key);

@@ -20,6 +20,8 @@ const LONG_MS = 4000;
 /** One of these at a time loses no acknowledged write, even in an asynchronous table. */
 const GENTLE_FAULTS: readonly FaultName[] = ["kill", "kill", "stop", "failOver", "handOver", "drain", "resetLinks"];
 const HARSH_FAULTS: readonly FaultName[] = ["powerCut", "isolate"];
+/** A node keeps what a scan has read for a few seconds. */
+const KEPT_READS_MS = 3500;
 const BALLAST = "ballast";
 const BALLAST_KEYS = 600;
 
@@ -128,6 +130,7 @@ async function checkCost(cluster: OrderedCluster, client: ModelClient): Promise<
   let savingCount = cluster.machines.length;
   for (const { node, data } of cluster.machines) node?.process.soon(() => data.plane.save().then(() => savingCount--));
   await world.reach(10_000, () => (savingCount > 0 ? "a node has not flushed" : undefined));
+  await world.pass(KEPT_READS_MS);
 
   const countReads = async (work: () => Promise<void>) => {
     let count = 0;
