@@ -1,5 +1,6 @@
 /** A table's ranges, and split keys that would divide it evenly (node/meta/ranges-api.ts). */
 
+import { nextTurn } from "../../../node/base/clock.ts";
 import { escapeBytes } from "../../../node/base/escape-bytes.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { SlotSample } from "../../../node/meta/insight-relay.ts";
@@ -70,12 +71,14 @@ export async function answerProposal(call: WaitingCall, name: string, query: Pro
     answered.has(slot) ? [] : [{ slot, bytes: loads?.bytes[slot] ?? 0 }],
   );
   const ranges = listRanges(table);
-  const proposal = proposeSplitKeys(
+  const steps = proposeSplitKeys(
     { slots, unanswered, ranges },
     query.count ?? (ranges.length || DEFAULT_RANGES),
     query.by,
   );
-  return answer({ table: name, ...proposal, missing: survey.missing } satisfies ProposalReply);
+  let step = steps.next();
+  for (; !step.done; step = steps.next()) await nextTurn();
+  return answer({ table: name, ...step.value, missing: survey.missing } satisfies ProposalReply);
 }
 
 function listRanges(table: TopologyTable): readonly KeyRange[] {

@@ -13,6 +13,11 @@ import { findKeyBetween } from "./key-between.ts";
 /** A cut moves by up to this share of a range if that makes its key shorter. */
 const SHORTER_WITHIN = 0.02;
 const SEPARATORS = /[:/|#]/g;
+/** The work of one step, which takes about a millisecond. */
+const STEP = { keys: 512, cuts: 32 };
+
+/** Work that pauses after each step, so that its caller can serve others meanwhile. */
+export type Steps<Result> = Generator<void, Result, void>;
 
 export type Weights = Readonly<Record<Measure, number>>;
 
@@ -36,10 +41,10 @@ interface Atom extends Part {
 }
 
 /** At most `count` ranges, in their order. */
-export function cutEvenly(sample: readonly WeightedKey[], count: number, by: Measure): Part[] {
-  const atoms = findAtoms(sample);
+export function* cutEvenly(sample: readonly WeightedKey[], count: number, by: Measure): Steps<Part[]> {
+  const atoms = yield* findAtoms(yield* sortByKey(sample));
   const weights = atoms.map((atom) => atom[by]);
-  const starts = atoms.length <= count ? [...atoms.keys()] : chooseStarts(atoms, sumUp(weights, count), count);
+  const starts = atoms.length <= count ? [...atoms.keys()] : yield* chooseStarts(atoms, sumUp(weights, count), count);
   return starts.map((start, index) => {
     const own = atoms.slice(start, starts[index + 1]);
     const total = (measure: Measure): number => own.reduce((sum, atom) => sum + atom[measure], 0);
@@ -47,10 +52,26 @@ export function cutEvenly(sample: readonly WeightedKey[], count: number, by: Mea
   });
 }
 
-function findAtoms(sample: readonly WeightedKey[]): Atom[] {
+/** A merge sort, since the built-in one cannot pause. */
+function* sortByKey(keys: readonly WeightedKey[]): Steps<WeightedKey[]> {
+  yield;
+  if (keys.length <= STEP.keys) return keys.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
+  const left = yield* sortByKey(keys.slice(0, keys.length >>> 1));
+  const right = yield* sortByKey(keys.slice(keys.length >>> 1));
+  const merged: WeightedKey[] = [];
+  let [i, j] = [0, 0];
+  while (i < left.length && j < right.length) {
+    const isLeft = (left[i] as WeightedKey).key <= (right[j] as WeightedKey).key;
+    if (merged.push((isLeft ? left[i++] : right[j++]) as WeightedKey) % (8 * STEP.keys) === 0) yield;
+  }
+  return merged.concat(left.slice(i), right.slice(j));
+}
+
+function* findAtoms(sorted: readonly WeightedKey[]): Steps<Atom[]> {
   const atoms: Atom[] = [];
   let previous: WeightedKey | undefined;
-  for (const one of sample.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0))) {
+  for (const [index, one] of sorted.entries()) {
+    if (index % STEP.keys === 0) yield;
     const { key, keys, bytes } = one;
     const firstKey = previous === undefined ? "" : (previous.endKey ?? findKeyBetween(previous.key, key));
     if (firstKey === undefined) {
@@ -81,11 +102,12 @@ function sumUp(weights: readonly number[], count: number): Float64Array {
 }
 
 /** The index of each range's first atom. There are more atoms than ranges. */
-function chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number): number[] {
+function* chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number): Steps<number[]> {
   const before = (at: number): number => sums[at] as number;
   const lengthAt = (at: number): number => (atoms[at] as Atom).firstKey.length;
   const starts = [0];
   for (let rangesLeft = count; rangesLeft > 1; rangesLeft--) {
+    if (starts.length % STEP.cuts === 1) yield;
     const start = starts.at(-1) as number;
     const fair = (before(atoms.length) - before(start)) / rangesLeft;
     const distanceOf = (at: number): number => Math.abs(before(at) - before(start) - fair);

@@ -15,8 +15,10 @@ const CHARACTER_COUNT = 0x110000 - SURROGATES.count;
 /** A split key with `lower < key <= upper` and as few characters as possible. Undefined if there is none. */
 export function findKeyBetween(lower: string, upper: string): string | undefined {
   let shared = 0;
-  while (shared < lower.length && lower[shared] === upper[shared]) shared++;
-  for (let at = 0; at < MAX_SPLIT_KEY_BYTES; ) {
+  while (shared < lower.length && lower.charCodeAt(shared) === upper.charCodeAt(shared)) shared++;
+  let at = 0;
+  while (at < shared && lower.charCodeAt(at) < 0x80) at++;
+  while (at < MAX_SPLIT_KEY_BYTES) {
     const kept = characterAt(lower, at);
     if (kept === undefined || at + kept.length > shared) {
       const head = lower.slice(0, at);

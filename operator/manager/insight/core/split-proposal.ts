@@ -4,7 +4,7 @@ import type { SlotSample } from "../../../../node/meta/insight-relay.ts";
 import type { KeyRange } from "../../../../node/meta/key-ranges.ts";
 import type { Measure, ProposalReply } from "../../../../node/meta/ranges-api.ts";
 import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/split-keys.ts";
-import { cutEvenly, type Part, type WeightedKey } from "./even-cuts.ts";
+import { cutEvenly, type Part, type Steps, type WeightedKey } from "./even-cuts.ts";
 import { countOf } from "./event-log.ts";
 import { roundFigure } from "./traffic.ts";
 
@@ -12,6 +12,9 @@ import { roundFigure } from "./traffic.ts";
 const ENOUGH_KEYS = 100;
 /** A range with so many times its fair share gets a note. */
 const UNEVEN_RATIO = 1.5;
+/** With fewer keys for each range, their number alone makes the ranges uneven. */
+const FEW_KEYS = 4;
+const INSEPARABLE = `no split key can separate keys that differ only after ${MAX_SPLIT_KEY_BYTES} bytes, after bytes that are not UTF-8, or by their database`;
 
 export interface TableSample {
   /** From the leaders that have answered. They leave out empty slots. */
@@ -24,10 +27,10 @@ export interface TableSample {
 
 export type Proposal = Omit<ProposalReply, "table" | "missing">;
 
-export function proposeSplitKeys(sample: TableSample, count: number, by: Measure): Proposal {
+export function* proposeSplitKeys(sample: TableSample, count: number, by: Measure): Steps<Proposal> {
   const keys = sample.slots.flatMap(weighSlot);
   const unseen = weighUnseenRanges(sample, keys);
-  const parts = keys.length === 0 ? [] : cutEvenly([...keys, ...unseen], count, by);
+  const parts = keys.length === 0 ? [] : yield* cutEvenly([...keys, ...unseen], count, by);
   const [allKeys, allBytes] = [sum(parts, "keys"), sum(parts, "bytes")];
   const shareOf = ({ keys, bytes }: Part) => ({
     keys: roundFigure(keys / allKeys),
@@ -79,31 +82,36 @@ function describeGaps({ unanswered, ranges }: TableSample, unseenCount: number):
   ];
 }
 
-function describeLimits(proposal: Omit<Proposal, "notes">, { unanswered }: TableSample): string[] {
+function describeLimits(proposal: Omit<Proposal, "notes">, sample: TableSample): string[] {
   const { count, by, splitKeys, shares, sampledKeys, totalKeys } = proposal;
-  if (sampledKeys === 0 && unanswered.length > 0) return ["no node gave a sample: try again when the nodes answer"];
+  if (sampledKeys === 0 && sample.unanswered.length > 0)
+    return ["no node gave a sample: try again when the nodes answer"];
   if (sampledKeys === 0) return [totalKeys === 0 ? "the table is empty" : "the sample had only expired keys"];
-  const inseparable = `no split key can separate keys that differ only after ${MAX_SPLIT_KEY_BYTES} bytes, after bytes that are not UTF-8, or by their database`;
+  const few = `there ${sampledKeys === 1 ? "is" : "are"} only ${countOf(sampledKeys, "key")} to go by`;
   if (splitKeys.length + 1 < count) {
-    const why =
-      sampledKeys < count
-        ? `there ${sampledKeys === 1 ? "is" : "are"} only ${countOf(sampledKeys, "key")} to go by`
-        : inseparable;
+    const why = sampledKeys < count ? few : INSEPARABLE;
     return [`the keys allow ${countOf(splitKeys.length + 1, "range")} instead of ${count}: ${why}`];
   }
   const notes: string[] = [];
   const most = Math.max(...shares.map((share) => share[by]));
   if (most > UNEVEN_RATIO / count) {
-    const why = by === "bytes" ? `a large key cannot be divided, and ${inseparable}` : inseparable;
-    const cause = sampledKeys < 4 * count ? "there are too few keys" : why;
-    notes.push(`one range would hold ${Math.round(100 * most)}% of the ${by}: ${cause}`);
+    const why = sampledKeys < FEW_KEYS * count ? few : explainExcess(sample, proposal);
+    notes.push(`one range would hold ${roundFigure(100 * most)}% of the ${by}: ${why}`);
   }
-  const keysPerRange = Math.round(sampledKeys / count);
+  const keysPerRange = Math.max(1, Math.round(sampledKeys / count));
   if (sampledKeys < totalKeys && keysPerRange < ENOUGH_KEYS) {
     const error = `about ${Math.round(100 / Math.sqrt(keysPerRange))}%`;
     notes.push(`the sample has ${countOf(keysPerRange, "key")} for each range, so the true sizes differ by ${error}`);
   }
   return notes;
+}
+
+function explainExcess({ slots, unanswered, ranges }: TableSample, { count, by }: Omit<Proposal, "notes">): string {
+  const halfRangeBytes = sum(slots, "bytes") / count / 2;
+  const hasLargeKey = slots.flatMap(weighSlot).some(({ bytes }) => bytes > halfRangeBytes);
+  if (by === "bytes" && hasLargeKey) return "a large key cannot be divided";
+  const hasGaps = unanswered.length > 0 || slots.some(({ drawn }) => drawn.length === 0);
+  return ranges.length > 0 && hasGaps ? "a range without a sample cannot be divided" : INSEPARABLE;
 }
 
 function sum(list: readonly Readonly<Record<Measure, number>>[], measure: Measure): number {
