@@ -12,6 +12,7 @@ import { canRun } from "../support/not-run.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const TAG = `<img src=x onerror="document.title='run'">`;
+const RANGE_TABLE = { distribution: "Range", splitKeys: [TAG, "user:\u202e"] };
 const MAX_TABS = 40;
 
 describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the console", () => {
@@ -24,7 +25,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
   const faults: string[] = [];
 
   beforeAll(async () => {
-    const tables = { default: { slots: 256 }, media: { slots: 1, replicas: 1 } };
+    const tables = { default: { slots: 256 }, media: { slots: 1, replicas: 1 }, users: RANGE_TABLE };
     const spec = { placement: { bandwidthMiBps: 1, rebalance: "Manual" } };
     await Promise.all([
       ConsoleGround.start({ nodes: 3, spec, tables }).then((started) => (ground = started)),
@@ -153,12 +154,36 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     expect(await map.getAttribute("aria-valuetext")).toContain(`Leader shop-nodes-${leader}`);
   });
 
+  test("lists a table's ranges as text, and proposes split keys as YAML", async () => {
+    await ground.connect("users").mset(Array.from({ length: 200 }, (_, index) => [`user:${100 + index}`, "v"]).flat());
+    await visit("tables/users");
+    const card = cardOf(page, "Ranges");
+    await card.getByText("Ordered index ready").waitFor();
+    await card.getByRole("cell", { name: "200", exact: true }).waitFor();
+    const escaped = "user:\\xe2\\x80\\xae";
+    expect(await card.locator("code").allTextContents()).toEqual([TAG, TAG, escaped, escaped]);
+    expect(await page.locator("main img").count()).toBe(0);
+
+    await card.getByRole("button", { name: "Propose split keys" }).click();
+    const dialog = page.getByRole("dialog");
+    await dialog.getByLabel("Ranges").fill("2");
+    // On a slow machine the leader may be late with its sample.
+    await waitFor(async () => {
+      await dialog.getByText("Sampling the keys").waitFor({ state: "detached" });
+      if ((await dialog.locator("pre").allTextContents()).join().endsWith('splitKeys:\n    - "user:2"\n')) return true;
+      await dialog.getByRole("button", { name: "Sample again" }).click();
+      return false;
+    });
+    await page.keyboard.press("Escape");
+    await dialog.waitFor({ state: "detached" });
+  });
+
   test("sorts and filters the tables, switches the theme, and fits a narrow window", async () => {
     const names = () => cardOf(page, "Tables").getByRole("rowheader").getByRole("link").allTextContents();
     await visit("?sort=-name");
-    await expect.poll(names, { timeout: 20_000 }).toEqual(["media", "default"]);
+    await expect.poll(names, { timeout: 20_000 }).toEqual(["users", "media", "default"]);
     await page.getByRole("button", { name: "Slots × replicas" }).click();
-    await expect.poll(names).toEqual(["default", "media"]);
+    await expect.poll(names).toEqual(["default", "users", "media"]);
     await page.getByRole("searchbox").fill("MED");
     await expect.poll(names).toEqual(["media"]);
 

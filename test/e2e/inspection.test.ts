@@ -1,8 +1,9 @@
-/** `pika cli`, `logs` and `report` on a local cluster with TLS, and the released uses of kubectl-pika. */
+/** `pika cli`, `logs`, `ranges` and `report` on a local cluster with TLS, and the released uses of kubectl-pika. */
 
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { parse } from "yaml";
 import { findLeaks, startCommand, unpackReport } from "../support/kubectl-plugin.ts";
 import { LocalClusterProcess, PIKA, run } from "../support/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -96,4 +97,43 @@ test("kubectl-pika still reaches a local cluster, by --data-dir or from its dire
   symlinkSync(cluster.dataDir, join(cluster.dataDir, ".pika"));
   const stderr = "note: using the local cluster in .pika; pass -n or --context for Kubernetes\n";
   expect(await run(plugin, ["status"], cluster.dataDir)).toEqual({ code: 0, stdout: status, stderr });
+});
+
+test("ranges proposes split keys for a hash table, and lists the table that is made from them; a report has neither", async () => {
+  const keys = Array.from({ length: 400 }, (_, i) => `"planted\\x1b\\xc3\\xa9:${100 + (i >> 2)}:${i % 4}"`);
+  const fill = (table: string) =>
+    start(`cli ${table}`, ["flushall", ...keys.map((key) => `set ${key} v`)].join("\n")).ended;
+  expect(await fill("orders")).toMatchObject({ code: 0 });
+  // On a slow machine a node may be late with its sample, or draw only a part.
+  const ask = (line: string, isWhole: RegExp) =>
+    waitFor(async () => {
+      const { code, stdout, stderr } = await start(`ranges ${line}`, "").ended;
+      expect([code, stderr, stdout]).toEqual([0, "", expect.stringMatching(isWhole)]);
+      return !/note: |"reason"/.test(stdout) && stdout;
+    });
+  const text = await ask("orders --count 4 --by keys", /no ranges.*4 ranges with even keys, from all 400 keys/s);
+  expect(text).toContain('"planted\\x1bé:125"');
+  expect(text).not.toContain("\x1b");
+  const { spec } = parse(text.slice(text.indexOf("\n# ")));
+  expect(spec).toEqual({ distribution: "Range", splitKeys: ["125", "15", "175"].map((id) => `planted\x1bé:${id}`) });
+
+  const table = { kind: "PikaTable", metadata: { name: "users" }, spec: { clusterRef: { name: "demo" }, ...spec } };
+  const manifest = `${MANIFEST}---\n${JSON.stringify({ apiVersion: "pika.io/v1alpha1", ...table })}`;
+  expect(await cluster.apply(cluster.write("demo.yaml", manifest))).toMatchObject({ code: 0 });
+  expect(await fill("users")).toMatchObject({ code: 0 });
+  const listed = JSON.parse(await ask("users --by keys -o json", /"sampledKeys": 400/));
+  const range = { leader: expect.stringMatching(/^demo-nodes-[01]$/), keys: 100 };
+  expect(listed).toMatchObject({
+    ranges: [{ ...range, firstKey: "", endKey: "planted\\x1bé:125" }, range, range, { ...range, endKey: null }],
+    proposal: { splitKeys: spec.splitKeys },
+  });
+  expect(await start("ranges users --count 1", "").ended).toMatchObject({
+    stderr: expect.stringContaining("from 2 to 1024"),
+  });
+
+  const file = join(cluster.dataDir, "ranges.tar.gz");
+  expect(await start(`report --file ${file}`, "").ended).toMatchObject({ code: 0 });
+  const files = await unpackReport(readFileSync(file));
+  expect(files.get("resources/manifests.yaml")).toContain("distribution: Range");
+  expect(findLeaks(files, ["planted", Buffer.from("planted").toString("base64").slice(0, 8)])).toEqual([]);
 });

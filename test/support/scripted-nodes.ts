@@ -71,6 +71,10 @@ export class ScriptedNodes {
     ),
   );
   slotBytes = 0;
+  /** What nodes report of a slot, by its number in its table. */
+  loadOf = (_slot: number): [bytes: number, opsPerSecond: number] => [this.slotBytes, 0];
+  /** Between two heartbeats of a node. */
+  stepMs = STEP_MS;
   /** Runs after each step of time. */
   check = (): void => {};
   readonly #store = new MemoryMetadataStore(new MemoryMetadata(this.clock));
@@ -221,8 +225,8 @@ export class ScriptedNodes {
   }
 
   async pass(durationMs: number): Promise<void> {
-    for (let ms = 0; ms < durationMs; ms += STEP_MS) {
-      this.clock.advance(STEP_MS);
+    for (let ms = 0; ms < durationMs; ms += this.stepMs) {
+      this.clock.advance(this.stepMs);
       await nextTurn();
       for (const node of this.#nodes) if (node.pulse === "running") await this.#live(node);
       this.check();
@@ -284,7 +288,11 @@ export class ScriptedNodes {
         tables: this.#tableLoads(node),
         roomBytes: node.roomBytes,
       },
-      slotLoads: own.map(({ id }) => [id, this.slotBytes, 0]),
+      slotLoads: findSlots(state, () => true).flatMap(({ index, slot }) =>
+        slot.replicas
+          .filter((one) => one.node === nodeId)
+          .map(({ id }): [ReplicaId, number, number] => [id, ...this.loadOf(index)]),
+      ),
       copies: own.flatMap(({ id, isLearner }) => (isLearner && node.copying ? { replica: id, ...node.copying } : [])),
       peers: others.map((other) => {
         const heardAgoMs = nowMs - (node.heardMs.get(other.nodeId) ?? 0);

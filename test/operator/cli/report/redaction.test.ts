@@ -15,6 +15,9 @@ test.each<[string, unknown]>([
   ["the hash of credentials", { annotations: { "pika.io/credentials-hash": "PLANTED" }, name: "kept" }],
   ["hashes of passwords", { adminPasswordHashes: ["PLANTED"], passwordSecretRef: { name: "kept", key: "password" } }],
   ["last words", { terminated: { exitCode: 1, reason: "kept", message: "PLANTED" } }],
+  ["split keys", { spec: { splitKeys: ["PLANTED"] }, table: { firstKeys: ["", "PLANTED"] }, name: "kept" }],
+  ["a refusal of split keys", { message: 'kept: spec.splitKeys[1]: "\u2028PLANTED" must come before "PLANTED"' }],
+  ["the spec of an orphaned table", { message: 'distribution: Range, splitKeys: ["PLANTED","PLANTED"]\nkept' }],
   ["a key in a condition", { message: 'the key "PLANTED" of database 0 is kept' }],
   ["a log line in a condition", { message: 'kept: {"level":"warn","text":"PLA\\"PLANTED' }],
 ])("%s is removed from data", (_, data) => {

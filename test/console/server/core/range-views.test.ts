@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import { diagnoseTable } from "../../../../console/server/core/problems.ts";
+import { viewRanges } from "../../../../console/server/core/range-views.ts";
+import { describeUneven } from "../../../../operator/manager/insight/core/uneven-range.ts";
+import { tableSpec } from "../../../support/cluster-states.ts";
+import { snapshotOf, tableReply } from "./snapshots.ts";
+
+const TABLE = tableReply(1, {
+  spec: tableSpec({ splitKeys: ["m"] }),
+  orderedKeys: { isReady: false, percent: 40, readyReplicas: 1, replicas: 4 },
+  unevenRanges: [{ kind: "RangeTooLarge", slot: 0, message: describeUneven("RangeTooLarge", "t1", 0) }],
+});
+
+test("an uneven range is marked by its slot, and is a finding with a command for this cluster", () => {
+  const figures = { leader: "n", keys: 1, bytes: 1, opsPerSecond: 0 };
+  const ranges = [
+    { slot: 1, firstKey: "", endKey: "m", ...figures },
+    { slot: 0, firstKey: "m", endKey: null, ...figures },
+  ];
+  expect(viewRanges(TABLE, { table: "t1", ranges, missing: [] }).ranges).toMatchObject([
+    { isTooLarge: false, isTooHot: false },
+    { isTooLarge: true, isTooHot: false },
+  ]);
+  const target = { name: "demo", program: "kubectl pika", place: "", flags: ["-n", "shop"] } as const;
+  expect(diagnoseTable(snapshotOf({ tables: [TABLE] }), { table: TABLE, holders: [] }, target)).toMatchObject({
+    health: { level: "warning", sentence: "Table t1 has a range that is too large." },
+    problems: [{ remedy: expect.stringMatching(/slot 0 .*`kubectl pika ranges t1 -n shop`/) }],
+  });
+});
+
+test("what is not known differs from what a table does not have", () => {
+  expect(viewRanges(TABLE, undefined)).toMatchObject({ ranges: null, index: { state: "building", percent: 40 } });
+  expect(viewRanges({ ...TABLE, isSettling: true }, undefined).index?.state).toBe("unknown");
+  expect(viewRanges(tableReply(2), undefined)).toEqual({ distribution: "Hash", ranges: [], index: null });
+});
