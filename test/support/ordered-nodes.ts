@@ -2,10 +2,12 @@
 
 import assert from "node:assert/strict";
 import { expect, onTestFinished, vi } from "vitest";
+import type { Calls } from "../../node/calls/calls.ts";
 import { keyPieceCommand } from "../../node/commands/keys/key-piece.ts";
 import { tableId } from "../../node/meta/ids.ts";
 import type { ListeningClient } from "./listening-client.ts";
 import { QuotaNodes, type QuotaNodesOptions } from "./quota-nodes.ts";
+import { waitFor } from "./wait-for.ts";
 
 const TABLE = tableId(1);
 
@@ -15,12 +17,15 @@ export interface OrderedNodes {
   readonly clients: readonly [ListeningClient, ListeningClient, ListeningClient];
   /** How often a slot was asked for keys since the last call, outside of transactions. */
   takeSeekCount(): number;
-  /** Completes the index of all replicas, or removes it from one slot of each node. */
+  /** Completes the index of all replicas, or removes it from the replicas of one slot. */
   setIndex(state: "complete" | { readonly missingIn: number }): Promise<void>;
 }
 
 export async function openOrdered(options: QuotaNodesOptions): Promise<OrderedNodes> {
   const nodes = await QuotaNodes.open(undefined, options);
+  const calls = [0, 1, 2].map((index) => nodes.node(index).calls);
+  const isLinked = (one: Calls) => calls.every((other) => other === one || one.asker.find(other.routes.self));
+  await waitFor(() => calls.every(isLinked), { what: "links between all nodes" });
   const engines = [0, 1, 2].map((index) => nodes.node(index).plane.engine);
   const seeks = vi.spyOn(keyPieceCommand, "execute");
   onTestFinished(() => {
@@ -38,7 +43,8 @@ export async function openOrdered(options: QuotaNodesOptions): Promise<OrderedNo
   };
   await setIndex("complete");
   const takeSeekCount = () => {
-    const count = seeks.mock.calls.length;
+    // A seek that has missed the cache is made again.
+    const count = seeks.mock.results.filter(({ type }) => type === "return").length;
     seeks.mockClear();
     return count;
   };

@@ -11,8 +11,8 @@ type Scan = Extract<OrderedScan, { kind: "scan" }>;
 
 /** A SCAN ends its page once it has skipped so many keys, or ten times its COUNT if that is more. */
 export const SCAN_SKIPPED_KEYS = 1000;
-/** Each call seeks in every slot of a hash table. A page has one key for so many slots, or a walk would be all seeks. */
-const SLOTS_A_KEY = 8;
+/** Each call seeks in every slot of a hash table. Above `fromSlots`, a page grows with them, or a walk would be all seeks. */
+const LEAST_PAGE = { fromSlots: 64, slotsPerKey: 8 };
 
 /** KEYS reads all keys. A range command reads its page, and the key that starts the next one. */
 export function requestOf(scan: Exclude<OrderedScan, Scan>): PieceRequest {
@@ -33,7 +33,8 @@ export function scanRequestOf(
 ): { readonly request: PieceRequest; readonly slots: readonly number[] } {
   const search = searchFrom(scan.search, position);
   const slots = slotsOfSearch(layout, search);
-  const count = Math.max(scan.count, layout.ranges === undefined ? Math.floor(slots.length / SLOTS_A_KEY) : 0);
+  const isWide = layout.ranges === undefined && slots.length > LEAST_PAGE.fromSlots;
+  const count = Math.max(scan.count, isWide ? Math.floor(slots.length / LEAST_PAGE.slotsPerKey) : 0);
   return { request: { search, count, maxSkipped: Math.max(SCAN_SKIPPED_KEYS, 10 * count) }, slots };
 }
 

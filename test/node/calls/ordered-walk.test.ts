@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { expect, test, vi } from "vitest";
-import type { RouteTable } from "../../../node/calls/core/route.ts";
+import { RouteTable } from "../../../node/calls/core/route.ts";
 import { CursorPeers } from "../../../node/calls/cursor-peers.ts";
 import { OrderedWalk } from "../../../node/calls/ordered-walk.ts";
 import { STOPPED } from "../../../node/calls/walk-calls.ts";
@@ -176,7 +176,7 @@ test("a consistent table's question does not wait for a leader that was replaced
   const keys = clients[index].call("KEYS k*");
   await waitFor(() => hung.mock.calls.length > 0);
   // The routes name no leader until the question is taken back, as they would during an election.
-  const routes = vi.spyOn(nodes.node(index).calls.routes.table as RouteTable, "peerOf").mockReturnValue(undefined);
+  const routes = vi.spyOn(RouteTable.prototype, "peerOf").mockReturnValue(undefined);
   await reply;
   routes.mockRestore();
   expect(await keys).toEqual(numberedKeys("k", 9));
