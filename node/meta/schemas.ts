@@ -9,7 +9,7 @@ import { MAX_REPLICAS, REPLICA_ID_LIMIT } from "./assignment-codec.ts";
 import { type Gap, MAX_GAPS } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
 import type { LeaseRules } from "./lease-rules.ts";
-import { isSlotCount, REDIS_SLOT_COUNT } from "./slot.ts";
+import { REDIS_SLOT_COUNT } from "./slot.ts";
 import { findSplitKeyFault, MAX_SPLIT_KEY_BYTES } from "./split-keys.ts";
 import { EVICTION_POLICIES, type TableQuota } from "./table-quota.ts";
 import {
@@ -57,9 +57,8 @@ export const tableNameSchema = z
   .max(63)
   .regex(/^[0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?$/, "must be letters, digits, '.', '_' and '-'")
   .refine((name) => name !== "admin", "'admin' is reserved for the administrator");
+/** Of the `slots` of a table with hash distribution. */
 export const HASH_SLOTS_FAULT = "must be a power of two from 1 to 16384";
-/** Of a table with hash distribution. */
-export const slotCountSchema = z.int().refine(isSlotCount, HASH_SLOTS_FAULT);
 /** Of any table. A Range table has as many slots as ranges. */
 export const anySlotCountSchema = z.int().min(1).max(REDIS_SLOT_COUNT);
 export const splitKeysSchema = z

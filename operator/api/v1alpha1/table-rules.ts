@@ -65,7 +65,7 @@ function ofNeighbours(isFault: (key: string, previous: string) => string, reason
   const index = `${digits}.filter(a, ${hasFault}).map(a, ${BLOCK} * a + ${digits}.filter(b, ${isFaultAt})[0])[0]`;
   return {
     rule: `!${digits}.exists(a, ${hasFault})`,
-    message: `a key of spec.splitKeys ${reason}`,
+    message: `a split key ${reason}`,
     messageExpression: `'spec.splitKeys[%d] ${reason}'.format([${index}])`,
   };
 }

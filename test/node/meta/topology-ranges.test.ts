@@ -7,6 +7,7 @@ import { firstKeysOf } from "../../../node/meta/split-keys.ts";
 import type { SlotAssignment, Topology, TopologyTable } from "../../../node/meta/topology.ts";
 import { decodeTopology, encodeTopology } from "../../../node/meta/topology-codec.ts";
 import { applyDelta, diffTopology } from "../../../node/meta/topology-delta.ts";
+import { budget } from "../../support/random-budget.ts";
 import { slotsArbitrary, topologyArbitrary } from "../../support/topology-arbitrary.ts";
 
 const ID = tableId(9);
@@ -32,7 +33,7 @@ test("any number of ranges survives the document and a delta", () => {
       expect(decodeTopology(overJson(encodeTopology(value)))).toEqual({ ok: true, value });
       expect(applyDelta(BASE, overJson(diffTopology(BASE, value)))).toEqual({ ok: true, value });
     }),
-    { numRuns: 20 },
+    { numRuns: budget(20) },
   );
 });
 

@@ -203,10 +203,10 @@ spec:
                   x-kubernetes-list-type: atomic
                   x-kubernetes-validations:
                     - rule: "![0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(a, [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(b, 32 * a + b > 0 && 32 * a + b < size(self) && self[32 * a + b] in [self[32 * a + b - 1]]))"
-                      message: "a key of spec.splitKeys repeats the key before it: list each key once"
+                      message: "a split key repeats the key before it: list each key once"
                       messageExpression: "'spec.splitKeys[%d] repeats the key before it: list each key once'.format([[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].filter(a, [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(b, 32 * a + b > 0 && 32 * a + b < size(self) && self[32 * a + b] in [self[32 * a + b - 1]])).map(a, 32 * a + [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].filter(b, 32 * a + b > 0 && 32 * a + b < size(self) && self[32 * a + b] in [self[32 * a + b - 1]])[0])[0]])"
                     - rule: "![0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(a, [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(b, 32 * a + b > 0 && 32 * a + b < size(self) && ![dyn(self[32 * a + b - 1]), dyn(self[32 * a + b])].isSorted()))"
-                      message: "a key of spec.splitKeys is out of order: sort the keys by their UTF-8 bytes, as LC_ALL=C sort does"
+                      message: "a split key is out of order: sort the keys by their UTF-8 bytes, as LC_ALL=C sort does"
                       messageExpression: "'spec.splitKeys[%d] is out of order: sort the keys by their UTF-8 bytes, as LC_ALL=C sort does'.format([[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].filter(a, [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].exists(b, 32 * a + b > 0 && 32 * a + b < size(self) && ![dyn(self[32 * a + b - 1]), dyn(self[32 * a + b])].isSorted())).map(a, 32 * a + [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].filter(b, 32 * a + b > 0 && 32 * a + b < size(self) && ![dyn(self[32 * a + b - 1]), dyn(self[32 * a + b])].isSorted())[0])[0]])"
                   items:
                     type: string

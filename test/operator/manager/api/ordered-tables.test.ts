@@ -23,8 +23,9 @@ const refusal = (code: string, path: string, words: string) => ({
   error: { code, path, message: expect.stringContaining(words) },
 });
 
-/** As the server does it, with the check of the body. */
-async function put(cluster: ScriptedBackup, name: string, spec: object, intent: object = {}): Promise<object> {
+/** As the server does it, with the check of the body. `fields` are those of the spec, and `intent`. */
+async function put(cluster: ScriptedBackup, name: string, fields: object): Promise<object> {
+  const { intent, ...spec } = fields as { readonly intent?: object };
   const match = matchRoute("PUT", `/v1/tables/${name}`);
   if (match.kind !== "found") throw new Error("no route");
   const call = { ...cluster.question, params: match.params, signal: new AbortController().signal };
@@ -78,7 +79,7 @@ describe("a Range table", () => {
       ["t", { splitKeys }, "spec.splitKeys", "has 2 ranges, not 3"],
     ] as const) {
       for (const intent of [{}, { owner: "other", adopt: cluster.play.state.clusterId }]) {
-        expect(await put(cluster, name, spec, intent)).toMatchObject(refusal("Immutable", path, words));
+        expect(await put(cluster, name, { ...spec, intent })).toMatchObject(refusal("Immutable", path, words));
       }
     }
   });
@@ -119,7 +120,9 @@ describe("a Range table", () => {
 
 describe("the ordered index", () => {
   /** The node reports these shares of its replicas, in the order of the slots. */
-  function report(cluster: ScriptedBackup, number: number, shares: number[], knownEpoch = cluster.play.state.epoch) {
+  function report(cluster: ScriptedBackup, from: number | { number: number; knownEpoch: number }, shares: number[]) {
+    const { number, knownEpoch } =
+      typeof from === "number" ? { number: from, knownEpoch: cluster.play.state.epoch } : from;
     const { nodeId, startId } = cluster.play.node(number);
     const own = cluster.play.slots.flatMap(({ replicas }) => replicas.filter(({ node }) => node === nodeId));
     const table = cluster.sent().id;
@@ -159,7 +162,10 @@ describe("the ordered index", () => {
     await cluster.play.elect();
     await cluster.play.pass(100);
     report(cluster, 0, [1, 1]);
-    expect(report(cluster, 1, [1, 1], formerEpoch)).toMatchObject({ isReady: false, readyReplicas: 2 });
+    expect(report(cluster, { number: 1, knownEpoch: formerEpoch }, [1, 1])).toMatchObject({
+      isReady: false,
+      readyReplicas: 2,
+    });
     expect(report(cluster, 1, [1, 1])).toMatchObject({ isReady: true });
   });
 
