@@ -266,6 +266,10 @@ export function indexRange(place: RecordPlace, gte: Buffer, lt: Buffer | undefin
   return { gte: low, lt: isLast ? wholeIndexRange(place.generation).lt : bound(place.keyspace + 1, Buffer.alloc(0)) };
 }
 
+export function indexKeyspace(key: Buffer): Keyspace {
+  return readU32(key, PREFIX_BYTES);
+}
+
 /** All index entries of a generation. */
 export function wholeIndexRange(generation: Generation): StoreRange {
   return kindRange(generation, KIND_INDEX_ENTRY);

@@ -30,6 +30,9 @@ export class LedSlots {
   uncommittedEntries = 0;
   /** The age of the oldest uncommitted entry. */
   commitLagMs = 0;
+  /** Slots that should have an ordered index, and those of them in which it is not complete. */
+  orderedSlots = 0;
+  unindexedSlots = 0;
 
   add(other: LedSlots): void {
     this.slotCount += other.slotCount;
@@ -40,6 +43,8 @@ export class LedSlots {
     this.outOfSyncFollowers += other.outOfSyncFollowers;
     this.uncommittedEntries += other.uncommittedEntries;
     this.commitLagMs = Math.max(this.commitLagMs, other.commitLagMs);
+    this.orderedSlots += other.orderedSlots;
+    this.unindexedSlots += other.unindexedSlots;
   }
 }
 
@@ -112,6 +117,9 @@ export class SlotCensus {
     led.slotCount++;
     led.keyCount += shard.recordCount;
     led.sizeBytes += shard.data.usedBytes ?? leader.sizeBytes;
+    const { indexedShare } = shard.data;
+    if (indexedShare !== undefined) led.orderedSlots++;
+    if (indexedShare !== undefined && indexedShare < 1) led.unindexedSlots++;
     const lastIndex = leader.last.index;
     let mostEntries = 0;
     for (const { replica, track } of this.#deps.replication?.leader.followersOf(leader)?.values() ?? []) {

@@ -39,6 +39,10 @@ export class EngineSlotData implements SlotData {
     return this.space.usedBytes;
   }
 
+  get indexedShare(): number | undefined {
+    return this.space.isIndexWanted ? this.space.indexedShare : undefined;
+  }
+
   get termEnds(): SlotData["termEnds"] {
     return this.space.termEnds;
   }

@@ -94,7 +94,10 @@ export class EngineSlotCopies implements SlotCopies {
     const space = spaceOf(engine, shard);
     const { hashKey } = space;
     await engine.flusher.flush(space);
-    return await this.#freeze(shard, (snapshot, record) => StoredSlot.open(store, { snapshot, record, hashKey }));
+    const discardIndex = space.hasKeyIndex ? () => engine.indexes.discard(space) : undefined;
+    return await this.#freeze(shard, (snapshot, record) =>
+      StoredSlot.open(store, { snapshot, record, hashKey, discardIndex }),
+    );
   }
 
   /** Lets `open` use a snapshot briefly. The record is undefined where the slot has never had data. */

@@ -58,6 +58,8 @@ export interface SlotData {
   readonly sizeBytes: number;
   /** See SlotSpace. Absent where deleted data leaves `sizeBytes` at once. */
   readonly usedBytes?: number;
+  /** Undefined unless the slot's table has an ordered index: how much of it is built here, from 0 to 1. */
+  readonly indexedShare?: number | undefined;
   readonly termEnds?: SlotRecord["termEnds"];
   /** @param isBeside the transaction of another slot is open, and ends after this one. */
   begin(stamp: TransactionStamp, isBeside?: boolean): void;

@@ -65,6 +65,26 @@ function describePersistence({ plane, storage }: NodeInfoSources): InfoLines {
     flushed_bytes: flushedBytes,
     unflushed_bytes: dirtyBytes,
     write_delay_ms: plane.writeDelayMs().toFixed(1),
+    ...describeIndexes(plane),
+  };
+}
+
+/** The replicas of all tables with ordered keys. Nothing on a node without such. */
+function describeIndexes({ replicas, engine }: DataPlane): InfoLines {
+  let [count, buildingCount, shareSum] = [0, 0, 0];
+  for (const { shard } of replicas.all()) {
+    const share = shard.data.indexedShare;
+    if (share === undefined) continue;
+    count++;
+    shareSum += share;
+    if (share < 1) buildingCount++;
+  }
+  if (count === 0) return {};
+  return {
+    ordered_index_replicas: count,
+    ordered_index_building: buildingCount,
+    ordered_index_built_perc: `${(Math.floor((10_000 * shareSum) / count) / 100).toFixed(2)}%`,
+    ordered_index_reads: engine.stats.indexReads,
   };
 }
 

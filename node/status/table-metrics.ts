@@ -54,6 +54,15 @@ export function observeTables(metrics: Metrics, series: TableSeries): void {
     "age of a consistent table's oldest write that waits for a majority; max over nodes",
     ({ led }) => led.commitLagMs / 1000,
   );
+  metrics.observeEach(
+    {
+      name: "pika_table_slots_unindexed",
+      help: "slots led here whose ordered index is not complete, for tables with ordered keys; sum over nodes",
+      labels: ["table"],
+    },
+    () =>
+      series.rows.values().flatMap(({ name, led }) => (led.orderedSlots === 0 ? [] : [[[name], led.unindexedSlots]])),
+  );
   metrics.observe(
     { name: "pika_node_tables_aggregated", help: 'tables beyond metricsTables, which are summed as table="(other)"' },
     () => series.aggregatedCount,

@@ -15,7 +15,8 @@ import { describeNode } from "../../node/status/node-info.ts";
 export async function runningNodeLines(): Promise<readonly string[]> {
   const dataDir = await mkdtemp(join(tmpdir(), "pika-surface-"));
   const given = { host: "127.0.0.1", port: "0", httpPort: "0", dataDir, standaloneSlots: "1", cacheBytes: "8Mi" };
-  const options = readOptions(nodeOptions, [{ describe: (name) => name, values: given }]);
+  // INFO has more lines on a node with an ordered index.
+  const options = readOptions(nodeOptions, [{ describe: (name) => name, values: { ...given, orderedKeys: "true" } }]);
   const node = createNode(options, { log: silentLogger, onStop: () => {} });
   try {
     await node.start();

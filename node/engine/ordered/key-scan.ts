@@ -17,8 +17,10 @@ import { addRunCursors, type KeyCursor, sliceCursor } from "./key-cursors.ts";
 import type { OverlayKeys } from "./overlay-keys.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
-/** A call ends after so many deleted keys, or so many bytes of them. */
-const SKIPPED = { count: 2048, sizeBytes: 256 * 1024 };
+/** A call ends after a number of deleted keys that grows with the expected count, since a step may seek in many slots. */
+const SKIPPED = { leastCount: 128, mostCount: 2048, perExpected: 8 };
+/** A long key counts as one more for each so many of its bytes. */
+const SKIPPED_KEY_BYTES = 128;
 
 export interface KeyScanTarget {
   readonly space: SlotSpace;
@@ -40,7 +42,8 @@ export function scanOrdered(target: KeyScanTarget, span: KeySpan, visit: KeyVisi
   for (const block of piece?.flushedSince ?? []) addRunCursors(cursors, block, query);
   for (const block of index?.blocks ?? []) addRunCursors(cursors, block, query);
   for (const block of changed?.blocks ?? []) addRunCursors(cursors, block, { ...query, overlay: changed?.overlay });
-  const last = new Merge(cursors, span.isReverse).visit(visit);
+  const skipCount = Math.min(SKIPPED.mostCount, Math.max(SKIPPED.leastCount, SKIPPED.perExpected * span.expectedCount));
+  const last = new Merge(cursors, span.isReverse).visit(visit, skipCount);
   return last === undefined ? rest : spanAfter(span, last);
 }
 
@@ -76,20 +79,16 @@ class Merge {
   }
 
   /** Returns the key after which it stopped, or undefined if all cursors have ended. */
-  visit(visit: KeyVisitor): Buffer | undefined {
+  visit(visit: KeyVisitor, skipCount: number): Buffer | undefined {
     const cursors = this.#cursors;
     let skippedCount = 0;
-    let skippedBytes = 0;
     for (let first = cursors.pop(); first !== undefined; first = cursors.pop()) {
       while (cursors.length > 0 && compareKeys(cursors[cursors.length - 1] as KeyCursor, first) === 0) {
         this.#advance(cursors.pop() as KeyCursor);
       }
       const { key, type } = first;
-      if (type === NO_TYPE) skippedBytes += key.end - key.start;
-      const goesOn =
-        type === NO_TYPE
-          ? ++skippedCount < SKIPPED.count && skippedBytes < SKIPPED.sizeBytes
-          : visit(key, type as RecordType, first.endMs);
+      if (type === NO_TYPE) skippedCount += 1 + Math.floor((key.end - key.start) / SKIPPED_KEY_BYTES);
+      const goesOn = type === NO_TYPE ? skippedCount < skipCount : visit(key, type as RecordType, first.endMs);
       if (!goesOn) return key.buf.subarray(key.start, key.end);
       this.#advance(first);
     }

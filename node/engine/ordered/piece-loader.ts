@@ -24,7 +24,7 @@ const TRIP = { pieceCount: 256, entryCount: 32 * 1024, sizeBytes: 4 * MIB };
 /** Only pieces that were used are dropped above the first limit. */
 const KEPT_BYTES = { used: 4 * MIB, all: 32 * MIB };
 /** Each seek looks at all pieces of its slot. */
-const KEPT_USED_PER_SLOT = 16;
+const KEPT_USED_PER_SLOT = 4;
 /** Ticks of the flusher after which a piece is dropped. */
 const KEPT_TICKS = 12;
 /** What a piece takes beside its entries. */

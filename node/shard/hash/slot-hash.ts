@@ -20,6 +20,7 @@ import {
 import type { StoreEntry } from "../../engine/store.ts";
 import { DATABASE_COUNT } from "../../meta/databases.ts";
 import { HashWriter, STEP_BYTES, type Throttle } from "./hash-writer.ts";
+import { IndexCheck } from "./index-check.ts";
 import type { StoredSlot } from "./stored-slot.ts";
 import { damaged } from "./stored-tree.ts";
 import { hashInline, hashTrees } from "./value-hash.ts";
@@ -36,10 +37,11 @@ export interface SlotHash {
 
 /**
  * Reads the whole slot, and closes it.
- * @throws OperatingError StoreCorrupt, the store's other errors, and what the throttle throws.
+ * @throws OperatingError StoreCorrupt or IndexWrong, the store's other errors, and what the throttle throws.
  */
 export async function hashSlot(slot: StoredSlot, throttle: Throttle): Promise<SlotHash> {
   const out = new HashWriter(throttle);
+  const indexCheck = slot.index && new IndexCheck(slot, slot.index);
   let keyCount = 0;
   try {
     for (const [database, records] of slot.databases.entries()) {
@@ -50,12 +52,14 @@ export async function hashSlot(slot: StoredSlot, throttle: Throttle): Promise<Sl
           if (pause !== undefined) await pause;
           if (isExpired(entry.value, slot.nowMs)) continue;
           if (database < DATABASE_COUNT) keyCount++;
+          indexCheck?.addRecord(entry);
           out.number(database);
           const hashing = hashRecord(out, slot, entry);
           if (hashing !== undefined) await hashing;
         }
       }
     }
+    await indexCheck?.finish(throttle);
     return { hash: out.finish(), keyCount };
   } finally {
     await slot.close();

@@ -1,12 +1,32 @@
 /** A slot's records and pages as the database has them at one log position. It may be held for long, and must be closed. */
 
 import type { HashKey } from "../../base/hash.ts";
-import { pageKey, recordRange } from "../../engine/key-codec.ts";
+import { indexStateKey, pageKey, recordRange, wholeIndexRange } from "../../engine/key-codec.ts";
+import { COMPLETE, decodeIndexState } from "../../engine/ordered/index-format.ts";
 import type { AppliedPosition, SlotRecord } from "../../engine/slot-record.ts";
 import type { Store, StoreIterator, StorePin, StoreSnapshot } from "../../engine/store.ts";
 import type { PageNumber, TreeId } from "../../engine/transaction.ts";
+import { DATABASE_COUNT, type Keyspace } from "../../meta/databases.ts";
 
 const START: AppliedPosition = { term: 0, index: 0, crc: 0 };
+
+/** A complete ordered index. */
+export interface StoredIndex {
+  readonly entries: StoreIterator;
+  /** Those of the clients' databases. */
+  readonly keyspaces: readonly Keyspace[];
+  /** Has the replica build it again. */
+  readonly discard: () => void;
+}
+
+export interface StoredSlotSource {
+  /** The one that `record` was read in. The caller closes it. */
+  readonly snapshot: StoreSnapshot;
+  readonly record: SlotRecord | undefined;
+  readonly hashKey: HashKey;
+  /** If it is given, a complete ordered index is opened too. */
+  readonly discardIndex?: (() => void) | undefined;
+}
 
 export class StoredSlot {
   readonly position: AppliedPosition;
@@ -15,6 +35,7 @@ export class StoredSlot {
   readonly hashKey: HashKey;
   /** The records of each database, by its number. */
   readonly databases: StoreIterator[] = [];
+  index: StoredIndex | undefined;
   readonly #generation: number;
   #pin: StorePin | undefined;
 
@@ -26,18 +47,20 @@ export class StoredSlot {
     this.hashKey = hashKey;
   }
 
-  /** @param snapshot the one that `record` was read in. The caller closes it. */
-  static async open(
-    store: Store,
-    { snapshot, record, hashKey }: { snapshot: StoreSnapshot; record: SlotRecord | undefined; hashKey: HashKey },
-  ): Promise<StoredSlot> {
+  static async open(store: Store, { snapshot, record, hashKey, discardIndex }: StoredSlotSource): Promise<StoredSlot> {
     const slot = new StoredSlot(record, hashKey);
     if (record === undefined) return slot;
     try {
       slot.#pin = store.pin(snapshot);
-      for (const { keyspace } of record.databases?.states ?? [{ keyspace: 0 }]) {
+      const keyspaces = record.databases?.states.map(({ keyspace }) => keyspace) ?? [0];
+      for (const keyspace of keyspaces) {
         slot.databases.push(store.iterate(recordRange({ generation: record.generation, keyspace }, 0), snapshot));
       }
+      if (discardIndex === undefined) return slot;
+      const [state] = await slot.#pin.getMany([indexStateKey(record.generation)]);
+      if (state === undefined || decodeIndexState(state, record) !== COMPLETE) return slot;
+      const entries = store.iterate(wholeIndexRange(record.generation), snapshot);
+      slot.index = { entries, keyspaces: keyspaces.slice(0, DATABASE_COUNT), discard: discardIndex };
       return slot;
     } catch (error) {
       await slot.close();
@@ -50,6 +73,6 @@ export class StoredSlot {
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled([this.#pin, ...this.databases].map((handle) => handle?.close()));
+    await Promise.allSettled([this.#pin, this.index?.entries, ...this.databases].map((handle) => handle?.close()));
   }
 }

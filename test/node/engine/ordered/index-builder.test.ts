@@ -1,0 +1,153 @@
+import { expect, test, vi } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { indexStateKey, wholeIndexRange } from "../../../../node/engine/key-codec.ts";
+import { TURN } from "../../../../node/engine/ordered/index-builder.ts";
+import { deleteText, scanInOrder, writeText } from "../../../contract/transaction.contract.ts";
+import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/engine-harness.ts";
+import { checkStoredIndex } from "../../../support/stored-index.ts";
+
+async function openWith(count: number, options: EngineHarnessOptions = {}): Promise<EngineHarness> {
+  const harness = await EngineHarness.open(options);
+  await harness.run((tx) => {
+    for (let i = 0; i < count; i++) writeText(tx, `k${i}`, "v");
+  });
+  await harness.engine.flusher.flushAll();
+  return harness;
+}
+
+/** Stores the index's state, and does all the work that follows from it. */
+async function settle({ engine }: EngineHarness): Promise<void> {
+  await engine.flusher.flushAll();
+  while (!(await engine.indexBuilder.runRound()));
+}
+
+async function takeOneTurn({ engine, clock }: EngineHarness): Promise<void> {
+  const round = engine.indexBuilder.runRound();
+  clock.advance(100);
+  await round;
+}
+
+test("an empty slot has its index at once, and stores nothing for it", async () => {
+  const harness = await EngineHarness.open();
+  harness.engine.indexes.set(harness.space, true);
+  expect([harness.space.hasKeyIndex, harness.space.indexedShare]).toEqual([true, 1]);
+  await settle(harness);
+  expect(harness.engine.stats.flushes).toBe(0);
+});
+
+test("the stored bytes are those of the format's example", async () => {
+  const harness = await EngineHarness.open();
+  const { engine, store, space } = harness;
+  engine.indexes.set(space, true);
+  await harness.run((tx) => writeText(tx, "a", "v"));
+  await engine.flusher.flushAll();
+  const entries = await store.iterate({ gte: wholeIndexRange(1).gte, lt: Buffer.of(1) }).next(9);
+  expect(entries.map(({ key, value }) => `${key.toString("hex")} ${value.toString("hex")}`)).toEqual([
+    "0000000000000001060000000061 01",
+    "000000000000000107 0200000000000000010000000000000001",
+  ]);
+});
+
+test("a build shows its progress, and goes on where it was after a loss of power", async () => {
+  const count = TURN.entryCount + 1000;
+  const first = await openWith(count);
+  const { sizeBytes } = first.space;
+  first.engine.indexes.set(first.space, true);
+  expect(await first.engine.indexBuilder.runRound()).toBe(true);
+  expect(first.space.indexedShare).toBe(0);
+  await first.engine.flusher.flushAll();
+  await takeOneTurn(first);
+  expect(first.space.indexedShare).toBeCloseTo(TURN.entryCount / count, 1);
+  first.store.losePower();
+  const next = await first.crash();
+  expect([next.space.hasKeyIndex, next.space.indexedShare]).toEqual([false, first.space.indexedShare]);
+  await takeOneTurn(next);
+  expect(await checkStoredIndex(next.store, SLOT)).toEqual({ phase: "complete", entryCount: count });
+  expect([next.space.hasKeyIndex, next.space.sizeBytes]).toEqual([true, sizeBytes]);
+});
+
+test("the engine's own timers build the index, without waiting for the slot's usual flush", async () => {
+  const harness = await openWith(10, { engine: { ageTicks: 1000 } });
+  harness.engine.start();
+  harness.engine.indexes.set(harness.space, true);
+  for (let tick = 0; tick < 100 && !harness.space.hasKeyIndex; tick++) {
+    harness.clock.advance(250);
+    await nextTurn();
+  }
+  expect(harness.space.hasKeyIndex).toBe(true);
+  await harness.close();
+});
+
+test("an index that was off for a moment is removed before it is built again", async () => {
+  const harness = await openWith(2);
+  const { engine, space, store } = harness;
+  engine.indexes.set(space, true);
+  await settle(harness);
+  engine.indexes.set(space, false);
+  await harness.run((tx) => [deleteText(tx, "k0"), writeText(tx, "new", "v")]);
+  engine.indexes.set(space, true);
+  expect(space.hasKeyIndex).toBe(false);
+  await settle(harness);
+  expect([space.hasKeyIndex, await checkStoredIndex(store, SLOT)]).toEqual([false, { phase: "none", entryCount: 0 }]);
+  await settle(harness);
+  expect(await harness.run((tx) => scanInOrder(tx))).toEqual(["k1 1 0", "new 1 0"]);
+});
+
+test("an index is not trusted after a program that does not know it has flushed the slot", async () => {
+  const first = await openWith(2);
+  first.engine.indexes.set(first.space, true);
+  await settle(first);
+  first.engine.indexes.forget(first.space);
+  first.space.isIndexWanted = undefined;
+  await first.run((tx) => [deleteText(tx, "k0"), writeText(tx, "new", "v")]);
+  await first.engine.flusher.flushAll();
+  const next = await first.crash();
+  expect(next.space.hasKeyIndex).toBe(false);
+  await settle(next);
+  expect(await checkStoredIndex(next.store, SLOT)).toEqual({ phase: "none", entryCount: 0 });
+});
+
+test("a build waits while the disk is low, and a removal does not", async () => {
+  let isLow = true;
+  const harness = await openWith(2, { deps: { isDiskLow: () => isLow } });
+  const { engine, space, store } = harness;
+  engine.indexes.set(space, true);
+  await settle(harness);
+  expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "building", entryCount: 0 });
+  isLow = false;
+  await settle(harness);
+  expect(space.hasKeyIndex).toBe(true);
+  isLow = true;
+  engine.indexes.set(space, false);
+  await settle(harness);
+  expect([space.index, store.getSync(indexStateKey(space.generation))]).toEqual([undefined, undefined]);
+});
+
+test("small slots share a batch", async () => {
+  const harness = await EngineHarness.open();
+  const { engine, store } = harness;
+  const spaces = Array.from({ length: 100 }, (_, slot) => engine.openSlot({ ...SLOT, slot }, slot + 1));
+  for (const space of spaces) await harness.runOn(space, (tx) => writeText(tx, "k", "v"));
+  for (const space of spaces) engine.indexes.set(space, true);
+  await engine.flusher.flushAll();
+  const writes = vi.spyOn(store, "write");
+  await settle(harness);
+  expect(spaces.every((space) => space.hasKeyIndex)).toBe(true);
+  expect(writes).toHaveBeenCalledTimes(Math.ceil(spaces.length / TURN.slotCount));
+});
+
+test("a flush writes an entry once for each key that has changed its existence, type or expiry", async () => {
+  const harness = await openWith(2);
+  const { engine, space, store } = harness;
+  engine.indexes.set(space, true);
+  await settle(harness);
+  const writes = vi.spyOn(store, "write");
+  const countFlushed = async (...keys: string[]) => {
+    for (const key of keys) await harness.run((tx) => [deleteText(tx, key), writeText(tx, key, "other")]);
+    await engine.flusher.flushAll();
+    return writes.mock.lastCall?.[0].operationCount;
+  };
+  // Beside the record: the slot record, the counters and the index's state.
+  expect(await countFlushed("k0", "k0")).toBe(3 + 1);
+  expect(await countFlushed("new", "new")).toBe(3 + 2);
+});

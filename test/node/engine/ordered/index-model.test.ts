@@ -1,0 +1,105 @@
+/**
+ * The ordered index against a model, while it is switched on and off, built and removed in steps of two records, between
+ * transactions, flushes, full disks, reverts and crashes. After each event the database's entries must agree with its records.
+ */
+
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import { MemoryStore } from "../../../../node/engine/memory-store.ts";
+import type { RangeRead } from "../../../../node/engine/store.ts";
+import { operation } from "../../../contract/transaction.contract.ts";
+import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../../support/engine-harness.ts";
+import { type Event, event, expectFullOrClosed, Scenario } from "../../../support/engine-scenario.ts";
+import { budget } from "../../../support/random-budget.ts";
+import { checkStoredIndex } from "../../../support/stored-index.ts";
+
+const OPTIONS = { engine: { cacheBytes: TINY_CACHE_BYTES } };
+const INDEX_EVENTS = ["on", "on", "off", "step", "step", "step", "startStep", "doubtStep", "finish"] as const;
+type IndexEvent = (typeof INDEX_EVENTS)[number];
+
+/** A slow disk, which gives a range two entries at a time. */
+class ShortReads extends MemoryStore {
+  override readRanges(reads: readonly RangeRead[]): ReturnType<MemoryStore["readRanges"]> {
+    return super.readRanges(reads.map((read) => ({ ...read, limit: 2 })));
+  }
+}
+
+class IndexScenario {
+  readonly scenario: Scenario;
+  #step: Promise<unknown> = Promise.resolve();
+
+  constructor(first: EngineHarness) {
+    this.scenario = new Scenario(first, async () => {
+      await this.#step;
+      return await this.scenario.harness.crash(OPTIONS);
+    });
+  }
+
+  async play(each: Event | IndexEvent): Promise<void> {
+    if (typeof each === "string") await this.#playOwn(each);
+    await this.scenario.play(typeof each === "string" ? { kind: "turn" } : each);
+    await checkStoredIndex(this.scenario.harness.store, SLOT).catch((error: unknown) => {
+      if (!(error instanceof OperatingError)) throw error;
+    });
+  }
+
+  async #playOwn(each: IndexEvent): Promise<void> {
+    const { engine, store, space } = this.scenario.harness;
+    if (each === "on" || each === "off") return engine.indexes.set(space, each === "on");
+    await this.#step;
+    if (each === "finish") return await this.#finish();
+    if (space.index?.isStored === false && each === "step") await engine.flusher.flushAll();
+    const { beforeWrite } = store.faults;
+    if (each === "doubtStep") {
+      store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
+      store.faults.keepsRefused = true;
+    }
+    this.#step = this.#takeStep();
+    if (each !== "startStep") await this.#step;
+    Object.assign(store.faults, { beforeWrite, keepsRefused: false });
+  }
+
+  /** A round ends after its first turn if that takes long. */
+  #takeStep(): Promise<unknown> {
+    const { engine, clock } = this.scenario.harness;
+    const round = engine.indexBuilder.runRound();
+    clock.advance(100);
+    return round.catch(expectFullOrClosed);
+  }
+
+  async #finish(): Promise<void> {
+    const { engine, space } = this.scenario.harness;
+    // A removal, and then a build. After a full disk, the first flush opens the database again.
+    for (let i = 0; i < 2; i++) {
+      engine.noteApplied(space);
+      await engine.flusher.flushAll();
+      while (!(await engine.indexBuilder.runRound()));
+    }
+    if (space.isIndexWanted !== undefined)
+      expect([space.hasKeyIndex, space.index !== undefined]).toEqual([space.isIndexWanted, space.isIndexWanted]);
+  }
+}
+
+test("the index agrees with a model and with the stored records, through builds, removals and crashes", async () => {
+  const writes = fc.array(
+    operation.filter(({ kind }) => ["write", "writeExpiring", "select"].includes(kind)),
+    { minLength: 12, maxLength: 20 },
+  );
+  const events = fc.array(
+    fc.oneof({ weight: 3, arbitrary: event }, { weight: 2, arbitrary: fc.constantFrom(...INDEX_EVENTS) }),
+    { maxLength: 40, size: "max" },
+  );
+  const property = fc.asyncProperty(writes, events, async (operations, drawn) => {
+    const store = new ShortReads({ beforeWrite: () => nextTurn().then(nextTurn), delayRead: nextTurn });
+    const played = new IndexScenario(await EngineHarness.open({ ...OPTIONS, store }));
+    const first = { kind: "run", operations, keeps: true } as const;
+    for (const each of [first, "on", ...drawn, "on", "finish", { kind: "flush" }] as const) await played.play(each);
+    const { engine, space } = played.scenario.harness;
+    expect((await checkStoredIndex(store, SLOT)).phase).toBe("complete");
+    expect([space.index?.blocks, engine.stats.dirtyBytes]).toEqual([[], 0]);
+    await played.scenario.harness.close();
+  });
+  await fc.assert(property, { numRuns: budget(30) });
+});

@@ -1,0 +1,152 @@
+/** The ordered index of a replica: with real commands, in a replay, in snapshots, and when replicas are compared. */
+
+import { expect, test } from "vitest";
+import { indexRange } from "../../../node/engine/key-codec.ts";
+import type { SlotSpace } from "../../../node/engine/slot-space.ts";
+import { describeNode } from "../../../node/status/node-info.ts";
+import { checkStoredIndex, type StoredIndex } from "../../support/stored-index.ts";
+import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
+import { TABLE } from "../../support/test-log.ts";
+
+const OPTIONS = { level: () => 3, segmentBytes: 1 << 22, cacheBytes: 8 << 20 };
+const KEY_COUNT = 5;
+
+function switchIndex({ plane }: TestDataPlane, isOn: boolean): void {
+  plane.replicas.switchIndexes(new Map([[TABLE, isOn ? { orderedKeys: true } : {}]]));
+}
+
+function spaceOf({ plane }: TestDataPlane): SlotSpace {
+  return plane.engine.slot(TABLE, 0) as SlotSpace;
+}
+
+async function runAll(node: TestDataPlane, ...lines: string[]): Promise<void> {
+  for (const line of lines) expect(await node.run(0, ...line.split(" ")), line).not.toMatch(/^-/);
+  await node.endTurn();
+}
+
+async function flushed(node: TestDataPlane): Promise<StoredIndex> {
+  await node.plane.save();
+  return await checkStoredIndex(node.disk.store, { table: TABLE, slot: 0 });
+}
+
+async function build(node: TestDataPlane): Promise<StoredIndex> {
+  await node.plane.save();
+  while (!(await node.plane.engine.indexBuilder.runRound()));
+  return await flushed(node);
+}
+
+async function startFilled(isIndexed: boolean): Promise<TestDataPlane> {
+  const node = await new TestDataPlane(new TestDisk(), OPTIONS).lead(1);
+  switchIndex(node, isIndexed);
+  await runAll(node, "SET string v EX 100", "HSET hash a 1", "RPUSH list a", "SADD set a");
+  node.database = 3;
+  await runAll(node, "ZADD zset 1 a");
+  node.database = 0;
+  return node;
+}
+
+/** A follower that has taken the leader's snapshot. */
+async function copyOf(leader: TestDataPlane, isIndexed: boolean): Promise<TestDataPlane> {
+  const follower = await new TestDataPlane(new TestDisk(), OPTIONS).lead(1);
+  switchIndex(follower, isIndexed);
+  follower.replica(0).becomeFollower(follower.replica(0).term);
+  const source = await leader.replica(0).openSnapshot();
+  const sink = await follower.replica(0).installSnapshot(source);
+  await sink.write(await source.next(Number.POSITIVE_INFINITY));
+  await source.close();
+  await sink.commit();
+  return follower;
+}
+
+test("entries follow their records through types, expiries, large writes, the expirer and the collector", async () => {
+  const node = await startFilled(true);
+  const { engine } = node.plane;
+  expect(await flushed(node)).toEqual({ phase: "complete", entryCount: KEY_COUNT });
+  await node.run(0, "SADD", "large", ...Array.from({ length: 20_000 }, (_, i) => i));
+  await runAll(node, "SET list v", "PERSIST string", "PEXPIRE set 10", "HPEXPIRE hash 10 FIELDS 1 a");
+  expect((await flushed(node)).entryCount).toBe(KEY_COUNT + 1);
+  spaceOf(node).advanceTime(spaceOf(node).nowMs + 20);
+  while (!(await engine.expirer.runRound()));
+  expect((await flushed(node)).entryCount).toBe(KEY_COUNT - 1);
+  await runAll(node, "SWAPDB 0 3", "FLUSHDB");
+  await flushed(node);
+  while (!(await engine.keyspaces.runRound()));
+  expect((await flushed(node)).entryCount).toBe(KEY_COUNT - 2);
+  await runAll(node, "FLUSHALL", "SET after v");
+  expect(await flushed(node)).toEqual({ phase: "complete", entryCount: 1 });
+});
+
+test("a replay keeps the index right before any topology is known", async () => {
+  const first = await startFilled(true);
+  await flushed(first);
+  await runAll(first, "DEL hash", "SET one v", "SET other v");
+  const next = await new TestDataPlane(await first.die(), { ...OPTIONS, hasOrderedKeys: () => false }).lead(1);
+  expect(spaceOf(next).hasKeyIndex).toBe(true);
+  expect(await flushed(next)).toEqual({ phase: "complete", entryCount: KEY_COUNT + 1 });
+});
+
+test("a slot that was never flushed needs no build after a crash", async () => {
+  const first = await startFilled(true);
+  const next = await new TestDataPlane(await first.die(), { ...OPTIONS, hasOrderedKeys: () => true }).lead(1);
+  expect(await flushed(next)).toEqual({ phase: "complete", entryCount: KEY_COUNT });
+});
+
+test("a snapshot brings a complete index, which a receiver that wants none removes", async () => {
+  const leader = await startFilled(true);
+  expect(spaceOf(await copyOf(leader, true)).hasKeyIndex).toBe(true);
+  const follower = await copyOf(leader, false);
+  expect(spaceOf(follower).hasKeyIndex).toBe(false);
+  expect(await build(follower)).toEqual({ phase: "none", entryCount: 0 });
+});
+
+test("the receiver of a snapshot finishes the build or makes its own, and replicas are equal at every stage", async () => {
+  const leader = await startFilled(false);
+  const digest = await leader.replica(0).digest();
+  const early = await copyOf(leader, true);
+  switchIndex(leader, true);
+  await flushed(leader);
+  const round = leader.plane.engine.indexBuilder.runRound();
+  leader.clock.advance(20);
+  await round;
+  const late = await copyOf(leader, true);
+  expect(await flushed(late)).toEqual({ phase: "building", entryCount: KEY_COUNT - 1 });
+  expect(await late.replica(0).digest()).toBe(digest);
+  for (const node of [early, late]) {
+    expect(spaceOf(node).hasKeyIndex).toBe(false);
+    expect(await build(node)).toEqual({ phase: "complete", entryCount: KEY_COUNT });
+    expect(await node.replica(0).digest()).toBe(digest);
+  }
+});
+
+test.each([
+  ["a missing entry", "hash", undefined],
+  ["an entry without a record", "ghost", Buffer.of(1)],
+  ["a wrong type", "hash", Buffer.of(1)],
+  ["a lost expiry", "string", Buffer.of(1)],
+])("comparing replicas finds %s, and the index is built again", async (_, name, value) => {
+  const node = await startFilled(true);
+  const digest = await node.replica(0).digest();
+  const { store } = node.disk;
+  const key = indexRange({ generation: spaceOf(node).generation, keyspace: 0 }, Buffer.from(name), undefined).gte;
+  const batch = store.newBatch();
+  if (value === undefined) batch.delete(key);
+  else batch.put(key, value);
+  await store.write(batch, { sync: true });
+  await expect(node.replica(0).digest()).rejects.toMatchObject({ code: "IndexWrong" });
+  expect(spaceOf(node).hasKeyIndex).toBe(false);
+  await build(node);
+  expect(await build(node)).toEqual({ phase: "complete", entryCount: KEY_COUNT });
+  expect(await node.replica(0).digest()).toBe(digest);
+});
+
+test("INFO shows the build, and nothing for a table without an index", async () => {
+  const node = await startFilled(false);
+  const sources = { programVersion: "", plane: node.plane, peering: undefined, topology: () => undefined };
+  const lines = () =>
+    Object.entries(describeNode("persistence", sources)).filter(([name]) => name.startsWith("ordered_"));
+  expect(lines()).toEqual([]);
+  switchIndex(node, true);
+  expect(Object.fromEntries(lines())).toMatchObject({ ordered_index_building: 1, ordered_index_built_perc: "0.00%" });
+  await build(node);
+  expect(Object.fromEntries(lines())).toMatchObject({ ordered_index_building: 0, ordered_index_built_perc: "100.00%" });
+});
