@@ -109,7 +109,7 @@ test("ranges proposes split keys for a hash table, and lists the table that is m
     waitFor(async () => {
       const { code, stdout, stderr } = await start(`ranges ${line}`, "").ended;
       expect([code, stderr, stdout]).toEqual([0, "", expect.stringMatching(isWhole)]);
-      return !/note: |"reason"/.test(stdout) && stdout;
+      return /note: |"reason"/.test(stdout) ? undefined : stdout;
     });
   const text = await ask("orders --count 4 --by keys", /no ranges.*4 ranges with even keys, from all 400 keys/s);
   expect(text).toContain('"planted\\x1bé:125"');

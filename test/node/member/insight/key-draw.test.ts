@@ -5,7 +5,7 @@ import { SystemClock } from "../../../../node/base/clock.ts";
 import { Prng } from "../../../../node/base/prng.ts";
 import { drawKeys } from "../../../../node/member/insight/key-draw.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { insightAnswerRequestSchema } from "../../../../node/meta/insight-relay.ts";
+import { type AnswerOf, insightAnswerRequestSchema } from "../../../../node/meta/insight-relay.ts";
 import { QuotaNodes, sendMany } from "../../../support/quota-nodes.ts";
 
 /** @param share of the table that this node is told it has. @param stepMs passes whenever it reads the clock. */
@@ -17,7 +17,11 @@ async function draw(nodes: QuotaNodes, { node = 0, share = 1, stepMs = 0 } = {})
   const keys = nodes.leaders.reduce((sum, { recordCount }) => sum + recordCount, 0);
   const size = { tableKeys: keys / share, tableBytes: nodes.usedBytes / share };
   const world = { clock, shards, engine, random: () => random.nextFloat() };
-  const answer = await drawKeys(world, { kind: "sample", table: tableId(1), ...size }, new AbortController().signal);
+  let answer: AnswerOf<"sample"> = { kind: "sample", led: [], slots: [] };
+  // A flush between two reads would hide some records from the draw.
+  await engine.flusher.runAlone(async () => {
+    answer = await drawKeys(world, { kind: "sample", table: tableId(1), ...size }, new AbortController().signal);
+  });
   expect(insightAnswerRequestSchema.shape.answer.safeParse(answer).error).toBeUndefined();
   return { ...answer, keys: answer.slots.flatMap(({ drawn }) => drawn.map(([key]) => key)) };
 }
