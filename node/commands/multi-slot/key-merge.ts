@@ -109,11 +109,13 @@ class Merge {
     const keys = this.#keys;
     const { count, maxSkipped, maxBytes = Number.POSITIVE_INFINITY } = this.#request;
     let [stepCount, stepBytes] = [0, 0];
+    let last: string | undefined;
     let top = this.#findTop();
     for (; top !== undefined && keys.count < count && keys.sizeBytes < maxBytes; top = this.#findTop()) {
       const key = top.keys[top.at];
       if (key !== undefined && stepCount < STEP.keys && stepBytes < STEP.bytes) {
         keys.push(key);
+        last = key;
         top.at++;
         this.#queueIfLow(top);
         stepCount++;
@@ -126,7 +128,7 @@ class Merge {
       else yield* this.#ask(this.#areRanges ? [top] : this.#takeQueued());
       [stepCount, stepBytes] = [0, 0];
     }
-    return { keys, next: top?.head, skippedCount: this.#skippedCount };
+    return { keys, next: top && findNext(this.#request.search, top.head, last), skippedCount: this.#skippedCount };
   }
 
   *#ask(sources: readonly Source[]): Generator<readonly PieceQuestion[], void, readonly KeyPiece[]> {
@@ -190,6 +192,13 @@ class Merge {
     }
     return undefined;
   }
+}
+
+/** Where a page ends. A source that stopped just before another one's key may still have that key's position as its `head`. */
+function findNext({ low, high, isReverse }: KeySearch, head: string, last: string | undefined): string | undefined {
+  if (last === undefined || head !== (isReverse ? `${last}\0` : last)) return head;
+  const next = isReverse ? last : `${last}\0`;
+  return next === (isReverse ? low : high) ? undefined : next;
 }
 
 /** The position at which a source begins whose first slot this is. */

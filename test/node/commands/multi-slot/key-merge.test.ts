@@ -123,6 +123,19 @@ test("page after page, a merge of slots or of leaders gives each wanted key once
   );
 });
 
+test.each([false, true])("a key at which another slot has stopped is on one page only (reverse: %s)", (isReverse) => {
+  // Each key is the lowest one above the key before it.
+  const keys = Array.from({ length: 40 }, (_, i) => `a${"\0".repeat(i)}`);
+  const table = Object.assign(new Table(hashLayout(256), keys), { mostSeen: 1 });
+  const found: string[] = [];
+  for (let search: KeySearch | undefined = { ...ALL, isReverse }; search && found.length <= keys.length; ) {
+    const page: KeyPiece = table.overSlots({ search, count: 2 });
+    found.push(...page.keys);
+    search = page.next === undefined ? undefined : searchFrom(search, page.next);
+  }
+  expect(found).toEqual(isReverse ? keys.toReversed() : keys);
+});
+
 test("a page over hundreds of slots reads a few keys of each, and asks each leader once", () => {
   const table = new Table(hashLayout(256), numbered(10_000));
   expect(table.overLeaders({ count: 100 }).keys).toEqual(numbered(100));
