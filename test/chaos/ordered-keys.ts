@@ -202,23 +202,28 @@ const cluster = await LocalClusterProcess.create("c", NODES.length);
 let fault = Promise.resolve();
 let downNode: number | undefined;
 
+/** The exit also ends the clients that are still at work. */
+async function fail(reason: string): Promise<never> {
+  await cluster.down();
+  process.stderr.write(`${reason}\nthe data and logs are kept in ${cluster.dataDir}\n`);
+  process.exit(1);
+}
+
 say(`TEST_SEED=${seed}`);
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => fail(`stopped by ${signal}`));
+const untilMs = world.nowMs + 60_000 * Number(values.minutes);
+// It also keeps this process alive while all clients wait.
+const limit = clock.after(untilMs + 5 * PATIENCE_MS, () => fail("late: the last episode does not end"));
 try {
   const { code, stderr } = await cluster.up(writeManifest());
   if (code !== 0) throw new Error(stderr);
-  const untilMs = world.nowMs + 60_000 * Number(values.minutes);
-  while (world.nowMs < untilMs) await runEpisode();
+  do await runEpisode();
+  while (world.nowMs < untilMs);
   for (const { name } of tables) await order("verify", name);
-  say(
-    `no difference from the model; ${[...counts]
-      .map(([what, count]) => `${what}: ${count}`)
-      .sort()
-      .join(", ")}`,
-  );
-  await cluster.remove();
 } catch (error) {
-  await cluster.down();
-  process.stderr.write(`${(error as Error).stack}\nthe data and logs are kept in ${cluster.dataDir}\n`);
-  // The other tables' clients are still at work.
-  process.exit(1);
+  await fail(String((error as Error).stack));
 }
+limit.cancel();
+await cluster.remove();
+const reached = [...counts].map(([what, count]) => `${what}: ${count}`);
+say(`no difference from the model; ${reached.sort().join(", ")}`);

@@ -236,6 +236,30 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: LOSS,
     story: "consistent/tornTails",
   },
+  "index-misses-flush": {
+    file: "node/engine/ordered/slot-index.ts",
+    edits: [["piece.flushedSince.push(...flushed)", "void 0"]],
+    foundBy: /^(missing|extra) key/,
+    story: "ordered",
+  },
+  "build-one-database": {
+    file: "node/engine/ordered/index-builder.ts",
+    edits: [["keyspace === INTERNAL_DATABASE", "keyspace !== 0"]],
+    foundBy: /^missing key/,
+    story: "ordered",
+  },
+  "end-forgotten-walk": {
+    file: "node/commands/keys/scan-cursors.ts",
+    edits: [["scope.prefix, restartCount: restartCount + 1", 'scope.prefix + "\\xff\\xff\\xff", restartCount: 0']],
+    foundBy: /^missing key/,
+    story: "ordered",
+  },
+  "bypass-index": {
+    file: "node/calls/ordered-walk.ts",
+    edits: [["!reply.equals(NO_INDEX_REPLY)", 'scan.kind !== "keys" && !reply.equals(NO_INDEX_REPLY)']],
+    foundBy: /^index unused/,
+    story: "ordered",
+  },
 };
 
 /**
