@@ -1,0 +1,156 @@
+/** Ordered keys and a Range table on a local cluster: the build of an index, and a SCAN that outlives a kill, a failover and a move. */
+
+import { Cluster, Redis } from "ioredis";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { eventually, LocalClusterProcess } from "../support/local-cluster.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const PATIENCE_MS = 90_000;
+const numbered = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => prefix + i).sort();
+const USERS = numbered("user:", 400);
+const OTHERS = [...numbered("order:", 1000), ...numbered("visit:", 1000)];
+
+let cluster: LocalClusterProcess;
+
+function manifest(ofDefault: string): string {
+  const object = (kind: string, name: string, spec: string) =>
+    `{apiVersion: pika.io/v1alpha1, kind: ${kind}, metadata: {name: ${name}}, spec: {${spec}}}`;
+  const table = (name: string, spec: string) =>
+    object("PikaTable", name, `clusterRef: {name: c}, replicas: 2, ${spec}`);
+  const objects = [
+    // A busy machine must not pass for a failed node. A killed process is noticed at once all the same.
+    object("PikaCluster", "c", "nodes: {replicas: 3}, failover: {detectionSeconds: 30}"),
+    table("default", `slots: 4, ${ofDefault}`),
+    table("ranges", "distribution: Range, splitKeys: [g, n]"),
+  ];
+  return cluster.write("cluster.yaml", objects.join("\n---\n"));
+}
+
+/** The managers refuse some orders while a replica catches up, so it is repeated until they accept it. */
+async function pika(...args: string[]): Promise<void> {
+  await eventually(
+    () => cluster.pika(...args),
+    ({ code }) => code === 0,
+    PATIENCE_MS,
+  );
+}
+
+/** On a new connection, and repeated after an error as an application would. */
+async function at<T>(node: number, work: (redis: Redis) => Promise<T>, username = "default"): Promise<T> {
+  const attempt = async () => {
+    const port = cluster.clientPort(node);
+    const redis = new Redis({ host: "127.0.0.1", port, username, password: "any", retryStrategy: () => null });
+    return { result: await work(redis.on("error", () => {})).finally(() => redis.disconnect()) };
+  };
+  return (await waitFor(attempt, { timeoutMs: PATIENCE_MS, what: `${work}` })).result;
+}
+
+async function indexStatus() {
+  const manager = cluster.connect();
+  return (await manager.table("default").finally(() => manager.close()))?.orderedKeys;
+}
+
+/** The numbers of the nodes that hold the first slot of `default`, its leader first. */
+async function holders(): Promise<number[]> {
+  const manager = cluster.connect();
+  const { tables, assignments, nodes } = await manager.topology().finally(() => manager.close());
+  const { replicas = [], leader = 0 } =
+    [...assignments].find(([id]) => tables.get(id)?.name === "default")?.[1][0] ?? {};
+  const numbers = replicas.map(({ node }) => Number(nodes.get(node)?.name.at(-1)));
+  return [...numbers.splice(leader, 1), ...numbers];
+}
+
+beforeAll(async () => {
+  cluster = await LocalClusterProcess.create("c", 3);
+  expect(await cluster.up(manifest(""))).toMatchObject({ code: 0 });
+}, 180_000);
+afterAll(() => cluster.remove());
+
+describe("a local cluster", { timeout: 300_000 }, () => {
+  test("runs a transaction within a range without hash tags, also for a cluster client", async () => {
+    const inRanges = <T>(work: (redis: Redis) => Promise<T>) => at(0, work, "ranges");
+    const multi = await inRanges((redis) => redis.multi().set("apple", 1).rename("apple", "fig").keys("fi*").exec());
+    expect(multi?.map(([, reply]) => reply)).toEqual(["OK", "OK", ["fig"]]);
+    const refusal = await inRanges(async (redis) => {
+      await redis.ping();
+      return await redis.rename("fig", "g").catch(String);
+    });
+    expect(refusal).toContain("CROSSSLOT");
+
+    const client = new Cluster([{ host: "127.0.0.1", port: cluster.clientPort(1) }], {
+      redisOptions: { username: "ranges", password: "any" },
+      slotsRefreshTimeout: PATIENCE_MS,
+    });
+    try {
+      for (const key of ["zebra", "n", "melon", "g"]) await waitFor(() => client.set(key, key));
+      expect(await waitFor(() => client.get("melon"))).toBe("melon");
+    } finally {
+      client.disconnect();
+    }
+    const page = await inRanges((redis) => redis.call("PKRSCANRANGE", "string", "", "", "LIMIT", 4));
+    expect(page).toEqual(["fig", ["zebra", "n", "melon", "g"]]);
+  });
+
+  test("builds the index of a table that has data, and shows the progress", async () => {
+    await at(0, (redis) => redis.mset([...USERS, ...OTHERS].flatMap((key) => [key, "v"])));
+    await cluster.ready(PATIENCE_MS);
+    expect(await indexStatus()).toBeUndefined();
+    // The build cannot end while a node that has replicas stands still.
+    const pid = cluster.pidOf(`node-${(await holders())[1]}`) as number;
+    process.kill(pid, "SIGSTOP");
+    const applied = pika("apply", "-f", manifest("orderedKeys: true"));
+    try {
+      const status = await eventually(indexStatus, (index) => (index?.readyReplicas ?? 0) > 0, PATIENCE_MS);
+      expect(status?.isReady).toBe(false);
+      expect(status?.percent).toBeLessThan(100);
+    } finally {
+      process.kill(pid, "SIGCONT");
+      await applied;
+    }
+    const status = await eventually(indexStatus, (index) => index?.isReady === true, PATIENCE_MS);
+    expect(status).toMatchObject({ percent: 100, readyReplicas: status?.replicas });
+    expect(await at(2, (redis) => redis.keys("user:*"))).toEqual(USERS);
+    const [cursor, page] = await at(2, (redis) => redis.scan(0, "MATCH", "user:*", "COUNT", 20));
+    expect(page.length).toBeGreaterThan(0);
+    expect(page).toEqual(USERS.slice(0, page.length));
+    expect(cursor).not.toBe("0");
+  });
+
+  test("returns every key to a SCAN that is open during a kill, a failover and a move", async () => {
+    await cluster.ready(PATIENCE_MS);
+    await eventually(indexStatus, (index) => index?.isReady === true, PATIENCE_MS);
+    const returned = new Set<string>();
+    let cursor = "0";
+    const advance = async (node: number) => {
+      const [next, page] = await at(node, (redis) => redis.scan(cursor, "MATCH", "user:*", "COUNT", 20));
+      expect(Number(next)).toBeLessThan(2 ** 53);
+      for (const key of page) returned.add(key);
+      cursor = next;
+    };
+    const advanceOpen = async (node: number) => {
+      await advance(node);
+      expect(cursor).not.toBe("0");
+    };
+
+    // The node that dies has given the cursor, and leads a slot.
+    const [killed = 0] = await holders();
+    await advanceOpen(killed);
+    expect(Number(cursor), "a cursor of the index").toBeGreaterThan(2 ** 46);
+    await cluster.kill(`node-${killed}`);
+    await advanceOpen((killed + 1) % 3);
+    await advanceOpen(killed);
+    await cluster.ready(PATIENCE_MS);
+    await pika("failover", "default/0");
+    await advanceOpen((killed + 2) % 3);
+    await cluster.ready(PATIENCE_MS);
+    const before = await holders();
+    const target = [0, 1, 2].find((node) => !before.includes(node)) as number;
+    await pika("move", "default/0", "--to", cluster.record.nodes[target]?.name ?? "");
+    await advanceOpen(killed);
+    await eventually(holders, (nodes) => nodes.length === 2 && nodes.includes(target), PATIENCE_MS);
+    while (cursor !== "0") await advance(target);
+    expect([...returned].sort()).toEqual(USERS);
+    await eventually(indexStatus, (index) => index?.isReady === true, PATIENCE_MS);
+    expect(await at(target, (redis) => redis.keys("user:*"))).toEqual(USERS);
+  });
+});
