@@ -48,12 +48,16 @@ export interface LiveNodeOptions {
   readonly splitKeys?: readonly string[] | undefined;
 }
 
+interface FixedTopology extends TopologySource {
+  current(): Topology;
+}
+
 export class LiveNode {
   readonly complaints: Complaint[] = [];
   readonly plane: DataPlane;
   readonly calls: Calls;
   readonly server: ClientServer;
-  readonly #topology: TopologySource;
+  readonly #topology: FixedTopology;
   readonly #others: DataPlane[] = [];
 
   private constructor(plane: DataPlane, options: LiveNodeOptions, complaints: Complaint[]) {
@@ -154,7 +158,7 @@ export class LiveNode {
   }
 }
 
-function topologyOf({ slots = 4, table, splitKeys }: LiveNodeOptions): TopologySource {
+function topologyOf({ slots = 4, table, splitKeys }: LiveNodeOptions): FixedTopology {
   const node = topologyNode(1, { id: LOG_IDENTITY.node });
   const firstKeys = splitKeys && firstKeysOf(splitKeys);
   const standaloneSlots = firstKeys === undefined ? slots : 2 ** Math.ceil(Math.log2(firstKeys.length));
