@@ -81,6 +81,11 @@ export interface FlusherDeps {
 
 /** Several slots share a batch up to a 32nd of the dirty limit, within these bounds: a node with many busy slots has few syncs. */
 const JOB_BYTES = { least: 1024 * 1024, most: 4 * 1024 * 1024 };
+/**
+ * An ordered index doubles the operations of a batch, and RocksDB's cost for each grows with their number. So a job takes no
+ * further slot after this many index entries, which saves a quarter of its CPU. A node that falls behind saves syncs instead.
+ */
+const INDEXED_JOB = { entryCount: 2048, maxLoad: 0.6 };
 /** Share of the dirty limit above which ages and ceilings no longer hold a flush back. */
 const PRESSURE = 0.5;
 const CEILING_PRESSURE = 0.75;
@@ -311,7 +316,7 @@ export class Flusher {
             continue;
           }
           job.push({ space, frozen });
-          bytes += frozen.list.sizeBytes;
+          bytes += this.#weigh(frozen);
         }
         dirty.queue = dirty.queue.filter(({ isQueued }) => isQueued);
         await this.#flushJob(job);
@@ -321,6 +326,12 @@ export class Flusher {
       if (this.#isFailed) throw new OperatingError("StoreFailed", "the cached changes could not be written");
     }
     return uncommitted;
+  }
+
+  /** How much of a job the set fills, in bytes. */
+  #weigh({ list, index }: FrozenSet): number {
+    if (index === undefined || this.#load() > INDEXED_JOB.maxLoad) return list.sizeBytes;
+    return Math.max(list.sizeBytes, (this.#jobBytes * index.entryCount) / INDEXED_JOB.entryCount);
   }
 
   #isCommitted(space: SlotSpace, frozen: FrozenSet): boolean {
@@ -387,7 +398,7 @@ export class Flusher {
     const offer = (space: SlotSpace, frozen: FrozenSet) => {
       if (bytes < this.#jobBytes && this.#mayWrite(space, frozen)) {
         job.push({ space, frozen });
-        bytes += frozen.list.sizeBytes;
+        bytes += this.#weigh(frozen);
       } else {
         stillHeld.push(space);
       }

@@ -1,5 +1,6 @@
 /** Brings what an overlay has written into the cache, and into the counts and notes of its slot. */
 
+import { FLAG_DIRTY } from "./cache-entry.ts";
 import { dropStoredExpiry, noteExpiry } from "./expiry-notes.ts";
 import { rawPageKey } from "./key-codec.ts";
 import type { Overlay } from "./overlay.ts";
@@ -29,7 +30,9 @@ export class OverlayCommit {
       const entry = this.#overlay.at(i);
       space.expiringCount += entry.expiringDelta;
       space.databases?.count(entry.keyspace, entry.countDelta, entry.expiringDelta);
-      if (index !== undefined && entry.pageFlag === 0) index.noteChange(entry);
+      if (index !== undefined && entry.pageFlag === 0) {
+        index.noteChange(entry, entry.ref !== 0 && (cache.flagsOf(entry.ref) & FLAG_DIRTY) !== 0);
+      }
       if (entry.storedDueMs !== 0) dropStoredExpiry(space, entry);
       if (entry.state === OVERLAY_WRITTEN) {
         if (entry.pageFlag === 0) noteExpiry(space, entry.dueMs);

@@ -9,6 +9,7 @@
  * 3. A new state takes effect in memory at once, and reaches the database with the slot's next flush.
  */
 
+import { OperatingError } from "../../base/errors.ts";
 import type { DirtyTracker } from "../dirty-tracker.ts";
 import { indexStateKey } from "../key-codec.ts";
 import type { SlotSpace } from "../slot-space.ts";
@@ -46,11 +47,10 @@ export class IndexSwitch {
 
   /** The slot is what the database has of it: it was opened or reverted, or has taken a snapshot. */
   load(space: SlotSpace): void {
-    const value = this.#deps.store.getSync(indexStateKey(space.generation));
+    const state = this.#read(space);
     const { index: before } = space;
     // A batch that a full disk refused may bring entries when the database is opened again.
     const isInDoubt = before?.generation === space.generation && before.mayBeStored && !before.isStored;
-    const state = value && decodeIndexState(value, space.flushed);
     if (isInDoubt || state?.isMaintained === false) this.#change(space, REMOVING);
     else this.#replace(space, state);
     if (space.index?.isMaintained) space.index.isStored = space.index.mayBeStored = true;
@@ -71,6 +71,17 @@ export class IndexSwitch {
   /** The slot is closed. */
   forget(space: SlotSpace): void {
     this.#replace(space, undefined);
+  }
+
+  #read({ generation, flushed }: SlotSpace): IndexState | undefined {
+    try {
+      const value = this.#deps.store.getSync(indexStateKey(generation));
+      return value && decodeIndexState(value, flushed);
+    } catch (error) {
+      // The database is damaged, or closed after a full disk. The slot can do without its index.
+      if (error instanceof OperatingError) return REMOVING;
+      throw error;
+    }
   }
 
   #follow(space: SlotSpace): void {

@@ -3,7 +3,7 @@
  * Sorting is a merge sort that proceeds as keys arrive. The runs follow the binary digits of the count, so a key takes part in
  * at most 14 merges, and no merge takes long.
  *
- *   entry   key length u16, type u8, 1 byte unused, number f64, key space u32, key, zeros up to a multiple of 4 bytes
+ *   entry   key length u16, type u8, 1 byte unused, number f64, hash u32, key space u32, key, zeros up to a multiple of 4 bytes
  *
  * An entry is known by its offset, which never changes.
  */
@@ -13,8 +13,9 @@ import type { Keyspace } from "../../meta/databases.ts";
 
 const TYPE_AT = 2;
 const NUMBER_AT = 4;
-const KEYSPACE_AT = 12;
-const KEY_AT = 16;
+const HASH_AT = 12;
+const KEYSPACE_AT = 16;
+const KEY_AT = 20;
 /** A full block takes no more keys, so that growing never copies much. */
 const FULL = { count: 64 * 1024, sizeBytes: 2 * 1024 * 1024 };
 const FIRST = { count: 8, sizeBytes: 256 };
@@ -27,6 +28,7 @@ const LOOP_COMPARE_BYTES = 128;
 /** What an entry takes in the table and in the order. */
 const LOOKUP_BYTES = 20;
 
+const NO_TABLE = new Int32Array(2);
 const leftHalf = new Int32Array(MAX_RUN / 2);
 
 /** A record's key, as an overlay entry has it. */
@@ -46,8 +48,10 @@ export class KeyBlock {
   /** Offsets. The first `#sortedCount` are in runs. */
   #order = new Int32Array(FIRST.count);
   #sortedCount = 0;
-  /** Pairs of hash and offset + 1, open addressing, at most half full. */
-  #table = new Int32Array(4 * FIRST.count);
+  /** Pairs of hash and offset + 1, open addressing, at most half full. It is filled by `find`, which new keys do not need. */
+  #table = NO_TABLE;
+  /** The entries before this offset are in the table. */
+  #enteredLength = 0;
 
   get isFull(): boolean {
     return this.count >= FULL.count || this.#length >= FULL.sizeBytes;
@@ -59,6 +63,7 @@ export class KeyBlock {
 
   /** The key's entry, or −1. */
   find({ hash, keyspace, keyBuf, keyStart, keyEnd }: HashedKey): number {
+    if (this.#enteredLength < this.#length) this.#fillTable();
     const table = this.#table;
     const mask = table.length - 1;
     for (let place = (hash << 1) & mask; table[place + 1] !== 0; place = (place + 2) & mask) {
@@ -72,17 +77,17 @@ export class KeyBlock {
   /** Copies a key that the block does not have, and returns its entry, which must then be `set`. */
   add({ hash, keyspace, keyBuf, keyStart, keyEnd }: HashedKey): number {
     const at = this.#length;
-    const end = (at + KEY_AT + keyEnd - keyStart + 3) & ~3;
+    const end = padded(at + KEY_AT + keyEnd - keyStart);
     if (end > this.buf.length) this.#growBuffer(end);
-    if (this.count === this.#order.length) this.#growLookups();
+    if (this.count === this.#order.length) this.#growOrder();
     const view = this.#view;
     view.setUint32(end - 4, 0);
     view.setUint16(at, keyEnd - keyStart, true);
+    view.setInt32(at + HASH_AT, hash, true);
     view.setUint32(at + KEYSPACE_AT, keyspace);
     copyRange(keyBuf, keyStart, keyEnd, this.buf, at + KEY_AT);
     this.#length = end;
     this.#order[this.count++] = at;
-    enter(this.#table, hash, at + 1);
     if (this.count - this.#sortedCount >= SORTED_TOGETHER) this.#sort();
     return at;
   }
@@ -173,16 +178,26 @@ export class KeyBlock {
     this.#view = new DataView(larger.buffer);
   }
 
-  #growLookups(): void {
+  #growOrder(): void {
     const order = new Int32Array(2 * this.count);
     order.set(this.#order);
     this.#order = order;
-    const old = this.#table;
-    this.#table = new Int32Array(4 * order.length);
-    for (let place = 0; place < old.length; place += 2) {
-      if (old[place + 1] !== 0) enter(this.#table, old[place] as number, old[place + 1] as number);
-    }
   }
+
+  #fillTable(): void {
+    if (this.#table.length < 4 * this.count) {
+      this.#table = new Int32Array(4 * this.#order.length);
+      this.#enteredLength = 0;
+    }
+    for (let at = this.#enteredLength; at < this.#length; at = padded(this.keyEnd(at))) {
+      enter(this.#table, this.#view.getInt32(at + HASH_AT, true), at + 1);
+    }
+    this.#enteredLength = this.#length;
+  }
+}
+
+function padded(offset: number): number {
+  return (offset + 3) & ~3;
 }
 
 function enter(table: Int32Array, hash: number, value: number): void {

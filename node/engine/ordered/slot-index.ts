@@ -22,6 +22,7 @@ const PIECE_FLUSHES = 2;
 export interface FrozenIndex {
   readonly index: SlotIndex;
   readonly blocks: readonly KeyBlock[];
+  readonly entryCount: number;
 }
 
 export interface SlotIndexDeps {
@@ -59,21 +60,28 @@ export class SlotIndex implements IndexState {
     return this.isMaintained && this.buildFrom === undefined;
   }
 
-  /** Takes in what a commit does to a record, before the cache does. */
-  noteChange(entry: OverlayEntry): void {
+  /**
+   * Takes in what a commit does to a record, before the cache does.
+   * @param isDirty whether the record was unflushed already. If not, no block has its key.
+   */
+  noteChange(entry: OverlayEntry, isDirty: boolean): void {
     // The internal database is never flushed or swapped, so it keeps the key space of its own number.
     if (!this.isMaintained || entry.keyspace === INTERNAL_DATABASE) return;
-    if (entry.state === OVERLAY_WRITTEN) {
-      const { type, endMs } = entry;
-      if (!entry.existed || type !== entry.oldType || endMs !== entry.oldEndMs) this.#set(entry, type, endMs);
-    } else if (entry.state === OVERLAY_DELETED && entry.existed) {
-      this.#set(entry, NO_TYPE, 0);
-    }
+    const isWritten = entry.state === OVERLAY_WRITTEN;
+    if (!isWritten && !(entry.state === OVERLAY_DELETED && entry.existed)) return;
+    const type = isWritten ? entry.type : NO_TYPE;
+    const endMs = isWritten ? entry.endMs : 0;
+    if (entry.existed && type === entry.oldType && endMs === entry.oldEndMs) return;
+    if (!isDirty || !this.#update(entry, type, endMs)) this.#add(entry, type, endMs);
   }
 
   freeze(): FrozenIndex {
     this.#frozenCount = this.blocks.length;
-    return { index: this, blocks: [...this.blocks] };
+    return {
+      index: this,
+      blocks: [...this.blocks],
+      entryCount: this.blocks.reduce((sum, { count }) => sum + count, 0),
+    };
   }
 
   /** What was frozen could not be written. */
@@ -98,15 +106,21 @@ export class SlotIndex implements IndexState {
     for (const piece of this.pieces) this.#deps.dropPiece(piece);
   }
 
-  #set(entry: OverlayEntry, type: number, endMs: number): void {
+  /** False if no block that may change has the key. */
+  #update(entry: OverlayEntry, type: number, endMs: number): boolean {
     const { blocks } = this;
     for (let i = blocks.length - 1; i >= this.#frozenCount; i--) {
       const block = blocks[i] as KeyBlock;
       const at = block.find(entry);
       if (at < 0) continue;
       block.set(at, type, endMs);
-      return;
+      return true;
     }
+    return false;
+  }
+
+  #add(entry: OverlayEntry, type: number, endMs: number): void {
+    const { blocks } = this;
     if (blocks.length === this.#frozenCount || (blocks[blocks.length - 1] as KeyBlock).isFull)
       blocks.push(new KeyBlock());
     const last = blocks[blocks.length - 1] as KeyBlock;

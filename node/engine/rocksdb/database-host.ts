@@ -5,6 +5,7 @@
  */
 
 import { present } from "../../base/assert.ts";
+import { SystemClock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { CheckStep } from "../disk-store.ts";
 import { bufferOf, type Chunks, freeChunks } from "../packed-batch.ts";
@@ -22,6 +23,7 @@ import {
 import { Compactor } from "./compactor.ts";
 import { forceClose } from "./forced-close.ts";
 import { RangeReader } from "./range-reader.ts";
+import { type PassedRange, SlowSeeks } from "./slow-seeks.ts";
 import { stage } from "./staging.ts";
 import { parseStatistics } from "./statistics-text.ts";
 import { chooseOpenFiles, type IndexNeed, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
@@ -49,6 +51,7 @@ interface Open {
   readonly database: NativeDatabase;
   readonly ranges: RangeReader;
   readonly compactor: Compactor;
+  readonly slowSeeks: SlowSeeks;
 }
 
 export class DatabaseHost {
@@ -150,17 +153,8 @@ export class DatabaseHost {
   }
 
   readRanges(reads: readonly SentRead[]): PackedSlices {
-    const { ranges } = this.#opened;
     const packer = new SlicePacker();
-    for (const read of reads) {
-      const range = { gte: Buffer.from(read.gte, "latin1"), lt: Buffer.from(read.lt, "latin1") };
-      const iterator = ranges.open(range, undefined, read.isReverse);
-      try {
-        packer.endSlice(ranges.visit(iterator, (key, value) => packer.add(key, value, read)));
-      } finally {
-        iterator.return();
-      }
-    }
+    this.#opened.slowSeeks.measure(reads, (read) => this.#readRange(read, packer));
     return packer.take();
   }
 
@@ -223,11 +217,34 @@ export class DatabaseHost {
     return present(this.#open, "an open database");
   }
 
+  #readRange(read: SentRead, packer: SlicePacker): PassedRange {
+    const { ranges } = this.#opened;
+    const whole = { gte: Buffer.from(read.gte, "latin1"), lt: Buffer.from(read.lt, "latin1") };
+    const iterator = ranges.open(whole, undefined, read.isReverse);
+    try {
+      const isEnd = ranges.visit(iterator, (key, value) => packer.add(key, value, read));
+      const { count, sizeBytes, lastKey } = packer.endSlice(isEnd);
+      return {
+        count,
+        sizeBytes,
+        range: () => (isEnd ? whole : { ...whole, [read.isReverse ? "gte" : "lt"]: lastKey() }),
+      };
+    } finally {
+      iterator.return();
+    }
+  }
+
   #openWith(location: string, tuning: RocksTuning, files: OpenFiles): void {
     const database = new (loadBinding().Database)();
     database.open(location, nativeOptions(tuning, files));
     const [ranges, compactor] = [new RangeReader(database), new Compactor(database)];
-    this.#open = { location, database, ranges, compactor };
+    const clock = new SystemClock();
+    const slowSeeks = new SlowSeeks({
+      monotonicMs: () => clock.monotonicMs(),
+      cpuMs: threadCpuMs,
+      compact: (range) => compactor.compact(range),
+    });
+    this.#open = { location, database, ranges, compactor, slowSeeks };
   }
 
   /** Reads the properties of every SST file, unless the files are so few that their indexes fit in any case. */
@@ -243,4 +260,9 @@ export class DatabaseHost {
   #fileBytes(): number {
     return readProperty(this.#opened.database, "live-sst-files-size") + this.blobBytes();
   }
+}
+
+function threadCpuMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
 }

@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
+import { OperatingError } from "../../../../node/base/errors.ts";
 import { indexStateKey, wholeIndexRange } from "../../../../node/engine/key-codec.ts";
 import { TURN } from "../../../../node/engine/ordered/index-builder.ts";
 import { deleteText, scanInOrder, writeText } from "../../../contract/transaction.contract.ts";
@@ -105,6 +106,37 @@ test("an index is not trusted after a program that does not know it has flushed 
   expect(next.space.hasKeyIndex).toBe(false);
   await settle(next);
   expect(await checkStoredIndex(next.store, SLOT)).toEqual({ phase: "none", entryCount: 0 });
+});
+
+test("a slot whose index state cannot be read opens, and builds its index again", async () => {
+  const first = await openWith(2);
+  first.engine.indexes.set(first.space, true);
+  await settle(first);
+  const next = await first.crash();
+  vi.spyOn(next.store, "getSync").mockImplementationOnce(() => {
+    throw new OperatingError("StoreUnreadable", "input/output error");
+  });
+  next.engine.indexes.set(next.space, true);
+  expect(next.space.hasKeyIndex).toBe(false);
+  await settle(next);
+  await settle(next);
+  expect(await checkStoredIndex(next.store, SLOT)).toEqual({ phase: "complete", entryCount: 2 });
+});
+
+test("a batch takes fewer slots if they have many index entries", async () => {
+  const countFlushes = async (isIndexed: boolean) => {
+    const harness = await EngineHarness.open();
+    for (let slot = 0; slot < 3; slot++) {
+      const space = harness.engine.openSlot({ ...SLOT, slot }, slot + 1);
+      harness.engine.indexes.set(space, isIndexed);
+      await harness.runOn(space, (tx) => {
+        for (let i = 0; i < 1100; i++) writeText(tx, `k${i}`, "v");
+      });
+    }
+    await harness.engine.flusher.flushAll();
+    return harness.engine.stats.flushes;
+  };
+  expect([await countFlushes(false), await countFlushes(true)]).toEqual([1, 2]);
 });
 
 test("a build waits while the disk is low, and a removal does not", async () => {
