@@ -481,6 +481,7 @@ export class Flusher {
     space.flushed = frozen.record;
     space.settleCount++;
     frozen.index?.index.settle();
+    space.isIndexInDoubt = false;
     if (frozen.droppedGenerations.length > 0) onDroppedMarked();
     if (frozen.droppedTrees.size > 0) space.mayHaveDroppedTrees = true;
     if (frozen.nextExpiryMs <= space.nextExpiryMs && !frozen.isAbandoned) {

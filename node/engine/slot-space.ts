@@ -131,6 +131,8 @@ export class SlotSpace {
   index: SlotIndex | undefined;
   /** Undefined until the slot is told what its table wants. */
   isIndexWanted: boolean | undefined;
+  /** A batch with index entries was refused since the last flush. They may appear when the database is opened again. */
+  isIndexInDoubt = false;
 
   constructor(identity: SlotIdentity, record: SlotRecord, isComplete: boolean) {
     this.table = identity.table;

@@ -47,11 +47,8 @@ export class IndexSwitch {
 
   /** The slot is what the database has of it: it was opened or reverted, or has taken a snapshot. */
   load(space: SlotSpace): void {
-    const state = this.#read(space);
-    const { index: before } = space;
-    // A batch that a full disk refused may bring entries when the database is opened again.
-    const isInDoubt = before?.generation === space.generation && before.mayBeStored && !before.isStored;
-    if (isInDoubt || state?.isMaintained === false) this.#change(space, REMOVING);
+    const state = this.#read(space) ?? (space.isIndexInDoubt ? REMOVING : undefined);
+    if (state?.isMaintained === false) this.#change(space, REMOVING);
     else this.#replace(space, state);
     if (space.index?.isMaintained) space.index.isStored = space.index.mayBeStored = true;
     this.#follow(space);

@@ -139,6 +139,69 @@ test("a batch takes fewer slots if they have many index entries", async () => {
   expect([await countFlushes(false), await countFlushes(true)]).toEqual([1, 2]);
 });
 
+test("a key that changes while its flush is being written is in the next flush", async () => {
+  const harness = await EngineHarness.open();
+  const { engine, store, space } = harness;
+  engine.indexes.set(space, true);
+  await harness.run((tx) => writeText(tx, "k", "v"));
+  store.faults.beforeWrite = () => harness.run((tx) => deleteText(tx, "k"));
+  await engine.flusher.flushAll();
+  expect(await harness.run((tx) => scanInOrder(tx))).toEqual([]);
+  await engine.flusher.flushAll();
+  expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "complete", entryCount: 0 });
+});
+
+test("an index that is switched off while its first flush is held back is removed after that", async () => {
+  let ceiling = 0;
+  const harness = await EngineHarness.open({ engine: { ageTicks: 0 }, deps: { ceilingOf: () => ceiling } });
+  const { engine, store, space, clock } = harness;
+  engine.indexes.set(space, true);
+  await harness.run((tx) => writeText(tx, "k", "v"));
+  engine.flusher.start();
+  clock.advance(250);
+  while (space.frozen === undefined) await nextTurn();
+  engine.indexes.set(space, false);
+  ceiling = Number.POSITIVE_INFINITY;
+  await settle(harness);
+  expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "none", entryCount: 0 });
+  await harness.close();
+});
+
+test("entries of a refused batch that reached the database after a revert are not trusted", async () => {
+  const harness = await EngineHarness.open();
+  const { engine, store, space } = harness;
+  engine.indexes.set(space, true);
+  await harness.run((tx) => writeText(tx, "gone", "v"));
+  store.faults.keepsRefused = true;
+  store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
+  await expect(engine.flusher.flushAll()).rejects.toMatchObject({ code: "StoreFull" });
+  store.faults.beforeWrite = async () => {};
+  for (let i = 0; i < 2; i++) await engine.revert(space);
+  engine.indexes.set(space, false);
+  await harness.run((tx) => writeText(tx, "gone", "v"));
+  await harness.run((tx) => [deleteText(tx, "gone"), writeText(tx, "kept", "v")]);
+  engine.indexes.set(space, true);
+  await settle(harness);
+  await settle(harness);
+  expect(await harness.run((tx) => scanInOrder(tx))).toEqual(["kept 1 0"]);
+});
+
+test("no flush comes between a build's read and its write", async () => {
+  const harness = await openWith(1);
+  const { engine, store, space } = harness;
+  engine.indexes.set(space, true);
+  let flushing: Promise<void> | undefined;
+  store.faults.delayRead = async () => {
+    await harness.run((tx) => deleteText(tx, "k0"));
+    flushing = engine.flusher.flushAll();
+    for (let turn = 0; turn < 10; turn++) await nextTurn();
+    store.faults.delayRead = async () => {};
+  };
+  await settle(harness);
+  await flushing;
+  expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "complete", entryCount: 0 });
+});
+
 test("a build waits while the disk is low, and a removal does not", async () => {
   let isLow = true;
   const harness = await openWith(2, { deps: { isDiskLow: () => isLow } });

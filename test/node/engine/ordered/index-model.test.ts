@@ -16,7 +16,10 @@ import { budget } from "../../../support/random-budget.ts";
 import { checkStoredIndex } from "../../../support/stored-index.ts";
 
 const OPTIONS = { engine: { cacheBytes: TINY_CACHE_BYTES } };
-const INDEX_EVENTS = ["on", "on", "off", "step", "step", "step", "startStep", "doubtStep", "finish"] as const;
+const INDEX_EVENTS = [
+  ...(["on", "on", "off", "step", "step", "startStep", "doubtStep", "finish"] as const),
+  ...(["deleteInFlush", "deleteInStep", "offInFlush"] as const),
+];
 type IndexEvent = (typeof INDEX_EVENTS)[number];
 
 /** A slow disk, which gives a range two entries at a time. */
@@ -50,6 +53,8 @@ class IndexScenario {
     if (each === "on" || each === "off") return engine.indexes.set(space, each === "on");
     await this.#step;
     if (each === "finish") return await this.#finish();
+    if (each === "deleteInFlush" || each === "offInFlush" || each === "deleteInStep")
+      return await this.#interrupt(each);
     if (space.index?.isStored === false && each === "step") await engine.flusher.flushAll();
     const { beforeWrite } = store.faults;
     if (each === "doubtStep") {
@@ -59,6 +64,27 @@ class IndexScenario {
     this.#step = this.#takeStep();
     if (each !== "startStep") await this.#step;
     Object.assign(store.faults, { beforeWrite, keepsRefused: false });
+  }
+
+  /** Changes the slot while a flush is being written, or between a build's read and its write. */
+  async #interrupt(each: "deleteInFlush" | "offInFlush" | "deleteInStep"): Promise<void> {
+    const { engine, store, space } = this.scenario.harness;
+    const isStep = each === "deleteInStep";
+    if (isStep) await engine.flusher.flushAll();
+    const hook = isStep ? "delayRead" : "beforeWrite";
+    const usual = store.faults[hook] ?? nextTurn;
+    let flushing: Promise<void> | undefined;
+    store.faults[hook] = async () => {
+      store.faults[hook] = usual;
+      if (each === "offInFlush") return engine.indexes.set(space, false);
+      const operations = [...this.scenario.model.records.keys()].map((key) => ({ kind: "delete", key }) as const);
+      await this.scenario.play({ kind: "run", operations, keeps: true });
+      if (isStep) flushing = engine.flusher.flushAll();
+      for (let turn = 0; turn < 10; turn++) await nextTurn();
+    };
+    await (isStep ? this.#takeStep() : engine.flusher.flushAll());
+    store.faults[hook] = usual;
+    await flushing;
   }
 
   /** A round ends after its first turn if that takes long. */
