@@ -90,6 +90,11 @@ const INDEXED_JOB = { entryCount: 2048, maxLoad: 0.6 };
 const PRESSURE = 0.5;
 const CEILING_PRESSURE = 0.75;
 /**
+ * The same for a slot with an ordered index whose dirty records are mostly new keys. Its flush takes twice as long, so it begins
+ * before writes are delayed. New keys gain nothing from waiting.
+ */
+const INDEXED_PRESSURE = PRESSURE / 2;
+/**
  * Flushing a record costs more CPU than a SET does. So a busy node lets slots wait longer, and more rewrites share a flush.
  * It stops waiting after a number of changes that a recovery replays in a few seconds.
  */
@@ -425,6 +430,8 @@ export class Flusher {
     if (space.dirtyBytes > this.#options.slotDirtyBytes) return true;
     if (this.#load() > PRESSURE) return true;
     if (space.holdUntilTick > dirty.tick) return false;
+    const isMostlyNew = space.index !== undefined && 2 * space.index.createdCount > (space.dirty?.count ?? 0);
+    if (isMostlyNew && this.#load() > INDEXED_PRESSURE) return true;
     const mayWait =
       dirty.sizeBytes > BUSY.fromDirtyBytes && dirty.changedBytes - space.queuedAtBytes < BUSY.maxChangedBytes;
     return dirty.tick - space.queuedSinceTick >= (mayWait ? BUSY.ageFactor : 1) * this.#options.ageTicks;

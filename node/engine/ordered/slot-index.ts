@@ -44,6 +44,8 @@ export class SlotIndex implements IndexState {
   /** Bytes that the removal has deleted. */
   removedBytes = 0;
   blocks: KeyBlock[] = [];
+  /** Keys that were created since the last freeze. */
+  createdCount = 0;
   /** Those that are kept or being read, the oldest first. */
   readonly pieces = new Set<IndexPiece>();
   readonly #deps: SlotIndexDeps;
@@ -72,11 +74,14 @@ export class SlotIndex implements IndexState {
     const type = isWritten ? entry.type : NO_TYPE;
     const endMs = isWritten ? entry.endMs : 0;
     if (entry.existed && type === entry.oldType && endMs === entry.oldEndMs) return;
-    if (!isDirty || !this.#update(entry, type, endMs)) this.#add(entry, type, endMs);
+    if (isDirty && this.#update(entry, type, endMs)) return;
+    this.#add(entry, type, endMs);
+    if (!entry.existed) this.createdCount++;
   }
 
   freeze(): FrozenIndex {
     this.#frozenCount = this.blocks.length;
+    this.createdCount = 0;
     return {
       index: this,
       blocks: [...this.blocks],

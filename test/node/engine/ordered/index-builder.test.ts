@@ -3,6 +3,7 @@ import { nextTurn } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { indexStateKey, wholeIndexRange } from "../../../../node/engine/key-codec.ts";
 import { TURN } from "../../../../node/engine/ordered/index-builder.ts";
+import type { SlotSpace } from "../../../../node/engine/slot-space.ts";
 import { deleteText, scanInOrder, writeText } from "../../../contract/transaction.contract.ts";
 import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/engine-harness.ts";
 import { checkStoredIndex } from "../../../support/stored-index.ts";
@@ -200,6 +201,19 @@ test("no flush comes between a build's read and its write", async () => {
   await settle(harness);
   await flushing;
   expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "complete", entryCount: 0 });
+});
+
+test("an indexed slot of new keys is flushed before writes are delayed", async () => {
+  const harness = await EngineHarness.open({ engine: { ageTicks: 1000, dirtyLimitBytes: 100_000 } });
+  const { engine, clock } = harness;
+  const [plain, indexed] = [0, 1].map((slot) => engine.openSlot({ ...SLOT, slot }, 1)) as [SlotSpace, SlotSpace];
+  engine.indexes.set(indexed, true);
+  for (const space of [plain, indexed]) await harness.runOn(space, (tx) => writeText(tx, "k", "v".repeat(15_000)));
+  engine.flusher.start();
+  clock.advance(250);
+  await engine.flusher.runAlone(async () => {});
+  expect([engine.durableIndex(plain), engine.durableIndex(indexed)]).toEqual([0, 1]);
+  await harness.close();
 });
 
 test("a build waits while the disk is low, and a removal does not", async () => {
