@@ -14,7 +14,7 @@ test(`ordered keys agree with a sorted map, from seed ${first} on`, { timeout: h
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
     expect.arrayContaining([
-      ...["failovers", "copies", "fault kill", "indexes switched on", "costs checked"],
+      ...["failovers", "moves", "copies", "fault kill", "indexes switched on", "builds interrupted", "costs checked"],
       ...["ordered cursors", "walks in order", "walks across faults", "requests in a MULTI", "requests in a script"],
       ...["KEYS", "SCANX", "PKSCANRANGE", "PKRSCANRANGE"].map((name) => `${name} with several keys`),
     ]),

@@ -6,7 +6,7 @@ import { ClientServer } from "../../../../node/clients/client-server.ts";
 import type { DataPlaneOptions } from "../../../../node/data-plane.ts";
 import { MemoryStore } from "../../../../node/engine/memory-store.ts";
 import type { TableReply } from "../../../../node/meta/manager-api.ts";
-import type { Consistency, SlotAssignment } from "../../../../node/meta/topology.ts";
+import type { Consistency, SlotAssignment, Topology } from "../../../../node/meta/topology.ts";
 import { tableSpec } from "../../../support/cluster-states.ts";
 import type { Commands, Testbed } from "../../../support/ordered-model/testbed.ts";
 import { Cluster, CONVERGE_MS, type Shape } from "../cluster.ts";
@@ -64,7 +64,7 @@ export class OrderedCluster extends Cluster implements Testbed {
     this.#watchStore(machine);
     process.afterEvent = () => {
       const topology = agent.current();
-      if (topology && topology.epoch > (this.newest?.epoch ?? 0)) this.invariants.newest = topology;
+      if (topology && topology.epoch > (this.newest?.epoch ?? 0)) this.#take(topology);
       for (const _ of copiedSlots.splice(0)) this.world.count("copies");
       if (violations.length > 0) this.world.fail(`replica: ${machine.host} ${violations[0]}`);
     };
@@ -156,6 +156,15 @@ export class OrderedCluster extends Cluster implements Testbed {
     const hasAll = slot.replicas.every(({ node }) => replicaOn(this.machineOf(node))?.last.index === leader.last.index);
     const isWhole = slot.replicas.length === this.shape.replicas && inSync?.length === slot.replicas.length - 1;
     return isWhole && hasAll ? undefined : `slot ${index} is not in sync`;
+  }
+
+  #take(topology: Topology): void {
+    const before = this.slots;
+    this.invariants.newest = topology;
+    for (const [index, { move }] of before.entries()) {
+      if (move?.from !== undefined && !this.slots[index]?.replicas.some(({ id }) => id === move.from))
+        this.world.count("moves");
+    }
   }
 
   #connect(): Record<"own" | "aside", Connection> {

@@ -1,25 +1,19 @@
 /** The story of ordered keys: a table of any kind, and a client that compares it with a model before, during and after faults. */
 
+import { TURN } from "../../../../node/engine/ordered/index-builder.ts";
 import { chooseSplitKeys, type Pattern } from "../../../support/ordered-model/keys.ts";
 import { ModelClient, type Wrapping } from "../../../support/ordered-model/model-client.ts";
 import { listKeys, readPage, Walk } from "../../../support/ordered-model/reads.ts";
 import type { Step } from "../../../support/ordered-model/step.ts";
 import { setKeys } from "../../../support/ordered-model/writes.ts";
 import { FAULTS } from "../faults.ts";
-import type { Machine } from "../machine.ts";
 import type { SimulatedWorld } from "../world.ts";
 import { OrderedCluster, type OrderedShape } from "./cluster.ts";
-
-type FaultName = keyof typeof FAULTS;
+import { Disturbances, LONG_MS, pickLeader } from "./disturbances.ts";
 
 const EPISODES = 5;
 const CALM_REQUESTS = 30;
 const FAULTY_REQUESTS = 40;
-/** Long enough for a failover. */
-const LONG_MS = 4000;
-/** One of these at a time loses no acknowledged write, even in an asynchronous table. */
-const GENTLE_FAULTS: readonly FaultName[] = ["kill", "kill", "stop", "failOver", "handOver", "drain", "resetLinks"];
-const HARSH_FAULTS: readonly FaultName[] = ["powerCut", "isolate"];
 /** A node keeps what a scan has read for a few seconds. */
 const KEPT_READS_MS = 3500;
 const BALLAST = "ballast";
@@ -29,13 +23,13 @@ const BALLAST_KEYS = 600;
 function chooseShape(world: SimulatedWorld, seed: number): OrderedShape {
   const splitKeys = seed & 1 ? chooseSplitKeys(world) : undefined;
   const isConsistent = (seed & 4) > 0;
-  const replicas = isConsistent ? 3 : world.pick([1, 2, 2, 2]);
+  const replicas = isConsistent ? 3 : world.pick(seed & 8 ? [1, 2] : [2]);
   return {
     ...{ nodes: replicas + 1, replicas, minInSyncReplicas: 0, fsync: "always", splitKeys },
     slots: splitKeys ? splitKeys.length + 1 : world.pick([1, 2, 4, 8]),
     leaders: seed & 2 ? "Together" : "Spread",
     consistency: isConsistent ? "Consistent" : "Asynchronous",
-    beginsOrdered: splitKeys !== undefined || world.random.nextBelow(2) === 0,
+    beginsOrdered: splitKeys !== undefined || (seed & 8) === 0,
     cacheBytes: world.pick([32, 128, 4096]) * 1024,
     hasActiveExpiry: world.random.nextBelow(3) > 0,
   };
@@ -43,23 +37,28 @@ function chooseShape(world: SimulatedWorld, seed: number): OrderedShape {
 
 export function setOrderedStage(world: SimulatedWorld, seed: number) {
   const cluster = new OrderedCluster(world, chooseShape(world, seed));
-  return { cluster, name: "ordered", play: () => play(cluster) };
+  return { cluster, name: "ordered", play: () => play(cluster, seed) };
 }
 
-async function play(cluster: OrderedCluster): Promise<void> {
+async function play(cluster: OrderedCluster, seed: number): Promise<void> {
   const { world } = cluster;
   const client = new ModelClient(cluster);
   await client.settle();
-  // A few runs have more keys than one step of a build or of a scan takes.
-  if (world.random.nextBelow(8) === 0) await fill(client, client.scope().pickPrefix(), 5000);
+  // A build then takes many steps, even with few keys.
+  TURN.entryCount = 8;
   for (let episode = 0; episode < EPISODES; episode++) {
     for (let count = 0; count < CALM_REQUESTS; count++) await client.act();
-    const durationMs = disturb(cluster, client);
+    const durationMs =
+      episode === 0 ? await disturbFirst(cluster, client, seed) : new Disturbances(cluster, client).any();
     for (let count = 0; count < FAULTY_REQUESTS; count++) {
       await client.act();
       if (world.random.nextBelow(8) === 0) await world.pass(world.random.nextBelow(durationMs / 2));
     }
     await client.settle();
+    // A few runs have more keys than one step of a scan takes.
+    if (episode > 0 || world.random.nextBelow(8) > 0) continue;
+    TURN.entryCount = 256;
+    await fill(client, client.scope().pickPrefix(), 5000);
   }
   await client.checkAll();
   await checkCost(cluster, client);
@@ -73,40 +72,17 @@ async function play(cluster: OrderedCluster): Promise<void> {
   await cluster.finish();
 }
 
-function pickLeader(cluster: OrderedCluster): Machine {
-  return cluster.leaderOf(cluster.world.pick(cluster.slots)) ?? cluster.world.pick(cluster.machines);
-}
-
-/** Arranges faults that come while the client goes on, and gives their duration. */
-function disturb(cluster: OrderedCluster, client: ModelClient): number {
-  const { world, shape } = cluster;
-  const inflict = (name: FaultName, machine: Machine, when: { afterMs: number; durationMs: number }) => {
-    client.expectFaults();
-    cluster.faultsEndMs = Math.max(cluster.faultsEndMs, world.nowMs + when.afterMs + when.durationMs + 100);
-    world.clock.after(when.afterMs, () => {
-      world.note(`FAULT ${name} ${machine.host} for ${when.durationMs} ms`);
-      world.count(`fault ${name}`);
-      void FAULTS[name](cluster, machine, when.durationMs);
+/** The first disturbance follows from the seed, so that any sixteen seeds have a failover, a move and an interrupted build. */
+async function disturbFirst(cluster: OrderedCluster, client: ModelClient, seed: number): Promise<number> {
+  const disturbances = new Disturbances(cluster, client);
+  await fill(client, "user:", 250);
+  if (cluster.isOrdered)
+    return disturbances.fault(seed & 8 ? "drain" : "kill", pickLeader(cluster), {
+      durationMs: LONG_MS,
+      dropsLogs: true,
     });
-  };
-  const afterMs = 60 * world.random.nextFloat();
-  const machine = world.pick([pickLeader(cluster), pickLeader(cluster), world.pick(cluster.machines)]);
-  if (shape.splitKeys === undefined && world.random.nextBelow(cluster.isOrdered ? 4 : 2) === 0) {
-    client.expectFaults({ changesSpec: true });
-    cluster.faultsEndMs = world.nowMs + 400;
-    cluster.switchIndex();
-    // The build or the removal is under way when it is reversed, or meets a kill or a move.
-    const next = world.pick(["nothing", "switch", "kill", "kill", "drain"] as const);
-    if (next === "switch") world.clock.after(world.pick([10, 300]) + afterMs, () => cluster.switchIndex());
-    else if (next !== "nothing") inflict(next, machine, { afterMs: world.pick([1, 10]) * afterMs, durationMs: 500 });
-    return 1000;
-  }
-  const name = world.pick([...GENTLE_FAULTS, ...(shape.consistency === "Consistent" ? HARSH_FAULTS : [])]);
-  const durationMs = name === "drain" ? LONG_MS : world.pick([20, 500, LONG_MS]);
-  inflict(name, machine, { afterMs, durationMs });
-  // A replica that returns or is new then needs a snapshot.
-  for (const other of world.random.nextBelow(2) ? cluster.machines : [])
-    inflict("dropLog", other, { afterMs: name === "drain" ? 0 : 0.8 * durationMs, durationMs: 0 });
+  const durationMs = disturbances.switchIndex(cluster.machines, "kill");
+  await cluster.world.pass(durationMs, () => cluster.machines.some(({ node }) => node === undefined));
   return durationMs;
 }
 
