@@ -254,4 +254,4 @@ export class AnsweredPeer {
   }
 }
 
-const AT_ONCE = { takesTurns: false, isThrottled: false, wasDelayed: false };
+const AT_ONCE = { takesTurns: false };

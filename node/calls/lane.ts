@@ -15,6 +15,7 @@ import type { ReplyWriter } from "../resp/reply.ts";
 import type { CallOrigin } from "./call-origin.ts";
 import { claimOf, NO_CLAIM } from "./claims.ts";
 import type { RouteTable } from "./core/route.ts";
+import { WriteThrottle } from "./core/write-throttle.ts";
 import type { Pace } from "./local-slots.ts";
 import { type CallLane, type CallState, type CallWorld, OpenCall } from "./open-call.ts";
 import { READ_AHEAD_KEYS } from "./read-ahead.ts";
@@ -52,9 +53,8 @@ export class Lane implements CallLane, Pace {
   readonly window = new SendWindow();
   readonly mayForward: boolean;
   readonly takesTurns: boolean;
-  readonly isThrottled: boolean;
+  readonly throttle: WriteThrottle | undefined;
   caller = PATIENT_CALLER;
-  wasDelayed = false;
   origin: CallOrigin | undefined;
   /** Of the last call that was executed within `call`. A peer's lane keeps none. */
   claim = NO_CLAIM;
@@ -95,7 +95,7 @@ export class Lane implements CallLane, Pace {
     this.#kind = kind;
     this.mayForward = kind === "client" || kind === "part";
     this.takesTurns = kind !== "part";
-    this.isThrottled = kind === "client" || kind === "peer";
+    this.throttle = kind === "client" || kind === "peer" ? new WriteThrottle() : undefined;
   }
 
   get isIdle(): boolean {

@@ -15,6 +15,7 @@ import type { KeyLock } from "../shard/key-locks.ts";
 import type { Backlog } from "./backlog.ts";
 import type { BlockedCalls } from "./blocked.ts";
 import type { CallOrigin } from "./call-origin.ts";
+import type { WriteThrottle } from "./core/write-throttle.ts";
 import type { HeldReplies } from "./held-replies.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import { execAbortText, failureText } from "./refusals.ts";
@@ -55,10 +56,8 @@ export type Attempt =
 export interface Pace {
   /** False for the parts of a call, which has waited for its turn as a whole. */
   readonly takesTurns: boolean;
-  /** Whether its writes are put off while the database is behind. */
-  readonly isThrottled: boolean;
-  /** Its next write has been put off already. */
-  wasDelayed: boolean;
+  /** Absent where its writes are not delayed while the database is behind. */
+  readonly throttle?: WriteThrottle | undefined;
   readonly origin?: CallOrigin | undefined;
   /** The hard output limit of its client: a reply stops growing there. */
   readonly outputLimitBytes?: number;
@@ -102,9 +101,10 @@ export class LocalSlots {
     if (call.isWrite && deps.executors.changes.locks.isAny && this.findLock(call)) return "locked";
     if (needsFollowers(call) && !deps.held.admits(call)) return "fewFollowers";
     if (pace.takesTurns && deps.turn.isFull) return "turnFull";
-    if (call.isWrite && pace.isThrottled && !pace.wasDelayed && deps.writeDelayMs() > 0) return "delayed";
-    if (call.table.limits !== undefined && pace.isThrottled && waitsForRoom(call, call.table.limits))
-      return "overQuota";
+    const { throttle } = pace;
+    const delayMs = call.isWrite && throttle ? deps.writeDelayMs() : 0;
+    if (delayMs > 0 && throttle?.holds(delayMs, deps.turn.number, call.weightBytes <= LIGHT_BYTES)) return "delayed";
+    if (call.table.limits !== undefined && throttle && waitsForRoom(call, call.table.limits)) return "overQuota";
     const isLight = call.kind === "command" && call.command.isQuick && call.weightBytes <= LIGHT_BYTES;
     const outerLimitBytes = this.outputLimitBytes;
     this.origin = pace.origin;
@@ -115,7 +115,7 @@ export class LocalSlots {
     this.origin = undefined;
     this.outputLimitBytes = outerLimitBytes;
     reply.outputLimitBytes = Number.POSITIVE_INFINITY;
-    if (pace.wasDelayed && attempt !== "backlog" && attempt !== "miss") pace.wasDelayed = false;
+    if (attempt !== "backlog" && attempt !== "miss") throttle?.noteRun(deps.turn.number);
     return attempt;
   }
 

@@ -323,8 +323,7 @@ export class OpenCall implements AskedCall {
     else if (attempt === "overflow") this.fail(OUTPUT_LIMIT_TEXT);
     else if (attempt === "turnFull") world.turn.join({ onTurnEnd: lane.suspend() });
     else if (attempt === "delayed") {
-      lane.wasDelayed = true;
-      world.clock.after(world.writeDelayMs(), lane.suspend());
+      world.clock.after(lane.throttle?.beginDelay(world.writeDelayMs()) ?? 0, lane.suspend());
     } else if (attempt !== "done" && "need" in attempt) {
       this.#become("working");
       this.recall = world.scripting.attend(this.call, this, attempt.need);

@@ -43,6 +43,8 @@ export class Turn {
   /** The replies of the turn, of all participants one behind the other. */
   reply = new ReplyWriter();
   claims = new TurnClaims();
+  /** Counts the turns that have ended. */
+  number = 0;
   #spare = new ReplyWriter();
   #spareClaims = new TurnClaims();
   readonly #gate: TurnGate | undefined;
@@ -163,6 +165,7 @@ export class Turn {
 
   readonly #end = (): void => {
     this.#isScheduled = false;
+    this.number++;
     const { reply, claims } = this;
     const participants = this.#participants;
     const gate = this.#gate;

@@ -28,7 +28,7 @@ import { SlicedCall } from "./sliced-call.ts";
 import type { Hold, TableHolds } from "./table-holds.ts";
 
 /** The call has waited for its turn already. */
-const AT_ONCE: Pace = { takesTurns: false, isThrottled: false, wasDelayed: false };
+const AT_ONCE: Pace = { takesTurns: false };
 
 /** One long command can outlast the node's lease. A finished run waits so long for its renewal, rather than begin again. */
 const LEASE_WAIT_MS = 5_000;

@@ -1,0 +1,44 @@
+/**
+ * Delays one lane's writes while the database is behind. Pure.
+ * A delay for each command would break a pipeline into single commands, each with a turn and a reply of its own. So small writes
+ * that directly follow a delayed one pass with it, and the next delay is longer by as much.
+ *
+ * Invariant: the longer the delay, the fewer writes share one. Near the dirty limit each write has its own.
+ */
+
+/** The most writes that share a delay, and the longest delay that they may add up to. */
+const SHARED = { count: 32, delayMs: 16 };
+
+export class WriteThrottle {
+  /** Whether the lane's next write has had its delay. */
+  #wasDelayed = false;
+  /** The turn after that of the last delayed write. A stalled connection goes on in it. */
+  #lastTurn = -1;
+  /** The writes that have shared the last delay. */
+  #sharedCount = 1;
+
+  /** Whether a write must be delayed now. @param delayMs for one write, above 0. */
+  holds(delayMs: number, turnNumber: number, isSmall: boolean): boolean {
+    if (this.#wasDelayed) return false;
+    const count = this.#sharedCount + 1;
+    if (!isSmall || turnNumber > this.#lastTurn || count > SHARED.count || count * delayMs > SHARED.delayMs)
+      return true;
+    this.#sharedCount = count;
+    return false;
+  }
+
+  /** Returns how long the held write waits, in ms. */
+  beginDelay(delayMs: number): number {
+    const owedMs = Math.min(SHARED.delayMs, this.#sharedCount * delayMs);
+    this.#wasDelayed = true;
+    this.#sharedCount = 1;
+    return Math.max(delayMs, owedMs);
+  }
+
+  /** A call of the lane has run. */
+  noteRun(turnNumber: number): void {
+    if (!this.#wasDelayed) return;
+    this.#wasDelayed = false;
+    this.#lastTurn = turnNumber + 1;
+  }
+}

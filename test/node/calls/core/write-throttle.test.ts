@@ -1,0 +1,43 @@
+import { expect, test, vi } from "vitest";
+import { WriteThrottle } from "../../../../node/calls/core/write-throttle.ts";
+import { command, Harness } from "../../../support/server-harness.ts";
+
+/** The delays that a lane's writes get. After a delay the lane goes on `turnsApart` turns later. */
+function delaysOf(count: number, delayMs: number, { isSmall = true, turnsApart = 1 } = {}): number[] {
+  const throttle = new WriteThrottle();
+  const delays: number[] = [];
+  for (let turn = 0, i = 0; i < count; i++) {
+    const isHeld = throttle.holds(delayMs, turn, isSmall);
+    if (isHeld) {
+      delays.push(throttle.beginDelay(delayMs));
+      turn += 5;
+      expect(throttle.holds(delayMs, turn, isSmall)).toBe(false);
+    }
+    throttle.noteRun(turn);
+    if (isHeld) turn += turnsApart;
+  }
+  return delays;
+}
+
+test("writes of a pipeline share delays, and wait as long in all", () => {
+  expect(delaysOf(17, 2)).toEqual([2, 16, 16]);
+  expect(delaysOf(65, 0.25)).toEqual([0.25, 8, 8]);
+});
+
+test("each write has its own delay if it is large, comes later, or the delay is long", () => {
+  expect(delaysOf(3, 2, { isSmall: false })).toEqual([2, 2, 2]);
+  expect(delaysOf(3, 2, { turnsApart: 2 })).toEqual([2, 2, 2]);
+  expect(delaysOf(3, 50)).toEqual([50, 50, 50]);
+});
+
+test("a client's pipeline is not delayed command by command", async ({ onTestFinished }) => {
+  const harness = await new Harness({ writeDelayMs: () => 0.125 }).start();
+  onTestFinished(() => harness.stop());
+  const beginDelay = vi.spyOn(WriteThrottle.prototype, "beginDelay");
+  onTestFinished(() => beginDelay.mockRestore());
+  const client = await harness.raw();
+  client.send(command("SET", "a", 1).repeat(16));
+  await client.expect("+OK\r\n".repeat(16));
+  // A slow machine may end the connection's share of a turn within the pipeline.
+  expect(beginDelay.mock.calls.length).toBeOneOf([1, 2, 3, 4, 5, 6, 7, 8]);
+});
