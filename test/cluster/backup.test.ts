@@ -3,13 +3,15 @@
  * namespace, and a restore into another one. The tests continue each other. `make kube-backup` runs them.
  */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { parse } from "yaml";
 import type { ClientPod } from "../kube/client-pod.ts";
 import { hasCluster } from "../kube/cluster-needs.ts";
 import type { Audit, TransferReport } from "../kube/pod-transfers.ts";
 import { type OwnStage, Stage } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
 import { TestAuthority } from "../support/certificates.ts";
+import { KubectlPlugin } from "../support/kubectl-plugin.ts";
 import { hasS3Server, type S3Server, startS3Server } from "../support/s3-server.ts";
 
 const PASSWORD = "of the bank";
@@ -151,6 +153,29 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())("a b
     expect(await auditOf("staging")).toEqual(await auditOf("ledger"));
   });
 
+  test("gets ordered keys, and is restored into the ranges that kubectl pika proposes", async () => {
+    const plugin = new KubectlPlugin(stage.kubeconfig);
+    onTestFinished(() => plugin.close());
+    const pika = async (line: string) => {
+      const result = await plugin.run(["-n", rescue.name, ...line.split(" ")], "");
+      expect(result, result.stderr).toMatchObject({ code: 0 });
+      return result.stdout;
+    };
+    await rescue.kubectl(["patch", "pikatable/ledger", "--type=merge", "-p", '{"spec":{"orderedKeys":true}}']);
+    await rescue.kubectl(["wait", "pikatable/ledger", "--for=condition=OrderedKeysReady", "--timeout=200s"]);
+    const receipts = "receipts:0\nreceipts:1\nreceipts:2\nreceipts:3\n";
+    expect(await pika("cli ledger -- keys receipts:*")).toBe(receipts);
+
+    const { spec } = parse(await pika("ranges ledger --count 3 --by keys -o yaml"));
+    await pika("backup create before-ranges --wait");
+    await rescue.apply(table("ranged", { ...spec, restore: { table: "ledger", backup: "before-ranges" } }));
+    await rescue.ready("main", ["ranged"]);
+    await rescue.kubectl(["wait", "pikatable/ranged", "--for=condition=OrderedKeysReady", "--timeout=200s"]);
+    expect(await auditOf("ranged")).toEqual(await auditOf("ledger"));
+    expect(await pika("cli ranged -- keys receipts:*")).toBe(receipts);
+    expect(await pika("ranges ranged")).toContain("table ranged: 3 ranges");
+  });
+
   test("keeps its data when all of etcd is lost and rebuilt from the nodes", async () => {
     const before = await auditOf("ledger");
     const { clusterID } = await rescue.status("main");
@@ -162,10 +187,10 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())("a b
     await rescue.until("main", { type: "MetadataRebuildAllowed", status: "True" });
     await rescue.kubectl(["delete", "pvc", "-l", "app.kubernetes.io/component=etcd", "--wait=false"]);
     await rescue.kubectl(["delete", "pod", "-l", "app.kubernetes.io/component in (etcd, manager)"]);
-    await rescue.ready("main", ["ledger", "clone", "staging"]);
+    await rescue.ready("main", ["ledger", "clone", "staging", "ranged"]);
     await rescue.kubectl(["annotate", "pikacluster/main", "pika.io/rebuild-metadata-"]);
     await rescue.until("main", { type: "BackupHealthy", status: "True" });
-    expect(await auditOf("ledger")).toEqual(before);
+    for (const name of ["ledger", "ranged"]) expect(await auditOf(name)).toEqual(before);
     await rescue.apply(table("again", { slots: 1, restore: { table: "ledger", backup: "held" } }));
     await rescue.ready("main", ["again"]);
     const restored = await rescue.kubectl(["get", "pikatable/again", "-o", "jsonpath={.status.restore.time}"]);
