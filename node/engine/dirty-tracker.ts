@@ -180,7 +180,6 @@ export class DirtyTracker {
     }
     this.endFrozen(space, frozen);
     frozen.index?.index.thaw();
-    if (frozen.index?.index.mayBeStored) space.isIndexInDoubt = true;
     if (!frozen.isAbandoned) {
       space.droppedTrees = [...frozen.droppedTrees, ...space.droppedTrees];
       frozen.staleExpiryKeys.addAll(space.staleExpiryKeys);

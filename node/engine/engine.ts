@@ -1,6 +1,6 @@
 /**
  * The node's data: one database, one cache in front of it, the slots' states, and what runs behind them (flusher,
- * collectors, expirer, index builder). Those who execute log entries use it like this:
+ * collectors, expirer, index builder and merger). Those who execute log entries use it like this:
  *
  *   const space = engine.openSlot({ table, slot, hashKey }, replica)
  *   const tx = engine.begin(space, nowMs, seed)
@@ -35,6 +35,7 @@ import {
 } from "./key-codec.ts";
 import { KeyspaceCollector } from "./keyspace-collector.ts";
 import { IndexBuilder } from "./ordered/index-builder.ts";
+import { IndexMerger, type IndexWorkDeps } from "./ordered/index-merger.ts";
 import { IndexSwitch } from "./ordered/index-switch.ts";
 import { OverlayTransaction } from "./overlay-transaction.ts";
 import { dropPagesAhead } from "./pages-ahead.ts";
@@ -104,6 +105,7 @@ export class Engine {
   readonly sampler: RecordSampler;
   readonly indexes: IndexSwitch;
   readonly indexBuilder: IndexBuilder;
+  readonly indexMerger: IndexMerger;
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #cache: RecordCache;
@@ -156,6 +158,7 @@ export class Engine {
       ceilingOf: deps.ceilingOf ?? (() => Number.POSITIVE_INFINITY),
       hasRoom: deps.hasRoom ?? (() => true),
       onDroppedMarked: () => this.garbage.noteMarked(),
+      onIndexRefused: (space) => this.indexes.distrust(space),
       onUnwritable: deps.onUnwritable ?? deps.fatal,
       fatal: deps.fatal,
     });
@@ -175,18 +178,19 @@ export class Engine {
     this.keyspaces = new KeyspaceCollector({ ...background, begin, isBehind: () => this.flusher.writeDelayMs() > 0 });
     this.expirer = new Expirer({ ...background, begin });
     this.indexes = new IndexSwitch({ store, dirty, pieces: reads.pieces });
-    this.indexBuilder = this.#createIndexBuilder(background, deps);
+    const indexWork = this.#indexWorkDeps(background, deps);
+    this.indexBuilder = new IndexBuilder({ ...indexWork, pieces: reads.pieces });
+    this.indexMerger = new IndexMerger(indexWork);
   }
 
-  #createIndexBuilder(background: BackgroundDeps, { isDiskLow }: EngineDeps): IndexBuilder {
-    return new IndexBuilder({
+  #indexWorkDeps(background: BackgroundDeps, { isDiskLow }: EngineDeps): IndexWorkDeps {
+    return {
       ...background,
       indexes: this.indexes,
-      pieces: this.#reads.pieces,
       runAlone: (work) => this.flusher.runAlone(work),
       write: (batch) => this.flusher.write(batch, { sync: true }),
       isDiskLow: isDiskLow ?? (() => false),
-    });
+    };
   }
 
   /** Opens the database and reads what slots it has. */
@@ -214,6 +218,7 @@ export class Engine {
     this.keyspaces.start();
     this.expirer.start();
     this.indexBuilder.start();
+    this.indexMerger.start();
   }
 
   /** Flushes all that can be flushed and closes the database. Idempotent. */
@@ -229,7 +234,7 @@ export class Engine {
 
   /** Ends the background work without a flush, as a crash would, but for the database, which stays open. */
   async abandon(): Promise<void> {
-    const parts = [this.indexBuilder, this.expirer, this.keyspaces, this.garbage, this.flusher];
+    const parts = [this.indexBuilder, this.indexMerger, this.expirer, this.keyspaces, this.garbage, this.flusher];
     await Promise.all(parts.map((part) => part.stop()));
   }
 

@@ -11,7 +11,7 @@ import { PAGE_KEY_BYTES } from "./cache-entry.ts";
 import { KeyPack, SORTED_TOGETHER } from "./dirty-list.ts";
 import { encodeEntry } from "./entry-encoder.ts";
 import { countersKey, droppedGenerationKey, droppedTreeKey, incomingGenerationKey, slotKey } from "./key-codec.ts";
-import { encodeIndexChanges, putIndexState } from "./ordered/index-flush.ts";
+import { putIndexState, writeRun } from "./ordered/index-flush.ts";
 import { Pace } from "./pace.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { encodeSlotRecord } from "./slot-record.ts";
@@ -88,7 +88,7 @@ async function encodeEntries({ frozen }: FlushPart, batch: StoreBatch, deps: Flu
     if (ref !== 0) encodeEntry(slab, ref, deps.cache.isOfTrees(ref, frozen.droppedTrees) ? dropped : target);
     if (pace.isDue(step)) await pace.nextTurn();
   }
-  if (frozen.index !== undefined && !frozen.isAbandoned) await encodeIndexChanges(frozen.index, batch, pace);
+  if (frozen.index !== undefined && !frozen.isAbandoned) frozen.index.runs = await writeRun(frozen.index, batch, pace);
   return erasedBytes;
 }
 

@@ -73,6 +73,8 @@ export interface FlusherDeps {
   readonly hasRoom: () => boolean;
   /** The database has marks of dropped generations that the collector may not have seen. */
   readonly onDroppedMarked: () => void;
+  /** A batch with the slot's ordered index was refused, and may be in the database nevertheless. */
+  readonly onIndexRefused: (space: SlotSpace) => void;
   /** The database is damaged and takes no writes any more. What is dirty stays in the cache, and in the log. */
   readonly onUnwritable: (error: unknown) => void;
   /** The database failed: ends the node. */
@@ -81,19 +83,9 @@ export interface FlusherDeps {
 
 /** Several slots share a batch up to a 32nd of the dirty limit, within these bounds: a node with many busy slots has few syncs. */
 const JOB_BYTES = { least: 1024 * 1024, most: 4 * 1024 * 1024 };
-/**
- * An ordered index doubles the operations of a batch, and RocksDB's cost for each grows with their number. So a job takes no
- * further slot after this many index entries, which saves a quarter of its CPU. A node that falls behind saves syncs instead.
- */
-const INDEXED_JOB = { entryCount: 2048, maxLoad: 0.6 };
 /** Share of the dirty limit above which ages and ceilings no longer hold a flush back. */
 const PRESSURE = 0.5;
 const CEILING_PRESSURE = 0.75;
-/**
- * The same for a slot with an ordered index whose dirty records are mostly new keys. Its flush takes twice as long, so it begins
- * before writes are delayed. New keys gain nothing from waiting.
- */
-const INDEXED_PRESSURE = PRESSURE / 2;
 /**
  * Flushing a record costs more CPU than a SET does. So a busy node lets slots wait longer, and more rewrites share a flush.
  * It stops waiting after a number of changes that a recovery replays in a few seconds.
@@ -321,7 +313,7 @@ export class Flusher {
             continue;
           }
           job.push({ space, frozen });
-          bytes += this.#weigh(frozen);
+          bytes += frozen.list.sizeBytes;
         }
         dirty.queue = dirty.queue.filter(({ isQueued }) => isQueued);
         await this.#flushJob(job);
@@ -331,12 +323,6 @@ export class Flusher {
       if (this.#isFailed) throw new OperatingError("StoreFailed", "the cached changes could not be written");
     }
     return uncommitted;
-  }
-
-  /** How much of a job the set fills, in bytes. */
-  #weigh({ list, index }: FrozenSet): number {
-    if (index === undefined || this.#load() > INDEXED_JOB.maxLoad) return list.sizeBytes;
-    return Math.max(list.sizeBytes, (this.#jobBytes * index.entryCount) / INDEXED_JOB.entryCount);
   }
 
   #isCommitted(space: SlotSpace, frozen: FrozenSet): boolean {
@@ -403,7 +389,7 @@ export class Flusher {
     const offer = (space: SlotSpace, frozen: FrozenSet) => {
       if (bytes < this.#jobBytes && this.#mayWrite(space, frozen)) {
         job.push({ space, frozen });
-        bytes += this.#weigh(frozen);
+        bytes += frozen.list.sizeBytes;
       } else {
         stillHeld.push(space);
       }
@@ -430,8 +416,6 @@ export class Flusher {
     if (space.dirtyBytes > this.#options.slotDirtyBytes) return true;
     if (this.#load() > PRESSURE) return true;
     if (space.holdUntilTick > dirty.tick) return false;
-    const isMostlyNew = space.index !== undefined && 2 * space.index.createdCount > (space.dirty?.count ?? 0);
-    if (isMostlyNew && this.#load() > INDEXED_PRESSURE) return true;
     const mayWait =
       dirty.sizeBytes > BUSY.fromDirtyBytes && dirty.changedBytes - space.queuedAtBytes < BUSY.maxChangedBytes;
     return dirty.tick - space.queuedSinceTick >= (mayWait ? BUSY.ageFactor : 1) * this.#options.ageTicks;
@@ -487,7 +471,7 @@ export class Flusher {
     const { cache, clock, onDroppedMarked } = this.#deps;
     space.flushed = frozen.record;
     space.settleCount++;
-    frozen.index?.index.settle();
+    frozen.index?.index.settle(frozen.index.runs);
     space.isIndexInDoubt = false;
     if (frozen.droppedGenerations.length > 0) onDroppedMarked();
     if (frozen.droppedTrees.size > 0) space.mayHaveDroppedTrees = true;
@@ -509,6 +493,7 @@ export class Flusher {
       for (const { space, frozen } of parts) {
         const { index } = frozen.record.applied;
         this.#doubtful.set(space, Math.max(index, this.#doubtful.get(space) ?? 0));
+        if (frozen.index?.index.mayBeStored) this.#deps.onIndexRefused(space);
       }
     } else if (isStoreDamage(error)) {
       this.#isFailed = true;

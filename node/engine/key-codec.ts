@@ -22,7 +22,7 @@ const KIND_EXPIRY = 0x03;
 export const KIND_DROPPED_TREE = 0x04;
 /** A record of another key space than 0. */
 const KIND_KEYSPACE_RECORD = 0x05;
-const KIND_INDEX_ENTRY = 0x06;
+const KIND_INDEX_BLOCK = 0x06;
 const KIND_INDEX_STATE = 0x07;
 
 /** The kind byte within generation 0. */
@@ -36,14 +36,17 @@ const PREFIX_BYTES = 9;
 export const KEYSPACES = 2 ** 32;
 /** Where the user key starts in the key of an expiry entry. */
 export const EXPIRY_KEY_OFFSET = PREFIX_BYTES + 12;
-/** Where the user key starts in the key of an entry of the ordered index. */
-export const INDEX_KEY_OFFSET = PREFIX_BYTES + 4;
+/** Where the user key starts in an index key, which is a key space and a user key. */
+export const INDEX_KEY_OFFSET = 4;
+/** Where the index key starts in the key of a block of the ordered index. */
+export const BLOCK_KEY_OFFSET = PREFIX_BYTES + 8;
 const TREE_BYTES = 6;
 const TWO_32 = 0x1_0000_0000;
 const MAX_TREE_ID = 2 ** 48 - 1;
 
 /** Longest user key in bytes; the router refuses longer ones before they come here. */
 export const MAX_USER_KEY_BYTES = 65_535;
+export const MAX_INDEX_KEY_BYTES = INDEX_KEY_OFFSET + MAX_USER_KEY_BYTES;
 
 function newKey(generation: Generation, kind: number, restBytes: number): Buffer {
   const key = Buffer.allocUnsafe(PREFIX_BYTES + restBytes);
@@ -240,39 +243,47 @@ export function droppedTreeRange(generation: Generation, limit: number): StoreRa
  * A base copy ends at the first such key, so no kind that holds data may sort after them.
  */
 export function isIndexKind(kind: number): boolean {
-  return kind === KIND_INDEX_ENTRY || kind === KIND_INDEX_STATE;
+  return kind === KIND_INDEX_BLOCK || kind === KIND_INDEX_STATE;
 }
 
-/** Writes the key of an index entry. `out` must have INDEX_KEY_OFFSET bytes more than the user key. */
-export function writeIndexKey(out: Buffer, { generation, keyspace }: RecordPlace, userKey: KeyBytes): Buffer {
-  writeU64(out, 0, generation);
-  out[8] = KIND_INDEX_ENTRY;
-  writeU32(out, PREFIX_BYTES, keyspace);
-  copyRange(userKey.buf, userKey.start, userKey.end, out, INDEX_KEY_OFFSET);
-  return out;
+/** Where the blocks of one run of an ordered index are stored. */
+export interface RunPlace {
+  readonly generation: Generation;
+  readonly run: number;
 }
 
-/** The index entries of a key space whose user keys lie from `gte` up to `lt`, or to the end. */
-export function indexRange(place: RecordPlace, gte: Buffer, lt: Buffer | undefined): StoreRange {
-  const bound = (keyspace: Keyspace, buf: Buffer) => {
+/** The key of the block that ends with this index key. */
+export function indexBlockKey({ generation, run }: RunPlace, { buf, start, end }: KeyBytes): Buffer {
+  const key = newKey(generation, KIND_INDEX_BLOCK, BLOCK_KEY_OFFSET - PREFIX_BYTES + end - start);
+  copyRange(buf, start, end, key, writeU64(key, PREFIX_BYTES, run));
+  return key;
+}
+
+/** The blocks of a run that end with the index key `from` or after it. */
+export function indexRunRange({ generation, run }: RunPlace, from: Buffer = Buffer.alloc(0)): StoreRange {
+  const gte = indexBlockKey({ generation, run }, { buf: from, start: 0, end: from.length });
+  return { gte, lt: indexBlockKey({ generation, run: run + 1 }, { buf: from, start: 0, end: 0 }) };
+}
+
+/** The index keys of a key space whose user keys lie from `gte` up to `lt`, or to the end. */
+export function indexBounds(keyspace: Keyspace, gte: Buffer, lt: Buffer | undefined): StoreRange {
+  const bound = (buf: Buffer) => {
     // A bound that is longer than every key compares with them as its beginning does.
     const end = Math.min(buf.length, MAX_USER_KEY_BYTES + 1);
     const out = Buffer.allocUnsafe(INDEX_KEY_OFFSET + end);
-    return writeIndexKey(out, { generation: place.generation, keyspace }, { buf, start: 0, end });
+    copyRange(buf, 0, end, out, writeU32(out, 0, keyspace));
+    return out;
   };
-  const low = bound(place.keyspace, gte);
-  if (lt !== undefined) return { gte: low, lt: bound(place.keyspace, lt) };
-  const isLast = place.keyspace === KEYSPACES - 1;
-  return { gte: low, lt: isLast ? wholeIndexRange(place.generation).lt : bound(place.keyspace + 1, Buffer.alloc(0)) };
+  if (lt !== undefined) return { gte: bound(gte), lt: bound(lt) };
+  if (keyspace === KEYSPACES - 1) return { gte: bound(gte), lt: Buffer.alloc(MAX_INDEX_KEY_BYTES + 1, 0xff) };
+  const next = Buffer.allocUnsafe(INDEX_KEY_OFFSET);
+  writeU32(next, 0, keyspace + 1);
+  return { gte: bound(gte), lt: next };
 }
 
-export function indexKeyspace(key: Buffer): Keyspace {
-  return readU32(key, PREFIX_BYTES);
-}
-
-/** All index entries of a generation. */
+/** All blocks of a generation's ordered index. */
 export function wholeIndexRange(generation: Generation): StoreRange {
-  return kindRange(generation, KIND_INDEX_ENTRY);
+  return kindRange(generation, KIND_INDEX_BLOCK);
 }
 
 export function indexStateKey(generation: Generation): Buffer {

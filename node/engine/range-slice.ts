@@ -36,16 +36,11 @@ export class SlicePacker {
     return ++this.#count < limit && this.#length - this.#start < maxBytes;
   }
 
-  /** Returns the size of the slice, and its last key. */
-  endSlice(isEnd: boolean): { count: number; sizeBytes: number; lastKey: () => Buffer } {
-    const at = this.#boundCount - 3;
-    const lastKey = () => Buffer.from(this.#bytes.subarray(this.#bounds[at], this.#bounds[at + 1]));
-    const ended = { count: this.#count, sizeBytes: this.#length - this.#start, lastKey };
+  endSlice(isEnd: boolean): void {
     this.#counts.push(this.#count);
     this.#areEnds.push(isEnd);
     this.#start = this.#length;
     this.#count = 0;
-    return ended;
   }
 
   take(): PackedSlices {

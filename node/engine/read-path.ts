@@ -51,7 +51,11 @@ export class ReadPath {
   limit = Number.POSITIVE_INFINITY;
   /** What `loadRange` has read. */
   readonly ranges = new LoadedRanges();
-  readonly pieces = new PieceLoader({ read: (reads) => this.#readRanges(reads), tick: () => this.#cache.dirty.tick });
+  readonly pieces = new PieceLoader({
+    read: (reads) => this.#readRanges(reads),
+    tick: () => this.#cache.dirty.tick,
+    clock: () => this.#clock,
+  });
   readonly #store: Store;
   readonly #cache: RecordCache;
   readonly #clock: Clock;

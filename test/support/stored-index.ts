@@ -28,20 +28,56 @@ export async function checkStoredIndex(
     all.filter(({ key }) => Number(key.readBigUInt64BE(0)) === record.generation && kinds.includes(key[8] as number));
   const state = ofKinds(7)[0]?.value;
   const phase = PHASES[state?.[0] ?? 0] as StoredIndex["phase"];
-  const entries = ofKinds(6).map(entryLine);
-  if (phase === "none") expect(entries).toEqual([]);
-  else if (state !== undefined && phase !== "removing") {
-    expect([1, 9].map((at) => Number(state.readBigUInt64BE(at)))).toEqual([record.applied.index, record.keyCount]);
-    const records = ofKinds(1, 5).filter(({ key }) => recordKeyspace(key) !== INTERNAL_DATABASE);
-    const passed = records.filter(({ key }) => phase === "complete" || key.subarray(8).compare(state.subarray(17)) < 0);
-    expect([...new Set(entries).difference(new Set(records.map(recordLine)))], "entries without a record").toEqual([]);
-    expect([...new Set(passed.map(recordLine)).difference(new Set(entries))], "records without an entry").toEqual([]);
-  }
+  if (phase === "none") expect(ofKinds(6)).toEqual([]);
+  if (state === undefined || phase === "removing") return { phase, entryCount: 0 };
+  const runCount = state.readUInt32BE(25);
+  const entries = mergeRuns(ofKinds(6), state.subarray(29, 29 + 16 * runCount));
+  expect([1, 9].map((at) => Number(state.readBigUInt64BE(at)))).toEqual([record.applied.index, record.keyCount]);
+  const records = ofKinds(1, 5).filter(({ key }) => recordKeyspace(key) !== INTERNAL_DATABASE);
+  const passed = records.filter(
+    ({ key }) => phase === "complete" || key.subarray(8).compare(state.subarray(29 + 16 * runCount)) < 0,
+  );
+  expect([...new Set(entries).difference(new Set(records.map(recordLine)))], "entries without a record").toEqual([]);
+  expect([...new Set(passed.map(recordLine)).difference(new Set(entries))], "records without an entry").toEqual([]);
   return { phase, entryCount: entries.length };
 }
 
-function entryLine({ key, value }: StoreEntry): string {
-  return `${key.readUInt32BE(9)} ${key.toString("latin1", 13)} ${value[0]} ${value.length > 1 ? value.readBigUInt64BE(1) : 0}`;
+/** Fails unless the runs have all blocks, and each has its count of entries in order. Returns the keys that exist. */
+function mergeRuns(blocks: readonly StoreEntry[], runs: Buffer): string[] {
+  const lines = new Map<string, string | undefined>();
+  let listedCount = 0;
+  for (let at = 0; at < runs.length; at += 16) {
+    const own = blocks.filter(({ key }) => key.subarray(9, 17).equals(runs.subarray(at, at + 8)));
+    const entries = own.flatMap(entriesOf);
+    const names = entries.map(({ name }) => name);
+    expect([names, names.length]).toEqual([[...new Set(names)].sort(), Number(runs.readBigUInt64BE(at + 8))]);
+    for (const { name, line } of entries) lines.set(name, line);
+    listedCount += own.length;
+  }
+  expect(listedCount, "blocks of listed runs").toBe(blocks.length);
+  return [...lines.values()].filter((line) => line !== undefined);
+}
+
+function entriesOf({ key, value }: StoreEntry): { name: string; line: string | undefined }[] {
+  const entries = [];
+  let name = "";
+  let at = 0;
+  const varint = (): number => {
+    const byte = value[at++] as number;
+    return byte < 0x80 ? byte : byte - 0x80 + 0x80 * varint();
+  };
+  while (at < value.length) {
+    const head = value[at++] as number;
+    const endMs = head & 0x80 ? value.readBigUInt64BE(at) : 0;
+    if (head & 0x80) at += 8;
+    const [shared, rest] = [varint(), varint()];
+    name = name.slice(0, shared) + value.toString("latin1", at, at + rest);
+    at += rest;
+    const keyspace = Buffer.from(name, "latin1").readUInt32BE(0);
+    entries.push({ name, line: head === 0 ? undefined : `${keyspace} ${name.slice(4)} ${head & 0x7f} ${endMs}` });
+  }
+  expect(key.toString("latin1", 17), "the key of a block").toBe(name);
+  return entries;
 }
 
 function recordLine({ key, value }: StoreEntry): string {

@@ -9,7 +9,7 @@
  */
 
 import { INTERNAL_DATABASE } from "../../meta/databases.ts";
-import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
+import { BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
 import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "../garbage.ts";
 import { indexStateKey, recordKeyOffset, recordKeyspace, wholeIndexRange } from "../key-codec.ts";
 import { Pace } from "../pace.ts";
@@ -18,8 +18,10 @@ import { recordEndMs, recordType } from "../record-format.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import type { RangeRead, RangeSlice, StoreBatch, StoreRange } from "../store.ts";
 import { afterRange, buildRange, positionOf } from "./build-position.ts";
-import { encodeIndexState, writeIndexEntry } from "./index-format.ts";
-import type { IndexSwitch } from "./index-switch.ts";
+import { writeRun } from "./index-flush.ts";
+import { encodeIndexState, type StoredRuns } from "./index-format.ts";
+import type { IndexWorkDeps } from "./index-merger.ts";
+import { KeyBlock } from "./key-block.ts";
 import type { PieceLoader } from "./piece-loader.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
@@ -27,14 +29,9 @@ const REST_MS = 250;
 /** What a turn reads. Small slots share a turn, and with it a sync. */
 export const TURN = { entryCount: 4096, sizeBytes: 4 * 1024 * 1024, slotCount: 64 };
 
-export interface IndexBuilderDeps extends BackgroundDeps {
-  readonly indexes: IndexSwitch;
+/** Builds wait while the disk is low. Removals go on. */
+export interface IndexBuilderDeps extends IndexWorkDeps {
   readonly pieces: PieceLoader;
-  /** See Flusher. */
-  readonly runAlone: (work: () => Promise<void>) => Promise<void>;
-  readonly write: (batch: StoreBatch) => Promise<void>;
-  /** Builds wait meanwhile. Removals go on. */
-  readonly isDiskLow: () => boolean;
 }
 
 /** One slot's part of a turn. */
@@ -42,6 +39,12 @@ interface Step {
   readonly space: SlotSpace;
   readonly index: SlotIndex;
   readonly read: RangeRead;
+}
+
+interface StepEnd {
+  readonly runs: StoredRuns;
+  /** Where the work goes on. Undefined at its end. */
+  readonly next: Buffer | undefined;
 }
 
 export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
@@ -87,20 +90,28 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
     const slices = await store.readRanges(steps.map(({ read }) => read));
     const batch = store.newBatch();
     const pace = new Pace(clock);
-    const positions: (Buffer | undefined)[] = [];
+    const ends: StepEnd[] = [];
     for (const [i, step] of steps.entries()) {
+      const { index } = step;
       const slice = slices[i] as RangeSlice;
+      const block = new KeyBlock();
       for (let position = 0; position < slice.count; position++) {
-        if (step.index.isMaintained) indexRecord(batch, step.index, { slice, position });
+        if (index.isMaintained) indexRecord(block, slice, position);
         else batch.delete(sliceKey(slice, position));
-        if (pace.isDue(batch.operationCount)) await pace.nextTurn();
+        if (pace.isDue(position)) await pace.nextTurn();
       }
-      positions.push(endStep(batch, step, slice));
+      const runs = await writeRun({ index, blocks: [block] }, batch, pace);
+      ends.push({ runs, next: endStep(batch, step, { slice, runs }) });
+      if (pace.isOver()) await pace.nextTurn();
     }
-    await write(batch);
+    await write(batch).catch((error: unknown) => {
+      for (const { space } of steps) this.deps.indexes.distrust(space);
+      throw error;
+    });
     for (const [i, step] of steps.entries()) {
-      if (step.index.isMaintained) step.index.buildFrom = positions[i];
-      else emptied.push(...this.#noteRemoved(step, slices[i] as RangeSlice, positions[i]));
+      const { runs, next } = ends[i] as StepEnd;
+      if (step.index.isMaintained) [step.index.runs, step.index.buildFrom] = [runs, next];
+      else emptied.push(...this.#noteRemoved(step, slices[i] as RangeSlice, next));
     }
   }
 
@@ -129,18 +140,21 @@ function planSteps(spaces: readonly SlotSpace[]): Step[] {
   });
 }
 
-function indexRecord(batch: StoreBatch, { generation }: SlotIndex, at: { slice: RangeSlice; position: number }): void {
-  const { slice, position } = at;
-  const buf = sliceKey(slice, position);
-  const keyspace = recordKeyspace(buf);
+function indexRecord(block: KeyBlock, slice: RangeSlice, position: number): void {
+  const keyBuf = sliceKey(slice, position);
+  const keyspace = recordKeyspace(keyBuf);
   if (keyspace === INTERNAL_DATABASE) return;
   const valueStart = slice.bounds[2 * position + 1] as number;
-  const [type, endMs] = [recordType(slice.buf, valueStart), recordEndMs(slice.buf, valueStart)];
-  writeIndexEntry(batch, { generation, keyspace }, { buf, start: recordKeyOffset(buf), end: buf.length, type, endMs });
+  const at = block.add({ hash: 0, keyspace, keyBuf, keyStart: recordKeyOffset(keyBuf), keyEnd: keyBuf.length });
+  block.set(at, recordType(slice.buf, valueStart), recordEndMs(slice.buf, valueStart));
 }
 
 /** Adds the index's state after the slice to the batch. Returns where the work goes on, or undefined at its end. */
-function endStep(batch: StoreBatch, { space, index }: Step, slice: RangeSlice): Buffer | undefined {
+function endStep(
+  batch: StoreBatch,
+  { space, index }: Step,
+  { slice, runs }: { slice: RangeSlice; runs: StoredRuns },
+): Buffer | undefined {
   const stateKey = indexStateKey(index.generation);
   const next = slice.isEnd ? undefined : keyBehind(sliceKey(slice, slice.count - 1));
   if (index.buildFrom === undefined) {
@@ -148,6 +162,6 @@ function endStep(batch: StoreBatch, { space, index }: Step, slice: RangeSlice): 
     return next;
   }
   const buildFrom = next ? positionOf(next) : afterRange(index.buildFrom, space.flushed.databases !== undefined);
-  batch.put(stateKey, encodeIndexState({ isMaintained: true, buildFrom }, space.flushed));
+  batch.put(stateKey, encodeIndexState({ isMaintained: true, buildFrom, runs }, space.flushed));
   return buildFrom;
 }

@@ -1,35 +1,43 @@
-/** What a flush writes of a slot's ordered index, in the batch of its records: the changed entries and the index's state. */
+/** What a flush writes of a slot's ordered index, in the batch of its records: a run of the changed keys, and the index's state. */
 
 import { indexStateKey } from "../key-codec.ts";
 import type { Pace } from "../pace.ts";
 import type { SlotRecord } from "../slot-record.ts";
 import type { StoreBatch } from "../store.ts";
-import { encodeIndexState, NO_TYPE, writeIndexEntry } from "./index-format.ts";
-import type { FrozenIndex } from "./slot-index.ts";
+import { encodeIndexState, NO_TYPE, type StoredRuns } from "./index-format.ts";
+import type { KeyBlock } from "./key-block.ts";
+import { wholeBlockCursors } from "./key-cursors.ts";
+import { SourceMerge } from "./key-merge.ts";
+import { RunWriter } from "./run-format.ts";
+import type { FrozenIndex, SlotIndex } from "./slot-index.ts";
 
-/** In sorted runs, which the storage engine inserts faster. */
-export async function encodeIndexChanges({ index, blocks }: FrozenIndex, batch: StoreBatch, pace: Pace): Promise<void> {
-  const place = { generation: index.generation, keyspace: 0 };
-  for (const block of blocks) {
-    const order = block.sorted();
-    const entry = { buf: block.buf, start: 0, end: 0, type: NO_TYPE, endMs: 0 };
-    for (let position = 0; position < block.count; position++) {
-      const at = order[position] as number;
-      place.keyspace = block.keyspaceOf(at);
-      entry.start = block.keyStart(at);
-      entry.end = block.keyEnd(at);
-      entry.type = block.typeOf(at);
-      entry.endMs = block.numberOf(at);
-      writeIndexEntry(batch, place, entry);
-      if (pace.isDue(position)) await pace.nextTurn();
-    }
+interface NewRun {
+  readonly index: SlotIndex;
+  /** The oldest first. */
+  readonly blocks: readonly KeyBlock[];
+}
+
+/** Puts the keys into the batch as the index's newest run. Returns the runs that the index has once the batch is written. */
+export async function writeRun({ index, blocks }: NewRun, batch: StoreBatch, pace: Pace): Promise<StoredRuns> {
+  const { generation, runs } = index;
+  if (blocks.length === 0) return runs;
+  const writer = new RunWriter(batch, { generation, run: runs.nextId });
+  const merge = new SourceMerge(blocks.flatMap(wholeBlockCursors));
+  for (let step = 0, first = merge.first; first !== undefined; first = merge.first) {
+    if (first.type !== NO_TYPE || runs.list.length > 0) writer.add(first);
+    merge.skip();
+    if (pace.isDue(step++)) await pace.nextTurn();
   }
+  writer.endBlock();
+  if (writer.entryCount === 0) return runs;
+  return { list: [...runs.list, { id: runs.nextId, entryCount: writer.entryCount }], nextId: runs.nextId + 1 };
 }
 
 /** @param record the slot record of the same batch. */
-export function putIndexState({ index }: FrozenIndex, batch: StoreBatch, record: SlotRecord): void {
+export function putIndexState({ index, runs }: FrozenIndex, batch: StoreBatch, record: SlotRecord): void {
+  const { generation, isMaintained, buildFrom } = index;
   // The removal may have ended, and deleted the state, since the freeze.
-  if (!index.isMaintained && index.isStored) return;
+  if (!isMaintained && index.isStored) return;
   index.mayBeStored = true;
-  batch.put(indexStateKey(index.generation), encodeIndexState(index, record));
+  batch.put(indexStateKey(generation), encodeIndexState({ isMaintained, buildFrom, runs }, record));
 }

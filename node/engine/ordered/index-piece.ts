@@ -7,8 +7,7 @@
 import { compareRanges } from "../../base/bytes.ts";
 import type { Keyspace } from "../../meta/databases.ts";
 import { INDEX_KEY_OFFSET } from "../key-codec.ts";
-import { type KeySpan, keyAbove } from "../key-span.ts";
-import { sliceKey } from "../range-slice.ts";
+import type { KeySpan } from "../key-span.ts";
 import type { RangeSlice } from "../store.ts";
 import type { KeyBlock } from "./key-block.ts";
 
@@ -40,13 +39,11 @@ export class IndexPiece {
     this.lt = span.lt && Buffer.from(span.lt);
   }
 
-  fill(slice: RangeSlice, tick: number): void {
+  /** @param end the index key at which the slice ends short of the piece's bound. */
+  fill(slice: RangeSlice, end: Buffer | undefined, tick: number): void {
     this.slice = slice;
     this.tick = tick;
-    if (slice.isEnd) return;
-    const last = sliceKey(slice, slice.count - 1).subarray(INDEX_KEY_OFFSET);
-    if (this.isReverse) this.gte = Buffer.from(last);
-    else this.lt = keyAbove(last);
+    if (end !== undefined) this[this.isReverse ? "gte" : "lt"] = Buffer.from(end.subarray(INDEX_KEY_OFFSET));
   }
 
   /** Whether a scan of the span can begin with it. */

@@ -15,7 +15,7 @@ import { indexStateKey } from "../key-codec.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import type { Store } from "../store.ts";
 import { BUILD_START } from "./build-position.ts";
-import { COMPLETE, decodeIndexState, type IndexState, REMOVING } from "./index-format.ts";
+import { decodeIndexState, EMPTY, type IndexState, REMOVING } from "./index-format.ts";
 import type { PieceLoader } from "./piece-loader.ts";
 import { SlotIndex, type SlotIndexDeps } from "./slot-index.ts";
 
@@ -45,9 +45,15 @@ export class IndexSwitch {
     if (space.index?.isMaintained) this.#change(space, REMOVING);
   }
 
+  /** A batch with runs of the index was refused. It may be in the database when that is opened again, so the runs are unknown. */
+  distrust(space: SlotSpace): void {
+    space.isIndexInDoubt = true;
+    this.discard(space);
+  }
+
   /** The slot is what the database has of it: it was opened or reverted, or has taken a snapshot. */
   load(space: SlotSpace): void {
-    const state = this.#read(space) ?? (space.isIndexInDoubt ? REMOVING : undefined);
+    const state = space.isIndexInDoubt ? REMOVING : this.#read(space);
     if (state?.isMaintained === false) this.#change(space, REMOVING);
     else this.#replace(space, state);
     if (space.index?.isMaintained) space.index.isStored = space.index.mayBeStored = true;
@@ -56,7 +62,7 @@ export class IndexSwitch {
 
   /** The slot has a new, empty generation. */
   startEmpty(space: SlotSpace): void {
-    this.#replace(space, (space.isIndexWanted ?? space.index?.isMaintained) ? COMPLETE : undefined);
+    this.#replace(space, (space.isIndexWanted ?? space.index?.isMaintained) ? EMPTY : undefined);
   }
 
   /** The database has nothing left of the slot's index. */
@@ -85,8 +91,8 @@ export class IndexSwitch {
     const { index, isIndexWanted } = space;
     if (isIndexWanted === true && index === undefined) {
       // Nothing is written for an empty slot: the state goes with its first records.
-      if (space.keyCount === 0) this.#replace(space, COMPLETE);
-      else this.#change(space, { isMaintained: true, buildFrom: BUILD_START });
+      if (space.keyCount === 0) this.#replace(space, EMPTY);
+      else this.#change(space, { ...EMPTY, buildFrom: BUILD_START });
     } else if (isIndexWanted === false && index?.isMaintained) {
       if (index.mayBeStored || space.frozen !== undefined) this.#change(space, REMOVING);
       else this.#replace(space, undefined);

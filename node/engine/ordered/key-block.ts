@@ -5,7 +5,7 @@
  *
  *   entry   key length u16, type u8, 1 byte unused, number f64, hash u32, key space u32, key, zeros up to a multiple of 4 bytes
  *
- * An entry is known by its offset, which never changes.
+ * An entry is known by its offset, which never changes. Its key space and key together are its index key.
  */
 
 import { compareRanges, copyRange } from "../../base/bytes.ts";

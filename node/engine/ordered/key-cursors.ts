@@ -1,6 +1,6 @@
 /** Cursors over the sorted sources of an ordered scan. Each visits the keys of one key space within a span, in the span's direction. */
 
-import { compareRanges } from "../../base/bytes.ts";
+import { compareRanges, readU64 } from "../../base/bytes.ts";
 import type { Keyspace } from "../../meta/databases.ts";
 import { INDEX_KEY_OFFSET } from "../key-codec.ts";
 import type { KeySpan } from "../key-span.ts";
@@ -8,8 +8,9 @@ import type { Overlay } from "../overlay.ts";
 import { OVERLAY_DELETED, OVERLAY_WRITTEN } from "../overlay-entry.ts";
 import type { RangeSlice } from "../store.ts";
 import { View } from "../transaction.ts";
-import { indexValueEndMs, NO_TYPE } from "./index-format.ts";
+import { NO_TYPE } from "./index-format.ts";
 import type { KeyBlock } from "./key-block.ts";
+import type { KeySource } from "./key-merge.ts";
 
 /** Positions from `from` up to `end`, which are visited upwards or downwards. */
 interface Positions {
@@ -18,12 +19,10 @@ interface Positions {
   readonly isDownward: boolean;
 }
 
-export abstract class KeyCursor {
-  /** These three describe the present entry. */
+export abstract class KeyCursor implements KeySource {
   readonly key = new View();
   type = NO_TYPE;
   endMs = 0;
-  /** Of two cursors at one key, the higher rank has the later state. */
   rank = 0;
   #next: number;
   readonly #stop: number;
@@ -35,7 +34,6 @@ export abstract class KeyCursor {
     this.#step = isDownward ? -1 : 1;
   }
 
-  /** Moves to the first entry, or to the next. False at the end. */
   advance(): boolean {
     while (this.#next !== this.#stop) {
       const position = this.#next;
@@ -63,12 +61,12 @@ class SliceCursor extends KeyCursor {
     key.start = (this.#bounds[2 * position] as number) + INDEX_KEY_OFFSET;
     key.end = this.#bounds[2 * position + 1] as number;
     this.type = key.buf[key.end] as number;
-    this.endMs = indexValueEndMs(key.buf, key.end, this.#bounds[2 * position + 2] as number);
+    this.endMs = this.#bounds[2 * position + 2] === key.end + 1 ? 0 : readU64(key.buf, key.end + 1);
     return true;
   }
 }
 
-class RunCursor extends KeyCursor {
+class BlockCursor extends KeyCursor {
   readonly #block: KeyBlock;
   readonly #order: Int32Array;
   readonly #overlay: Overlay | undefined;
@@ -97,6 +95,24 @@ class RunCursor extends KeyCursor {
     this.endMs = isWritten ? entry.endMs : 0;
     return isWritten || entry.state === OVERLAY_DELETED;
   }
+}
+
+/** Its keys are index keys. */
+class WholeBlockCursor extends BlockCursor {
+  protected override show(position: number): boolean {
+    super.show(position);
+    this.key.start -= INDEX_KEY_OFFSET;
+    return true;
+  }
+}
+
+/** A cursor for each sorted part of the block, over all key spaces. */
+export function wholeBlockCursors(block: KeyBlock): KeyCursor[] {
+  const cursors: KeyCursor[] = [];
+  for (let from = 0; from < block.count; from = block.runEnd(from)) {
+    cursors.push(new WholeBlockCursor(block, { from, end: block.runEnd(from), isDownward: false }, undefined));
+  }
+  return cursors;
 }
 
 /** @param slice was read in the direction of the span. */
@@ -135,7 +151,7 @@ export function addRunCursors(cursors: KeyCursor[], block: KeyBlock, { keyspace,
     const from = firstWhere(runStart, runEnd, reachesStart);
     if (from === runEnd || reachesEnd(from)) continue;
     const end = firstWhere(from, runEnd, reachesEnd);
-    cursors.push(new RunCursor(block, { from, end, isDownward: span.isReverse }, overlay));
+    cursors.push(new BlockCursor(block, { from, end, isDownward: span.isReverse }, overlay));
   }
 }
 

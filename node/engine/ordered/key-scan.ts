@@ -4,7 +4,6 @@
  * Invariant: nothing between the span's start and the rest that is returned is left out or visited twice.
  */
 
-import { compareRanges } from "../../base/bytes.ts";
 import type { Keyspace } from "../../meta/databases.ts";
 import { type KeySpan, spanAfter } from "../key-span.ts";
 import type { Misses } from "../misses.ts";
@@ -14,6 +13,7 @@ import type { KeyVisitor } from "../transaction.ts";
 import { NO_TYPE } from "./index-format.ts";
 import { compareBounds, type IndexPiece } from "./index-piece.ts";
 import { addRunCursors, type KeyCursor, sliceCursor } from "./key-cursors.ts";
+import { SourceMerge } from "./key-merge.ts";
 import type { OverlayKeys } from "./overlay-keys.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
@@ -43,7 +43,7 @@ export function scanOrdered(target: KeyScanTarget, span: KeySpan, visit: KeyVisi
   for (const block of index?.blocks ?? []) addRunCursors(cursors, block, query);
   for (const block of changed?.blocks ?? []) addRunCursors(cursors, block, { ...query, overlay: changed?.overlay });
   const skipCount = Math.min(SKIPPED.mostCount, Math.max(SKIPPED.leastCount, SKIPPED.perExpected * span.expectedCount));
-  const last = new Merge(cursors, span.isReverse).visit(visit, skipCount);
+  const last = visitMerged(new SourceMerge(cursors, span.isReverse), visit, skipCount);
   return last === undefined ? rest : spanAfter(span, last);
 }
 
@@ -64,53 +64,15 @@ function cutAtPieceEnd(span: KeySpan, piece: IndexPiece | undefined): { covered:
   return { covered: span };
 }
 
-class Merge {
-  /** Those that have an entry. The one that comes first is last. */
-  readonly #cursors: KeyCursor[] = [];
-  readonly #direction: number;
-
-  /** @param cursors the oldest source first. */
-  constructor(cursors: readonly KeyCursor[], isReverse: boolean) {
-    this.#direction = isReverse ? -1 : 1;
-    for (const [rank, cursor] of cursors.entries()) {
-      cursor.rank = rank;
-      this.#advance(cursor);
-    }
+/** Returns the key after which it stopped, or undefined if all cursors have ended. */
+function visitMerged(merge: SourceMerge, visit: KeyVisitor, skipCount: number): Buffer | undefined {
+  let skippedCount = 0;
+  for (let first = merge.first; first !== undefined; first = merge.first) {
+    const { key, type } = first;
+    if (type === NO_TYPE) skippedCount += 1 + Math.floor((key.end - key.start) / SKIPPED_KEY_BYTES);
+    const goesOn = type === NO_TYPE ? skippedCount < skipCount : visit(key, type as RecordType, first.endMs);
+    if (!goesOn) return key.buf.subarray(key.start, key.end);
+    merge.skip();
   }
-
-  /** Returns the key after which it stopped, or undefined if all cursors have ended. */
-  visit(visit: KeyVisitor, skipCount: number): Buffer | undefined {
-    const cursors = this.#cursors;
-    let skippedCount = 0;
-    for (let first = cursors.pop(); first !== undefined; first = cursors.pop()) {
-      while (cursors.length > 0 && compareKeys(cursors[cursors.length - 1] as KeyCursor, first) === 0) {
-        this.#advance(cursors.pop() as KeyCursor);
-      }
-      const { key, type } = first;
-      if (type === NO_TYPE) skippedCount += 1 + Math.floor((key.end - key.start) / SKIPPED_KEY_BYTES);
-      const goesOn = type === NO_TYPE ? skippedCount < skipCount : visit(key, type as RecordType, first.endMs);
-      if (!goesOn) return key.buf.subarray(key.start, key.end);
-      this.#advance(first);
-    }
-    return undefined;
-  }
-
-  /** Moves a cursor that was taken out, and puts it back in its place unless it has ended. */
-  #advance(cursor: KeyCursor): void {
-    if (!cursor.advance()) return;
-    const cursors = this.#cursors;
-    let low = 0;
-    for (let high = cursors.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      const other = cursors[middle] as KeyCursor;
-      if ((this.#direction * compareKeys(cursor, other) || other.rank - cursor.rank) < 0) low = middle + 1;
-      else high = middle;
-    }
-    for (let at = cursors.push(cursor) - 1; at > low; at--) cursors[at] = cursors[at - 1] as KeyCursor;
-    cursors[low] = cursor;
-  }
-}
-
-function compareKeys({ key: one }: KeyCursor, { key: other }: KeyCursor): number {
-  return compareRanges(one.buf, one.start, one.end, other.buf, other.start, other.end);
+  return undefined;
 }

@@ -5,13 +5,14 @@
  * Invariant: the kept pieces of the node stay within a number of bytes. Those that their scan has not seen yet go last.
  */
 
-import { nextTurn } from "../../base/clock.ts";
+import { type Clock, nextTurn } from "../../base/clock.ts";
 import type { Keyspace } from "../../meta/databases.ts";
-import { indexRange } from "../key-codec.ts";
 import type { KeySpan } from "../key-span.ts";
-import { sliceBytes } from "../range-slice.ts";
+import { Pace } from "../pace.ts";
+import { SlicePacker, sliceBytes, unpackSlices } from "../range-slice.ts";
 import type { RangeRead, RangeSlice } from "../store.ts";
 import { IndexPiece } from "./index-piece.ts";
+import { PieceReader } from "./piece-reader.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
 const KIB = 1024;
@@ -40,6 +41,7 @@ export interface PieceLoaderDeps {
   /** Gives undefined if the database was closed meanwhile. */
   readonly read: (reads: readonly RangeRead[]) => Promise<readonly RangeSlice[] | undefined>;
   readonly tick: () => number;
+  readonly clock: () => Clock;
 }
 
 interface Trip {
@@ -113,30 +115,50 @@ export class PieceLoader {
 
   async #read(asked: readonly IndexPiece[]): Promise<void> {
     if (this.#nextTrip?.pieces === asked) this.#nextTrip = undefined;
-    const pieces = asked.filter((piece) => this.#owners.has(piece));
-    const maxCount = Math.floor(TRIP.entryCount / pieces.length);
-    const maxBytes = Math.min(PIECE.mostBytes, TRIP.sizeBytes / pieces.length);
-    const reads = pieces.map((piece): RangeRead => {
-      const { generation } = this.#owners.get(piece) as SlotIndex;
-      const { gte, lt } = indexRange({ generation, keyspace: piece.keyspace }, piece.gte, piece.lt);
-      return { gte, lt, limit: Math.min(piece.limit, maxCount), maxBytes, isReverse: piece.isReverse };
-    });
-    let slices: readonly RangeSlice[] | undefined;
     try {
-      slices = await this.#deps.read(reads);
+      for (let left = asked; left.length > 0; ) left = await this.#readSteady(left);
     } finally {
-      for (const [i, piece] of pieces.entries()) this.#keep(piece, slices?.[i]);
+      for (const piece of asked) if (piece.slice === undefined) this.drop(piece);
     }
     this.#trim();
   }
 
-  #keep(piece: IndexPiece, slice: RangeSlice | undefined): void {
-    if (slice === undefined) this.drop(piece);
-    else if (this.#owners.has(piece)) {
-      piece.fill(slice, this.#deps.tick());
-      this.sizeBytes += sizeOf(piece);
-      this.readCount++;
+  /** Returns the pieces that must be read again, because a merge has moved entries between their runs meanwhile. */
+  async #readSteady(asked: readonly IndexPiece[]): Promise<readonly IndexPiece[]> {
+    const moving = asked.map((piece) => this.#owners.get(piece)?.moving).find((move) => move !== undefined);
+    if (moving !== undefined) return await moving.then(() => asked);
+    const pieces = asked.filter((piece) => this.#owners.has(piece));
+    const maxCount = Math.floor(TRIP.entryCount / pieces.length);
+    const maxBytes = Math.min(PIECE.mostBytes, TRIP.sizeBytes / pieces.length);
+    const plans = pieces.map((piece) => {
+      const index = this.#owners.get(piece) as SlotIndex;
+      const reader = new PieceReader(index, piece, { limit: Math.min(piece.limit, maxCount), maxBytes });
+      return { piece, index, reader, moveCount: index.moveCount };
+    });
+    const slices = await this.#deps.read(plans.flatMap(({ reader }) => reader.reads));
+    if (slices === undefined) return [];
+    const isSteady = plans.map(({ index, moveCount }) => index.moveCount === moveCount);
+    const packer = new SlicePacker();
+    const pace = new Pace(this.#deps.clock());
+    const ends: (Buffer | undefined)[] = [];
+    for (let i = 0, at = 0; i < plans.length; i++) {
+      const { reader } = plans[i] as (typeof plans)[number];
+      ends.push(isSteady[i] ? reader.pack(slices.slice(at, at + reader.reads.length), packer) : undefined);
+      at += reader.reads.length;
+      packer.endSlice(ends[i] === undefined);
+      if (pace.isOver()) await pace.nextTurn();
     }
+    for (const [i, slice] of unpackSlices(packer.take()).entries()) {
+      if (isSteady[i]) this.#keep(pieces[i] as IndexPiece, slice, ends[i]);
+    }
+    return pieces.filter((_, i) => !isSteady[i]);
+  }
+
+  #keep(piece: IndexPiece, slice: RangeSlice, end: Buffer | undefined): void {
+    if (!this.#owners.has(piece)) return;
+    piece.fill(slice, end, this.#deps.tick());
+    this.sizeBytes += sizeOf(piece);
+    this.readCount++;
   }
 
   #trim(): void {

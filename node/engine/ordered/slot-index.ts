@@ -11,9 +11,10 @@
 import { INTERNAL_DATABASE } from "../../meta/databases.ts";
 import type { Generation } from "../key-codec.ts";
 import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "../overlay-entry.ts";
-import { type IndexState, NO_TYPE } from "./index-format.ts";
+import { type IndexState, NO_TYPE, type StoredRuns } from "./index-format.ts";
 import type { IndexPiece } from "./index-piece.ts";
 import { KeyBlock } from "./key-block.ts";
+import type { RunMerge, StepResult } from "./merge-step.ts";
 
 /** A piece that was read outlives so many flushes, whose keys it keeps in memory. */
 const PIECE_FLUSHES = 2;
@@ -22,7 +23,8 @@ const PIECE_FLUSHES = 2;
 export interface FrozenIndex {
   readonly index: SlotIndex;
   readonly blocks: readonly KeyBlock[];
-  readonly entryCount: number;
+  /** What the index has with this flush. Set when the flush is encoded. */
+  runs: StoredRuns;
 }
 
 export interface SlotIndexDeps {
@@ -35,6 +37,15 @@ export class SlotIndex implements IndexState {
   readonly generation: Generation;
   readonly isMaintained: boolean;
   buildFrom: Buffer | undefined;
+  /** What the database has. */
+  runs: StoredRuns;
+  /** Those under way, in the order of their runs. */
+  readonly merges: RunMerge[] = [];
+  /** Counts the batches that move entries between runs. `moving` is set while one is being written. */
+  moveCount = 0;
+  moving: Promise<void> | undefined;
+  /** See MergeNeed. */
+  wastedCount = 0;
   /** Whether the database has this state. No build or removal begins before. */
   isStored = false;
   /** Whether a batch with this state was given to the database. One that was refused may be there nevertheless. */
@@ -44,8 +55,6 @@ export class SlotIndex implements IndexState {
   /** Bytes that the removal has deleted. */
   removedBytes = 0;
   blocks: KeyBlock[] = [];
-  /** Keys that were created since the last freeze. */
-  createdCount = 0;
   /** Those that are kept or being read, the oldest first. */
   readonly pieces = new Set<IndexPiece>();
   readonly #deps: SlotIndexDeps;
@@ -55,6 +64,7 @@ export class SlotIndex implements IndexState {
     this.generation = generation;
     this.isMaintained = state.isMaintained;
     this.buildFrom = state.buildFrom;
+    this.runs = state.runs;
     this.#deps = deps;
   }
 
@@ -76,17 +86,11 @@ export class SlotIndex implements IndexState {
     if (entry.existed && type === entry.oldType && endMs === entry.oldEndMs) return;
     if (isDirty && this.#update(entry, type, endMs)) return;
     this.#add(entry, type, endMs);
-    if (!entry.existed) this.createdCount++;
   }
 
   freeze(): FrozenIndex {
     this.#frozenCount = this.blocks.length;
-    this.createdCount = 0;
-    return {
-      index: this,
-      blocks: [...this.blocks],
-      entryCount: this.blocks.reduce((sum, { count }) => sum + count, 0),
-    };
+    return { index: this, blocks: [...this.blocks], runs: this.runs };
   }
 
   /** What was frozen could not be written. */
@@ -95,7 +99,8 @@ export class SlotIndex implements IndexState {
   }
 
   /** The database has what was frozen. */
-  settle(): void {
+  settle(runs: StoredRuns): void {
+    this.runs = runs;
     this.isStored = true;
     const flushed = this.#release(this.#frozenCount);
     if (flushed.length === 0) return;
@@ -103,6 +108,23 @@ export class SlotIndex implements IndexState {
       if (piece.slice !== undefined && ++piece.flushCount > PIECE_FLUSHES) this.#deps.dropPiece(piece);
       else piece.flushedSince.push(...flushed);
     }
+  }
+
+  /** A step of a merge is being written. `written` settles after `endMove`, or after this index was closed. */
+  beginMove(written: Promise<void>): void {
+    this.moveCount++;
+    const end = () => {
+      this.moving = undefined;
+    };
+    this.moving = written.then(end, end);
+  }
+
+  /** The database has a step of `before`, which is the last merge or a new one. */
+  endMove(before: RunMerge, { runs, merge }: StepResult): void {
+    if (before.inputs[0] === this.runs.list[0]?.id || before.output === this.runs.list[0]?.id) this.wastedCount = 0;
+    this.runs = runs;
+    if (this.merges.at(-1) === before) this.merges.pop();
+    if (merge.inputs.length > 0) this.merges.push(merge);
   }
 
   /** It is the slot's index no longer. What a flush has frozen of it may still be written. */

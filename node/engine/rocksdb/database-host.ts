@@ -5,7 +5,6 @@
  */
 
 import { present } from "../../base/assert.ts";
-import { SystemClock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { CheckStep } from "../disk-store.ts";
 import { bufferOf, type Chunks, freeChunks } from "../packed-batch.ts";
@@ -23,7 +22,6 @@ import {
 import { Compactor } from "./compactor.ts";
 import { forceClose } from "./forced-close.ts";
 import { RangeReader } from "./range-reader.ts";
-import { type PassedRange, SlowSeeks } from "./slow-seeks.ts";
 import { stage } from "./staging.ts";
 import { parseStatistics } from "./statistics-text.ts";
 import { chooseOpenFiles, type IndexNeed, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
@@ -51,7 +49,6 @@ interface Open {
   readonly database: NativeDatabase;
   readonly ranges: RangeReader;
   readonly compactor: Compactor;
-  readonly slowSeeks: SlowSeeks;
 }
 
 export class DatabaseHost {
@@ -154,7 +151,7 @@ export class DatabaseHost {
 
   readRanges(reads: readonly SentRead[]): PackedSlices {
     const packer = new SlicePacker();
-    this.#opened.slowSeeks.measure(reads, (read) => this.#readRange(read, packer));
+    for (const read of reads) this.#readRange(read, packer);
     return packer.take();
   }
 
@@ -217,18 +214,12 @@ export class DatabaseHost {
     return present(this.#open, "an open database");
   }
 
-  #readRange(read: SentRead, packer: SlicePacker): PassedRange {
+  #readRange(read: SentRead, packer: SlicePacker): void {
     const { ranges } = this.#opened;
     const whole = { gte: Buffer.from(read.gte, "latin1"), lt: Buffer.from(read.lt, "latin1") };
     const iterator = ranges.open(whole, undefined, read.isReverse);
     try {
-      const isEnd = ranges.visit(iterator, (key, value) => packer.add(key, value, read));
-      const { count, sizeBytes, lastKey } = packer.endSlice(isEnd);
-      return {
-        count,
-        sizeBytes,
-        range: () => (isEnd ? whole : { ...whole, [read.isReverse ? "gte" : "lt"]: lastKey() }),
-      };
+      packer.endSlice(ranges.visit(iterator, (key, value) => packer.add(key, value, read)));
     } finally {
       iterator.return();
     }
@@ -238,13 +229,7 @@ export class DatabaseHost {
     const database = new (loadBinding().Database)();
     database.open(location, nativeOptions(tuning, files));
     const [ranges, compactor] = [new RangeReader(database), new Compactor(database)];
-    const clock = new SystemClock();
-    const slowSeeks = new SlowSeeks({
-      monotonicMs: () => clock.monotonicMs(),
-      cpuMs: threadCpuMs,
-      compact: (range) => compactor.compact(range),
-    });
-    this.#open = { location, database, ranges, compactor, slowSeeks };
+    this.#open = { location, database, ranges, compactor };
   }
 
   /** Reads the properties of every SST file, unless the files are so few that their indexes fit in any case. */
@@ -260,9 +245,4 @@ export class DatabaseHost {
   #fileBytes(): number {
     return readProperty(this.#opened.database, "live-sst-files-size") + this.blobBytes();
   }
-}
-
-function threadCpuMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1000;
 }

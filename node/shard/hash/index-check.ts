@@ -4,18 +4,20 @@
  * because replicas may be at different stages of a build.
  */
 
+import { readU32 } from "../../base/bytes.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { hash32 } from "../../base/hash.ts";
-import { INDEX_KEY_OFFSET, indexKeyspace, recordKeyOffset, recordKeyspace } from "../../engine/key-codec.ts";
-import { indexValueEndMs } from "../../engine/ordered/index-format.ts";
+import { INDEX_KEY_OFFSET, recordKeyOffset, recordKeyspace } from "../../engine/key-codec.ts";
+import { NO_TYPE } from "../../engine/ordered/index-format.ts";
+import { type KeySource, SourceMerge } from "../../engine/ordered/key-merge.ts";
+import { RunCursor } from "../../engine/ordered/run-format.ts";
 import { recordEndMs, recordType } from "../../engine/record-format.ts";
 import type { StoreEntry } from "../../engine/store.ts";
 import type { Keyspace } from "../../meta/databases.ts";
 import type { Throttle } from "./hash-writer.ts";
 import type { StoredIndex, StoredSlot } from "./stored-slot.ts";
 
-/** Few, because the store limits a read by the bytes of its values alone. */
-const READ_ENTRIES = 256;
+const READ_BLOCKS = 16;
 const TWO_32 = 2 ** 32;
 
 interface Indexed {
@@ -41,18 +43,21 @@ export class IndexCheck {
 
   /** After the last record. @throws OperatingError `IndexWrong` if the index differs, which is then built again. */
   async finish(throttle: Throttle): Promise<void> {
-    const { entries, discard } = this.#index;
-    for (let slice = await entries.next(READ_ENTRIES); slice.length > 0; slice = await entries.next(READ_ENTRIES)) {
-      for (const { key, value } of slice) {
-        const pause = throttle.pause();
-        if (pause !== undefined) await pause;
-        const indexed = {
-          keyspace: indexKeyspace(key),
-          type: value[0] ?? 0,
-          endMs: indexValueEndMs(value, 0, value.length),
-        };
-        this.#sum = (this.#sum - this.#hashOf(key, INDEX_KEY_OFFSET, indexed)) | 0;
+    const { runs, discard } = this.#index;
+    const inputs = runs.map((blocks) => ({ blocks, cursor: new RunCursor(), isEnd: false }));
+    const findEmpty = () => inputs.find(({ cursor, isEnd }) => !isEnd && cursor.waiting.length === 0);
+    let merge: SourceMerge | undefined;
+    while (merge === undefined || merge.first !== undefined) {
+      // A cursor ends where no block waits for it.
+      for (let input = findEmpty(); input !== undefined; input = findEmpty()) {
+        const slice = await input.blocks.next(READ_BLOCKS);
+        input.cursor.waiting.push(...slice.map(({ value }) => value));
+        input.isEnd = slice.length === 0;
       }
+      const pause = throttle.pause();
+      if (pause !== undefined) await pause;
+      if (merge === undefined) merge = new SourceMerge(inputs.map(({ cursor }) => cursor));
+      else this.#takeEntry(merge);
     }
     if (this.#sum === 0) return;
     discard();
@@ -60,6 +65,14 @@ export class IndexCheck {
       "IndexWrong",
       "its ordered index did not match its records and is being built again: verify again later",
     );
+  }
+
+  #takeEntry(merge: SourceMerge): void {
+    const { key, type, endMs } = merge.first as KeySource;
+    const indexed = { keyspace: readU32(key.buf, 0), type, endMs };
+    if (type !== NO_TYPE)
+      this.#sum = (this.#sum - this.#hashOf(key.buf.subarray(0, key.end), INDEX_KEY_OFFSET, indexed)) | 0;
+    merge.skip();
   }
 
   /** 0 for a key that no client sees. */

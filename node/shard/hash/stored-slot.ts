@@ -1,8 +1,8 @@
 /** A slot's records and pages as the database has them at one log position. It may be held for long, and must be closed. */
 
 import type { HashKey } from "../../base/hash.ts";
-import { indexStateKey, pageKey, recordRange, wholeIndexRange } from "../../engine/key-codec.ts";
-import { COMPLETE, decodeIndexState } from "../../engine/ordered/index-format.ts";
+import { indexRunRange, indexStateKey, pageKey, recordRange } from "../../engine/key-codec.ts";
+import { decodeIndexState } from "../../engine/ordered/index-format.ts";
 import type { AppliedPosition, SlotRecord } from "../../engine/slot-record.ts";
 import type { Store, StoreIterator, StorePin, StoreSnapshot } from "../../engine/store.ts";
 import type { PageNumber, TreeId } from "../../engine/transaction.ts";
@@ -12,7 +12,8 @@ const START: AppliedPosition = { term: 0, index: 0, crc: 0 };
 
 /** A complete ordered index. */
 export interface StoredIndex {
-  readonly entries: StoreIterator;
+  /** The blocks of each run, the oldest run first. */
+  readonly runs: readonly StoreIterator[];
   /** Those of the clients' databases. */
   readonly keyspaces: readonly Keyspace[];
   /** Has the replica build it again. */
@@ -57,10 +58,12 @@ export class StoredSlot {
         slot.databases.push(store.iterate(recordRange({ generation: record.generation, keyspace }, 0), snapshot));
       }
       if (discardIndex === undefined) return slot;
-      const [state] = await slot.#pin.getMany([indexStateKey(record.generation)]);
-      if (state === undefined || decodeIndexState(state, record) !== COMPLETE) return slot;
-      const entries = store.iterate(wholeIndexRange(record.generation), snapshot);
-      slot.index = { entries, keyspaces: keyspaces.slice(0, DATABASE_COUNT), discard: discardIndex };
+      const { generation } = record;
+      const [value] = await slot.#pin.getMany([indexStateKey(generation)]);
+      const state = value && decodeIndexState(value, record);
+      if (!state?.isMaintained || state.buildFrom !== undefined) return slot;
+      const runs = state.runs.list.map(({ id }) => store.iterate(indexRunRange({ generation, run: id }), snapshot));
+      slot.index = { runs, keyspaces: keyspaces.slice(0, DATABASE_COUNT), discard: discardIndex };
       return slot;
     } catch (error) {
       await slot.close();
@@ -73,6 +76,8 @@ export class StoredSlot {
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled([this.#pin, this.index?.entries, ...this.databases].map((handle) => handle?.close()));
+    await Promise.allSettled(
+      [this.#pin, ...(this.index?.runs ?? []), ...this.databases].map((handle) => handle?.close()),
+    );
   }
 }

@@ -1,7 +1,8 @@
 /** The ordered index of a replica: with real commands, in a replay, in snapshots, and when replicas are compared. */
 
 import { expect, test } from "vitest";
-import { indexRange } from "../../../node/engine/key-codec.ts";
+import { KeyBlock } from "../../../node/engine/ordered/key-block.ts";
+import type { SlotIndex } from "../../../node/engine/ordered/slot-index.ts";
 import type { SlotSpace } from "../../../node/engine/slot-space.ts";
 import { describeNode } from "../../../node/status/node-info.ts";
 import { checkStoredIndex, type StoredIndex } from "../../support/stored-index.ts";
@@ -119,19 +120,19 @@ test("the receiver of a snapshot finishes the build or makes its own, and replic
 });
 
 test.each([
-  ["a missing entry", "hash", undefined],
-  ["an entry without a record", "ghost", Buffer.of(1)],
-  ["a wrong type", "hash", Buffer.of(1)],
-  ["a lost expiry", "string", Buffer.of(1)],
-])("comparing replicas finds %s, and the index is built again", async (_, name, value) => {
+  ["a missing entry", "hash", 0],
+  ["an entry without a record", "ghost", 1],
+  ["a wrong type", "hash", 1],
+  ["a lost expiry", "string", 1],
+])("comparing replicas finds %s, and the index is built again", async (_, name, type) => {
   const node = await startFilled(true);
   const digest = await node.replica(0).digest();
-  const { store } = node.disk;
-  const key = indexRange({ generation: spaceOf(node).generation, keyspace: 0 }, Buffer.from(name), undefined).gte;
-  const batch = store.newBatch();
-  if (value === undefined) batch.delete(key);
-  else batch.put(key, value);
-  await store.write(batch, { sync: true });
+  const { blocks } = spaceOf(node).index as SlotIndex;
+  const block = new KeyBlock();
+  block.set(block.add({ hash: 0, keyspace: 0, keyBuf: Buffer.from(name), keyStart: 0, keyEnd: name.length }), type, 0);
+  blocks.push(block);
+  node.plane.engine.noteApplied(spaceOf(node));
+  await node.plane.save();
   await expect(node.replica(0).digest()).rejects.toMatchObject({ code: "IndexWrong" });
   expect(spaceOf(node).hasKeyIndex).toBe(false);
   await build(node);

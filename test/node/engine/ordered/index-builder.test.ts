@@ -3,7 +3,6 @@ import { nextTurn } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { indexStateKey, wholeIndexRange } from "../../../../node/engine/key-codec.ts";
 import { TURN } from "../../../../node/engine/ordered/index-builder.ts";
-import type { SlotSpace } from "../../../../node/engine/slot-space.ts";
 import { deleteText, scanInOrder, writeText } from "../../../contract/transaction.contract.ts";
 import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/engine-harness.ts";
 import { checkStoredIndex } from "../../../support/stored-index.ts";
@@ -41,12 +40,13 @@ test("the stored bytes are those of the format's example", async () => {
   const harness = await EngineHarness.open();
   const { engine, store, space } = harness;
   engine.indexes.set(space, true);
-  await harness.run((tx) => writeText(tx, "a", "v"));
+  await harness.run((tx) => [writeText(tx, "ab", "v"), writeText(tx, "ac", "v")]);
   await engine.flusher.flushAll();
+  const u64 = (value: number) => `${value}`.padStart(16, "0");
   const entries = await store.iterate({ gte: wholeIndexRange(1).gte, lt: Buffer.of(1) }).next(9);
   expect(entries.map(({ key, value }) => `${key.toString("hex")} ${value.toString("hex")}`)).toEqual([
-    "0000000000000001060000000061 01",
-    "000000000000000107 0200000000000000010000000000000001",
+    `${u64(1)}06${u64(1)}000000006163 01000600000000616201050163`,
+    `${u64(1)}07 02${u64(1)}${u64(2)}${u64(2)}00000001${u64(1)}${u64(2)}`,
   ]);
 });
 
@@ -124,22 +124,6 @@ test("a slot whose index state cannot be read opens, and builds its index again"
   expect(await checkStoredIndex(next.store, SLOT)).toEqual({ phase: "complete", entryCount: 2 });
 });
 
-test("a batch takes fewer slots if they have many index entries", async () => {
-  const countFlushes = async (isIndexed: boolean) => {
-    const harness = await EngineHarness.open();
-    for (let slot = 0; slot < 3; slot++) {
-      const space = harness.engine.openSlot({ ...SLOT, slot }, slot + 1);
-      harness.engine.indexes.set(space, isIndexed);
-      await harness.runOn(space, (tx) => {
-        for (let i = 0; i < 1100; i++) writeText(tx, `k${i}`, "v");
-      });
-    }
-    await harness.engine.flusher.flushAll();
-    return harness.engine.stats.flushes;
-  };
-  expect([await countFlushes(false), await countFlushes(true)]).toEqual([1, 2]);
-});
-
 test("a key that changes while its flush is being written is in the next flush", async () => {
   const harness = await EngineHarness.open();
   const { engine, store, space } = harness;
@@ -203,19 +187,6 @@ test("no flush comes between a build's read and its write", async () => {
   expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "complete", entryCount: 0 });
 });
 
-test("an indexed slot of new keys is flushed before writes are delayed", async () => {
-  const harness = await EngineHarness.open({ engine: { ageTicks: 1000, dirtyLimitBytes: 100_000 } });
-  const { engine, clock } = harness;
-  const [plain, indexed] = [0, 1].map((slot) => engine.openSlot({ ...SLOT, slot }, 1)) as [SlotSpace, SlotSpace];
-  engine.indexes.set(indexed, true);
-  for (const space of [plain, indexed]) await harness.runOn(space, (tx) => writeText(tx, "k", "v".repeat(15_000)));
-  engine.flusher.start();
-  clock.advance(250);
-  await engine.flusher.runAlone(async () => {});
-  expect([engine.durableIndex(plain), engine.durableIndex(indexed)]).toEqual([0, 1]);
-  await harness.close();
-});
-
 test("a build waits while the disk is low, and a removal does not", async () => {
   let isLow = true;
   const harness = await openWith(2, { deps: { isDiskLow: () => isLow } });
@@ -256,7 +227,8 @@ test("a flush writes an entry once for each key that has changed its existence, 
     await engine.flusher.flushAll();
     return writes.mock.lastCall?.[0].operationCount;
   };
-  // Beside the record: the slot record, the counters and the index's state.
+  // Beside the records and a block: the slot record, the counters and the index's state.
   expect(await countFlushed("k0", "k0")).toBe(3 + 1);
-  expect(await countFlushed("new", "new")).toBe(3 + 2);
+  expect(await countFlushed("new", "other", "new")).toBe(3 + 2 + 1);
+  expect(space.index?.runs.list.map(({ entryCount }) => entryCount)).toEqual([2, 2]);
 });

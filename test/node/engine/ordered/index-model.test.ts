@@ -1,13 +1,14 @@
 /**
- * The ordered index against a model, while it is switched on and off, built and removed in steps of two records, between
+ * The ordered index against a model, while it is switched on and off, built, merged and removed in steps of two entries, between
  * transactions, flushes, full disks, reverts and crashes. After each event the database's entries must agree with its records.
  */
 
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { MemoryStore } from "../../../../node/engine/memory-store.ts";
+import { BLOCK } from "../../../../node/engine/ordered/run-format.ts";
 import type { RangeRead } from "../../../../node/engine/store.ts";
 import { operation } from "../../../contract/transaction.contract.ts";
 import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../../support/engine-harness.ts";
@@ -18,6 +19,7 @@ import { checkStoredIndex } from "../../../support/stored-index.ts";
 const OPTIONS = { engine: { cacheBytes: TINY_CACHE_BYTES } };
 const INDEX_EVENTS = [
   ...(["on", "on", "off", "step", "step", "startStep", "doubtStep", "finish"] as const),
+  ...(["merge", "merge", "startMerge", "doubtMerge"] as const),
   ...(["deleteInFlush", "deleteInStep", "offInFlush"] as const),
 ];
 type IndexEvent = (typeof INDEX_EVENTS)[number];
@@ -57,12 +59,18 @@ class IndexScenario {
       return await this.#interrupt(each);
     if (space.index?.isStored === false && each === "step") await engine.flusher.flushAll();
     const { beforeWrite } = store.faults;
-    if (each === "doubtStep") {
+    const isMerge = /merge/i.test(each);
+    if (isMerge && space.index) {
+      if (each !== "doubtMerge") await engine.flusher.flushAll();
+      // As if many scans had paid for it.
+      space.index.wastedCount = Number.POSITIVE_INFINITY;
+    }
+    if (each.startsWith("doubt")) {
       store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
       store.faults.keepsRefused = true;
     }
-    this.#step = this.#takeStep();
-    if (each !== "startStep") await this.#step;
+    this.#step = this.#takeStep(isMerge ? "indexMerger" : "indexBuilder");
+    if (!each.startsWith("start")) await this.#step;
     Object.assign(store.faults, { beforeWrite, keepsRefused: false });
   }
 
@@ -88,9 +96,9 @@ class IndexScenario {
   }
 
   /** A round ends after its first turn if that takes long. */
-  #takeStep(): Promise<unknown> {
+  #takeStep(worker: "indexBuilder" | "indexMerger" = "indexBuilder"): Promise<unknown> {
     const { engine, clock } = this.scenario.harness;
-    const round = engine.indexBuilder.runRound();
+    const round = engine[worker].runRound();
     clock.advance(100);
     return round.catch(expectFullOrClosed);
   }
@@ -109,6 +117,8 @@ class IndexScenario {
 }
 
 test("the index agrees with a model and with the stored records, through builds, removals and crashes", async () => {
+  vi.spyOn(BLOCK, "entryCount", "get").mockReturnValue(2);
+  onTestFinished(() => void vi.restoreAllMocks());
   const writes = fc.array(
     operation.filter(({ kind }) => ["write", "writeExpiring", "select"].includes(kind)),
     { minLength: 12, maxLength: 20 },

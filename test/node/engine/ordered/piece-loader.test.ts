@@ -34,12 +34,12 @@ function attempt({ engine }: EngineHarness, space: SlotSpace): Promise<void> | u
   }
 }
 
-test("a prefix reads its own entries and no others, in one trip", async () => {
+test("a prefix reads two blocks of a run, in one trip", async () => {
   const harness = await openFlushed(names(2000));
   const reads = vi.spyOn(harness.store, "readRanges");
   const span = { ...ALL_KEYS, gte: Buffer.from("k0123"), lt: Buffer.from("k0124") };
   expect(await harness.run((tx) => scanInOrder(tx, span))).toHaveLength(10);
-  expect(reads.mock.settledResults.map(({ value }) => value[0].count)).toEqual([10]);
+  expect(reads.mock.settledResults.map(({ value }) => value[0].count)).toEqual([2]);
 });
 
 test("the seeks of many slots share a trip, and slots without stored keys need none", async () => {

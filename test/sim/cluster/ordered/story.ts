@@ -1,6 +1,9 @@
 /** The story of ordered keys: a table of any kind, and a client that compares it with a model before, during and after faults. */
 
+import { isIndexKind } from "../../../../node/engine/key-codec.ts";
 import { TURN } from "../../../../node/engine/ordered/index-builder.ts";
+import { MERGE_TURN } from "../../../../node/engine/ordered/index-merger.ts";
+import { BLOCK } from "../../../../node/engine/ordered/run-format.ts";
 import { chooseSplitKeys, type Pattern } from "../../../support/ordered-model/keys.ts";
 import { ModelClient, type Wrapping } from "../../../support/ordered-model/model-client.ts";
 import { listKeys, readPage, Walk } from "../../../support/ordered-model/reads.ts";
@@ -44,8 +47,10 @@ async function play(cluster: OrderedCluster, seed: number): Promise<void> {
   const { world } = cluster;
   const client = new ModelClient(cluster);
   await client.settle();
-  // A build then takes many steps, even with few keys.
+  // Builds and merges then take many steps, even with few keys.
   TURN.entryCount = 8;
+  BLOCK.entryCount = 4;
+  MERGE_TURN.blockCount = 4;
   for (let episode = 0; episode < EPISODES; episode++) {
     for (let count = 0; count < CALM_REQUESTS; count++) await client.act();
     const durationMs =
@@ -57,7 +62,7 @@ async function play(cluster: OrderedCluster, seed: number): Promise<void> {
     await client.settle();
     // A few runs have more keys than one step of a scan takes.
     if (episode > 0 || world.random.nextBelow(8) > 0) continue;
-    TURN.entryCount = 256;
+    TURN.entryCount = MERGE_TURN.blockCount = 256;
     await fill(client, client.scope().pickPrefix(), 5000);
   }
   await client.checkAll();
@@ -92,7 +97,7 @@ async function fill(client: ModelClient, prefix: string, count: number): Promise
   await client.run(scope, [setKeys(scope, keys)]);
 }
 
-/** A few keys lie between many others, and all are on disk. No command for those few may read the others from the store. */
+/** A few keys lie between many others, and all are on disk. No command for those few may read the records of the others. */
 async function checkCost(cluster: OrderedCluster, client: ModelClient): Promise<void> {
   const { world } = cluster;
   await fill(client, `m:a:${BALLAST}`, BALLAST_KEYS / 2);
@@ -111,7 +116,7 @@ async function checkCost(cluster: OrderedCluster, client: ModelClient): Promise<
   const countReads = async (work: () => Promise<void>) => {
     let count = 0;
     cluster.onStoreRead = (key) => {
-      if (key.includes(BALLAST)) count++;
+      if (key.includes(BALLAST) && !isIndexKind(key[8] as number)) count++;
     };
     await work();
     cluster.onStoreRead = undefined;
@@ -130,16 +135,15 @@ async function checkCost(cluster: OrderedCluster, client: ModelClient): Promise<
   const requests = steps.flatMap((step) =>
     wrappings.map((wrapping) => [`${step.command[0]} ${wrapping}`, () => client.run(scope, [step], wrapping)] as const),
   );
-  const walk = new Walk(scope, true, pattern);
-  const scan = async () => {
-    while (!walk.isOver) await client.advance(walk, 2);
+  const scan = async (walk: Walk, count: number) => {
+    while (!walk.isOver) await client.advance(walk, count);
   };
-  for (const [what, work] of [...requests, ["SCAN", scan] as const]) {
+  for (const [what, work] of [...requests, ["SCAN", () => scan(new Walk(scope, true, pattern), 2)] as const]) {
     const count = await countReads(work);
     if (count > 0) throw new Error(`index unused: ${what} has read ${count} keys outside its range`);
   }
   const suffix: Pattern = { glob: "*:b:0", prefix: "", matches: (key) => key.endsWith(":b:0") };
-  const count = await countReads(() => client.run(scope, [listKeys(scope, suffix)]));
-  if (count < BALLAST_KEYS) throw new Error(`blind count: KEYS without a prefix has read only ${count} keys`);
+  const count = await countReads(() => scan(new Walk(scope, false, suffix), 1000));
+  if (count < BALLAST_KEYS) throw new Error(`blind count: SCAN without a prefix has read only ${count} keys`);
   world.count("costs checked");
 }

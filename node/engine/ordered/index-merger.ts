@@ -1,0 +1,122 @@
+/**
+ * Merges the runs of ordered indexes in the background, so that a scan has few to seek in.
+ *
+ * Invariants
+ * 1. A turn reads and writes while no flush is under way. Its blocks and the states that name them are one synced batch.
+ * 2. The newest merge of a slot goes first. So the runs of later flushes do not pile up behind a long merge.
+ */
+
+import { type BackgroundDeps, BackgroundRounds, SlotTurns } from "../background-rounds.ts";
+import { indexStateKey } from "../key-codec.ts";
+import { Pace } from "../pace.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import type { StoreBatch } from "../store.ts";
+import { encodeIndexState } from "./index-format.ts";
+import type { IndexSwitch } from "./index-switch.ts";
+import { chooseMerge } from "./merge-choice.ts";
+import { type MergeStep, planReads, type RunMerge, type StepResult, takeStep } from "./merge-step.ts";
+import { BLOCK } from "./run-format.ts";
+import type { SlotIndex } from "./slot-index.ts";
+
+const REST_MS = 250;
+/** What a turn reads. A busy flusher lets it have only a few turns a second. */
+export const MERGE_TURN = { blockCount: 1024, sizeBytes: 2 * 1024 * 1024, slotCount: 128 };
+/** While the disk is low, a slot may have so many runs. */
+const LOW_DISK_RUNS = 32;
+
+export interface IndexWorkDeps extends BackgroundDeps {
+  readonly indexes: IndexSwitch;
+  /** See Flusher. */
+  readonly runAlone: (work: () => Promise<void>) => Promise<void>;
+  readonly write: (batch: StoreBatch) => Promise<void>;
+  readonly isDiskLow: () => boolean;
+}
+
+interface SlotStep extends MergeStep {
+  readonly space: SlotSpace;
+  readonly index: SlotIndex;
+  /** Of the inputs. */
+  readonly entryCount: number;
+}
+
+export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
+  readonly #turns: SlotTurns;
+
+  constructor(deps: IndexWorkDeps) {
+    super(deps, REST_MS);
+    this.#turns = new SlotTurns(deps.spaces, (space) => this.#findStep(space) !== undefined);
+  }
+
+  protected async turn(): Promise<boolean> {
+    const first = this.#turns.next();
+    if (first === undefined) return false;
+    await this.deps.runAlone(() => this.#work(this.#nextSteps(first)));
+    return true;
+  }
+
+  /** A failed turn has changed nothing. */
+  protected forgetProgress(): void {}
+
+  #findStep(space: SlotSpace): SlotStep | undefined {
+    const { index } = space;
+    if (index === undefined || index.runs.list.length < 2 - index.merges.length) return undefined;
+    if (index.runs.list.length <= LOW_DISK_RUNS && this.deps.isDiskLow()) return undefined;
+    const merge = nextMerge(index, space.flushed.keyCount);
+    if (merge === undefined) return undefined;
+    const inputs = index.runs.list.filter(({ id }) => merge.inputs.includes(id));
+    return { space, index, merge, entryCount: inputs.reduce((sum, { entryCount }) => sum + entryCount, 0) };
+  }
+
+  /** Small merges share a turn, and with it a sync. */
+  #nextSteps(first: SlotSpace): SlotStep[] {
+    const steps = new Map<SlotSpace, SlotStep>();
+    let leftCount = MERGE_TURN.blockCount * BLOCK.entryCount;
+    for (let space: SlotSpace | undefined = first; space !== undefined && !steps.has(space); ) {
+      const step = this.#findStep(space);
+      if (step !== undefined) steps.set(space, step);
+      leftCount -= step?.entryCount ?? 0;
+      space = leftCount > 0 && steps.size < MERGE_TURN.slotCount ? this.#turns.next() : undefined;
+    }
+    return [...steps.values()];
+  }
+
+  async #work(steps: readonly SlotStep[]): Promise<void> {
+    if (steps.length === 0) return;
+    const { store, clock, write, indexes } = this.deps;
+    const allCount = steps.reduce((sum, { entryCount }) => sum + entryCount, 0);
+    const reads = steps.map((step) => {
+      const share = step.entryCount / allCount;
+      return planReads(step, 2 * share * MERGE_TURN.blockCount, share * MERGE_TURN.sizeBytes);
+    });
+    const slices = [...(await store.readRanges(reads.flat()))];
+    const out = { batch: store.newBatch(), pace: new Pace(clock) };
+    const results: StepResult[] = [];
+    for (const step of steps) {
+      const result = await takeStep(step, slices.splice(0, step.merge.inputs.length), out);
+      const { generation, isMaintained, buildFrom } = step.index;
+      const state = encodeIndexState({ isMaintained, buildFrom, runs: result.runs }, step.space.flushed);
+      out.batch.put(indexStateKey(generation), state);
+      results.push(result);
+      if (out.pace.isOver()) await out.pace.nextTurn();
+    }
+    const written = write(out.batch).then(
+      () => {
+        for (const [i, { index, merge }] of steps.entries()) index.endMove(merge, results[i] as StepResult);
+      },
+      (error: unknown) => {
+        for (const { space } of steps) indexes.distrust(space);
+        throw error;
+      },
+    );
+    for (const { index } of steps) index.beginMove(written);
+    await written;
+  }
+}
+
+/** A new merge of the runs that came after the last one under way, or else that one. */
+function nextMerge({ runs, merges, wastedCount }: SlotIndex, keyCount: number): RunMerge | undefined {
+  const last = merges.at(-1);
+  const from = runs.list.findIndex(({ id }) => id === last?.inputs.at(-1)) + 1;
+  const at = chooseMerge({ runs: runs.list, from, keyCount, wastedCount });
+  return at === undefined ? last : { inputs: runs.list.slice(at).map(({ id }) => id) };
+}

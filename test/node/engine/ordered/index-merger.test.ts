@@ -1,0 +1,183 @@
+import assert from "node:assert/strict";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import { Prng } from "../../../../node/base/prng.ts";
+import { MERGE_TURN } from "../../../../node/engine/ordered/index-merger.ts";
+import { BLOCK } from "../../../../node/engine/ordered/run-format.ts";
+import { ALL_KEYS, deleteText, scanInOrder, writeText } from "../../../contract/transaction.contract.ts";
+import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/engine-harness.ts";
+import { seeds } from "../../../support/random-budget.ts";
+import { checkStoredIndex } from "../../../support/stored-index.ts";
+
+const nameOf = (i: number) => `k${`${i}`.padStart(5, "0")}`;
+const names = (from: number, count: number) => Array.from({ length: count }, (_, i) => nameOf(from + i));
+const runSizes = ({ space }: EngineHarness) => space.index?.runs.list.map(({ entryCount }) => entryCount);
+
+async function open(options: EngineHarnessOptions = {}): Promise<EngineHarness> {
+  const harness = await EngineHarness.open(options);
+  harness.engine.indexes.set(harness.space, true);
+  return harness;
+}
+
+async function flush(
+  harness: EngineHarness,
+  written: readonly string[],
+  deleted: readonly string[] = [],
+): Promise<void> {
+  await harness.run((tx) => {
+    for (const key of written) writeText(tx, key, "v");
+    for (const key of deleted) deleteText(tx, key);
+  });
+  await harness.engine.flusher.flushAll();
+}
+
+async function mergeAll({ engine }: EngineHarness): Promise<void> {
+  while (!(await engine.indexMerger.runRound()));
+}
+
+/** Also lets go of the pieces that scans have read. */
+async function takeOneTurn({ engine, clock, space }: EngineHarness): Promise<void> {
+  const round = engine.indexMerger.runRound();
+  clock.advance(100);
+  await round;
+  space.index?.close();
+}
+
+function shrink(limits: { entryCount: number; blockCount: number }): void {
+  const before = [BLOCK.entryCount, MERGE_TURN.blockCount] as const;
+  [BLOCK.entryCount, MERGE_TURN.blockCount] = [limits.entryCount, limits.blockCount];
+  onTestFinished(() => {
+    [BLOCK.entryCount, MERGE_TURN.blockCount] = before;
+  });
+}
+
+test.each(seeds({ first: 1, count: 6 }))("scans are right after each step of nested merges, seed %i", async (seed) => {
+  const random = new Prng(seed);
+  shrink({ entryCount: 1 + random.nextBelow(5), blockCount: 1 + random.nextBelow(8) });
+  let harness = await open();
+  const model = new Set<string>();
+  let mostMerges = 0;
+  for (let round = 0; round < 150; round++) {
+    const from = random.nextBelow(300);
+    const written = Array.from({ length: random.nextBelow(12) }, () => nameOf(random.nextBelow(300)));
+    const deleted = random.nextBelow(3) === 0 ? names(from, random.nextBelow(25)) : [];
+    await flush(harness, round === 0 ? names(0, 300) : written, deleted);
+    for (const key of round === 0 ? names(0, 300) : written) model.add(key);
+    for (const key of deleted) model.delete(key);
+    await takeOneTurn(harness);
+    mostMerges = Math.max(mostMerges, harness.space.index?.merges.length ?? 0);
+    if (random.nextBelow(40) === 0) harness = await harness.crash();
+    const [gte, lt] = [nameOf(from), nameOf(from + random.nextBelow(100))];
+    const expected = [...model].filter((key) => key >= gte && key < lt).map((key) => `${key} 1 0`);
+    const span = { gte: Buffer.from(gte), lt: Buffer.from(lt), isReverse: round % 2 === 0, expectedCount: 1 };
+    const found = await harness.run((tx) => scanInOrder(tx, span));
+    assert.deepEqual(span.isReverse ? found.reverse() : found, expected.sort());
+    if (round % 10 === 0) await checkStoredIndex(harness.store, SLOT);
+  }
+  expect(mostMerges).toBeGreaterThan(0);
+  await mergeAll(harness);
+  expect(await checkStoredIndex(harness.store, SLOT)).toEqual({ phase: "complete", entryCount: model.size });
+});
+
+test("a slot keeps few runs, and rewrites each key a few times", async () => {
+  const harness = await open();
+  let [mostRuns, mergedCount] = [0, 0];
+  for (let i = 0; i < 256; i++) {
+    await flush(harness, names(4 * i, 4));
+    const ids = new Set(harness.space.index?.runs.list.map(({ id }) => id));
+    await mergeAll(harness);
+    const runs = harness.space.index?.runs.list ?? [];
+    for (const { id, entryCount } of runs) if (!ids.has(id)) mergedCount += entryCount;
+    mostRuns = Math.max(mostRuns, runs.length);
+  }
+  expect(mostRuns).toBeLessThanOrEqual(10);
+  expect(mergedCount / 1024).toBeLessThanOrEqual(5);
+});
+
+test("later flushes are merged while a long merge is under way", async () => {
+  shrink({ entryCount: 4, blockCount: 4 });
+  const harness = await open();
+  for (let i = 0; i < 4; i++) await flush(harness, names(100 * i, 100));
+  await takeOneTurn(harness);
+  for (let i = 0; i < 4; i++) await flush(harness, [nameOf(1000 + i)]);
+  await takeOneTurn(harness);
+  expect([runSizes(harness)?.length, runSizes(harness)?.at(-1)]).toEqual([6, 4]);
+  await mergeAll(harness);
+  expect(runSizes(harness)).toEqual([400, 4]);
+});
+
+test("deleted keys leave the index once they are most of it", async () => {
+  const harness = await open();
+  await flush(harness, names(0, 100));
+  await flush(harness, [], names(0, 100));
+  await mergeAll(harness);
+  expect([runSizes(harness), (await checkStoredIndex(harness.store, SLOT)).phase]).toEqual([[], "complete"]);
+});
+
+test("runs are merged once scans have spent as much on them as that costs", async () => {
+  const harness = await open();
+  await flush(harness, names(0, 1000));
+  await flush(harness, [], names(0, 100));
+  let scanCount = 0;
+  for (; runSizes(harness)?.length === 2; scanCount++) {
+    await harness.run((tx) => tx.scanKeys({ ...ALL_KEYS, expectedCount: 1 }, () => false));
+    await takeOneTurn(harness);
+  }
+  expect([scanCount, runSizes(harness)]).toEqual([4, [900]]);
+});
+
+test("a scan reads again if a merge has moved its keys during the read", async () => {
+  const harness = await open();
+  for (let i = 0; i < 4; i++) await flush(harness, [nameOf(i)]);
+  const { faults } = harness.store;
+  faults.delayRead = async () => {
+    faults.delayRead = nextTurn;
+    await mergeAll(harness);
+  };
+  expect(await harness.run((tx) => scanInOrder(tx))).toHaveLength(4);
+  expect(runSizes(harness)).toEqual([4]);
+});
+
+test("a scan waits for a merge whose batch the database has, but has not confirmed", async () => {
+  const harness = await open();
+  for (let i = 0; i < 4; i++) await flush(harness, [nameOf(i)]);
+  const { store } = harness;
+  const write = store.write.bind(store);
+  let scanned: Promise<readonly string[]> | undefined;
+  vi.spyOn(store, "write").mockImplementationOnce(async (batch, options) => {
+    await write(batch, options);
+    scanned = harness.run((tx) => scanInOrder(tx));
+    for (let turn = 0; turn < 10; turn++) await nextTurn();
+  });
+  await mergeAll(harness);
+  expect(await scanned).toHaveLength(4);
+});
+
+test("an index is built again after a full disk has refused a merge", async () => {
+  const harness = await open();
+  for (let i = 0; i < 4; i++) await flush(harness, [nameOf(i)]);
+  const { engine, store, space } = harness;
+  store.faults.keepsRefused = true;
+  store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
+  await expect(mergeAll(harness)).rejects.toMatchObject({ code: "StoreFull" });
+  store.faults.beforeWrite = async () => {};
+  await engine.revert(space);
+  expect(space.hasKeyIndex).toBe(false);
+  for (let i = 0; i < 2; i++) {
+    await engine.flusher.flushAll();
+    while (!(await engine.indexBuilder.runRound()));
+  }
+  expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "complete", entryCount: 4 });
+});
+
+test("while the disk is low, only a slot with very many runs is merged", async () => {
+  const harness = await open({ deps: { isDiskLow: () => true } });
+  const counts = [];
+  for (let i = 0; i < 33; i++) {
+    await flush(harness, [nameOf(i)]);
+    await mergeAll(harness);
+    counts.push(runSizes(harness)?.length);
+  }
+  expect(counts.slice(-2)).toEqual([32, 1]);
+});
