@@ -114,9 +114,9 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
 }
 
 /** A new merge of the runs that came after the last one under way, or else that one. */
-function nextMerge({ runs, merges, wastedCount }: SlotIndex, keyCount: number): RunMerge | undefined {
+function nextMerge({ runs, merges, waste }: SlotIndex, keyCount: number): RunMerge | undefined {
   const last = merges.at(-1);
   const from = runs.list.findIndex(({ id }) => id === last?.inputs.at(-1)) + 1;
-  const at = chooseMerge({ runs: runs.list, from, keyCount, wastedCount });
+  const at = chooseMerge({ runs: runs.list, from, keyCount, waste });
   return at === undefined ? last : { inputs: runs.list.slice(at).map(({ id }) => id) };
 }

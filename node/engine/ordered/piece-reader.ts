@@ -86,13 +86,13 @@ export class PieceReader {
   #visit(runs: Buffer[][], { gte, lt }: { gte: Buffer; lt: Buffer }, visit: (entry: KeySource) => boolean): void {
     const [low, high] = [viewOf(gte), viewOf(lt)];
     const merge = new SourceMerge(runs.map((blocks) => new CursorFrom(blocks, low)));
-    let wastedCount = SEEK_ENTRIES * Math.max(0, runs.length - 1);
+    const { waste } = this.#index;
+    waste.seekCount += SEEK_ENTRIES * Math.max(0, runs.length - 1);
     for (let first = merge.first; first !== undefined && compareKeys(first.key, high) < 0; first = merge.first) {
       const isLive = first.type !== NO_TYPE;
       if (isLive && !visit(first)) break;
-      wastedCount += merge.skip() - Number(isLive);
+      waste.staleCount += merge.skip() - Number(isLive);
     }
-    this.#index.wastedCount += wastedCount;
   }
 }
 

@@ -14,6 +14,7 @@ import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "../overlay-
 import { type IndexState, NO_TYPE, type StoredRuns } from "./index-format.ts";
 import type { IndexPiece } from "./index-piece.ts";
 import { KeyBlock } from "./key-block.ts";
+import type { ScanWaste } from "./merge-choice.ts";
 import type { RunMerge, StepResult } from "./merge-step.ts";
 
 /** A piece that was read outlives so many flushes, whose keys it keeps in memory. */
@@ -44,8 +45,7 @@ export class SlotIndex implements IndexState {
   /** Counts the batches that move entries between runs. `moving` is set while one is being written. */
   moveCount = 0;
   moving: Promise<void> | undefined;
-  /** See MergeNeed. */
-  wastedCount = 0;
+  readonly waste: ScanWaste = { seekCount: 0, staleCount: 0 };
   /** Whether the database has this state. No build or removal begins before. */
   isStored = false;
   /** Whether a batch with this state was given to the database. One that was refused may be there nevertheless. */
@@ -121,7 +121,9 @@ export class SlotIndex implements IndexState {
 
   /** The database has a step of `before`, which is the last merge or a new one. */
   endMove(before: RunMerge, { runs, merge }: StepResult): void {
-    if (before.inputs[0] === this.runs.list[0]?.id || before.output === this.runs.list[0]?.id) this.wastedCount = 0;
+    if (before.inputs[0] === this.runs.list[0]?.id || before.output === this.runs.list[0]?.id)
+      this.waste.staleCount = 0;
+    this.waste.seekCount = 0;
     this.runs = runs;
     if (this.merges.at(-1) === before) this.merges.pop();
     if (merge.inputs.length > 0) this.merges.push(merge);

@@ -115,16 +115,29 @@ test("deleted keys leave the index once they are most of it", async () => {
   expect([runSizes(harness), (await checkStoredIndex(harness.store, SLOT)).phase]).toEqual([[], "complete"]);
 });
 
-test("runs are merged once scans have spent as much on them as that costs", async () => {
-  const harness = await open();
-  await flush(harness, names(0, 1000));
-  await flush(harness, [], names(0, 100));
+/** Returns the number of scans after which the runs have changed. */
+async function scanUntilMerge(harness: EngineHarness): Promise<number> {
+  const before = harness.space.index?.runs;
   let scanCount = 0;
-  for (; runSizes(harness)?.length === 2; scanCount++) {
+  for (; harness.space.index?.runs === before; scanCount++) {
     await harness.run((tx) => tx.scanKeys({ ...ALL_KEYS, expectedCount: 1 }, () => false));
     await takeOneTurn(harness);
   }
-  expect([scanCount, runSizes(harness)]).toEqual([4, [900]]);
+  return scanCount;
+}
+
+test("runs are merged once scans have spent as much on them as that costs, the small ones first", async () => {
+  const harness = await open();
+  for (const written of [names(0, 1000), names(1000, 200), names(1200, 200)]) await flush(harness, written);
+  expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([2, [1000, 400]]);
+  expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([11, [1400]]);
+});
+
+test("scans that pass deleted keys have them merged away sooner", async () => {
+  const harness = await open();
+  await flush(harness, names(0, 1000));
+  await flush(harness, [], names(0, 200));
+  expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([3, [800]]);
 });
 
 test("a scan reads again if a merge has moved its keys during the read", async () => {

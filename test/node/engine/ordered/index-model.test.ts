@@ -63,7 +63,7 @@ class IndexScenario {
     if (isMerge && space.index) {
       if (each !== "doubtMerge") await engine.flusher.flushAll();
       // As if many scans had paid for it.
-      space.index.wastedCount = Number.POSITIVE_INFINITY;
+      space.index.waste.staleCount = Number.POSITIVE_INFINITY;
     }
     if (each.startsWith("doubt")) {
       store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
