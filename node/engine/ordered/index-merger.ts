@@ -61,7 +61,7 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
     const { index } = space;
     if (index === undefined || index.runs.list.length < 2 - index.merges.length) return undefined;
     if (index.runs.list.length <= LOW_DISK_RUNS && this.deps.isDiskLow()) return undefined;
-    const merge = nextMerge(index, space.flushed.keyCount);
+    const merge = nextMerge(index, space);
     if (merge === undefined) return undefined;
     const inputs = index.runs.list.filter(({ id }) => merge.inputs.includes(id));
     return { space, index, merge, entryCount: inputs.reduce((sum, { entryCount }) => sum + entryCount, 0) };
@@ -114,9 +114,10 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
 }
 
 /** A new merge of the runs that came after the last one under way, or else that one. */
-function nextMerge({ runs, merges, waste }: SlotIndex, keyCount: number): RunMerge | undefined {
+function nextMerge({ runs, merges, waste }: SlotIndex, space: SlotSpace): RunMerge | undefined {
   const last = merges.at(-1);
   const from = runs.list.findIndex(({ id }) => id === last?.inputs.at(-1)) + 1;
-  const at = chooseMerge({ runs: runs.list, from, keyCount, waste });
+  const isResting = !space.isQueued && space.frozen === undefined;
+  const at = chooseMerge({ runs: runs.list, from, keyCount: space.flushed.keyCount, waste, isResting });
   return at === undefined ? last : { inputs: runs.list.slice(at).map(({ id }) => id) };
 }

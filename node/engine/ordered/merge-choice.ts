@@ -1,13 +1,12 @@
 /**
  * Which runs of an ordered index to merge. Pure.
- * Runs of about the same size are merged, so an entry is rewritten only when its run grows at least threefold.
+ * While a slot is only written, few rewrites matter most. Once it rests or is scanned, few runs do.
  */
 
 import type { Run } from "./index-format.ts";
 
-const LEAST_RUNS = 4;
-/** A run joins a merge if the newer ones together have so many times its entries. */
-const NEWER_FACTOR = 2;
+/** A merge has at least `runCount` runs. The newer ones together have at least `newerShare` times the entries of the oldest. */
+const POLICIES = { fewRewrites: { runCount: 4, newerShare: 2 }, fewRuns: { runCount: 2, newerShare: 1 / 8 } };
 
 /** What scans have spent in vain, as the number of entries whose merge costs as much. */
 export interface ScanWaste {
@@ -24,18 +23,21 @@ export interface MergeNeed {
   /** Of the slot. */
   readonly keyCount: number;
   readonly waste: ScanWaste;
+  /** Whether the slot has no unflushed change. */
+  readonly isResting: boolean;
 }
 
 /** The position of the oldest run to merge with all newer ones, or undefined. */
-export function chooseMerge({ runs, from, keyCount, waste }: MergeNeed): number | undefined {
+export function chooseMerge({ runs, from, keyCount, waste, isResting }: MergeNeed): number | undefined {
   if (runs.length - from < 2) return undefined;
   const allCount = runs.reduce((sum, { entryCount }) => sum + entryCount, 0);
   if (from === 0 && (allCount > 2 * keyCount || waste.staleCount >= allCount)) return 0;
+  const { runCount, newerShare } = isResting || waste.seekCount > 0 ? POLICIES.fewRuns : POLICIES.fewRewrites;
   let chosen: number | undefined;
   let newerCount = 0;
   for (let at = runs.length - 1; at >= from; at--) {
     const { entryCount } = runs[at] as Run;
-    if (runs.length - at >= LEAST_RUNS && NEWER_FACTOR * entryCount <= newerCount) chosen = at;
+    if (runs.length - at >= runCount && newerShare * entryCount <= newerCount) chosen = at;
     else if (newerCount > 0 && newerCount + entryCount <= waste.seekCount) chosen = at;
     newerCount += entryCount;
   }

@@ -80,19 +80,23 @@ test.each(seeds({ first: 1, count: 6 }))("scans are right after each step of nes
   expect(await checkStoredIndex(harness.store, SLOT)).toEqual({ phase: "complete", entryCount: model.size });
 });
 
-test("a slot keeps few runs, and rewrites each key a few times", async () => {
+test.each([
+  { isWritten: true, runLimit: 10, rewriteLimit: 5 },
+  { isWritten: false, runLimit: 3, rewriteLimit: 12 },
+])("a slot has few runs, and rewrites each key a few times: %o", async ({ isWritten, runLimit, rewriteLimit }) => {
   const harness = await open();
   let [mostRuns, mergedCount] = [0, 0];
   for (let i = 0; i < 256; i++) {
     await flush(harness, names(4 * i, 4));
+    if (isWritten) await harness.run((tx) => writeText(tx, nameOf(0), "again"));
     const ids = new Set(harness.space.index?.runs.list.map(({ id }) => id));
     await mergeAll(harness);
     const runs = harness.space.index?.runs.list ?? [];
     for (const { id, entryCount } of runs) if (!ids.has(id)) mergedCount += entryCount;
     mostRuns = Math.max(mostRuns, runs.length);
   }
-  expect(mostRuns).toBeLessThanOrEqual(10);
-  expect(mergedCount / 1024).toBeLessThanOrEqual(5);
+  expect(mostRuns).toBeLessThanOrEqual(runLimit);
+  expect(mergedCount / 1024).toBeLessThanOrEqual(rewriteLimit);
 });
 
 test("later flushes are merged while a long merge is under way", async () => {
@@ -128,16 +132,16 @@ async function scanUntilMerge(harness: EngineHarness): Promise<number> {
 
 test("runs are merged once scans have spent as much on them as that costs, the small ones first", async () => {
   const harness = await open();
-  for (const written of [names(0, 1000), names(1000, 200), names(1200, 200)]) await flush(harness, written);
-  expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([2, [1000, 400]]);
-  expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([11, [1400]]);
+  for (const written of [names(0, 3000), names(3000, 300), names(3300, 30)]) await flush(harness, written);
+  expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([2, [3000, 330]]);
+  expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([27, [3330]]);
 });
 
 test("scans that pass deleted keys have them merged away sooner", async () => {
   const harness = await open();
   await flush(harness, names(0, 1000));
-  await flush(harness, [], names(0, 200));
-  expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([3, [800]]);
+  await flush(harness, [], names(0, 120));
+  expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([5, [880]]);
 });
 
 test("a scan reads again if a merge has moved its keys during the read", async () => {
