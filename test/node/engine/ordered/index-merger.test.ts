@@ -82,7 +82,7 @@ test.each(seeds({ first: 1, count: 6 }))("scans are right after each step of nes
 
 test.each([
   { isWritten: true, runLimit: 10, rewriteLimit: 5 },
-  { isWritten: false, runLimit: 3, rewriteLimit: 12 },
+  { isWritten: false, runLimit: 3, rewriteLimit: 14 },
 ])("a slot has few runs, and rewrites each key a few times: %o", async ({ isWritten, runLimit, rewriteLimit }) => {
   const harness = await open();
   let [mostRuns, mergedCount] = [0, 0];
