@@ -4,7 +4,7 @@ import { indexStateKey } from "../key-codec.ts";
 import type { Pace } from "../pace.ts";
 import type { SlotRecord } from "../slot-record.ts";
 import type { StoreBatch } from "../store.ts";
-import { encodeIndexState, NO_TYPE, type StoredRuns } from "./index-format.ts";
+import { encodeIndexState, NO_TYPE, REMOVING, type StoredRuns } from "./index-format.ts";
 import type { KeyBlock } from "./key-block.ts";
 import { wholeBlockCursors } from "./key-cursors.ts";
 import { SourceMerge } from "./key-merge.ts";
@@ -39,5 +39,8 @@ export function putIndexState({ index, runs }: FrozenIndex, batch: StoreBatch, r
   // The removal may have ended, and deleted the state, since the freeze.
   if (!isMaintained && index.isStored) return;
   index.mayBeStored = true;
-  batch.put(indexStateKey(generation), encodeIndexState({ isMaintained, buildFrom, runs }, record));
+  batch.put(
+    indexStateKey(generation),
+    encodeIndexState(index.isDistrusted ? REMOVING : { isMaintained, buildFrom, runs }, record),
+  );
 }

@@ -48,6 +48,7 @@ export class IndexSwitch {
   /** A batch with runs of the index was refused. It may be in the database when that is opened again, so the runs are unknown. */
   distrust(space: SlotSpace): void {
     space.isIndexInDoubt = true;
+    if (space.frozen?.index !== undefined) space.frozen.index.index.isDistrusted = true;
     this.discard(space);
   }
 

@@ -50,6 +50,8 @@ export class SlotIndex implements IndexState {
   isStored = false;
   /** Whether a batch with this state was given to the database. One that was refused may be there nevertheless. */
   mayBeStored = false;
+  /** Whether the database may have other runs than `runs`. A flush that was frozen before must not store them. */
+  isDistrusted = false;
   /** Where the removal goes on: the storage engine would walk over all that was deleted before. */
   removeFrom: Buffer | undefined;
   /** Bytes that the removal has deleted. */

@@ -188,6 +188,26 @@ test("an index is built again after a full disk has refused a merge", async () =
   expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "complete", entryCount: 4 });
 });
 
+test("a flush that was held back does not store the runs as they were before a refused merge", async () => {
+  let ceiling = Number.POSITIVE_INFINITY;
+  const harness = await open({ engine: { ageTicks: 0 }, deps: { ceilingOf: () => ceiling } });
+  for (let i = 0; i < 4; i++) await flush(harness, [nameOf(i)]);
+  const { engine, store, space, clock } = harness;
+  ceiling = 0;
+  await harness.run((tx) => writeText(tx, "held", "v"));
+  engine.flusher.start();
+  clock.advance(250);
+  while (space.frozen === undefined) await nextTurn();
+  store.faults.keepsRefused = true;
+  store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
+  await expect(mergeAll(harness)).rejects.toMatchObject({ code: "StoreFull" });
+  const phases: string[] = [];
+  store.faults.beforeWrite = async () => void phases.push((await checkStoredIndex(store, SLOT)).phase);
+  await engine.flusher.flushAll();
+  expect(phases).toEqual(["complete", "removing"]);
+  await harness.close();
+});
+
 test("while the disk is low, only a slot with very many runs is merged", async () => {
   const harness = await open({ deps: { isDiskLow: () => true } });
   const counts = [];
