@@ -55,7 +55,7 @@ async function decodeAll(file: ByteSource): Promise<number> {
     try {
       if (record.layout.kind !== "stream") Array.from(readValuePieces(file, record, templates));
       else {
-        const writer = new PieceWriter(target, { canRename: false } as TargetPlan, {
+        const writer = new PieceWriter(target, { canRename: false, target: {} } as TargetPlan, {
           key: record.key,
           type: "stream",
           nowMs: () => 0,
