@@ -52,7 +52,7 @@ function shrink(limits: { entryCount: number; blockCount: number }): void {
   });
 }
 
-test.each(seeds({ first: 1, count: 6 }))("scans are right after each step of nested merges, seed %i", async (seed) => {
+test.each(seeds({ first: 1, count: 6 }))("scans are right after each step of a long merge, seed %i", async (seed) => {
   const random = new Prng(seed);
   shrink({ entryCount: 1 + random.nextBelow(5), blockCount: 1 + random.nextBelow(8) });
   let harness = await open();
