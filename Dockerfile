@@ -1,8 +1,8 @@
 # One image for the operator, managers and nodes. It contains only Node and the program. It runs with a read-only root
 # and under any user ID, as OpenShift requires. test/kube/image-layout.ts describes the same layout, and a test compares both.
 #
-#   docker build -t pika:0.3.0 .
-#   docker build -t pika:0.3.0 --build-arg BASE_IMAGE=registry.example/base:1 .
+#   docker build -t pika:0.4.0 .
+#   docker build -t pika:0.4.0 --build-arg BASE_IMAGE=registry.example/base:1 .
 #
 # The base image needs only a glibc that is at least as new as the build image's. Node's other libraries are copied in.
 ARG BUILD_IMAGE=docker.io/library/node:26-bookworm-slim

@@ -23,6 +23,7 @@ const HISTORY = [
     change:
       "PositionsAnswer may call a replica suspect; OutputLimit; the messages of consistent tables and of archivers; a forwarded script may name its user",
   },
+  { version: 8, change: "the messages of version 0.4.0" },
 ] as const;
 
 /** From this version on forwarded commands name their lanes. */
