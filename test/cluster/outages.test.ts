@@ -84,7 +84,7 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
       .filter((name) => lost.some((pod) => name.endsWith(`-${pod}`)));
     expect(owned.length).toBeGreaterThan(0);
     const report = await shop.underLoad("before", healed);
-    // A slot that holds nothing finds no leader where the managers' leader went with that disk (open-points).
+    // A slot that holds nothing finds no leader where the managers' leader went with that disk.
     const login = ["--user", "orders", "--pass", "quick-start-only"];
     const orders = Array.from({ length: 400 }, (_, i) => [`order:${i}`, "1"]).flat();
     expect(await shop.namespace.redis("demo", ...login, "mset", ...orders)).toContain("OK");
