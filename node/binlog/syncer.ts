@@ -4,7 +4,10 @@
  * takes longer than two seconds the next turn waits for it, so that at most about two seconds can be lost by a power
  * failure (Redis's rule, redis.io/docs/latest/operate/oss_and_stack/management/persistence). `no`: only where the
  * database needs it.
- * Invariants: `durable` never passes what was written, never goes back, and covers all older segments.
+ * Invariants
+ * 1. `durable` never passes what was written, never goes back, and covers all older segments.
+ * 2. `durable` advances only after the log has recorded the sync. Every acknowledgement is derived from it, so recovery
+ *    never takes damage to acknowledged records for a torn write.
  * A failed sync ends the process through `fatal`: the kernel may have dropped the pages, so no later success counts.
  */
 
@@ -37,10 +40,15 @@ interface DirtyFile {
 
 export class LogSyncer {
   policy: FsyncPolicy;
+  /** Writes a durable record for a synced place. False: a turn is open, and its end calls `publish`. */
+  recordDurable: (place: LogPlace) => boolean = () => true;
   readonly #deps: SyncerDeps;
   /** Files with bytes that may not be durable, oldest first; the last one is being written. */
   readonly #dirty: DirtyFile[] = [];
+  #synced: LogPlace;
   #durable: LogPlace;
+  /** Exists while someone waits for `#durable` to reach `#synced`. */
+  #published: PromiseWithResolvers<void> | undefined;
   #inFlight: Promise<void> | undefined;
   #startedMs = 0;
   #timer: Timer | undefined;
@@ -51,6 +59,7 @@ export class LogSyncer {
 
   constructor(policy: FsyncPolicy, durable: LogPlace, deps: SyncerDeps) {
     this.policy = policy;
+    this.#synced = durable;
     this.#durable = durable;
     this.#deps = deps;
   }
@@ -60,10 +69,10 @@ export class LogSyncer {
     return this.#durable;
   }
 
-  /** The place behind the last byte written. */
+  /** The end of the last turn. A durable record after it needs no sync of its own, so it does not count. */
   get written(): LogPlace {
     const last = this.#dirty.at(-1);
-    return last ? { segment: last.segment, offset: last.writtenBytes } : this.#durable;
+    return last ? { segment: last.segment, offset: last.writtenBytes } : this.#synced;
   }
 
   /** From now on the log is written to `file`. Files before it are closed when they are durable. */
@@ -88,35 +97,42 @@ export class LogSyncer {
         this.syncNow();
       } else this.#schedule();
     }
+    this.publish();
+  }
+
+  /** Advances `durable` to what was synced, unless a turn is open. */
+  publish(): void {
+    if (this.#durable === this.#synced || !(this.#isStopped || this.recordDurable(this.#synced))) return;
+    this.#durable = this.#synced;
+    this.#published?.resolve();
+    this.#published = undefined;
   }
 
   /** Makes all that was written durable, on this thread. @throws OperatingError BinlogSyncFailed. */
   syncNow(): void {
     if (this.#failure) throw this.#failure;
     const written = this.written;
-    if (!isBehind(written, this.#durable)) return;
-    try {
-      for (const dirty of this.#dirty) {
-        dirty.file.syncNow();
-        dirty.directory?.syncNow();
-        dirty.directory = undefined;
-      }
-    } catch (thrown) {
-      throw this.#fail(thrown);
-    }
+    if (!isBehind(written, this.#synced)) return;
+    this.#syncFilesNow();
     this.#settle(written);
   }
 
   /**
-   * Makes all that was written until now durable, on another thread. Resolves when it is.
+   * Makes all that was written until now durable, on another thread. Resolves when it is, and no sooner than the
+   * end of a turn that is open when the disk answers.
    * @throws OperatingError BinlogSyncFailed, after `fatal` was called with it.
    */
   async sync(): Promise<void> {
     const wanted = this.written;
     while (isBehind(wanted, this.#durable)) {
       if (this.#failure) throw this.#failure;
-      this.#inFlight ??= this.#syncFiles();
-      await this.#inFlight;
+      if (isBehind(wanted, this.#synced)) {
+        this.#inFlight ??= this.#syncFiles();
+        await this.#inFlight;
+      } else {
+        this.#published ??= Promise.withResolvers();
+        await this.#published.promise;
+      }
     }
   }
 
@@ -126,7 +142,12 @@ export class LogSyncer {
     this.#isStopped = true;
     this.#timer?.cancel();
     await this.#inFlight;
-    if (!this.#failure) this.syncNow();
+    if (!this.#failure) {
+      this.syncNow();
+      // No later sync would take the last durable record to the disk.
+      if (this.recordDurable(this.#synced)) this.#syncFilesNow();
+    }
+    this.publish();
     for (const dirty of this.#dirty) dirty.file.close();
     this.#dirty.length = 0;
   }
@@ -140,6 +161,18 @@ export class LogSyncer {
       // A failure has gone to `fatal`.
       this.sync().catch(() => undefined);
     });
+  }
+
+  #syncFilesNow(): void {
+    try {
+      for (const dirty of this.#dirty) {
+        dirty.file.syncNow();
+        dirty.directory?.syncNow();
+        dirty.directory = undefined;
+      }
+    } catch (thrown) {
+      throw this.#fail(thrown);
+    }
   }
 
   async #syncFiles(): Promise<void> {
@@ -161,8 +194,9 @@ export class LogSyncer {
   }
 
   #settle(written: LogPlace): void {
-    if (!isBehind(written, this.#durable)) return;
-    this.#durable = written;
+    if (!isBehind(written, this.#synced)) return;
+    this.#synced = written;
+    this.publish();
     // A file that is being synced on another thread is closed at a later time.
     while (!this.#inFlight && this.#dirty.length > 1 && (this.#dirty[0] as DirtyFile).segment < written.segment) {
       (this.#dirty.shift() as DirtyFile).file.close();

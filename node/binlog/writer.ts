@@ -9,6 +9,8 @@
  * 2. A slot's `index` moves with each append and is taken back with the turn.
  * 3. A segment opens with its header and the checkpoint. A turn spans two segments only where an entry was staged
  *    (staging.ts): the rename of that file is the turn's last act, so a failed turn leaves no new segment.
+ * 4. A durable record follows each sync at once, or the turn that is open then. If the disk refuses it, the next turn
+ *    begins with it.
  * Callers keep a body within the limit of a record, MAX_BODY_BYTES.
  */
 
@@ -110,6 +112,7 @@ export class LogWriter {
   /** Opens a new segment behind those that recovery found. Appending comes after it. */
   start(): void {
     const last = this.#deps.index.segments.at(-1);
+    this.#deps.syncer.recordDurable = (place) => this.#recordDurable(place);
     this.#openSegment(last ? last.firstSequence + last.recordCount : 1);
   }
 
@@ -258,17 +261,11 @@ export class LogWriter {
       return [];
     }
     try {
-      this.#current.cutBack();
-      if (this.#outside.length > 0) this.#writeWithOutside();
-      else for (const chunk of this.#deps.tail.chunks) if (chunk.writtenBytes < chunk.length) this.#writeChunk(chunk);
+      this.#writeRecords();
     } catch (thrown) {
       this.#undo(thrown);
     }
     const { segment } = this.#current;
-    const chunk = this.#chunk as Chunk;
-    for (const written of this.#deps.tail.chunks) written.writtenBytes = written.length;
-    segment.sizeBytes = chunk.baseOffset + chunk.length;
-    segment.recordCount += this.#turnRecordCount;
     const written = this.#touched;
     this.#touched = this.#written;
     this.#written = written;
@@ -359,14 +356,44 @@ export class LogWriter {
 
   /** The chunk to encode `sizeBytes` into. */
   #room(sizeBytes: number): Chunk {
-    if (this.#turnRecordCount === 0 && isBehind(this.#deps.syncer.durable, this.#recordedDurable)) {
-      this.#recordedDurable = this.#deps.syncer.durable;
-      const body = encodeDurable(this.#recordedDurable, this.#current.seal);
-      const chunk = this.#chunkFor(RECORD_HEADER_BYTES + body.length);
-      chunk.length += frameRecord(body).copy(chunk.buf, chunk.length);
-      this.#turnRecordCount++;
-    }
+    if (this.#turnRecordCount === 0) this.#appendDurable(this.#deps.syncer.durable);
     return this.#chunkFor(sizeBytes);
+  }
+
+  #appendDurable(place: LogPlace): void {
+    if (!isBehind(place, this.#recordedDurable)) return;
+    this.#recordedDurable = place;
+    const body = encodeDurable(place, this.#current.seal);
+    const chunk = this.#chunkFor(RECORD_HEADER_BYTES + body.length);
+    chunk.length += frameRecord(body).copy(chunk.buf, chunk.length);
+    this.#turnRecordCount++;
+  }
+
+  /** See `LogSyncer.recordDurable`. The records of an open turn already own the offsets after the file's end. */
+  #recordDurable(place: LogPlace): boolean {
+    if (this.hasUnwritten) return false;
+    this.#appendDurable(place);
+    try {
+      if (this.hasUnwritten) this.#writeRecords();
+    } catch (thrown) {
+      if (codeOf(thrown) === undefined) throw thrown;
+      // The sync still counts, because the flushes that free a full disk wait for it.
+      this.#dropRecords();
+    }
+    return true;
+  }
+
+  /** Writes what was appended. After an error, `#dropRecords` must follow. */
+  #writeRecords(): void {
+    this.#current.cutBack();
+    if (this.#outside.length > 0) this.#writeWithOutside();
+    else for (const chunk of this.#deps.tail.chunks) if (chunk.writtenBytes < chunk.length) this.#writeChunk(chunk);
+    const { segment } = this.#current;
+    const chunk = this.#chunk as Chunk;
+    for (const written of this.#deps.tail.chunks) written.writtenBytes = written.length;
+    segment.sizeBytes = chunk.baseOffset + chunk.length;
+    segment.recordCount += this.#turnRecordCount;
+    this.#turnRecordCount = 0;
   }
 
   #chunkFor(sizeBytes: number): Chunk {
@@ -408,7 +435,7 @@ export class LogWriter {
     for (const record of this.#outside.splice(0)) if (record.body) this.#deps.largeBodies.remember(record, record.body);
   }
 
-  #undo(cause: unknown): never {
+  #dropRecords(): void {
     if (this.#next !== undefined) this.#deps.staging.remove(this.#next.staged);
     this.#next = undefined;
     this.#outside = [];
@@ -417,10 +444,15 @@ export class LogWriter {
     const isAtEnd =
       last && last.segment === this.#current.segment && last.baseOffset + last.length === last.segment.sizeBytes;
     this.#chunk = isAtEnd ? last : undefined;
-    for (const log of this.#touched) log.restore();
     this.#recordedDurable = { segment: 0, offset: 0 };
     this.#current.discardFailedWrite();
     this.#turnRecordCount = 0;
+  }
+
+  #undo(cause: unknown): never {
+    this.#dropRecords();
+    for (const log of this.#touched) log.restore();
+    this.#deps.syncer.publish();
     const { path } = this.#current.segment;
     const isFull = codeOf(cause) === "ENOSPC" || codeOf(cause) === "EDQUOT";
     throw new OperatingError(
