@@ -12,7 +12,7 @@ import type { ForwardRunReply } from "../wire/forward-run.ts";
 import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
 import { LANES_VERSION, OUTPUT_LIMIT_VERSION, WATCH_MARKS_VERSION } from "../wire/protocol-version.ts";
 import type { WatchMade } from "../wire/watch.ts";
-import { type AskedCall, AskedRuns } from "./asked-runs.ts";
+import { AbandonedCall, type AskedCall, AskedRuns } from "./asked-runs.ts";
 import { outcomeUnknownText } from "./refusals.ts";
 import { render } from "./replies.ts";
 import { isBlocking, LARGE_BYTES, LED_SLOTS, type SlotCall } from "./slot-call.ts";
@@ -122,8 +122,22 @@ export class AskedPeer {
 
   onWatchReply(id: number, reply: WatchMade): void {
     const asked = this.#take(id);
-    if (asked?.call.kind === "watch") asked.call.watch.noteThere(this.link, asked.call.keys, reply);
+    if (asked instanceof AbandonedCall) {
+      if (reply.watchId !== undefined) this.link.send("unwatch", 0, { watchId: reply.watchId });
+    } else if (asked?.call.kind === "watch") asked.call.watch.noteThere(this.link, asked.call.keys, reply);
     asked?.onReply(OK, 0, OK.length);
+  }
+
+  /** Ends the chosen calls as a broken link would, and leaves the link to the others. The peer may still execute them. */
+  abandon(isChosen: (call: SlotCall) => boolean, why: string): void {
+    const inRuns = this.#runs.abandon(isChosen);
+    const alone = [...this.#alone].filter(([, { call }]) => isChosen(call));
+    for (const [id, asked] of alone) {
+      // A blocked call would otherwise stay with the peer, and take an element that no client gets.
+      asked.recall?.();
+      this.#alone.set(id, new AbandonedCall(asked));
+    }
+    for (const asked of [...alone.map(([, one]) => one), ...inRuns]) asked.onLost(why);
   }
 
   onClose(reason: string): void {

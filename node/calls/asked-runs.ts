@@ -29,6 +29,25 @@ export interface AskedCall {
   onLost(why: string): void;
 }
 
+/** Takes the place of a call that has stopped waiting, and drops the answer that the peer still owes. */
+export class AbandonedCall implements AskedCall {
+  readonly call: SlotCall;
+  readonly epoch: number;
+  readonly laneNumber: number;
+  recall: undefined;
+
+  constructor({ call, epoch, laneNumber }: AskedCall) {
+    this.call = call;
+    this.epoch = epoch;
+    this.laneNumber = laneNumber;
+  }
+
+  onReply(): void {}
+  onLongReply(): void {}
+  onRefused(): void {}
+  onLost(): void {}
+}
+
 /** A heavier command goes alone: its bytes are not worth another copy, nor others the wait for it. */
 const MAX_COMMAND_BYTES = 32 * 1024;
 /** A run of more bytes is sent: what the peer executes in one go stays short. */
@@ -127,6 +146,20 @@ export class AskedRuns {
       else one.onLongReply(pieces);
       at = end;
     }
+  }
+
+  /** Returns the chosen commands that have no answer yet. Their answers will be dropped. */
+  abandon(isChosen: (call: SlotCall) => boolean): AskedCall[] {
+    this.send();
+    const abandoned: AskedCall[] = [];
+    for (const { waiters } of this.#sent.values()) {
+      for (const [i, one] of waiters.entries()) {
+        if (one === undefined || !isChosen(one.call)) continue;
+        waiters[i] = new AbandonedCall(one);
+        abandoned.push(one);
+      }
+    }
+    return abandoned;
   }
 
   /** The link has ended: all commands without an answer, which get none from here any more. */

@@ -11,6 +11,8 @@ import type { ForwardReply } from "../wire/forward-reply.ts";
 import type { ForwardRunReply } from "../wire/forward-run.ts";
 import type { WatchMade, WatchReply } from "../wire/watch.ts";
 import { AskedPeer } from "./asked-peer.ts";
+import type { SlotSets } from "./core/takeovers.ts";
+import { LED_SLOTS, type SlotCall } from "./slot-call.ts";
 import type { Turn } from "./turn.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -57,11 +59,17 @@ export class Asker implements PeerLinkEvents {
     return peer === undefined || peer.isLeaving || (peer.isBarred && !isElected) ? undefined : peer;
   }
 
-  /** Others were elected in place of these nodes. One that is silent may hang, and never give the answers that it owes. */
-  giveUpOn(deposed: readonly NodeId[]): void {
-    for (const node of deposed) {
+  /**
+   * Other leaders were elected for these slots. A former leader that is silent may hang and never answer, so the calls for these
+   * slots stop waiting for it. Its link stays open for all other calls.
+   */
+  giveUpOn(deposed: ReadonlyMap<NodeId, SlotSets>): void {
+    for (const [node, tables] of deposed) {
       const peer = this.#peers.get(node);
-      if (peer?.isSilent && peer.inFlightCount > 0) peer.link.close("another leader was elected in its place");
+      if (!peer?.isSilent) continue;
+      const isDeposed = ({ table, slot }: SlotCall): boolean =>
+        slot === LED_SLOTS ? tables.has(table.id) : tables.get(table.id)?.has(slot) === true;
+      peer.abandon(isDeposed, "the node that led the slot does not answer, and another leader was elected");
     }
   }
 

@@ -198,9 +198,9 @@ export class Calls implements Service {
     const topology = this.#deps.topology.current();
     if (topology === undefined) return;
     this.tables.update(topology);
-    const deposed = this.routes.table === undefined ? [] : findDeposed(this.routes.topology, topology);
+    const deposed = this.routes.table === undefined ? undefined : findDeposed(this.routes.topology, topology);
     this.asker.apply(topology.leases, this.routes.update(topology));
-    this.asker.giveUpOn(deposed);
+    if (deposed !== undefined) this.asker.giveUpOn(deposed);
     // Held replies go by the epoch at which their turn began, and on an idle node that would be long ago.
     if (this.routes.hasFailover) this.turn.schedule();
     this.noteRoles();

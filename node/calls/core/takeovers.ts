@@ -38,17 +38,22 @@ export function findTakeovers(before: Topology, now: Topology, self: NodeId): Ta
   return takeovers;
 }
 
-/** The nodes in whose place other leaders of consistent tables were elected. */
-export function findDeposed(before: Topology, now: Topology): NodeId[] {
-  const deposed = new Set<NodeId>();
+/** Slots by table. */
+export type SlotSets = ReadonlyMap<TableId, ReadonlySet<number>>;
+
+/** For each node, the slots of consistent tables in which another leader was elected in its place. */
+export function findDeposed(before: Topology, now: Topology): ReadonlyMap<NodeId, SlotSets> {
+  const deposed = new Map<NodeId, Map<TableId, Set<number>>>();
   for (const [table, slots] of now.assignments) {
     const oldSlots = before.assignments.get(table);
     if (oldSlots === slots || slots[0]?.consensus === undefined) continue;
     for (const [slot, { replicas, leader }] of oldSlots?.entries() ?? []) {
       const node = replicas[leader]?.node;
       const next = slots[slot];
-      if (node !== undefined && next?.replicas[next.leader]?.node !== node) deposed.add(node);
+      if (node === undefined || next?.replicas[next.leader]?.node === node) continue;
+      const tables = deposed.get(node) ?? new Map<TableId, Set<number>>();
+      deposed.set(node, tables.set(table, (tables.get(table) ?? new Set<number>()).add(slot)));
     }
   }
-  return [...deposed];
+  return deposed;
 }

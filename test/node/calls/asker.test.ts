@@ -87,6 +87,30 @@ describe("a link that breaks", () => {
   });
 });
 
+describe("calls that are abandoned", () => {
+  it("end as if the link broke, while the others on the link get their replies", async () => {
+    const { own, links, asker, client, atLeader } = await start();
+    const peer = asker.find((own.nodes[0] as HarnessNode).id);
+    const release = links.hold("answers");
+    const kept = (await own.raw(1)).send(command("INCR", "kept"));
+    const reader = (await own.raw(1)).send(command("GET", "a"));
+    const blocked = (await own.raw(1)).send(command("BLPOP", "l", 0));
+    client.send(command("INCR", "n"));
+    await waitFor(() => links.arrived.length === 4);
+    await atLeader.send(command("SET", "a", "new")).expect("+OK\r\n");
+    peer?.abandon((call) => call.kind === "command" && call.argv.text(1) !== "kept", "a test");
+    await client.expect("-ERR outcome unknown");
+    await blocked.expect("-ERR outcome unknown");
+    release();
+    await kept.expect(":1\r\n");
+    // The first answer was nil, and must not be taken for the second.
+    await reader.expect(bulk("new"));
+    await waitFor(() => asker.inFlightCount === 0);
+    await atLeader.send(command("RPUSH", "l", 1) + command("EXISTS", "l")).expect(":1\r\n:1\r\n");
+    expect(peer?.link.isOpen).toBe(true);
+  });
+});
+
 describe("without a link", () => {
   it("commands wait for one, and go in their order", async () => {
     const { own, links, client, server } = await start();
