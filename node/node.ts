@@ -312,7 +312,7 @@ class PikaNode implements RunningNode {
         clock: this.#clock,
         store: storage.store,
         onDamage: storage.damage.report,
-        files: new NodeFileSystem(),
+        files: new NodeFileSystem((isWriting) => this.#http?.set("isWritingLog", isWriting)),
         coreWaitMs: measureCoreWaitMs,
         seeds: new Prng(randomBytes(4).readUInt32LE()),
         resolve: (argv) => registry.resolve(argv),

@@ -57,16 +57,32 @@ export interface FileSystem {
 
 const OPEN_FLAGS = { create: "wx+", write: "r+", read: "r" } as const;
 
+/** Called with true before a write or sync that blocks this thread, and with false after it. */
+export type WriteListener = (isWriting: boolean) => void;
+
+function whileWriting(onWriting: WriteListener, write: () => void): void {
+  onWriting(true);
+  try {
+    write();
+  } finally {
+    onWriting(false);
+  }
+}
+
 class NodeLogFile implements LogFile {
   readonly #fd: number;
+  readonly #onWriting: WriteListener;
 
-  constructor(fd: number) {
+  constructor(fd: number, onWriting: WriteListener) {
     this.#fd = fd;
+    this.#onWriting = onWriting;
   }
 
   write(buf: Buffer, range: { readonly start: number; readonly end: number }, position: number): void {
-    let at = range.start;
-    while (at < range.end) at += writeSync(this.#fd, buf, at, range.end - at, position + at - range.start);
+    whileWriting(this.#onWriting, () => {
+      let at = range.start;
+      while (at < range.end) at += writeSync(this.#fd, buf, at, range.end - at, position + at - range.start);
+    });
   }
 
   read(buf: Buffer, position: number): number {
@@ -80,11 +96,11 @@ class NodeLogFile implements LogFile {
   }
 
   truncate(sizeBytes: number): void {
-    ftruncateSync(this.#fd, sizeBytes);
+    whileWriting(this.#onWriting, () => ftruncateSync(this.#fd, sizeBytes));
   }
 
   syncNow(): void {
-    fdatasyncSync(this.#fd);
+    whileWriting(this.#onWriting, () => fdatasyncSync(this.#fd));
   }
 
   sync(): Promise<void> {
@@ -104,6 +120,12 @@ class NodeLogFile implements LogFile {
 
 /** The machine's file system. */
 export class NodeFileSystem implements FileSystem {
+  readonly #onWriting: WriteListener;
+
+  constructor(onWriting: WriteListener = () => {}) {
+    this.#onWriting = onWriting;
+  }
+
   list(directory: string): readonly string[] {
     return readdirSync(directory).sort();
   }
@@ -113,7 +135,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   open(path: string, mode: "create" | "write" | "read"): LogFile {
-    return new NodeLogFile(openSync(path, OPEN_FLAGS[mode]));
+    return new NodeLogFile(openSync(path, OPEN_FLAGS[mode]), this.#onWriting);
   }
 
   remove(path: string): void {
@@ -133,6 +155,6 @@ export class NodeFileSystem implements FileSystem {
     return { availableBytes: bavail * bsize, sizeBytes: blocks * bsize };
   }
 
-  readonly syncDirectory = syncDirectory;
+  readonly syncDirectory = (directory: string): void => whileWriting(this.#onWriting, () => syncDirectory(directory));
   readonly syncDirectoryInBackground = syncDirectoryInBackground;
 }

@@ -204,7 +204,7 @@ export class HeldReplies {
     const isLed = this.#routes.isLocal(waiting.table.id, waiting.slot);
     let count = 0;
     for (const { held, index, turn } of waiting.writes) {
-      if (isLed && nowMs >= held.deadlineMs && this.#hasBusyReplica(waiting)) held.deadlineMs = nowMs + LOOK_AGAIN_MS;
+      if (isLed && nowMs >= held.deadlineMs && this.hasBusyReplica(waiting)) held.deadlineMs = nowMs + LOOK_AGAIN_MS;
       if (this.#hasFollowers(waiting, index) && !this.#groups.holdsUp(waiting.table, turn)) this.#forLease.push(held);
       else if (!isLed || nowMs >= held.deadlineMs) held.settle(UNREPLICATED_WRITE);
       else break;
@@ -213,7 +213,8 @@ export class HeldReplies {
     waiting.writes.splice(0, count);
   }
 
-  #hasBusyReplica({ table, slot }: SlotWrites): boolean {
+  /** Whether a replica of the slot is on a node whose thread is blocked. */
+  hasBusyReplica({ table, slot }: Pick<SlotCall, "table" | "slot">): boolean {
     return (
       this.#routes.topology.assignments.get(table.id)?.[slot]?.replicas.some(({ node }) => this.isBusy(node)) ?? false
     );

@@ -12,7 +12,7 @@ import type { TlsSource } from "../base/tls-credentials.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { DEFAULT_DETECTION_MS, RENEW_MS } from "../meta/lease-rules.ts";
-import { BusyPeers, type StallProbe } from "../peers/busy-peers.ts";
+import { BusyPeers, NO_STALL, type StallProbe } from "../peers/busy-peers.ts";
 import type { PeerLink, PeerLinkLimits } from "../peers/peer-link.ts";
 import { type PeerIdentity, PeerPool, type PeerStatus } from "../peers/peer-pool.ts";
 import { createPeerSecret } from "../peers/peer-secret.ts";
@@ -61,16 +61,16 @@ export class Peering implements Service {
     const dialBack = { onOpen: (link: PeerLink) => this.#pool.hurry(link.peer as NodeId), onClose() {}, onDrain() {} };
     const { asker, answerer, held, bus } = deps.calls;
     held.followers = this.replication.leader;
-    const { follower, grants } = this.replication;
+    const { follower, grants, consensus } = this.replication;
     deps.calls.followerReads.freshness = new Freshness({ clock, follower, heardMs: (node) => grants.heardMs(node) });
     const secret = createPeerSecret(options.secret);
-    const probe = deps.probeStall ?? (async () => 0);
-    const { explainsSilence, isBusy } = new BusyPeers({
+    const { explainsSilence, isBusy, isBlockedByCommand } = new BusyPeers({
       clock,
-      probe,
+      probe: deps.probeStall ?? (async () => NO_STALL),
       findNode: (id) => source.current()?.nodes.get(id),
     });
     held.isBusy = isBusy;
+    consensus.blocked.probe = isBlockedByCommand;
     const shared = { clock, logger, secret, tls: deps.tls, explainsSilence };
     const linkOptions = { identity, ...(limits === undefined ? {} : { limits }) };
     this.#pool = new PeerPool(linkOptions, {
@@ -85,6 +85,7 @@ export class Peering implements Service {
         heartbeatReply: (link, id, message) => {
           asker.noteHeard(link);
           bus.noteHeard(link);
+          consensus.blocked.forget(link.peer as NodeId);
           dialled.handlers.heartbeatReply(link, id, message);
         },
       },

@@ -76,4 +76,6 @@ export const pulseSchema = z.object({
   node: nodeIdSchema.nullable(),
   /** How long the present turn has lasted, or a longer one that ended within the last second. */
   busyMs: countSchema,
+  /** Present while the thread is in a write or a sync of the binlog. */
+  isWritingLog: z.boolean().optional(),
 });

@@ -19,15 +19,25 @@ const PROBE_TIMEOUT_MS = 900;
 /** How long an answer stays true: until the next probe has been answered, with room for one that fails. */
 const BUSY_FOR_MS = 3000;
 
-/** Resolves to the duration of the node's current stall in ms, or to 0 if the node does not answer. Never rejects. */
-export type StallProbe = (node: TopologyNode) => Promise<number>;
+/** What blocks a node's thread at present. */
+export interface Stall {
+  readonly durationMs: number;
+  /** The thread is in a write or a sync of the binlog, so the cause may be the disk and not a command. */
+  readonly isWritingLog: boolean;
+}
+
+export const NO_STALL: Stall = { durationMs: 0, isWritingLog: false };
+
+/** Resolves to `NO_STALL` if the node does not answer. Never rejects. */
+export type StallProbe = (node: TopologyNode) => Promise<Stall>;
 
 export function createStallProbe(http: HttpClient): StallProbe {
   return async ({ id, host, httpPort }) => {
     const url = `http://${host.includes(":") && !host.startsWith("[") ? `[${host}]` : host}:${httpPort}/pulse`;
     const reply = await http.send({ method: "GET", url, timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined);
     const pulse = decodeJson(pulseSchema, reply?.body.toString("utf8") ?? "");
-    return pulse.ok && pulse.value.node === id ? pulse.value.busyMs : 0;
+    if (!pulse.ok || pulse.value.node !== id) return NO_STALL;
+    return { durationMs: pulse.value.busyMs, isWritingLog: pulse.value.isWritingLog === true };
   };
 }
 
@@ -40,29 +50,39 @@ export interface BusyPeersDeps {
 export class BusyPeers {
   readonly #deps: BusyPeersDeps;
   /** Both links of a peer share one probe. */
-  readonly #probes = new Map<NodeId, Promise<number>>();
+  readonly #probes = new Map<NodeId, Promise<Stall>>();
   readonly #busyUntilMs = new Map<NodeId, number>();
 
   constructor(deps: BusyPeersDeps) {
     this.#deps = deps;
   }
 
-  /** Whether a stall explains why the peer has been silent for `silentMs`. Short stalls do not excuse a broken link. */
+  /** Whether a stall explains why the peer has been silent for `silentMs`. */
   readonly explainsSilence = async (node: NodeId, silentMs: number): Promise<boolean> => {
-    const stallMs = await this.#probe(node);
-    const isBusy = 2 * stallMs >= silentMs && stallMs < MAX_STALL_MS;
+    const isBusy = explains(await this.#probe(node), silentMs);
     if (isBusy) this.#busyUntilMs.set(node, this.#deps.clock.monotonicMs() + BUSY_FOR_MS);
     return isBusy;
+  };
+
+  /** As `explainsSilence`, but a stalled disk does not count: another replica may have a healthy one. */
+  readonly isBlockedByCommand = async (node: NodeId, silentMs: number): Promise<boolean> => {
+    const stall = await this.#probe(node);
+    return explains(stall, silentMs) && !stall.isWritingLog;
   };
 
   /** Whether a stall has explained the peer's silence within the last few seconds. */
   readonly isBusy = (node: NodeId): boolean => this.#deps.clock.monotonicMs() < (this.#busyUntilMs.get(node) ?? 0);
 
-  #probe(id: NodeId): Promise<number> {
+  #probe(id: NodeId): Promise<Stall> {
     const node = this.#deps.findNode(id);
-    if (node === undefined) return Promise.resolve(0);
+    if (node === undefined) return Promise.resolve(NO_STALL);
     const probe = this.#probes.get(id) ?? this.#deps.probe(node).finally(() => this.#probes.delete(id));
     this.#probes.set(id, probe);
     return probe;
   }
+}
+
+/** Short stalls do not excuse a broken link. */
+function explains({ durationMs }: Stall, silentMs: number): boolean {
+  return 2 * durationMs >= silentMs && durationMs < MAX_STALL_MS;
 }

@@ -1,6 +1,6 @@
 /**
  * A node's HTTP port, served by a thread of its own (http-worker.ts), so that the managers and the kubelet can tell a busy node
- * from a dead one. Commands pay nothing for it: the data's thread notes the time ten times a second.
+ * from a dead one. Commands pay next to nothing for it: the data's thread notes the time ten times a second, and each log write.
  */
 
 import { extname } from "node:path";

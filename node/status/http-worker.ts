@@ -80,7 +80,11 @@ const http = new AdminHttp(options, {
   metrics: { contentType, text: () => ask("metrics") },
   hanging,
   unready,
-  pulse: () => ({ node: signs.has("isPeering") ? node : null, busyMs: signs.busyMs(clock.monotonicMs()) }),
+  pulse: () => ({
+    node: signs.has("isPeering") ? node : null,
+    busyMs: signs.busyMs(clock.monotonicMs()),
+    ...(signs.has("isWritingLog") && { isWritingLog: true }),
+  }),
 });
 http.start().then(
   () => parent.postMessage({ port: http.port } satisfies Listening),

@@ -42,13 +42,16 @@ export class CampaignTiming {
       ({ node }) => dialled.to(node) && claims.isHeard(node) && this.comesBefore(electorate, node, self),
     );
     const freeMs = Math.max(this.#leaderlessSinceMs, boundUntilMs + BOUND_MARGIN_MS);
-    return Math.max(freeMs + before.length * STAGGER_MS, this.#quietUntilMs) - nowMs;
+    // An unfit node campaigns after all others, unless a hand-over has named it.
+    const isLast = this.#world.isUnfit?.() === true && this.#successorOf(electorate) !== self;
+    const rank = before.length + (isLast ? electorate.voters.length : 0);
+    return Math.max(freeMs + rank * STAGGER_MS, this.#quietUntilMs) - nowMs;
   }
 
   /** The successor of a hand-over is first. The others follow in the topology's order. */
-  comesBefore({ voters }: Electorate, a: NodeId, b: NodeId): boolean {
-    const { successor } = this.#world.claims.endedOf(this.#name);
-    const first = voters.find(({ replicas }) => replicas[0] === successor)?.node;
+  comesBefore(electorate: Electorate, a: NodeId, b: NodeId): boolean {
+    const { voters } = electorate;
+    const first = this.#successorOf(electorate);
     const rankOf = (node: NodeId) => (node === first ? -1 : voters.findIndex((voter) => voter.node === node));
     return rankOf(a) < rankOf(b);
   }
@@ -73,6 +76,11 @@ export class CampaignTiming {
   /** Whatever has ended its term may well end the next one here. */
   noteStepDown(): void {
     this.#keepQuiet(PATIENCE_MS);
+  }
+
+  #successorOf({ voters }: Electorate): NodeId | undefined {
+    const { successor } = this.#world.claims.endedOf(this.#name);
+    return voters.find(({ replicas }) => replicas[0] === successor)?.node;
   }
 
   #keepQuiet(ms: number): void {

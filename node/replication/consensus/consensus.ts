@@ -23,6 +23,7 @@ import type { ReplicationFollower } from "../follower.ts";
 import type { ReplicationLeader } from "../leader.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { Abstentions } from "./abstentions.ts";
+import { BlockedPeers } from "./blocked-peers.ts";
 import { CommitNotices } from "./commit-notices.ts";
 import { type GroupName, groupOf } from "./core/electorate.ts";
 import type { ElectedTopology } from "./elected-topology.ts";
@@ -48,6 +49,8 @@ export interface ConsensusDeps {
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly isMissed: (node: NodeId) => boolean;
+  /** Whether this node's clock is wrong or its disk is full. */
+  readonly isUnfit?: () => boolean;
 }
 
 export interface ConsensusStatistics extends Readonly<ElectionCounts> {
@@ -62,6 +65,7 @@ export interface ConsensusStatistics extends Readonly<ElectionCounts> {
 }
 
 export class Consensus {
+  readonly blocked = new BlockedPeers();
   readonly #deps: ConsensusDeps;
   readonly #world: GroupWorld;
   readonly #accepted = new Links();
@@ -76,14 +80,17 @@ export class Consensus {
   #ballot = 0;
 
   constructor(deps: ConsensusDeps) {
-    const { self, clock, logger, host, manager, leader, follower, routes, isMissed } = deps;
+    const { self, clock, logger, host, manager, leader, follower, routes } = deps;
     const accepted = this.#accepted;
     const ungranted: GroupWorld["ungranted"] = new Set();
+    const { blocked } = this;
+    const isMissed = (node: NodeId): boolean => deps.isMissed(node) && !blocked.has(node);
     this.#deps = deps;
     this.#startedMs = clock.monotonicMs();
     this.#world = {
       ...deps,
       ungranted,
+      blocked,
       dialled: new Links(),
       claims: new LeaderClaims({ self, accepted, routes, isMissed, onChange: (name) => this.#find(name)?.look() }),
       grants: new StreamGrants({
@@ -120,7 +127,9 @@ export class Consensus {
       if (this.#world.dialled.add(channel) && this.isInUse) this.#world.witness.tell(channel);
     },
     onClose: (channel: Channel): void => {
-      if (this.#world.dialled.remove(channel)) this.#world.claims.forget(channel.peer as NodeId);
+      if (!this.#world.dialled.remove(channel)) return;
+      this.#world.blocked.forget(channel.peer as NodeId);
+      this.#world.claims.forget(channel.peer as NodeId);
     },
     onDrain(): void {},
   };
@@ -305,11 +314,15 @@ export class Consensus {
 
   #startRounds(): void {
     this.#rounds ??= every(this.#deps.clock, RENEW_MS, () => {
-      const { claims, grants, dialled, host } = this.#world;
+      const { claims, blocked, grants, dialled, host } = this.#world;
       const detectionMs = this.#deps.source.current()?.leases?.detectionMs ?? DEFAULT_DETECTION_MS;
       const nowMs = host.lease.nowMs();
       let isLeading = false;
-      for (const { peer } of dialled.all()) claims.lookAt(peer as NodeId);
+      for (const { peer } of dialled.all()) {
+        if (this.isInUse) blocked.noteRound(peer as NodeId);
+        else blocked.forget(peer as NodeId);
+        claims.lookAt(peer as NodeId);
+      }
       for (const group of this.#groups.values()) {
         group.noteRound(nowMs, detectionMs);
         isLeading ||= group.led !== undefined;

@@ -9,6 +9,7 @@ import type { ReplicationFollower } from "../follower.ts";
 import type { ReplicationLeader } from "../leader.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import type { Abstentions } from "./abstentions.ts";
+import type { BlockedPeers } from "./blocked-peers.ts";
 import type { CommitNotices } from "./commit-notices.ts";
 import type { LeaderClaims } from "./leader-claims.ts";
 import type { Links } from "./links.ts";
@@ -29,12 +30,15 @@ export interface GroupWorld {
   readonly logger: Logger;
   /** A number in [0, 1), for jitter. */
   readonly random: () => number;
+  /** Whether this node's clock is wrong or its disk is full. */
+  readonly isUnfit?: () => boolean;
   readonly host: Pick<ReplicaHost, "lease" | "leaderships">;
   readonly manager: Pick<ManagerPort, "kept" | "hurry">;
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly dialled: Links;
   readonly claims: LeaderClaims;
+  readonly blocked: BlockedPeers;
   readonly grants: StreamGrants;
   readonly notices: CommitNotices;
   readonly witness: LogWitness;

@@ -1,6 +1,7 @@
 /**
  * Who says that it leads which group. An elected leader tells every node that has dialled it, whether or not that has a replica.
  * A claim lasts until its leader ends it or its link closes, and does not count while its node is missed.
+ * A node that is blocked by a command is not missed (blocked-peers.ts).
  */
 
 import type { NodeId } from "../../meta/ids.ts";

@@ -188,10 +188,18 @@ export class LedGroup implements Leadership {
     }
   }
 
-  /** Time is counted in rounds, so that a leader which stood still itself does not blame the voters. */
+  /**
+   * Time is counted in rounds, so that a leader which stood still itself does not blame the voters.
+   * Rounds do not count while the majority depends on blocked voters, which may be replaying this leader's own command.
+   */
   noteRound(nowMs: number, detectionMs: number): void {
     const { queue } = this;
-    if (this.#isGranted(nowMs)) this.#ungrantedRounds = 0;
+    const isGranted = this.#isGranted(nowMs);
+    if (!isGranted && this.#awaitsBlockedVoters(nowMs)) {
+      this.advance();
+      return;
+    }
+    if (isGranted) this.#ungrantedRounds = 0;
     else if (++this.#ungrantedRounds * RENEW_MS >= detectionMs) this.#onOver("no majority of the voters answers");
     if (!queue.isCommitted && ++this.#waitedRounds * RENEW_MS >= STALL.limitMs + queue.sizeBytes / STALL.bytesPerMs) {
       this.#isStalled = true;
@@ -257,6 +265,13 @@ export class LedGroup implements Leadership {
     }
     if (lackingCount === 0) this.#grantedUntilMs = untilMs;
     return lackingCount === 0;
+  }
+
+  /** Whether the voters that grant would be a majority with those that are blocked. */
+  #awaitsBlockedVoters(nowMs: number): boolean {
+    const counts = (voter: Voter): boolean =>
+      this.#world.blocked.has(voter.node) || (this.#grantOf(voter)?.untilMs ?? nowMs) > nowMs;
+    return 1 + this.#others.filter(counts).length >= this.#electorate.majority;
   }
 
   /** A stream that has just opened need not wait for the next round. */

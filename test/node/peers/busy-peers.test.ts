@@ -5,7 +5,7 @@ import { AdminHttp } from "../../../node/base/admin-http.ts";
 import { nextTurn, SystemClock } from "../../../node/base/clock.ts";
 import { HttpClient } from "../../../node/base/http-client.ts";
 import type { TopologyNode } from "../../../node/meta/topology.ts";
-import { BusyPeers, createStallProbe } from "../../../node/peers/busy-peers.ts";
+import { BusyPeers, createStallProbe, NO_STALL } from "../../../node/peers/busy-peers.ts";
 import { PeerNode } from "../../support/peer-node.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -15,7 +15,7 @@ describe.each(["dialer", "acceptor"])("the %s of a link", (role) => {
   /** The second in which the link closes, where the peer reports `stallAt(ms since it fell silent)`. */
   async function closingSecond(stallAt: (silentMs: number) => number): Promise<number> {
     const clock = new VirtualClock();
-    const probe = async () => stallAt(clock.monotonicMs());
+    const probe = async () => ({ durationMs: stallAt(clock.monotonicMs()), isWritingLog: false });
     const { explainsSilence } = new BusyPeers({ clock, probe, findNode: (id) => ({ id }) as TopologyNode });
     const own = new PeerNode({ number: 1, clock, explainsSilence });
     const silent = new PeerNode({ number: 2, clock: new VirtualClock() });
@@ -57,7 +57,10 @@ test("the probe believes only the node that it asked for", async () => {
   await server.start();
   const probe = createStallProbe(http);
   const node = { id, host: "127.0.0.1", httpPort: server.port } as TopologyNode;
-  expect([await probe(node), await probe({ ...node, id: nodeIdOf(2) })]).toEqual([7000, 0]);
+  expect([await probe(node), await probe({ ...node, id: nodeIdOf(2) })]).toEqual([
+    { durationMs: 7000, isWritingLog: false },
+    NO_STALL,
+  ]);
   await server.stop();
-  expect(await probe(node)).toBe(0);
+  expect(await probe(node)).toBe(NO_STALL);
 });

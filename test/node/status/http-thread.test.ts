@@ -27,8 +27,9 @@ test("probes and the pulse are answered while the data's thread stands still", a
   expect(askBlocking()).toMatchObject(["ok\n", "waiting for the blocked event loop\n", { node: null }]);
   thread.set("isReady", true);
   thread.set("isPeering", true);
+  thread.set("isWritingLog", true);
   const replies = askBlocking();
-  expect(replies).toMatchObject(["ok\n", "ok\n", { node }]);
+  expect(replies).toMatchObject(["ok\n", "ok\n", { node, isWritingLog: true }]);
   // The first /readyz has waited half a second of this turn.
   expect(pulseSchema.parse(replies[2]).busyMs).toBeGreaterThan(300);
 });

@@ -28,6 +28,8 @@ const DOWN_WINDOW_MS = 2000;
 const CUT_OFF_WINDOW_MS = 4000;
 const UNWATCHED_WINDOW_MS = 6000;
 export const CONVERGE_MS = 60_000;
+/** The stalls that a manager counts as a busy node. */
+const BUSY_MS = { from: 300, limit: 30_000 };
 const COMMAND_EVERY_MS = 50;
 export const MAX_OPEN_COMMANDS = 12;
 
@@ -55,7 +57,9 @@ export class Cluster {
     this.managers = new Managers(world, this.network, ({ id, host }) => {
       const node = this.machineOf(id)?.node;
       if (node === undefined || !this.network.isListening(host)) return "gone";
-      return node.process.isRunning ? "running" : "silent";
+      const { stall } = node.process;
+      if (stall === undefined) return "silent";
+      return stall.durationMs >= BUSY_MS.from && stall.durationMs < BUSY_MS.limit ? "busy" : "running";
     });
   }
 

@@ -221,6 +221,7 @@ export class NodeProcess {
         manager: this.#leadership,
         calls,
         onLostWrites,
+        probeStall: (peer) => around.network.probeStall(clock, peer.host),
       },
     );
     await agent.admitted;

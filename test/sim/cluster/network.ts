@@ -5,9 +5,12 @@
 
 import { EventEmitter } from "node:events";
 import { present } from "../../../node/base/assert.ts";
+import { delay } from "../../../node/base/clock.ts";
+import { NO_STALL, type Stall } from "../../../node/peers/busy-peers.ts";
 import type { Process, SimulatedWorld } from "./world.ts";
 
 const RESEND_MS = 200;
+const PROBE_TIMEOUT_MS = 900;
 
 export class Network {
   /** Hosts without power. */
@@ -52,6 +55,14 @@ export class Network {
 
   isListening(host: string): boolean {
     return this.#servers.get(host)?.owner.isAlive === true && !this.walled.has(host);
+  }
+
+  /** Stands in for `GET /pulse` at a peer. It draws no random number, so probes do not change what a seed does. */
+  async probeStall(from: Process, host: string): Promise<Stall> {
+    const isReached = !this.#isCut(from.host, host) && !this.#isCut(host, from.host) && this.isListening(host);
+    const stall = isReached ? this.#servers.get(host)?.owner.stall : undefined;
+    await delay(from, stall === undefined ? PROBE_TIMEOUT_MS : this.maxDelayMs);
+    return stall ?? NO_STALL;
   }
 
   /** Stands in for the function of node:net. Only the client port passes options before its listener. */

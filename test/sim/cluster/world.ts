@@ -9,6 +9,7 @@ import type { Clock, Timer } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import { Prng } from "../../../node/base/prng.ts";
+import { NO_STALL, type Stall } from "../../../node/peers/busy-peers.ts";
 import { MemoryMetadata } from "../../support/memory-metadata-store.ts";
 import type { World } from "../../support/simulated-managers.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -93,6 +94,9 @@ export class SimulatedWorld implements World {
   }
 }
 
+/** What blocks the thread of a process. */
+export type StallCause = "command" | "sync";
+
 /** A process and its clocks, which run up to 1 % faster than those of another. */
 export class Process implements Clock {
   readonly host: string;
@@ -102,7 +106,7 @@ export class Process implements Clock {
   readonly #world: SimulatedWorld;
   readonly #rate: number;
   readonly #waiting: (() => void)[] = [];
-  #pause: { readonly sinceMs: number; readonly isSuspended: boolean } | undefined;
+  #pause: { readonly sinceMs: number; readonly isSuspended: boolean; readonly cause?: StallCause } | undefined;
   #sleptMs = 0;
 
   constructor(world: SimulatedWorld, host: string) {
@@ -113,6 +117,13 @@ export class Process implements Clock {
 
   get isRunning(): boolean {
     return this.isAlive && this.#pause === undefined;
+  }
+
+  /** What its liveness probe reports. Undefined: the probe gets no answer. */
+  get stall(): Stall | undefined {
+    if (this.isRunning) return NO_STALL;
+    if (!this.isAlive || this.#pause?.cause === undefined) return undefined;
+    return { durationMs: this.#world.nowMs - this.#pause.sinceMs, isWritingLog: this.#pause.cause === "sync" };
   }
 
   wallMs(): number {
@@ -155,6 +166,11 @@ export class Process implements Clock {
   /** @param isSuspended the monotonic clock stands still, too. */
   pause(isSuspended: boolean): void {
     this.#pause ??= { sinceMs: this.#world.nowMs, isSuspended };
+  }
+
+  /** As `pause`, but the liveness probe still answers. */
+  block(cause: StallCause): void {
+    this.#pause ??= { sinceMs: this.#world.nowMs, isSuspended: false, cause };
   }
 
   resume(): void {

@@ -100,8 +100,12 @@ export class ConsistentClients {
         world.pick([true, false, false])
           ? this.setExpiring(node, slot, world.pick([100, 400, 1500]))
           : this.readExpiring(node),
-      () => this.#send(node, { table: BESIDE, commands: [["incr", this.#keyOf(slot)]] }),
+      () => this.writeBeside(node, slot),
     ])();
+  }
+
+  writeBeside(node: NodeProcess, slot: number): Exchange {
+    return this.#send(node, { table: BESIDE, commands: [["incr", this.#keyOf(slot)]] });
   }
 
   write(node: NodeProcess, slot: number): Exchange {

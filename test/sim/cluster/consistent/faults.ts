@@ -3,6 +3,7 @@
 import { TestDisk } from "../../../support/test-data-plane.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
+import type { StallCause } from "../world.ts";
 import type { ConsistentCluster } from "./cluster.ts";
 
 type Fault = (cluster: ConsistentCluster, machine: Machine, durationMs: number) => void | Promise<void>;
@@ -38,6 +39,14 @@ function amidWrites(fault: Fault): Fault {
 function standStill(isSuspended: boolean): Fault {
   return amidWrites((cluster, { node }, durationMs) => {
     node?.process.pause(isSuspended);
+    cluster.repairAfter(durationMs, () => node?.process.resume());
+  });
+}
+
+/** The thread is blocked, and the liveness probe says so. */
+function stall(cause: StallCause): Fault {
+  return amidWrites((cluster, { node }, durationMs) => {
+    node?.process.block(cause);
     cluster.repairAfter(durationMs, () => node?.process.resume());
   });
 }
@@ -91,6 +100,8 @@ export const CONSISTENT_FAULTS = {
   }),
   pause: standStill(false),
   suspend: standStill(true),
+  block: stall("command"),
+  stalledSync: stall("sync"),
   isolate: amidWrites(FAULTS.isolate),
   cutFromPeers: amidWrites(FAULTS.cutFromPeers),
   /** The machine hears some peers and they do not hear it, or the other way round. */

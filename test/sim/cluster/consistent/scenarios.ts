@@ -7,7 +7,7 @@ import { FAULTS } from "../faults.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
 import { MANAGER_HOSTS } from "../managers.ts";
 import type { SimulatedWorld } from "../world.ts";
-import { type Exchange, isSuccess } from "./clients.ts";
+import { BESIDE, type Exchange, isSuccess } from "./clients.ts";
 import type { ConsistentCluster, ConsistentShape } from "./cluster.ts";
 import { CONSISTENT_FAULTS } from "./faults.ts";
 
@@ -150,6 +150,51 @@ async function noManagers(cluster: ConsistentCluster): Promise<void> {
     if (count === 0) await world.pass(untilMs - world.nowMs + 3000);
   }
   await cluster.finish();
+}
+
+/** A write blocks its leader, and then the followers that replay it. Nobody is replaced, and no client gets an error. */
+async function longCommand(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  const [leader, ...followers] = votersOfFirst(cluster);
+  const { elections } = world.counts;
+  const durationMs = world.pick([2400, 6000]);
+  cluster.sendCommandsEvery(durationMs / 20);
+  users.write(nodeOn(world.pick(cluster.machines)), 0);
+  await inflict(cluster, "block", { machine: leader, durationMs });
+  await world.pass(durationMs + world.pick([0, 5, 20]));
+  for (const machine of followers) await inflict(cluster, "block", { machine, durationMs });
+  for (const node of cluster.serving) users.write(node, 0);
+  await world.pass(durationMs + 500);
+  await finishUnnoticed(cluster);
+  if (world.counts.elections !== elections) world.fail("needless election: a blocked node was not waited for");
+}
+
+/** A leader hangs in a sync, or in a command for too long, and is replaced. The asynchronous table waits for it without an error. */
+async function stalledLeader(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  const [machine] = votersOfFirst(cluster);
+  const others = cluster.serving.filter((node) => node.machine !== machine);
+  const [name, waitedMs] = world.pick([
+    ["stalledSync", 0],
+    ["stalledSync", 0],
+    ["block", 32_000],
+  ] as const);
+  cluster.sendCommandsEvery(UNTIL_THE_END_MS);
+  await inflict(cluster, name, { machine });
+  for (const node of others) {
+    for (const slot of cluster.slots.keys()) {
+      for (const send of ["writeBeside", "write", "read", "transact"] as const) users[send](node, slot);
+    }
+  }
+  await world.pass(waitedMs);
+  await expectWrites(cluster, others);
+  await world.reach(ELECTED_MS, () => {
+    const open = users.exchanges.find((one) => others.includes(one.node) && one.table !== BESIDE && !one.reply);
+    return open && `${open.node.machine.host} still waits for the former leader`;
+  });
+  await cluster.finish();
+  const failed = users.exchanges.find((exchange) => exchange.table === BESIDE && !isSuccess(exchange));
+  if (failed && name === "stalledSync") world.fail(`error reply: ${failed.reply?.trim()} in the table ${BESIDE}`);
 }
 
 /** One voter of three is left. It answers in time, and never with a success. */
@@ -454,6 +499,9 @@ const STORIES: Readonly<Record<string, Story>> = {
   badNetwork: only("badNetwork", "resetLinks"),
   clock: only("clockJump", "killAtReply"),
   flush: only("save", "dropLog", "slowDisk", "isolate"),
+  stall: only("block", "stalledSync", "killAtReply", "oneWayCut"),
+  longCommand,
+  stalledLeader,
   noManagers,
   noMajority,
   expiry,
@@ -484,6 +532,8 @@ const NEEDED_SHAPES: Readonly<Record<string, Partial<ConsistentShape>>> = {
   tornTurns: { leaders: "Together", slots: 4 },
   tornCopy: { leaders: "Together", slots: 2 },
   hiddenLeader: { nodes: 5 },
+  // Each node then leads a slot of the asynchronous table.
+  stalledLeader: { nodes: 3, slots: 4 },
   onlyLearner: { nodes: 4 },
   outdatedVoters: { nodes: 5, leaders: "Together" },
   unawareVoters: { nodes: 5, leaders: "Together" },
