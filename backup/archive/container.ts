@@ -78,10 +78,15 @@ async function packSection(plain: Buffer): Promise<{ stored: Buffer; section: Va
   return { stored, section: { storedBytes: stored.length, plainBytes: plain.length, sha256: sha256(stored) } };
 }
 
-export async function packContainer(kind: ContainerKind, header: Buffer, body: Buffer): Promise<Buffer> {
+/** @param level the feature level that a reader must know. */
+export async function packContainer(
+  kind: ContainerKind,
+  { header, body }: { readonly header: Buffer; readonly body: Buffer },
+  level: number = MAX_FEATURE_LEVEL,
+): Promise<Buffer> {
   const [first, second] = await Promise.all([packSection(header), packSection(body)]);
   const out = new ByteWriter(PREFIX_BYTES);
-  const fixed = { magic: MAGIC, kind: KINDS[kind], format: FORMAT, level: MAX_FEATURE_LEVEL, compression: ZSTD };
+  const fixed = { magic: MAGIC, kind: KINDS[kind], format: FORMAT, level, compression: ZSTD };
   PREFIX.write(out, { ...fixed, header: first.section, body: second.section });
   const prefix = out.written();
   return Buffer.concat([prefix, sha256(prefix), first.stored, second.stored]);
@@ -140,8 +145,9 @@ function digestOfJson(content: unknown): string {
     .digest("hex");
 }
 
-export function packDocument(content: object): Buffer {
-  const document = { format: FORMAT, level: MAX_FEATURE_LEVEL, sha256: digestOfJson(content), content };
+/** @param level the feature level that a reader must know. */
+export function packDocument(content: object, level: number = MAX_FEATURE_LEVEL): Buffer {
+  const document = { format: FORMAT, level, sha256: digestOfJson(content), content };
   return Buffer.from(`${JSON.stringify(document)}\n`);
 }
 

@@ -151,8 +151,8 @@ function decode<T>(layout: Layout<T>, plain: StoredObject): T {
 }
 
 /** @param body the entries of `header.runs`, each as a u32 length and a body of docs/formats/binlog.md. */
-export function packLog(header: LogHeader, body: Buffer): Promise<Buffer> {
-  return packContainer("log", encode(LOG_HEADER, header), body);
+export function packLog(header: LogHeader, body: Buffer, level?: number): Promise<Buffer> {
+  return packContainer("log", { header: encode(LOG_HEADER, header), body }, level);
 }
 
 /** Needs the object only up to `headerEndOf`. */
@@ -176,8 +176,8 @@ export function* entriesOfRun(run: StoredObject): Generator<Buffer> {
 }
 
 /** @param body keys and values in turn, each behind its length as a varint. */
-export function packPart(header: PartHeader, body: Buffer): Promise<Buffer> {
-  return packContainer("part", encode(PART_HEADER, header), body);
+export function packPart(header: PartHeader, body: Buffer, level?: number): Promise<Buffer> {
+  return packContainer("part", { header: encode(PART_HEADER, header), body }, level);
 }
 
 /** The entries are views, and can be walked once. */

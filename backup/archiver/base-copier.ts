@@ -15,7 +15,7 @@ import { baseDoneKey } from "../archive/names.ts";
 import { BaseWriter } from "./base-writer.ts";
 import type { SlotChain } from "./core/slot-chain.ts";
 import type { CopyMessage } from "./node-links.ts";
-import { nameOfNode, nodesOfSlot, problemOf, type TableContext } from "./table-context.ts";
+import { archiveLevel, nameOfNode, nodesOfSlot, problemOf, type TableContext } from "./table-context.ts";
 
 /** A log of this size replays in about a minute, so a small table need not be copied more often. */
 const LEAST_LOG_BYTES = 1024 * 1024 * 1024;
@@ -147,7 +147,7 @@ export class BaseCopier {
       const key = baseDoneKey((writer as BaseWriter).folder);
       // From here on the copy may exist even if the call fails, so its parts must stay.
       writer = undefined;
-      await store.put(key, packDocument(copy), { signal });
+      await store.put(key, packDocument(copy, archiveLevel(this.#context)), { signal });
       if (log.chains[slot] !== chain || !chain.contains(copy.position)) {
         await store.delete(key, { signal });
         throw voidCopy();

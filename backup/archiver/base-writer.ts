@@ -5,7 +5,7 @@ import { OperatingError } from "../../node/base/errors.ts";
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../../node/wire/snapshot.ts";
 import { baseFolder, basePartKey } from "../archive/names.ts";
 import { type BaseCopy, packPart } from "../archive/objects.ts";
-import type { TableContext } from "./table-context.ts";
+import { archiveLevel, type TableContext } from "./table-context.ts";
 
 const PART_BYTES = 4 * 1024 * 1024;
 /** The chunk that fills a part usually fits into this. */
@@ -103,7 +103,7 @@ export class BaseWriter {
     const upload: Promise<void> = partUploads
       .run(async () => {
         started.resolve();
-        const bytes = await packPart(header, part.written());
+        const bytes = await packPart(header, part.written(), archiveLevel(this.#context));
         this.#recycle(part);
         await store.put(basePartKey(this.folder, header.part), bytes, { signal: this.#signal });
         copy.storedBytes += bytes.length;

@@ -12,7 +12,7 @@ import { newestLogKeys, readLogHeader } from "../archive/log-reader.ts";
 import { logKey, parseStamp, tableFolder, tableKey } from "../archive/names.ts";
 import { type ArchivedTable, type LogHeader, packLog } from "../archive/objects.ts";
 import { Retrier } from "./retrier.ts";
-import type { TableContext } from "./table-context.ts";
+import { archiveLevel, type TableContext } from "./table-context.ts";
 
 /** New entries wait this long for others to share an object with, unless there are this many bytes of them. */
 const SEAL_MS = 2000;
@@ -101,7 +101,7 @@ export class LogUploader {
     const { timeMs, header, body, sizeBytes, window } = log.seal();
     try {
       const key = logKey(folder, { timeMs, run });
-      const bytes = await packLog(header, Buffer.concat(body));
+      const bytes = await packLog(header, Buffer.concat(body), archiveLevel(this.#context));
       await this.#retrier.run(signal, async () => {
         await this.#describe(signal);
         await store.put(key, bytes, { signal });
@@ -119,7 +119,7 @@ export class LogUploader {
     const current = tables.get(table.id);
     const isSame = current !== undefined && tableFolder(clusterId, current) === folder;
     if (!isSame && this.#description !== undefined) return;
-    const description = packDocument(describeTable(clusterId, isSame ? current : table));
+    const description = packDocument(describeTable(clusterId, isSame ? current : table), archiveLevel(this.#context));
     if (this.#description?.equals(description)) return;
     await store.put(tableKey(folder), description, { signal });
     this.#description = description;

@@ -11,7 +11,7 @@ import { namedBackupKey } from "../archive/names.ts";
 import { type NamedBackup, namedBackupSchema } from "../archive/objects.ts";
 import { Retrier } from "./retrier.ts";
 import type { TableArchiver } from "./table-archiver.ts";
-import { type ArchiverContext, problem, problemOf } from "./table-context.ts";
+import { type ArchiverContext, archiveLevel, problem, problemOf } from "./table-context.ts";
 
 type Outcome = Omit<NamedBackupState, "id" | "name">;
 
@@ -79,7 +79,8 @@ export class NamedBackups {
     const backup = await reachMoment(job);
     // A second archiver may have been faster.
     const outcome = await this.#find(key, job);
-    if (outcome === undefined) await store.put(key, packDocument(backup), { signal: cancel.signal });
+    if (outcome === undefined)
+      await store.put(key, packDocument(backup, archiveLevel(this.#context)), { signal: cancel.signal });
     job.outcome = outcome ?? { state: "ready", timeMs: backup.timeMs, sizeBytes: backup.sizeBytes };
     logger.info({ backup: wanted.name, state: job.outcome.state }, "named backup finished");
   }

@@ -5,6 +5,7 @@ import { codeOf, messageOf } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
 import { type BackupProblem, MAX_PROBLEM_LENGTH } from "../../node/meta/backup-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { Topology, TopologyTable } from "../../node/meta/topology.ts";
 import type { Gate } from "../../node/replication/gate.ts";
 import type { ArchiveTable } from "../../node/wire/archive.ts";
@@ -38,6 +39,11 @@ export interface TableContext extends ArchiverContext {
   readonly wireTable: ArchiveTable;
   readonly folder: string;
   readonly log: TableLog;
+}
+
+/** The feature level of new objects. It is the cluster's, so that a release that can still run the cluster can read its archive. */
+export function archiveLevel({ topology }: Pick<ArchiverContext, "topology">): number {
+  return Math.min(topology().featureLevel, MAX_FEATURE_LEVEL);
 }
 
 /** The nodes of a slot's replicas, the last known leader first. */

@@ -17,7 +17,7 @@ const key = "the/key";
 const DAMAGED = { code: "ArchiveDamaged", data: { key } };
 /** The fields before the prefix's checksum. */
 const FIELD_BYTES = 105;
-const SAMPLE = await packContainer("log", Buffer.from("header"), Buffer.from("body ".repeat(50)));
+const SAMPLE = await packContainer("log", { header: Buffer.from("header"), body: Buffer.from("body ".repeat(50)) });
 
 async function unpack(bytes: Buffer): Promise<Buffer[]> {
   return [await unpackHeader("log", { key, bytes }), await unpackBody("log", { key, bytes })];
@@ -34,7 +34,7 @@ function withField(at: number, value: number): Buffer {
 test("gives back its sections, and the header from the object's beginning alone", async () => {
   await fc.assert(
     fc.asyncProperty(anyBytes, anyBytes, async (header, body) => {
-      const bytes = await packContainer("log", header, body);
+      const bytes = await packContainer("log", { header, body });
       expect(await unpack(bytes)).toEqual([header, body]);
       const end = headerEndOf("log", { key, bytes: bytes.subarray(0, 137) });
       expect(await unpackHeader("log", { key, bytes: bytes.subarray(0, end) })).toEqual(header);

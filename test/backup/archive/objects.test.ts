@@ -80,7 +80,10 @@ test("changed contents inside a valid container are read, or refused as damage",
         ["part", await packPart(part.header, part.body), part.body, readPart],
       ] as const) {
         const header = await unpackHeader(kind, { key, bytes });
-        const changed = await packContainer(kind, isOfBody ? header : edit(header), isOfBody ? edit(body) : body);
+        const changed = await packContainer(
+          kind,
+          isOfBody ? { header, body: edit(body) } : { header: edit(header), body },
+        );
         await read(changed).catch((error: unknown) =>
           expect(error).toMatchObject({ code: "ArchiveDamaged", data: { key } }),
         );

@@ -8,6 +8,7 @@ import { baseDoneKey, basesFolder, namedBackupKey, tableKey } from "../../../bac
 import { namedBackupSchema, unpackPart } from "../../../backup/archive/objects.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { isIndexKind } from "../../../node/engine/key-codec.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/archiver-world.ts";
 import { budget } from "../../support/random-budget.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
@@ -52,6 +53,15 @@ test("restores each write's millisecond, and the one before it", async () => {
   }
   expect(world.report).toMatchObject({ name: "orders", windows: [{}], problem: undefined, copy: undefined });
   expect(countCopies(world)).toBe(SLOTS);
+});
+
+test("objects have the cluster's feature level, so that the release before can read them", async () => {
+  const { world } = await startWorld();
+  const levels = [...world.store.objects].map(([key, bytes]) =>
+    key.endsWith(".json") ? JSON.parse(bytes.toString()).level : bytes.readUInt16BE(6),
+  );
+  expect(world.topology.featureLevel).toBeLessThan(MAX_FEATURE_LEVEL);
+  expect(new Set(levels)).toEqual(new Set([world.topology.featureLevel]));
 });
 
 test("archives a table that was never written", async () => {
