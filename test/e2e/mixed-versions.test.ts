@@ -15,8 +15,7 @@ import { comparable } from "../releases/opened-release.ts";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
 import { readAlone } from "../releases/release-set.ts";
 import { levelOf, releasesWith } from "../releases/releases.ts";
-import { writeFirst, writeSecond } from "../releases/sample-data.ts";
-import { writeFirstAtLevelTwo, writeSecondAtLevelTwo } from "../releases/sample-level-two.ts";
+import { writeFirstPart, writeSecondPart } from "../releases/sample-parts.ts";
 import { VersionedCluster } from "../releases/versioned-cluster.ts";
 import { PIKA, PIKA_FROM_SOURCES, run } from "../support/local-cluster.ts";
 import { putClusterRequest, putTableRequest } from "../support/managers.ts";
@@ -147,10 +146,11 @@ async function checkRollback(cluster: WrittenCluster, released: string, level: n
     }));
   };
   await hold(level, 2);
-  await cluster.at("a", writeFirst);
+  if (level >= 3) await cluster.addConsistentTable();
+  await cluster.at("a", (redis) => writeFirstPart(redis, level));
   await cluster.underLoad(restartsWith(cluster, PIKA));
-  await checkNewFieldsWait(cluster);
-  for (const write of [writeFirstAtLevelTwo, writeSecond, writeSecondAtLevelTwo]) await cluster.at("a", write);
+  if (level < 3) await checkNewFieldsWait(cluster);
+  await cluster.at("a", (redis) => writeSecondPart(redis, level, false));
   const written = await readSamples();
   await cluster.whenReady(cluster.nodes.length);
   await cluster.underLoad(restartsWith(cluster, released).toReversed());
@@ -220,7 +220,7 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
       await wantReplicas(2, 2);
       await cluster.whenReady(NODES.length);
       await checkForwarding(cluster, "old manager");
-      await checkRangesWait(cluster);
+      if (levelOf(release) < 3) await checkRangesWait(cluster);
     });
 
     test("they go on under today's manager", async () => {
@@ -229,7 +229,7 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
       await cluster.whenReady(NODES.length);
       await checkForwarding(cluster, "new manager");
       if (levelOf(release) === 1) await checkNewCommandsWait(cluster);
-      await checkNewFieldsWait(cluster);
+      if (levelOf(release) < 3) await checkNewFieldsWait(cluster);
       const status = await run(copy.program, ["status", ...cluster.managerFlags, "-o", "json"]);
       expect(status).toMatchObject({ code: 0, stderr: "" });
       expect(JSON.parse(status.stdout)).toMatchObject({ status: { isReady: true } });

@@ -10,6 +10,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { change, comparable, OpenedRelease } from "../releases/opened-release.ts";
 import { connectTable, NODES, readCluster } from "../releases/release-set.ts";
 import { releasesWith } from "../releases/releases.ts";
+import { USER_PASSWORD } from "../releases/sample-level-three.ts";
 import { importKeys } from "../releases/stored-keys.ts";
 import { type Etcd, hasEtcd, startEtcd } from "../support/etcd.ts";
 import { PIKA } from "../support/local-cluster.ts";
@@ -38,9 +39,16 @@ async function check({ cluster, contents, level }: OpenedRelease, store?: readon
   expect(found.facts).toMatchObject(contents.facts as object);
   const stranger = new Redis({ host: "127.0.0.1", port: cluster.portOf("node-0") });
   await expect(stranger.call("AUTH", "orders", "wrong")).rejects.toThrow("WRONGPASS");
+  for (const user of level >= 3 ? ["ledger_reader", "ledger_writer"] : []) {
+    await stranger.call("AUTH", user, USER_PASSWORD);
+    expect(await stranger.hlen("small-hash")).toBe(5);
+    await expect(stranger.get("plain")).rejects.toThrow("NOPERM");
+  }
   stranger.disconnect();
-  const redis = await connectTable(cluster, "orders");
-  await change(redis, contents.tables.orders ?? []).finally(() => redis.disconnect());
+  for (const table of level >= 3 ? ["ledger", "ranges"] : ["orders"]) {
+    const redis = await connectTable(cluster, table);
+    await change(redis, contents.tables[table] ?? [], level).finally(() => redis.disconnect());
+  }
   const changed = await readCluster(cluster, level);
   await cluster.end("SIGTERM");
   await start();

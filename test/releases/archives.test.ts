@@ -1,57 +1,65 @@
-/** The backup archives that make-archive.ts made: today's program must verify and restore each of them. */
+/** The backup archives that released commits made: today's program must verify and restore each of them. */
 
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
-import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { PIKA, run } from "../support/local-cluster.ts";
 import { type ReleaseContents, readAlone, unpackSet } from "./release-set.ts";
+import { levelOf, releasePath, releasesWith } from "./releases.ts";
+import { ARCHIVED_TABLES } from "./sample-archive.ts";
 import type { KeyContents } from "./table-contents.ts";
 import { VersionedCluster } from "./versioned-cluster.ts";
 
-const FOLDER = join(import.meta.dirname, "archives");
+const FILE = "archive.tar.br";
 const MOMENTS = { first: ["--backup", "first"], latest: [] };
 
 /** The target has another hash seed, which orders keys, fields and members differently. */
-function unordered({ key, database, type, expiresMs, value, decoded }: KeyContents): [string, object] {
+function unordered({ key, database, type, expiresMs, value, decoded, fieldExpiries }: KeyContents): [string, object] {
   const parts = [value].flat();
   const elements =
     type === "hash" ? parts.flatMap((part, at) => (at % 2 === 0 ? [`${part}=${parts[at + 1]}`] : [])) : parts;
   const isUnordered = type === "hash" || type === "set";
-  return [`${database ?? 0} ${key}`, { type, expiresMs, decoded, value: isUnordered ? elements.toSorted() : value }];
+  const sorted = isUnordered ? elements.toSorted() : value;
+  return [`${database ?? 0} ${key}`, { type, expiresMs, fieldExpiries, decoded, value: sorted }];
 }
 
 function contentsOf({ tables, libraries }: ReleaseContents, name: string) {
   return { keys: Object.fromEntries(tables[name]?.map(unordered) ?? []), libraries: libraries?.[name] };
 }
 
-test.each(readdirSync(FOLDER))("%s is intact, and restores its named backup and its latest moment", async (file) => {
-  const directory = mkdtempSync(join(tmpdir(), "pika-archive-"));
-  const target = new VersionedCluster(directory);
-  onTestFinished(() => target.end("SIGKILL").finally(() => rmSync(directory, { recursive: true, force: true })));
-  const expected = unpackSet(join(FOLDER, file), join(directory, "archive"));
-  const archive = ["--url", pathToFileURL(join(directory, "archive")).href];
-  const verified = await run(PIKA, ["backup", "verify", ...archive]);
-  expect(verified).toMatchObject({ code: 0, stdout: expect.stringMatching(/backup first .*: restorable/) });
-  await target.startAlone(PIKA);
-  const port = target.portOf("alone");
-  const redis = new Redis({ host: "127.0.0.1", port });
-  onTestFinished(() => redis.disconnect());
-  for (const [moment, flags] of Object.entries(MOMENTS)) {
-    const restored = await run(PIKA, [
-      "restore",
-      ...archive,
-      "--table",
-      "orders",
-      ...flags,
-      `redis://127.0.0.1:${port}`,
-    ]);
-    expect(restored).toMatchObject({ code: 0, stderr: "" });
-    expect(contentsOf(await readAlone(redis, MAX_FEATURE_LEVEL), "default")).toEqual(contentsOf(expected, moment));
-    await redis.flushall();
-    await redis.call("FUNCTION", "FLUSH");
-  }
-});
+test.each(releasesWith(FILE))(
+  "the archive of %s is intact, and restores its tables at two moments",
+  async (release) => {
+    const directory = mkdtempSync(join(tmpdir(), "pika-archive-"));
+    const target = new VersionedCluster(directory);
+    onTestFinished(() => target.end("SIGKILL").finally(() => rmSync(directory, { recursive: true, force: true })));
+    const expected = unpackSet(releasePath(release, FILE), join(directory, "archive"));
+    const archive = ["--url", pathToFileURL(join(directory, "archive")).href];
+    const verified = await run(PIKA, ["backup", "verify", ...archive]);
+    expect(verified).toMatchObject({ code: 0, stdout: expect.stringMatching(/backup first .*: restorable/) });
+    await target.startAlone(PIKA);
+    const port = target.portOf("alone");
+    const redis = new Redis({ host: "127.0.0.1", port });
+    onTestFinished(() => redis.disconnect());
+    for (const table of Object.keys(ARCHIVED_TABLES)) {
+      for (const [moment, flags] of Object.entries(MOMENTS)) {
+        const restored = await run(PIKA, [
+          "restore",
+          ...archive,
+          "--table",
+          table,
+          ...flags,
+          `redis://127.0.0.1:${port}`,
+        ]);
+        expect(restored).toMatchObject({ code: 0, stderr: "" });
+        const found = contentsOf(await readAlone(redis, levelOf(release)), "default");
+        expect(found).toEqual(contentsOf(expected, `${table} ${moment}`));
+        await redis.flushall();
+        await redis.call("FUNCTION", "FLUSH");
+      }
+    }
+  },
+);

@@ -18,7 +18,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Redis } from "ioredis";
+import type { Redis } from "ioredis";
 import { hasEtcd, startEtcd } from "../support/etcd.ts";
 import { putClusterRequest, putTableRequest } from "../support/managers.ts";
 import { conditionLines } from "../support/surface-conditions.ts";
@@ -26,8 +26,9 @@ import { readFormatRows } from "./format-rows.ts";
 import { ProgramCopy } from "./program-copy.ts";
 import { connectTable, NODES, packSet, type ReleaseContents, readAlone, readCluster, tablesAt } from "./release-set.ts";
 import { levelOf } from "./releases.ts";
-import { writeFirst, writeSecond } from "./sample-data.ts";
-import { writeAcrossSlots, writeFirstAtLevelTwo, writeSecondAtLevelTwo } from "./sample-level-two.ts";
+import { makeArchive } from "./sample-archive.ts";
+import { writeUsers } from "./sample-level-three.ts";
+import { writeFirstPart, writeSecondPart } from "./sample-parts.ts";
 import { exportKeys } from "./stored-keys.ts";
 import { VersionedCluster } from "./versioned-cluster.ts";
 
@@ -37,17 +38,6 @@ type End = "SIGTERM" | "SIGKILL";
 interface Release {
   readonly program: string;
   readonly level: number;
-}
-
-async function writeFirstPart(redis: Redis, level: number): Promise<void> {
-  await writeFirst(redis);
-  if (level >= 2) await writeFirstAtLevelTwo(redis);
-}
-
-async function writeSecondPart(redis: Redis, level: number, hasOneLeader: boolean): Promise<void> {
-  await writeSecond(redis);
-  if (level >= 2) await writeSecondAtLevelTwo(redis);
-  if (level >= 2 && hasOneLeader) await writeAcrossSlots(redis);
 }
 
 /** Runs `make` over a cluster's directory of its own, and keeps what that leaves there. */
@@ -66,13 +56,14 @@ async function keep(file: string, make: (cluster: VersionedCluster) => Promise<R
 async function fillAlone(cluster: VersionedCluster, { program, level }: Release, end: End) {
   const withRedis = async <T>(use: (redis: Redis) => Promise<T>): Promise<T> => {
     await cluster.startAlone(program);
-    const redis = new Redis({ host: "127.0.0.1", port: cluster.portOf("alone") });
-    return await use(redis).finally(() => redis.disconnect());
+    return await cluster.atAlone(use);
   };
+  if (level >= 3) cluster.setPassword("only-for-tests");
   await withRedis((redis) => writeFirstPart(redis, level));
   await cluster.end("SIGTERM");
   const contents = await withRedis(async (redis) => {
     await writeSecondPart(redis, level, true);
+    if (level >= 3) await writeUsers(redis, "default");
     return await readAlone(redis, level);
   });
   await cluster.end(end);
@@ -107,6 +98,10 @@ async function fillCluster(
   await start();
   await cluster.whenReady(NODES.length);
   await writeAll((redis, isTogether) => writeSecondPart(redis, level, isTogether));
+  if (level >= 3) {
+    const redis = await connectTable(cluster, "ledger");
+    await writeUsers(redis, "ledger").finally(() => redis.disconnect());
+  }
   // Followers have everything then, whoever leads later.
   await cluster.whenReady(NODES.length);
   const contents = await readCluster(cluster, level);
@@ -167,10 +162,13 @@ async function main(commit: string, wanted: readonly string[]): Promise<void> {
       copyFileSync(copy.path(`crds/${name}`), join(target, "crds", name));
     keepSurface(copy, join(target, "surface.txt"));
     keepFormats(copy, target);
-    for (const name of wanted.length === 0 ? Object.keys(SETS) : wanted.filter((set) => set !== "none")) {
-      const fill = SETS[name];
-      if (fill === undefined) throw new Error(`there is no set ${name}, but ${Object.keys(SETS).join(", ")}`);
-      await keep(join(target, `${name}.tar.br`), (cluster) => fill(cluster, { program, level: levelOf(commit) }));
+    const level = levelOf(commit);
+    const known = [...Object.keys(SETS), ...(level >= 3 ? ["archive"] : [])];
+    for (const name of wanted.length === 0 ? known : wanted.filter((set) => set !== "none")) {
+      if (!known.includes(name)) throw new Error(`there is no set ${name}, but ${known.join(", ")}`);
+      const [fill, file] = [SETS[name], join(target, `${name}.tar.br`)];
+      if (fill === undefined) await makeArchive(program, level, file);
+      else await keep(file, (cluster) => fill(cluster, { program, level }));
     }
   } finally {
     copy.remove();

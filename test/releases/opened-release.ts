@@ -31,11 +31,12 @@ export class OpenedRelease {
 }
 
 /** What has to be the same: a later version may write another payload for DUMP, as long as it takes the old one. */
-export function comparable({ tables, libraries }: ReleaseContents) {
+export function comparable({ tables, libraries, users }: ReleaseContents) {
   return Object.entries(tables).map(([name, keys]) => ({
     name,
     keys: keys.map(({ dump: _, ...rest }) => rest),
     libraries: libraries?.[name] ?? [],
+    users: users?.[name] ?? [],
   }));
 }
 
@@ -50,16 +51,17 @@ const ADDITIONS: Readonly<Record<string, readonly [command: string, ...string[]]
 };
 
 /** Adds to each value, and restores each payload of DUMP. @throws Error where one gives another value. */
-export async function change(redis: Redis, keys: readonly KeyContents[]): Promise<void> {
-  for (const { key, database = 0, type, value, dump } of keys) {
+export async function change(redis: Redis, keys: readonly KeyContents[], level: number): Promise<void> {
+  for (const { key, database = 0, type, value, dump, fieldExpiries } of keys) {
     await redis.select(database);
     const [command, ...rest] = key.endsWith("-hll") ? ["PFADD", "more"] : (ADDITIONS[type] ?? ["TYPE"]);
     await redis.call(command, [Buffer.from(key, "latin1"), ...rest]);
     await redis.call("RESTORE", ["restored", "0", Buffer.from(dump, "latin1"), "REPLACE"]);
-    const restored = await readKey(redis, Buffer.from("restored"));
+    const restored = await readKey(redis, Buffer.from("restored"), level);
     // A hash or a set lists its elements in another order once it was restored.
     const sorted = (one: KeyContents["value"]) => JSON.stringify([one].flat().toSorted());
-    if (restored.type !== type || sorted(restored.value) !== sorted(value)) {
+    const hasExpiries = `${restored.fieldExpiries}` === `${fieldExpiries}`;
+    if (restored.type !== type || sorted(restored.value) !== sorted(value) || !hasExpiries) {
       throw new Error(`the payload of ${JSON.stringify(key.slice(0, 100))}, a ${type}, gives another value`);
     }
   }

@@ -20,7 +20,10 @@ export class ProgramCopy {
   /** @param paths of the commit that are wanted, beside the program. */
   constructor(commit: string, paths: readonly string[] = []) {
     const archive = join(this.#directory, "program.tar");
-    const wanted = ["bin", "node", "operator", "package.json", ...paths];
+    // Older releases lack some of the folders.
+    const listed = ["bin", "node", "operator", "backup", "console", "package.json", ...paths];
+    const found = execFileSync("git", ["ls-tree", "--name-only", commit, ...listed], { cwd: ROOT, encoding: "utf8" });
+    const wanted = found.trimEnd().split("\n");
     execFileSync("git", ["archive", "--format=tar", "-o", archive, commit, ...wanted], { cwd: ROOT });
     execFileSync("tar", ["-xf", archive, "-C", this.#directory]);
     rmSync(archive);

@@ -9,8 +9,10 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { Redis } from "ioredis";
+import { sha256 } from "../../node/base/mac.ts";
 import type { TableSpec } from "../../node/meta/manager-api.ts";
-import { type KeyContents, readLibraries, readTable } from "./table-contents.ts";
+import { USER_PASSWORD } from "./sample-level-three.ts";
+import { type KeyContents, readLibraries, readTable, readUsers } from "./table-contents.ts";
 import type { VersionedCluster } from "./versioned-cluster.ts";
 
 const PASSWORD = "only for tests";
@@ -29,13 +31,27 @@ const TABLES: Readonly<Record<string, Partial<TableSpec>>> = {
   single: { slots: 1, replicas: 3, clientRouting: "Redirect" },
 };
 
+const LEVEL_TWO_TABLES: typeof TABLES = {
+  together: { slots: 8, replicas: 3, leaders: "Together", minInSyncReplicas: 1, passwordHashes: [PASSWORD_HASH] },
+};
+
+const LEVEL_THREE_TABLES: typeof TABLES = {
+  ledger: {
+    ...{ slots: 4, replicas: 3, consistency: "Consistent", leaders: "Together", passwordHashes: [PASSWORD_HASH] },
+    redisVersion: "7.4",
+    users: [{ name: "reader", rules: "+@read ~small-*", passwordHashes: [sha256(USER_PASSWORD)] }],
+    quota: { maxBytes: 2 ** 30, evictionPolicy: "volatile-ttl" },
+  },
+  indexed: { slots: 4, replicas: 3, consistency: "Consistent", orderedKeys: true, passwordHashes: [PASSWORD_HASH] },
+  ranges: {
+    ...{ slots: 3, splitKeys: ["large-set", "small"], orderedKeys: true },
+    ...{ replicas: 2, leaders: "Together", passwordHashes: [PASSWORD_HASH] },
+  },
+};
+
 /** The tables of a release with this feature level. */
-export function tablesAt(level: number): Readonly<Record<string, Partial<TableSpec>>> {
-  if (level === 1) return TABLES;
-  return {
-    ...TABLES,
-    together: { slots: 8, replicas: 3, leaders: "Together", minInSyncReplicas: 1, passwordHashes: [PASSWORD_HASH] },
-  };
+export function tablesAt(level: number): typeof TABLES {
+  return { ...TABLES, ...(level >= 2 && LEVEL_TWO_TABLES), ...(level >= 3 && LEVEL_THREE_TABLES) };
 }
 
 /** What managers say of the cluster that has to stay as it is. */
@@ -49,6 +65,8 @@ export interface ReleaseContents {
   readonly tables: Readonly<Record<string, readonly KeyContents[]>>;
   /** The function libraries of each table. Absent in the sets of 0.1.0. */
   readonly libraries?: Readonly<Record<string, readonly string[]>>;
+  /** ACL LIST of each table. Absent in the sets before 0.3.0. */
+  readonly users?: Readonly<Record<string, readonly string[]>>;
   /** Absent for a node on its own. */
   readonly facts?: ClusterFacts;
 }
@@ -72,22 +90,25 @@ export async function connectTable(cluster: VersionedCluster, table: string): Pr
 export async function readCluster(cluster: VersionedCluster, level: number): Promise<ReleaseContents> {
   const tables: Record<string, readonly KeyContents[]> = {};
   const libraries: Record<string, readonly string[]> = {};
+  const users: Record<string, readonly string[]> = {};
   for (const name of Object.keys(tablesAt(level))) {
     const redis = await connectTable(cluster, name);
     try {
       tables[name] = await readTable(redis, level);
       libraries[name] = await readLibraries(redis, level);
+      users[name] = await readUsers(redis, level);
     } finally {
       redis.disconnect();
     }
   }
-  return { tables, libraries, facts: await readFacts(cluster) };
+  return { tables, libraries, users, facts: await readFacts(cluster) };
 }
 
 /** Everything that a standalone node holds. */
 export async function readAlone(redis: Redis, level: number): Promise<ReleaseContents> {
   const tables = { default: await readTable(redis, level) };
-  return { tables, libraries: { default: await readLibraries(redis, level) } };
+  const libraries = { default: await readLibraries(redis, level) };
+  return { tables, libraries, users: { default: await readUsers(redis, level) } };
 }
 
 async function readFacts(cluster: VersionedCluster): Promise<ClusterFacts> {

@@ -2,21 +2,14 @@
 
 import { watch } from "node:fs";
 import { join } from "node:path";
-import { Redis } from "ioredis";
 import { afterEach, expect, test } from "vitest";
 import { PIKA } from "../support/local-cluster.ts";
 import { change, comparable, OpenedRelease } from "./opened-release.ts";
 import { readAlone } from "./release-set.ts";
 import { releasesWith } from "./releases.ts";
-import type { VersionedCluster } from "./versioned-cluster.ts";
 
 let opened: OpenedRelease | undefined;
 afterEach(() => opened?.remove());
-
-async function withRedis<T>(cluster: VersionedCluster, use: (redis: Redis) => Promise<T>): Promise<T> {
-  const redis = new Redis({ host: "127.0.0.1", port: cluster.portOf("alone") });
-  return await use(redis).finally(() => redis.disconnect());
-}
 
 const releases = releasesWith("alone-killed.tar.br");
 const sets = releases.flatMap((release) => ["alone-stopped", "alone-killed"].map((set) => [release, set] as const));
@@ -24,12 +17,12 @@ const sets = releases.flatMap((release) => ["alone-stopped", "alone-killed"].map
 test.each(sets)("%s, %s: all is there, takes changes, and is there again", async (release, set) => {
   opened = new OpenedRelease(release, set);
   const { cluster, contents, level } = opened;
-  const read = () => withRedis(cluster, (redis) => readAlone(redis, level));
+  const read = () => cluster.atAlone((redis) => readAlone(redis, level));
   await cluster.startAlone(PIKA);
-  const info = await withRedis(cluster, (redis) => redis.info("persistence"));
+  const info = await cluster.atAlone((redis) => redis.info("persistence"));
   if (set === "alone-killed") expect(info).toMatch(/^binlog_recovered_entries:[1-9]/m);
   expect(comparable(await read())).toEqual(comparable(contents));
-  await withRedis(cluster, (redis) => change(redis, contents.tables.default ?? []));
+  await cluster.atAlone((redis) => change(redis, contents.tables.default ?? [], level));
   const changed = await read();
   await cluster.end("SIGTERM");
   await cluster.startAlone(PIKA);
@@ -62,6 +55,6 @@ test.each(releases)("%s: killed again and again while they are opened, data stay
   }
   expect(deaths).toBeGreaterThan(0);
   const { cluster, contents, level } = opened;
-  const found = await withRedis(cluster, (redis) => readAlone(redis, level));
+  const found = await cluster.atAlone((redis) => readAlone(redis, level));
   expect(comparable(found)).toEqual(comparable(contents));
 });

@@ -19,6 +19,8 @@ export interface KeyContents {
   readonly scanned: readonly string[];
   /** What BITCOUNT, PFCOUNT or GEOSEARCH gives, for the keys that are named so. */
   readonly decoded?: string;
+  /** `FIELD=TIME` for each field of a hash that expires, sorted. Absent if there is none. */
+  readonly fieldExpiries?: readonly string[];
   /** What DUMP gives. */
   readonly dump: string;
 }
@@ -47,7 +49,7 @@ export async function readTable(redis: Redis, level: number): Promise<readonly K
   for (let database = 0; database < (level === 1 ? 1 : DATABASES); database++) {
     await redis.select(database);
     for (const key of await scanAll(redis, "SCAN", [])) {
-      contents.push({ ...(await readKey(redis, key)), ...(database === 0 ? {} : { database }) });
+      contents.push({ ...(await readKey(redis, key, level)), ...(database === 0 ? {} : { database }) });
     }
   }
   await redis.select(0);
@@ -64,7 +66,19 @@ export async function readLibraries(redis: Redis, level: number): Promise<readon
   return libraries.sort();
 }
 
-export async function readKey(redis: Redis, key: Buffer): Promise<KeyContents> {
+/** The users of the connection's table, with their rules and password hashes. */
+export async function readUsers(redis: Redis, level: number): Promise<readonly string[]> {
+  return level < 3 ? [] : ((await redis.call("ACL", "LIST")) as string[]).sort();
+}
+
+async function readFieldExpiries(redis: Redis, key: Buffer): Promise<Pick<KeyContents, "fieldExpiries">> {
+  const fields = await redis.hkeysBuffer(key);
+  const times = (await redis.call("HPEXPIRETIME", [key, "FIELDS", fields.length, ...fields])) as number[];
+  const found = fields.flatMap((field, i) => (times[i] === -1 ? [] : [`${field.toString("latin1")}=${times[i]}`]));
+  return found.length === 0 ? {} : { fieldExpiries: found.sort() };
+}
+
+export async function readKey(redis: Redis, key: Buffer, level: number): Promise<KeyContents> {
   const type = String(await redis.call("TYPE", [key]));
   const [list, scan] = READERS[type] ?? [[], ""];
   const [command = "", ...rest] = list;
@@ -77,6 +91,7 @@ export async function readKey(redis: Redis, key: Buffer): Promise<KeyContents> {
     ...(decoder ? { decoded: JSON.stringify(await redis.call(decoder[0], [key, ...decoder.slice(1)])) } : {}),
     value: type === "stream" ? await readStream(redis, key) : textOf(await redis.callBuffer(command, [key, ...rest])),
     scanned: scan === "" ? [] : (await scanAll(redis, scan, [key])).map((part) => part.toString("latin1")),
+    ...(type === "hash" && level >= 3 && (await readFieldExpiries(redis, key))),
     dump: String(textOf(await redis.callBuffer("DUMP", [key]))),
   };
 }

@@ -5,8 +5,9 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Redis } from "ioredis";
 import { SystemClock } from "../../node/base/clock.ts";
 import type { StatusReply } from "../../node/meta/manager-api.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
@@ -42,6 +43,10 @@ export class VersionedCluster {
     return join(this.directory, "secret");
   }
 
+  get #passwordFile(): string {
+    return join(this.directory, "password");
+  }
+
   /** @param store flags that say where the metadata are; by default in the cluster's directory. */
   async startManager(
     program: string,
@@ -61,7 +66,20 @@ export class VersionedCluster {
 
   /** A node without managers, in `alone`; resolves when it serves. */
   async startAlone(program: string): Promise<void> {
-    await this.#said(await this.#startNode("alone", program, []), "node ready");
+    const flags = existsSync(this.#passwordFile) ? ["--password-file", this.#passwordFile] : [];
+    await this.#said(await this.#startNode("alone", program, flags), "node ready");
+  }
+
+  /** The node without managers asks for a password from its next start on. Only then can it have users. */
+  setPassword(password: string): void {
+    writeFileSync(this.#passwordFile, password, { mode: 0o600 });
+  }
+
+  /** Calls `use` with a connection to the node without managers. */
+  async atAlone<T>(use: (redis: Redis) => Promise<T>): Promise<T> {
+    const login = existsSync(this.#passwordFile) && { password: readFileSync(this.#passwordFile, "utf8") };
+    const redis = new Redis({ host: "127.0.0.1", port: this.portOf("alone"), ...login });
+    return await use(redis).finally(() => redis.disconnect());
   }
 
   async #startNode(name: string, program: string, membership: readonly string[]): Promise<Member> {

@@ -2,7 +2,7 @@
 
 import { delay, SystemClock } from "../../node/base/clock.ts";
 
-const clock = new SystemClock();
+const clock = new SystemClock({ keepsAlive: true });
 /** Only a fault costs that long; less than a test may take, whose end would not say what was awaited. */
 const DEFAULT_TIMEOUT_MS = 25_000;
 /** Between two questions: a twentieth of what was waited already, so that long waits do not keep busy what they wait for. */

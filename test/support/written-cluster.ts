@@ -1,4 +1,4 @@
-/** Three nodes and a manager that nothing starts again, with one table and a pipelining writer at each node. */
+/** Three nodes and a manager that nothing starts again, with a pipelining writer for each table at each node. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,6 +18,8 @@ export class WrittenCluster extends VersionedCluster {
   readonly nodes = ["a", "b", "c"];
   /** One in each slot. */
   readonly keys = keysOf("default", SLOTS);
+  /** The tables beside `default`. */
+  readonly #tables: string[] = [];
   #writerCount = 0;
 
   constructor() {
@@ -30,6 +32,14 @@ export class WrittenCluster extends VersionedCluster {
     await this.ask((client) => client.putTable("default", putTableRequest({ slots: SLOTS, replicas: 2 })));
     for (const name of this.nodes) await this.startNode(name, program);
     await this.whenReady(this.nodes.length);
+  }
+
+  /** Later loads write to it too. */
+  async addConsistentTable(): Promise<void> {
+    const request = putTableRequest({ slots: 4, replicas: 3, consistency: "Consistent" });
+    await this.ask((client) => client.putTable("consistent", request));
+    await this.whenReady(this.nodes.length);
+    this.#tables.push("consistent");
   }
 
   /** Starts nodes of today's program, and waits until the cluster is ready. */
@@ -71,9 +81,11 @@ export class WrittenCluster extends VersionedCluster {
 
   /** Takes the steps while all nodes are written to, and expects no append lost, doubled or out of order. Gives the error replies. */
   async underLoad(steps: readonly (() => Promise<unknown>)[]): Promise<string[]> {
-    const writers = this.nodes.map(
-      (name) =>
-        new ListWriter({ name: `w${this.#writerCount++}`, port: this.portOf(name), tags: this.keys, pauseMs: 5 }),
+    const writers = this.nodes.flatMap((node) =>
+      [{}, ...this.#tables.map((table) => ({ table }))].map((login) => {
+        const name = `w${this.#writerCount++}`;
+        return new ListWriter({ name, port: this.portOf(node), tags: this.keys, pauseMs: 5, ...login });
+      }),
     );
     const advance = () => Promise.all(writers.map((writer) => writer.advanced(50)));
     try {

@@ -89,8 +89,8 @@ describe("the handshake", () => {
 
   it("opens both sides when everything fits", () => {
     const { a, b, said } = talk(dialer(), acceptor());
-    expect(a).toEqual({ kind: "open", peer: B, version: 7 });
-    expect(b).toEqual({ kind: "open", peer: A, version: 7 });
+    expect(a).toEqual({ kind: "open", peer: B, version: 8 });
+    expect(b).toEqual({ kind: "open", peer: A, version: 8 });
     expect(said.map(({ type }) => type)).toEqual([1, 2, 3, 4]);
   });
 
@@ -98,8 +98,8 @@ describe("the handshake", () => {
     const nonces = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)] as const;
     const { said } = talk(dialer({ nonce: nonces[0] }), acceptor({ nonce: nonces[1] }));
     expect(said.slice(2).map(({ payload }) => payload.toString("hex"))).toEqual([
-      "98707f6a66b2837fb1a396a59f88dc52756267cbd0e385049c01dee87f3f7964",
-      "bbe2f732316f520e3d84cce06dc2562f85ea760f521bc88c15f5ffb9791d4e5c",
+      "4924260f081aa19beb398915ee8a7d5d77afbb63182beffb50e122b4938e2a1e",
+      "0e377705948c367d843fd2f2e8e0b9945b05003a78292f31f7e7e73c89df5528",
     ]);
   });
 
@@ -121,11 +121,11 @@ describe("the handshake", () => {
     const { a, b } = talk(dialer(), acceptor(), (frame) => {
       if (frame.type !== 1) return frame;
       const payload = Buffer.from(frame.payload);
-      payload.writeUInt16BE(8, 4);
-      payload.writeUInt16BE(9, 6);
+      payload.writeUInt16BE(98, 4);
+      payload.writeUInt16BE(99, 6);
       return { type: 1, payload };
     });
-    expect(b).toMatchObject({ kind: "close", failure: "version", text: expect.stringContaining("8 to 9") });
+    expect(b).toMatchObject({ kind: "close", failure: "version", text: expect.stringContaining("98 to 99") });
     expect(a).toMatchObject({ kind: "close", failure: "version" });
   });
 

@@ -1,0 +1,19 @@
+/** The two parts of the sample data, as far as a feature level can store them. */
+
+import type { Redis } from "ioredis";
+import { writeFirst, writeSecond } from "./sample-data.ts";
+import { writeFirstAtLevelThree, writeSecondAtLevelThree } from "./sample-level-three.ts";
+import { writeAcrossSlots, writeFirstAtLevelTwo, writeSecondAtLevelTwo } from "./sample-level-two.ts";
+
+export async function writeFirstPart(redis: Redis, level: number): Promise<void> {
+  await writeFirst(redis);
+  if (level >= 2) await writeFirstAtLevelTwo(redis);
+  if (level >= 3) await writeFirstAtLevelThree(redis);
+}
+
+export async function writeSecondPart(redis: Redis, level: number, hasOneLeader: boolean): Promise<void> {
+  await writeSecond(redis);
+  if (level >= 2) await writeSecondAtLevelTwo(redis);
+  if (level >= 2 && hasOneLeader) await writeAcrossSlots(redis);
+  if (level >= 3) await writeSecondAtLevelThree(redis);
+}
