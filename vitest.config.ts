@@ -1,13 +1,12 @@
-import { randomInt } from "node:crypto";
 import { join } from "node:path";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { BUILT_PIKA } from "./test/support/built-program.ts";
 import { ClosingLine } from "./test/support/closing-line.ts";
-import { hangLimitMs, seedOr } from "./test/support/random-budget.ts";
+import { hangLimitMs, seedOr, USUAL_SEED } from "./test/support/random-budget.ts";
 import { SlowFirst } from "./test/support/slow-first.ts";
 
-/** Property tests try other cases in each run. */
-const seed = seedOr(randomInt(2 ** 31));
+/** The same cases in each run, so that only a change can make a test fail. `make nightly` tries new seeds. */
+const seed = seedOr(USUAL_SEED);
 
 /** Clusters of real processes, which wait more than they work: a few files at once. */
 const E2E = "test/e2e/**/*.test.ts";

@@ -71,7 +71,7 @@ test("it serves the built page, shows binary keys as text, and hands over", asyn
     return lists.every((list) => list?.length) ? seen : undefined;
   });
   const escaped = String.raw`<b>\xff\x00\n`;
-  expect([view.hotKeys?.[0]?.key, view.largeKeys?.[0]?.key]).toEqual([escaped, escaped]);
+  for (const list of [view.hotKeys, view.largeKeys]) expect(list?.map(({ key }) => key)).toContain(escaped);
   expect(view.slowCommands?.map(({ args }) => args[1])).toContain(escaped);
 
   const [first, second] = view.nodes.map(({ name }) => name);

@@ -19,6 +19,7 @@ import { ReflectorMetrics } from "../../operator/kube/reflector-metrics.ts";
 import { Controller } from "../../operator/runtime/controller.ts";
 import { ControllerMetrics } from "../../operator/runtime/controller-metrics.ts";
 import { HastyClock } from "../support/hasty-clock.ts";
+import { seededRandom } from "../support/random-budget.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { FaultProxy } from "./fault-proxy.ts";
 import { CONFIG_MAPS } from "./operator-runtimes.ts";
@@ -57,7 +58,7 @@ export class FaultSubject {
   ) {
     await this.proxy.start();
     const credentials = options.credentials ?? this.proxy.credentials();
-    const deps = { credentials, clock: system, random: Math.random, metrics: new ApiMetrics(new Metrics()) };
+    const deps = { credentials, clock: system, random: seededRandom(), metrics: new ApiMetrics(new Metrics()) };
     this.#transport = new HttpsTransport({ maxConnections: 4, userAgent: "pika-test" }, deps);
     this.client = new KubeClient(this.#transport);
     const selection = { resource: CONFIG_MAPS, namespace: this.#namespace, labelSelector: `pika.io/run=${this.label}` };
@@ -67,7 +68,7 @@ export class FaultSubject {
         source: new ApiObjectSource(selection, this.client),
         store: this.store,
         clock: new HastyClock(options.haste ?? HASTE),
-        random: Math.random,
+        random: seededRandom(),
         logger: silentLogger,
         metrics: new ReflectorMetrics(new Metrics()),
       },
@@ -92,7 +93,7 @@ export class FaultSubject {
       has,
       keys: () => this.store.keys(),
       clock: system,
-      random: Math.random,
+      random: seededRandom(),
       logger: silentLogger,
       metrics,
     };

@@ -18,6 +18,7 @@ import { KubeconfigCredentials } from "../../operator/kube/kubeconfig-credential
 import { ObjectReader } from "../../operator/kube/object-reader.ts";
 import type { ObjectWithStatus } from "../../operator/kube/status-writer.ts";
 import type { ReconcileResult } from "../../operator/runtime/controller.ts";
+import { seededRandom } from "../support/random-budget.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { type ApiClient, connectApi } from "./api-client.ts";
 import { ControlPlane } from "./control-plane.ts";
@@ -91,7 +92,8 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
     });
 
     test("that come late and out of order end in the last state", async () => {
-      subject.proxy.relay = (line, send) => void system.after(Math.random() * 100, () => send(line));
+      const random = seededRandom();
+      subject.proxy.relay = (line, send) => void system.after(random() * 100, () => send(line));
       await subject.start();
       await subject.edit(10);
       await subject.converge();
@@ -200,8 +202,9 @@ describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
 
     test("that the version is gone, by status and in the stream, cost one list each, spaced", async () => {
       let isGone = true;
+      const random = seededRandom();
       subject.proxy.fault = ({ kind }) =>
-        kind === "watch" && isGone && Math.random() < 0.5 ? { status: 410, body: JSON.stringify(expired) } : undefined;
+        kind === "watch" && isGone && random() < 0.5 ? { status: 410, body: JSON.stringify(expired) } : undefined;
       await subject.start();
       for (let i = 0; i < 10; i++) {
         await subject.edit(1);

@@ -29,6 +29,7 @@ import type { Credentials } from "../../operator/kube/credentials.ts";
 import { KubeconfigCredentials } from "../../operator/kube/kubeconfig-credentials.ts";
 import type { ApiRequest, Transport } from "../../operator/kube/transport.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
+import { seededRandom } from "../support/random-budget.ts";
 import { spreadQuickstart } from "../support/spread-quickstart.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { isDryRun } from "./dry-run.ts";
@@ -267,7 +268,7 @@ export class OperatorPlace {
       {
         credentials: over.credentials ?? this.administrator(),
         clock: over.clock ?? clock,
-        random: Math.random,
+        random: seededRandom(),
         logger: process.env.PIKA_TEST_LOG ? createLogger({ level: "info" }) : silentLogger,
         metrics,
         nodeOptions,

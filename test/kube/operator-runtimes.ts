@@ -8,6 +8,7 @@ import type { KubeObject, Resource } from "../../operator/kube/core/api-object.t
 import type { Credentials } from "../../operator/kube/credentials.ts";
 import type { KubeClient } from "../../operator/kube/kube-client.ts";
 import { OperatorRuntime } from "../../operator/runtime/operator-runtime.ts";
+import { seededRandom } from "../support/random-budget.ts";
 
 function builtIn(group: string, plural: string, kind: string): Resource {
   return { group, version: "v1", plural, kind, isNamespaced: true };
@@ -63,7 +64,7 @@ export class RuntimeGround {
       {
         credentials: over.credentials ?? this.#credentials,
         clock: new SystemClock(),
-        random: Math.random,
+        random: seededRandom(),
         logger: silentLogger,
         metrics,
       },

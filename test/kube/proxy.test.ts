@@ -10,6 +10,7 @@ import type { KubeObject } from "../../operator/kube/core/api-object.ts";
 import { HttpsTransport } from "../../operator/kube/https-transport.ts";
 import { KubeClient } from "../../operator/kube/kube-client.ts";
 import { KubeconfigCredentials } from "../../operator/kube/kubeconfig-credentials.ts";
+import { seededRandom } from "../support/random-budget.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { type ApiClient, connectApi } from "./api-client.ts";
 import { CONFIG_MAPS, configMap, RuntimeGround } from "./operator-runtimes.ts";
@@ -47,7 +48,7 @@ describe.runIf(hasControlPlane())("through a proxy", () => {
     return { current: async () => own, refuse: () => {} };
   };
   const open = async () => {
-    const deps = { clock: new SystemClock(), random: Math.random, metrics: new ApiMetrics(new Metrics()) };
+    const deps = { clock: new SystemClock(), random: seededRandom(), metrics: new ApiMetrics(new Metrics()) };
     const options = { maxConnections: 2, userAgent: "pika-test" };
     const transport = new HttpsTransport(options, { ...deps, credentials: await credentials() });
     return { client: new KubeClient(transport), transport };

@@ -6,6 +6,11 @@
  *   TEST_SEED=1234    replays the seed that a run printed, or that is in a test's name
  */
 
+import { Prng } from "../../node/base/prng.ts";
+
+/** The seed of tests that name none. */
+export const USUAL_SEED = 1;
+
 function readNumber(name: string, isValid: (value: number) => boolean): number | undefined {
   const text = process.env[name];
   if (!text) return undefined;
@@ -22,6 +27,12 @@ export function budget(usualCount: number): number {
 /** TEST_SEED where it is set, else the usual seed. */
 export function seedOr(usualSeed: number): number {
   return readNumber("TEST_SEED", Number.isSafeInteger) ?? usualSeed;
+}
+
+/** A seeded replacement for `Math.random`. */
+export function seededRandom(): () => number {
+  const random = new Prng(seedOr(USUAL_SEED));
+  return () => random.nextFloat();
 }
 
 /** Consecutive seeds for a test that runs once with each. The test must have the seed in its name. */

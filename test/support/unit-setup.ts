@@ -6,7 +6,7 @@ import { budget } from "./random-budget.ts";
 
 declare module "vitest" {
   interface ProvidedContext {
-    /** vitest.config.ts draws it once for a run. */
+    /** vitest.config.ts sets it for a run. */
     seed: number;
   }
 }

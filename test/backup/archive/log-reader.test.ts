@@ -1,4 +1,3 @@
-import { randomInt } from "node:crypto";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { listLogsBackwards, newestLogKeys, readLogHeader } from "../../../backup/archive/log-reader.ts";
@@ -6,6 +5,7 @@ import { logKey } from "../../../backup/archive/names.ts";
 import { packLog } from "../../../backup/archive/objects.ts";
 import type { ListCall } from "../../../backup/store/object-store.ts";
 import { MemoryObjectStore } from "../../support/memory-object-store.ts";
+import { seededRandom } from "../../support/random-budget.ts";
 
 const TABLE = "c/1-a/";
 const keyAt = (timeMs: number) => logKey(TABLE, { timeMs, run: "0".repeat(16) });
@@ -48,6 +48,8 @@ test("finds the newest objects of a long log with a few short listings", async (
 
 test.each([1, 4096])("reads the header of %i slots without the body", async (count) => {
   const base = { timeMs: 1, index: 2, sizeBytes: 3, storedBytes: 4 };
+  const random = seededRandom();
+  const randomInt = (end: number) => Math.floor(random() * end);
   const slots = Array.from({ length: count }, () => {
     return { position: { term: 1, index: randomInt(2 ** 40), crc: randomInt(2 ** 32) }, timeMs: 5, sinceMs: 1, base };
   });

@@ -8,12 +8,13 @@ import { SystemClock } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
 import { OperatorRuntime } from "../../../operator/runtime/operator-runtime.ts";
+import { seededRandom } from "../../support/random-budget.ts";
 
 const cell = workerData as Int32Array;
 const none = { ca: undefined, certificate: undefined, key: undefined, serverName: undefined, isVerified: true };
 const credentials = { current: async () => ({ url: "http://127.0.0.1:1", headers: {}, ...none }), refuse: () => {} };
 const identity = { identity: "i", programVersion: "1", namespace: "ns", leaseName: "l", host: "127.0.0.1", port: 0 };
-const deps = { clock: new SystemClock(), random: Math.random, logger: silentLogger, metrics: new Metrics() };
+const deps = { clock: new SystemClock(), random: seededRandom(), logger: silentLogger, metrics: new Metrics() };
 const runtime = new OperatorRuntime(identity, { ...deps, credentials });
 await runtime.start();
 parentPort?.on("message", () => {
