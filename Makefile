@@ -3,6 +3,10 @@
 
 NODE := node_modules/node/bin/node
 VITEST := $(NODE) node_modules/vitest/vitest.mjs
+# One worker for each of CI's two cores: tests with real processes have leases and deadlines, which a starved process misses.
+WORKERS := 2
+# Tests of the operator wait for the API server most of the time.
+WAITING_WORKERS := 3
 export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 
 .PHONY: help
@@ -29,10 +33,18 @@ check: install ## types, format and lint
 
 .PHONY: test
 test: check test-tools build ## everything that must pass, a whole Kubernetes too where this machine can
-	$(VITEST) run --project unit --maxWorkers 3 --no-isolate
-	$(VITEST) run --project kube --maxWorkers 4 --no-isolate
-	$(VITEST) run --project e2e --maxWorkers 2
+	$(VITEST) run --project unit --maxWorkers $(WORKERS) --no-isolate
+	$(VITEST) run --project kube --maxWorkers $(WAITING_WORKERS) --no-isolate
+	$(VITEST) run --project e2e --maxWorkers $(WORKERS)
 	$(VITEST) run --project cluster
+
+.PHONY: unit-test
+unit-test: test-tools ## only the unit tests: TEST_SEED=1234 TEST_BUDGET=20
+	$(VITEST) run --project unit --maxWorkers $(WORKERS) --no-isolate
+
+.PHONY: nightly
+nightly: install ## what CI has no time for, with new seeds: PARTS="swarm sim" RESUME=1 LENGTH=3
+	$(NODE) test/nightly/run.ts
 
 .PHONY: test-tools
 test-tools: redis-tools browser-tools prometheus-tools kube-tools ## install and build, once a machine, what the tests run beside us, where this machine can
@@ -84,11 +96,15 @@ prometheus-test: test-tools ## run the dashboard's queries and the alerts in a r
 
 .PHONY: kill-sweep
 kill-sweep: test-tools ## kill the operator before and after each of its writes, nodes at random; count writes at rest for minutes
-	$(VITEST) run --project sweep --maxWorkers 4
+	$(VITEST) run --project sweep --maxWorkers $(WAITING_WORKERS)
 
 .PHONY: sim
 sim: install ## simulate whole clusters under faults: SEEDS=1000 FIRST=1 JOBS=cores; SEEDS=1 prints the trace
 	$(NODE) test/sim/cluster/run.ts
+
+.PHONY: sim-named
+sim-named: install ## simulate each story that no seed draws: SEEDS=6 of each
+	$(NODE) test/sim/cluster/run.ts named
 
 .PHONY: sim-ladder
 sim-ladder: install ## simulate consistent tables, from no faults to all at once: SEEDS=6 of each story
