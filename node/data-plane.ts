@@ -34,11 +34,13 @@ import { ExpiryClock } from "./shard/expiry-clock.ts";
 import { FieldReaper } from "./shard/field-reaper.ts";
 import { LogHistory } from "./shard/log-history.ts";
 import { LogKeeper } from "./shard/log-keeper.ts";
+import { NodeTime } from "./shard/node-time.ts";
 import { ShardNode } from "./shard/shard-node.ts";
 import { Shards } from "./shard/shards.ts";
 import { EngineSlotCopies } from "./shard/slot-copies.ts";
 import { SlotHost } from "./shard/slot-host.ts";
 import type { SlotCopies } from "./shard/slot-replica.ts";
+import { type SlotAhead, SlotsAheadFinder } from "./shard/slots-ahead.ts";
 import { replayAtStart } from "./shard/start-replay.ts";
 import { TurnLogGate } from "./shard/turn-log-gate.ts";
 
@@ -106,6 +108,7 @@ export interface StartReport {
 
 export class DataPlane implements Service {
   readonly engine: Engine;
+  readonly time = new NodeTime();
   /** Entries set aside since the start: what this node had taken and a new leader never had. */
   lostEntryCount = 0;
   /** Set once the log is recovered, if there is a boot id. */
@@ -114,6 +117,7 @@ export class DataPlane implements Service {
   readonly #deps: DataPlaneDeps;
   readonly #gate = new TurnLogGate();
   readonly #room: DiskRoom;
+  readonly #slotsAhead: SlotsAheadFinder;
   #log: Binlog | undefined;
   #shards: Shards | undefined;
   #host: SlotHost | undefined;
@@ -131,6 +135,11 @@ export class DataPlane implements Service {
     this.#options = options;
     this.#deps = deps;
     const { clock, store, files, fatal } = deps;
+    this.time.logSlotTimes = () => {
+      for (const shard of this.executors.all()) shard.advanceTime();
+      this.executors.requestEnd();
+    };
+    this.#slotsAhead = new SlotsAheadFinder(clock, this.time);
     this.#room = new DiskRoom(
       {
         directory: options.paths.root,
@@ -177,6 +186,11 @@ export class DataPlane implements Service {
 
   get report(): StartReport {
     return this.#report;
+  }
+
+  /** The slots led here whose time is ahead of the clock. It visits every replica. */
+  findSlotsAhead(): SlotAhead[] {
+    return this.#slotsAhead.find(this.executors.all());
   }
 
   /** How long a client's next write should be put off, in ms: the database is behind. */
@@ -342,6 +356,7 @@ export class DataPlane implements Service {
     const node = new ShardNode({
       log,
       clock,
+      time: this.time,
       seeds,
       coreWaitMs: this.#deps.coreWaitMs,
       resolve,

@@ -165,6 +165,9 @@ export class Member {
         routes,
         host: plane.replicas,
         syncMark: plane.syncMark,
+        time: plane.time,
+        disk: plane.room.health,
+        machine: this.#options.machine,
         manager,
         calls,
         onLostWrites: ({ table, slot }, count, path) =>

@@ -4,6 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { measureMemory } from "../base/process-memory.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
+import type { SlotsAhead } from "../meta/clock-report.ts";
 import type { EngineReport } from "../meta/engine-report.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import {
@@ -145,7 +146,9 @@ export class NodeReporter implements NodeReport {
     }
     const quotas = this.#sources.quotas?.()?.tables.map(({ status }) => status) ?? [];
     const orderedKeys = reportOrderedKeys(this.#indexes());
+    const slotsAhead = this.#slotsAhead();
     return {
+      ...(slotsAhead.length > 0 && { slotsAhead }),
       ...(quotas.length > 0 && { quotas }),
       ...(orderedKeys.length > 0 && { orderedKeys }),
       opsPerSecond: Math.max(0, server()?.statistics.commandsPerSecond ?? 0),
@@ -154,11 +157,21 @@ export class NodeReporter implements NodeReport {
       diskBytes: this.#sources.diskBytes(),
       roomBytes: data?.room.roomBytes,
       disk: data?.room.health.report,
+      clock: this.#sources.peering()?.replication.clocks.report,
       storage: this.#sources.storage?.(),
       tables: [...tables].map(([table, { keys, bytes }]) => [table, keys, bytes]),
       thread: busyMs && this.#thread.report({ nowMs: clock.monotonicMs(), busyMs: busyMs() }, rates),
       lostWrites: this.#lostWrites(data?.lostEntryCount ?? 0),
     };
+  }
+
+  #slotsAhead(): SlotsAhead {
+    const [plane, tables] = [this.#sources.plane(), this.#sources.topology?.()?.tables];
+    return [...Map.groupBy(plane?.findSlotsAhead() ?? [], ({ table }) => table)].flatMap(([id, slots]) => {
+      const table = tables?.get(id)?.name;
+      const { slot, aheadMs } = slots.reduce((worst, one) => (one.aheadMs > worst.aheadMs ? one : worst));
+      return table === undefined ? [] : [{ table, count: slots.length, slot, aheadMs }];
+    });
   }
 
   *#indexes(): Iterable<ReplicaIndex> {

@@ -1,12 +1,13 @@
 /**
  * The last topology in the data directory (`topology.json`, docs/formats/metadata.md): a node that starts while all
- * managers are down serves with it. Written to a temporary file, synced and renamed, so it is whole or the one before.
+ * managers are down serves with it. It is replaced atomically, in space that was allocated beforehand: a node with a full disk
+ * must still store the revocation of a peer's lease, and the hand-over of its own slots.
  */
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
-import { replaceFileInBackground } from "../base/whole-file.ts";
+import { replaceReservedFile } from "../base/reserved-file.ts";
 import type { ClusterId } from "../meta/ids.ts";
 import type { Topology } from "../meta/topology.ts";
 import { decodeTopology, encodeTopology } from "../meta/topology-codec.ts";
@@ -47,5 +48,5 @@ function badFile(path: string, problem: string, cause?: unknown): OperatingError
 
 /** Replaces the file. Calls must not overlap. */
 export async function writeTopologyFile(directory: string, topology: Topology): Promise<void> {
-  await replaceFileInBackground(join(directory, FILE_NAME), JSON.stringify(encodeTopology(topology)));
+  await replaceReservedFile(join(directory, FILE_NAME), JSON.stringify(encodeTopology(topology)));
 }

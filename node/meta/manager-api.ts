@@ -6,6 +6,7 @@
 
 import { z } from "zod";
 import { backupSpecSchema, backupStatusSchema, restoreStatusSchema } from "./backup-api.ts";
+import { clockReportSchema, slotsAheadSchema } from "./clock-report.ts";
 import { diskReportSchema } from "./disk-report.ts";
 import { engineReportSchema } from "./engine-report.ts";
 import { externalAccessSchema } from "./external-access.ts";
@@ -124,6 +125,10 @@ const nodeLoadSchema = z.object({
   /** What its disk takes before writes are refused; absent: not known. */
   roomBytes: countSchema.optional(),
   disk: diskReportSchema.optional(),
+  /** Absent while it knows the clock of no other machine. */
+  clock: clockReportSchema.optional(),
+  /** Absent instead of empty. */
+  slotsAhead: slotsAheadSchema.optional(),
   storage: engineReportSchema.optional(),
   /** `[table id, keys, bytes]` of the slots that the node leads. */
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),

@@ -1,6 +1,6 @@
 /**
  * Keeps this node's lease: asks every other node for grants, and the manager while those are too few. The same heartbeats show
- * which nodes are missed (docs/formats/peer-wire.md, Heartbeat).
+ * which nodes are missed, and their clocks (docs/formats/peer-wire.md, Heartbeat).
  *
  * Invariants
  * 1. A grant counts from the sending of its request, and outlives its link.
@@ -15,6 +15,7 @@ import type { TopologySource } from "../meta/topology-source.ts";
 import type { Lease } from "../shard/lease.ts";
 import type { HeartbeatReply } from "../wire/heartbeat.ts";
 import type { Channel } from "./channel.ts";
+import type { ClockWatch } from "./clock-watch.ts";
 import { grantedByPeersUntilMs } from "./core/lease.ts";
 import type { ManagerPort } from "./manager-port.ts";
 
@@ -24,6 +25,7 @@ export interface GrantAskerDeps {
   readonly source: TopologySource;
   readonly lease: Lease;
   readonly manager: Pick<ManagerPort, "askGrant" | "hurry">;
+  readonly clocks: Pick<ClockWatch, "take" | "useMembers" | "judge">;
 }
 
 /** Heartbeats whose sending is remembered. The grant of an older one has run out anyway. */
@@ -32,8 +34,9 @@ const MAX_REMEMBERED = GRANT_MS / RENEW_MS + 4;
 interface Peer {
   channel: Channel | undefined;
   sequence: number;
-  /** By sequence. This and `untilMs` are in the lease's time. */
-  readonly sentMs: Map<number, number>;
+  /** When each heartbeat was sent, by sequence. */
+  readonly sent: Map<number, { readonly leaseMs: number; readonly monotonicMs: number }>;
+  /** In the lease's time. */
   untilMs: number;
   /** When it last answered, monotonic ms. */
   heardMs: number | undefined;
@@ -88,6 +91,7 @@ export class GrantAsker {
   apply({ nodes }: Topology): void {
     for (const node of this.#peers.keys()) if (!nodes.has(node)) this.#peers.delete(node);
     for (const node of nodes.keys()) if (node !== this.#deps.self) this.#peer(node);
+    this.#deps.clocks.useMembers(new Set(this.#peers.keys().filter((node) => nodes.get(node)?.state !== "retired")));
     this.#renew();
   }
 
@@ -124,7 +128,8 @@ export class GrantAsker {
   }
 
   #round(): void {
-    const { lease, manager } = this.#deps;
+    const { lease, manager, clocks } = this.#deps;
+    clocks.judge();
     for (const [node, peer] of this.#peers) {
       const wasMissed = this.isMissed(node);
       peer.silentRounds++;
@@ -142,7 +147,7 @@ export class GrantAsker {
     let peer = this.#peers.get(node);
     if (peer === undefined) {
       const untilMs = Number.NEGATIVE_INFINITY;
-      peer = { channel: undefined, sequence: 0, sentMs: new Map(), untilMs, heardMs: undefined, silentRounds: 0 };
+      peer = { channel: undefined, sequence: 0, sent: new Map(), untilMs, heardMs: undefined, silentRounds: 0 };
       this.#peers.set(node, peer);
     }
     return peer;
@@ -151,21 +156,24 @@ export class GrantAsker {
   #ask(peer: Peer): void {
     if (peer.channel === undefined) return;
     const sequence = ++peer.sequence;
-    peer.sentMs.set(sequence, this.#deps.lease.nowMs());
-    peer.sentMs.delete(sequence - MAX_REMEMBERED);
+    const { lease, clock } = this.#deps;
+    peer.sent.set(sequence, { leaseMs: lease.nowMs(), monotonicMs: clock.monotonicMs() });
+    peer.sent.delete(sequence - MAX_REMEMBERED);
     peer.channel.sendUrgent("heartbeat", 0, { sequence, epoch: this.#carriedEpoch, grantMs: GRANT_MS, grantSet: 0 });
   }
 
-  #granted(channel: Channel, { sequence, grantMs }: HeartbeatReply): void {
+  #granted(channel: Channel, { sequence, grantMs, clock }: HeartbeatReply): void {
     const node = channel.peer as NodeId;
     const peer = this.#peers.get(node);
     if (peer?.channel !== channel) return;
     if (this.isMissed(node)) this.#deps.manager.hurry();
     peer.silentRounds = 0;
     peer.heardMs = this.#deps.clock.monotonicMs();
-    const sentMs = peer.sentMs.get(sequence);
-    if (sentMs === undefined || grantMs === 0) return;
-    peer.untilMs = Math.max(peer.untilMs, sentMs + Math.min(grantMs, GRANT_MS));
+    const sent = peer.sent.get(sequence);
+    if (sent === undefined) return;
+    if (clock !== undefined) this.#deps.clocks.take(node, clock, sent.monotonicMs);
+    if (grantMs === 0) return;
+    peer.untilMs = Math.max(peer.untilMs, sent.leaseMs + Math.min(grantMs, GRANT_MS));
     this.#renew();
   }
 

@@ -12,15 +12,19 @@ import { BOUND_MS, GRANT_MS, isBarred, mayHoldLease } from "../meta/lease-rules.
 import type { Topology } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { Heartbeat } from "../wire/heartbeat.ts";
+import { CLOCK_VERSION } from "../wire/protocol-version.ts";
 import type { Channel } from "./channel.ts";
+import type { ClockWatch } from "./clock-watch.ts";
 
 export class Granter {
   readonly #source: TopologySource;
   readonly #clock: Clock;
+  readonly #clocks: Pick<ClockWatch, "read">;
   readonly #startedMs: number;
   readonly #grantedMs = new Map<NodeId, number>();
 
-  constructor(source: TopologySource, clock: Clock) {
+  constructor(source: TopologySource, clock: Clock, clocks: Pick<ClockWatch, "read">) {
+    this.#clocks = clocks;
     this.#source = source;
     this.#clock = clock;
     this.#startedMs = clock.monotonicMs();
@@ -47,6 +51,8 @@ export class Granter {
     const isMember = (topology?.nodes.get(node)?.state ?? "retired") !== "retired";
     const grantMs = isMember && mayHoldLease(topology?.leases, node, epoch) ? Math.min(askedMs, GRANT_MS) : 0;
     if (grantMs > 0) this.#grantedMs.set(node, this.#clock.monotonicMs());
-    channel.sendUrgent("heartbeatReply", 0, { sequence, epoch: topology?.epoch ?? 0, grantMs, grantSet, refused: [] });
+    const reply = { sequence, epoch: topology?.epoch ?? 0, grantMs, grantSet, refused: [] };
+    const takesClock = (channel.version ?? CLOCK_VERSION) >= CLOCK_VERSION;
+    channel.sendUrgent("heartbeatReply", 0, takesClock ? { ...reply, clock: this.#clocks.read() } : reply);
   }
 }

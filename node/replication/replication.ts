@@ -5,8 +5,10 @@
 
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
+import { FIT, judgeFitness } from "../meta/fitness.ts";
 import type { NodeId, ReplicaId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
+import type { DiskHealth } from "../shard/disk-health.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import { protocolError } from "../wire/protocol-error.ts";
@@ -15,6 +17,7 @@ import { ApplyCalls } from "./apply-calls.ts";
 import { ArchiveSource } from "./archive-source.ts";
 import { Candidacies } from "./candidacies.ts";
 import type { Channel } from "./channel.ts";
+import { ClockWatch, type ClockWatchDeps } from "./clock-watch.ts";
 import { Consensus } from "./consensus/consensus.ts";
 import type { ElectedTopology } from "./consensus/elected-topology.ts";
 import { isLearnerIn } from "./core/learners.ts";
@@ -32,7 +35,7 @@ import { ReplicaRoles } from "./replica-roles.ts";
 import { ShownReplicas } from "./shown-replicas.ts";
 import { SuspectReplicas, type SuspectReplicasDeps } from "./suspect-replicas.ts";
 
-export interface ReplicationDeps {
+export interface ReplicationDeps extends Pick<ClockWatchDeps, "machine" | "time"> {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -43,6 +46,8 @@ export interface ReplicationDeps {
   readonly routes?: ElectedTopology;
   readonly host: ReplicaHost;
   readonly manager: ManagerPort;
+  /** Absent: the disk counts as healthy. */
+  readonly disk?: Pick<DiskHealth, "report">;
   readonly syncMark?: SuspectReplicasDeps["syncMark"];
   /** Entries were set aside because the new leader does not have them; `path` is their file. */
   readonly onLostWrites: (log: ReplicaLog, count: number, path: string | undefined) => void;
@@ -63,6 +68,7 @@ export class Replication {
   readonly roles: ReplicaRoles;
   readonly grants: GrantAsker;
   readonly granter: Granter;
+  readonly clocks: ClockWatch;
   readonly suspects: SuspectReplicas;
   readonly candidacies: Candidacies;
   readonly consensus: Consensus;
@@ -98,7 +104,8 @@ export class Replication {
       isLearner: (log) => isLearnerIn(source.current(), log),
       onLearned: () => this.#reportLearners(),
     });
-    const grants = new GrantAsker({ ...deps, lease: host.lease });
+    const clocks = new ClockWatch(deps);
+    const grants = new GrantAsker({ ...deps, clocks, lease: host.lease });
     const asker = new PositionAsker({ epoch, defer });
     const hasLeft = (node: NodeId) => grants.hasLeft(node);
     const isSuspect = (replica: ReplicaId) => this.suspects.has(replica);
@@ -108,14 +115,22 @@ export class Replication {
     this.follower = follower;
     this.grants = grants;
     this.candidacies = candidacies;
-    this.granter = new Granter(source, clock);
+    this.granter = new Granter(source, clock, clocks);
+    this.clocks = clocks;
     this.suspects = new SuspectReplicas({ ...deps, follower });
     this.#asker = asker;
     this.#answerer = new PositionAnswerer({ host: shown, follower, source, logger, isSuspect, onPromised: recheck });
     this.#archive = new ArchiveSource(shown, () => source.current());
     this.#applies = new ApplyCalls(clock, follower);
     this.#handOvers = new HandOvers({ ...deps, leader, follower, grants, applies: this.#applies });
-    const consensus = new Consensus({ ...deps, leader, follower, isMissed: (node) => grants.isMissed(node) });
+    const fitness = { isUnfit: () => judgeFitness({ disk: deps.disk?.report, clock: clocks.report }) !== FIT };
+    const consensus = new Consensus({
+      ...deps,
+      ...fitness,
+      leader,
+      follower,
+      isMissed: (node) => grants.isMissed(node),
+    });
     this.consensus = consensus;
     this.roles = new ReplicaRoles({
       ...deps,

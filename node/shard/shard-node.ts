@@ -23,9 +23,9 @@ import { KeyspaceEvents } from "./keyspace-events.ts";
 import { Leaderships } from "./leaderships.ts";
 import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
+import { NodeTime } from "./node-time.ts";
 import type { RunSlot } from "./run-slot.ts";
 import { KeySampler } from "./sampling/key-sampler.ts";
-import { SteadyTime } from "./steady-time.ts";
 
 /** A DataContext that is filled anew for each command. */
 export interface MutableContext extends DataContext {
@@ -54,6 +54,8 @@ export interface FinishedRun {
 export interface ShardNodeDeps {
   readonly log: Binlog;
   readonly clock: Clock;
+  /** Absent: one that no other machine corrects. */
+  readonly time?: NodeTime;
   /** How long this thread has waited for a core since its start; without it the replay never rests. */
   readonly coreWaitMs?: (() => number) | undefined;
   /** Seeds of entries that draw random numbers. */
@@ -123,7 +125,7 @@ export class ShardNode {
   /** Keys that reading commands found, and did not find, on this node. */
   readonly keyspace = { hits: 0, misses: 0 };
   readonly #tableKeyspaces = new Map<TableId, KeyspaceCounts>();
-  readonly #steadyTime = new SteadyTime();
+  readonly #nodeTime: NodeTime;
   #wallMs = 0;
   #monotonicMs = 0;
   #isTurnTimed = false;
@@ -135,6 +137,7 @@ export class ShardNode {
   constructor(deps: ShardNodeDeps) {
     this.deps = deps;
     this.log = deps.log;
+    this.#nodeTime = deps.time ?? new NodeTime();
     this.lease = new Lease(deps.clock);
     this.lease.onRegained(() => this.tellServing());
     this.rests = new Rests(deps.clock, deps.coreWaitMs ?? (() => 0));
@@ -155,7 +158,7 @@ export class ShardNode {
     this.keyspace.misses += lookups.absent;
   }
 
-  /** The wall clock at the first question of this round of the event loop, as steady time. */
+  /** The node's time (node-time.ts) at the first question of this round of the event loop. */
   turnWallMs(): number {
     if (!this.#isTurnTimed) this.#time();
     return this.#wallMs;
@@ -190,7 +193,7 @@ export class ShardNode {
   #time(): void {
     const wallMs = this.deps.clock.wallMs();
     this.#monotonicMs = this.deps.clock.monotonicMs();
-    this.#wallMs = this.#steadyTime.advance(wallMs, this.#monotonicMs);
+    this.#wallMs = this.#nodeTime.advance(wallMs, this.#monotonicMs);
     this.#leaseNowMs = this.lease.nowMs(wallMs, this.#monotonicMs);
     this.#isTurnTimed = true;
     this.sampler.noteTurn(this.#monotonicMs);

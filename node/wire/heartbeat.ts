@@ -1,12 +1,13 @@
 /**
  * Heartbeat, HeartbeatReply: a node asks another for a grant. Nodes of protocol 3 also send GrantSet, which names slots;
- * from protocol 4 on a grant is for the whole node, the set is 0 and no slot is refused.
+ * from protocol 4 on a grant is for the whole node, the set is 0 and no slot is refused. From protocol 8 on a reply ends
+ * with the clock of its sender.
  *
  * Example: heartbeat 5 at epoch 9 that asks for 1,000 ms for set 2 =
  * `00 00 00 05  00 00 00 00 00 00 00 09  00 00 03 e8  00 00 00 02`.
  */
 
-import { BOOLEAN, list, record, U16, U32, U64, type ValueOf } from "./layout.ts";
+import { BOOLEAN, joined, list, record, trailing, U16, U32, U64, type ValueOf } from "./layout.ts";
 
 export const heartbeatCodec = record({
   sequence: U32,
@@ -18,7 +19,15 @@ export const heartbeatCodec = record({
 });
 export type Heartbeat = ValueOf<typeof heartbeatCodec>;
 
-export const heartbeatReplyCodec = record({
+const peerClockCodec = record({
+  /** Milliseconds since 1970. */
+  wallMs: U64,
+  /** The CRC-32 of the name of the sender's machine; 0 if it has none. */
+  machine: U32,
+});
+export type PeerClock = ValueOf<typeof peerClockCodec>;
+
+const grantCodec = record({
   sequence: U32,
   epoch: U64,
   /** What is granted for the set without the refused slots; 0 for nothing. */
@@ -27,6 +36,8 @@ export const heartbeatReplyCodec = record({
   /** The slots that the granter grants nothing for, each with the term that it knows. */
   refused: list(record({ table: U32, slot: U16, term: U64 })),
 });
+
+export const heartbeatReplyCodec = joined(grantCodec, trailing("clock", peerClockCodec));
 export type HeartbeatReply = ValueOf<typeof heartbeatReplyCodec>;
 
 export const grantSetCodec = record({

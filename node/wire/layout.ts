@@ -134,6 +134,19 @@ export function joined<A extends object, B extends object>(first: Layout<A>, sec
   };
 }
 
+/** A last field that a later version has added. A payload that ends before it gives an object without it. */
+export function trailing<const N extends string, T>(name: N, field: Layout<T>): Layout<{ readonly [K in N]?: T }> {
+  type Fields = { readonly [K in N]?: T };
+  return {
+    leastBytes: 0,
+    write(out, fields) {
+      const value: T | undefined = fields[name];
+      if (value !== undefined) field.write(out, value);
+    },
+    read: (input) => (input.remaining > 0 ? { [name]: field.read(input) } : {}) as Fields,
+  };
+}
+
 /** A varint count, and then so many items. */
 export function list<T>(item: Layout<T>, maxCount = Number.POSITIVE_INFINITY): Layout<readonly T[]> {
   assert(item.leastBytes > 0, "an item takes at least one byte, so that a payload bounds their number");

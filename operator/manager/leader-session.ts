@@ -7,6 +7,7 @@
 import type { Clock, Timer } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
+import { judgeFitness } from "../../node/meta/fitness.ts";
 import type { ClusterId, NodeId, TableId } from "../../node/meta/ids.ts";
 import type {
   AcceptLossRequest,
@@ -245,6 +246,7 @@ export class LeaderSession {
       isAlive: (node) => this.#isAlive(node),
       positionOf: (replica) => this.heartbeats.positionOf(replica),
       isSuspect: ({ id, node }) => this.heartbeats.of(node)?.suspectReplicas?.has(id) === true,
+      unfitnessOf: (node) => judgeFitness(this.heartbeats.of(node)?.load ?? {}),
     };
   }
 

@@ -15,7 +15,7 @@ import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { SlotAssignment, TopologyNode } from "../../node/meta/topology.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "./core/cluster-state.ts";
 import { explainObstacle, formerLeaderOf, isStranding, planFailover, type Replacement } from "./core/failover.ts";
-import { cancelHandOvers, finishHandOvers, planRelief, settleMarks } from "./core/hand-overs.ts";
+import { cancelHandOvers, finishHandOvers, planRelief, relieveUnfit, settleMarks } from "./core/hand-overs.ts";
 import { spreadLeaders } from "./core/leader-spread.ts";
 import { isFenced, type NodeReports, planLeases } from "./core/leases.ts";
 import type { LossView } from "./core/loss-window.ts";
@@ -68,6 +68,8 @@ export class Leadership {
   readonly #electedMs: number;
   readonly #restartedMs = new Map<NodeId, number>();
   readonly #leftAloneUntilMs = new Map<ReplicaId, number>();
+  /** Successors whose hand-overs were given up. */
+  readonly #failedUntilMs = new Map<ReplicaId, number>();
   readonly #markedMs = new WeakMap<SlotAssignment, number>();
   #finishedMs = Number.NEGATIVE_INFINITY;
   #failed: readonly NodeId[] = [];
@@ -142,13 +144,15 @@ export class Leadership {
     const view = this.viewOf(before);
     const state = settleMarks(planLeases(before, view), view);
     if (!isSettled) return planRelief(state, view);
-    for (const [replica, untilMs] of this.#leftAloneUntilMs)
-      if (untilMs <= view.nowMs) this.#leftAloneUntilMs.delete(replica);
+    for (const waits of [this.#leftAloneUntilMs, this.#failedUntilMs])
+      for (const [replica, untilMs] of waits) if (untilMs <= view.nowMs) waits.delete(replica);
     const relieved = planRelief(
       cancelHandOvers(state, (slot) => this.#isOverdue(slot, view.nowMs), view),
       view,
     );
-    return spreadLeaders(relieved, (replica) => this.#leftAloneUntilMs.has(replica), view);
+    const hasFailed = (replica: ReplicaId) => this.#failedUntilMs.has(replica);
+    const isLeftAlone = (replica: ReplicaId) => this.#leftAloneUntilMs.has(replica) || hasFailed(replica);
+    return spreadLeaders(relieveUnfit(relieved, hasFailed, view), isLeftAlone, view);
   }
 
   /** The even spread neither takes the replica's slot nor gives it one for so long. */
@@ -253,7 +257,7 @@ export class Leadership {
     const markedMs = this.#markedMs.get(slot) ?? nowMs;
     this.#markedMs.set(slot, markedMs);
     if (nowMs - Math.max(markedMs, this.#finishedMs) < HAND_OVER_LIMIT_MS) return false;
-    if (slot.successor !== undefined) this.leaveAlone(slot.successor, AFTER_FAILED_MS);
+    if (slot.successor !== undefined) this.#failedUntilMs.set(slot.successor, nowMs + AFTER_FAILED_MS);
     return true;
   }
 }

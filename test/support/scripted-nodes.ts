@@ -3,6 +3,7 @@
 import { present } from "../../node/base/assert.ts";
 import { nextTurn } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
+import type { FitnessReports } from "../../node/meta/fitness.ts";
 import type { NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
 import { BOUND_MS, isBarred } from "../../node/meta/lease-rules.ts";
 import {
@@ -48,6 +49,8 @@ class ScriptedNode {
   /** Its learners stay in the middle of their copies, and may report that these fail. */
   copying: Omit<CopyReport, "replica"> | undefined;
   roomBytes: number | undefined;
+  /** What it reports of its disk and its clock. */
+  health: FitnessReports = {};
   machine: string | undefined;
   kept: ClusterState | undefined;
   /** The replicas that it lists as suspect. */
@@ -287,6 +290,7 @@ export class ScriptedNodes {
         diskBytes: 0,
         tables: this.#tableLoads(node),
         roomBytes: node.roomBytes,
+        ...node.health,
       },
       slotLoads: findSlots(state, () => true).flatMap(({ index, slot }) =>
         slot.replicas

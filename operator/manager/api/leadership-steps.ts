@@ -10,7 +10,7 @@ import type {
   HandOverRequest,
 } from "../../../node/meta/leadership-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
-import { type ClusterState, findNode, findTable } from "../core/cluster-state.ts";
+import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/cluster-state.ts";
 import {
   explainObstacle,
   type FailoverView,
@@ -149,9 +149,14 @@ async function replaceLeader(
   const resumedKeys = new Set(resumed.map(({ table, index }) => `${table}/${index}`));
   const left = slotsToReplace(now, wish).filter(({ table, index }) => !resumedKeys.has(`${table}/${index}`));
   const isUnderWay = left.every(({ slot }) => slot.successor !== undefined);
+  const hasUnfitFollower = left.some(({ slot }) =>
+    slot.replicas.some(
+      ({ node }) => (wish.to ?? node) === node && unfitnessOf(node, view) > unfitnessOf(wish.node, view),
+    ),
+  );
   const ofLeader = isUnderWay
     ? "their followers are catching up, and will then take over"
-    : `no follower${wish.to ? " on that node" : ""} is in sync and ready to lead`;
+    : `no follower${wish.to ? " on that node" : ""} is in sync and ready to lead${hasUnfitFollower ? "; a node with a full disk or a wrong clock is given no slot" : ""}`;
   const reason = isThere
     ? ofLeader
     : (explainObstacle(now, wish, leadership.viewOf(now)) ?? "the other nodes did not answer in time: try again");

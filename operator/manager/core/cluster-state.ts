@@ -6,6 +6,7 @@
 
 import type { NamedBackup, RestoreProgress } from "../../../node/meta/backup-api.ts";
 import { EXTERNAL_ACCESS_LEVEL, type ExternalAccess } from "../../../node/meta/external-access.ts";
+import { FIT, type Unfitness } from "../../../node/meta/fitness.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
@@ -122,6 +123,13 @@ export interface Observations {
   positionOf(replica: ReplicaId): ObservedPosition | undefined;
   /** Whether its node lists it in `suspectReplicas`. Absent: none is listed. */
   isSuspect?(replica: Replica): boolean;
+  /** By the node's last heartbeat. Absent: all nodes are fit. */
+  unfitnessOf?(node: NodeId): Unfitness;
+}
+
+/** How bad the node would be as a leader. */
+export function unfitnessOf(node: NodeId | undefined, observed: Observations): Unfitness {
+  return (node && observed.unfitnessOf?.(node)) || FIT;
 }
 
 export interface ObservedPosition {

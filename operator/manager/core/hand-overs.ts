@@ -5,20 +5,24 @@
  * In a consistent table the mark is only a wish. The successor is elected, and the mark may go at any time.
  */
 
-import type { NodeId } from "../../../node/meta/ids.ts";
+import { DISK_UNWRITABLE, FIT } from "../../../node/meta/fitness.ts";
+import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import type { HandOverReply, HandOverRequest, SteppedDownRequest } from "../../../node/meta/leadership-api.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
 import { REPLICA_COPYING } from "../../../node/meta/manager-api.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
-import { type ClusterState, isRetired, memberIds, type Observations, withEntry } from "./cluster-state.ts";
+import { type ClusterState, isRetired, memberIds, type Observations, unfitnessOf, withEntry } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import type { NodeReports } from "./leases.ts";
-import { isIntact, lacksMajority } from "./majorities.ts";
+import { isIntact, isMajority, lacksMajority } from "./majorities.ts";
 import { isReplicaInSync, loadsOf } from "./plan.ts";
 import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "./slot-changes.ts";
 import { isLed } from "./status.ts";
 import { changeGroups, commonNodes, handingTo, nodeOf } from "./together.ts";
 import { isTroubled } from "./witnesses.ts";
+
+/** A node that has just started needs a moment to judge its own clock. */
+const JUDGED_MS = 2000;
 
 /** Which nodes and replicas may be handed a slot now. */
 export class Takers {
@@ -64,12 +68,19 @@ export function isInSyncNow(slot: SlotAssignment, replica: Replica, observed: Ob
   return isReplicaInSync(replica, observed) && observed.positionOf(replica.id)?.term === slot.term;
 }
 
-/** Names a successor for each of the slots that can have one: on the node `to`, or on the one that leads fewest. */
-export function nameSuccessors(
-  state: ClusterState,
-  wish: { readonly slots: readonly PlacedSlot[]; readonly to?: NodeId | undefined },
-  view: FailoverView,
-): ClusterState {
+export interface HandOverWish {
+  readonly slots: readonly PlacedSlot[];
+  /** Absent: any follower's node. */
+  readonly to?: NodeId | undefined;
+  /** Absent: any follower. */
+  readonly accepts?: (follower: Replica) => boolean;
+}
+
+/**
+ * Names a successor for each of the slots that can have one: the fittest follower, and then the one that leads fewest.
+ * A follower that is less fit than the leader is named only if the leader has to go.
+ */
+export function nameSuccessors(state: ClusterState, wish: HandOverWish, view: FailoverView): ClusterState {
   if (wish.slots.length === 0) return state;
   const takers = new Takers(state, view);
   const loads = loadsOf(state);
@@ -77,9 +88,15 @@ export function nameSuccessors(
     const [{ slot }] = group;
     const isGoing = (node: NodeId) =>
       Number(state.nodes.get(node)?.node.state === "draining" || node === nodeOf(slot, slot.move?.from));
-    const [chosen] = commonNodes(group, (placed) => takers.of(placed.slot))
-      .filter((node) => wish.to === undefined || node === wish.to)
-      .toSorted((a, b) => isGoing(a) - isGoing(b) || loads.leaders(a) - loads.leaders(b));
+    const leader = leaderNodeOf(slot);
+    const mustGo =
+      leader === undefined || state.nodes.get(leader)?.isRelieved || leader === nodeOf(slot, slot.move?.from);
+    const unfitness = (node: NodeId | undefined) => unfitnessOf(node, view);
+    const [chosen] = commonNodes(group, (placed) => takers.of(placed.slot).filter((one) => wish.accepts?.(one) ?? true))
+      .filter((node) => (wish.to ?? node) === node && (mustGo || unfitness(node) <= unfitness(leader)))
+      .toSorted(
+        (a, b) => unfitness(a) - unfitness(b) || isGoing(a) - isGoing(b) || loads.leaders(a) - loads.leaders(b),
+      );
     if (chosen !== undefined) for (const _ of group) loads.addReplica(chosen, true);
     return chosen && handingTo(chosen);
   });
@@ -88,6 +105,30 @@ export function nameSuccessors(
 export function planRelief(state: ClusterState, view: FailoverView): ClusterState {
   const relieved = memberIds(state).filter((node) => state.nodes.get(node)?.isRelieved);
   return nameSuccessors(state, { slots: relieved.flatMap((node) => slotsLedBy(state, node)) }, view);
+}
+
+/**
+ * Takes the slots from nodes with a full disk or a wrong clock. They go only to nodes that are fit, so nothing moves while all
+ * disks are full. Nothing is stored, so a node gets its share back once it has recovered.
+ * @param hasFailed says of a replica that a hand-over to it has just been given up.
+ */
+export function relieveUnfit(
+  state: ClusterState,
+  hasFailed: (replica: ReplicaId) => boolean,
+  view: FailoverView,
+): ClusterState {
+  const unfit = memberIds(state).filter((node) => unfitnessOf(node, view) !== FIT);
+  const slots = unfit.flatMap((node) => slotsLedBy(state, node)).filter(({ slot }) => canElect(slot, view));
+  const isJudged = (node: NodeId) => view.nowMs - (view.reportOf(node)?.readySinceMs ?? view.nowMs) >= JUDGED_MS;
+  const accepts = ({ id, node }: Replica) => unfitnessOf(node, view) === FIT && isJudged(node) && !hasFailed(id);
+  return nameSuccessors(state, { slots, accepts }, view);
+}
+
+/** A vote is written to the log. Without a majority that can do so, a leader that steps down would end the reads, too. */
+function canElect(slot: SlotAssignment, observed: Observations): boolean {
+  const canVote = (voter: Replica) =>
+    isIntact(voter, observed) && unfitnessOf(voter.node, observed) !== DISK_UNWRITABLE;
+  return slot.consensus === undefined || isMajority(slot, canVote);
 }
 
 export function relieveNode(state: ClusterState, node: NodeId, { isRelieved, startId }: HandOverRequest): ClusterState {

@@ -1,12 +1,13 @@
 /**
- * Spreads leaders evenly by hand-overs: within each table first, then over all tables. Pure.
+ * Spreads leaders evenly over the fit nodes by hand-overs: within each table first, then over all tables. Pure.
  * Invariant: each hand-over makes a table more even, or leaves it as even and makes the whole more so. So the spreading ends,
  * and a cluster that is even is left alone.
  */
 
+import { FIT } from "../../../node/meta/fitness.ts";
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
-import type { ClusterState } from "./cluster-state.ts";
+import { type ClusterState, unfitnessOf } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import { Takers } from "./hand-overs.ts";
 import { changeSlots, leaderNodeOf, type PlacedSlot } from "./slot-changes.ts";
@@ -25,7 +26,9 @@ export function spreadLeaders(
 ): ClusterState {
   const takers = new Takers(state, view);
   const isSteady = (node: NodeId) => view.nowMs - (view.reportOf(node)?.readySinceMs ?? view.nowMs) >= STEADY_MS;
-  const nodes = [...takers.nodes].filter((node) => state.nodes.get(node)?.node.state === "active" && isSteady(node));
+  const nodes = [...takers.nodes].filter(
+    (node) => state.nodes.get(node)?.node.state === "active" && isSteady(node) && unfitnessOf(node, view) === FIT,
+  );
   const tables = [...state.assignments].map(([table, slots]) => ({ table, slots, counts: countLeaders(slots) }));
   const totals: Counts = new Map(
     nodes.map((node) => [node, tables.reduce((sum, { counts }) => sum + (counts.get(node) ?? 0), 0)]),
@@ -33,7 +36,7 @@ export function spreadLeaders(
   const chosen: PlacedSlot[] = [];
   for (const { table, slots, counts } of tables) {
     if (wantsTogether(state, table)) {
-      chosen.push(...leadTogether({ table, slots, counts }, { totals, takers, isLeftAlone }));
+      chosen.push(...leadTogether({ table, slots, counts }, { totals, takers, isLeftAlone, view }));
       continue;
     }
     if (spanOf(counts, nodes) < 2 && spanOf(totals, nodes) < 2) continue;
@@ -74,7 +77,13 @@ function leadTogether(
     totals,
     takers,
     isLeftAlone,
-  }: { readonly totals: Counts; readonly takers: Takers; readonly isLeftAlone: (replica: ReplicaId) => boolean },
+    view,
+  }: {
+    readonly totals: Counts;
+    readonly takers: Takers;
+    readonly isLeftAlone: (replica: ReplicaId) => boolean;
+    readonly view: FailoverView;
+  },
 ): PlacedSlot[] {
   if (!haveSameNodes(slots) || slots.some(({ move, successor }) => move ?? successor)) return [];
   const placed = slots.map((slot, index) => ({ table, index, slot }));
@@ -85,7 +94,7 @@ function leadTogether(
     ...slot.replicas.slice(slot.leader, slot.leader + 1),
   ])
     .filter((node) => takers.nodes.has(node))
-    .toSorted((a, b) => othersOf(a) - othersOf(b));
+    .toSorted((a, b) => unfitnessOf(a, view) - unfitnessOf(b, view) || othersOf(a) - othersOf(b));
   if (to === undefined) return [];
   if (counts.size === 1) {
     const [from] = counts.keys();

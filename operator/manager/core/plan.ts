@@ -17,6 +17,7 @@ import {
   type Observations,
   type ObservedPosition,
   type TableRecord,
+  unfitnessOf,
   usableNodes,
 } from "./cluster-state.ts";
 import { findLaterField } from "./field-levels.ts";
@@ -149,11 +150,17 @@ function placeTables(state: ClusterState, context: PlanContext): ClusterState {
       ids,
       isTogether,
       isInterleaved,
-    });
+    }).map((slot) => withFittestLeader(slot, context));
     const isConsistent = table.consistency === "Consistent";
     assignments.set(table.id, isConsistent ? slots.map((slot) => ({ ...slot, consensus: "on" })) : slots);
   }
   return { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } };
+}
+
+/** For a slot that was just placed. Slots that lead together list their nodes in the same order, so they get the same leader. */
+function withFittestLeader(slot: SlotAssignment, observed: Observations): SlotAssignment {
+  const unfitness: number[] = slot.replicas.map(({ node }) => unfitnessOf(node, observed));
+  return { ...slot, leader: unfitness.indexOf(Math.min(...unfitness)) };
 }
 
 function repairTables(state: ClusterState, context: PlanContext): ClusterState {
@@ -238,7 +245,7 @@ function findWholeFollower(slots: readonly SlotAssignment[], observed: MemberObs
   return (slots[0]?.replicas ?? [])
     .map(({ node }) => node)
     .filter((node) => observed.isMember(node) && slots.every((slot) => mayLead(slot, node)))
-    .toSorted((a, b) => indexOf(b) - indexOf(a))[0];
+    .toSorted((a, b) => indexOf(b) - indexOf(a) || unfitnessOf(a, observed) - unfitnessOf(b, observed))[0];
 }
 
 /**
@@ -262,7 +269,9 @@ export function chooseSuccessor(
     if (position === undefined || !observed.isAlive(replica.node)) return -1;
     const isEmpty = position.index === 0 && position.state !== REPLICA_IN_SYNC;
     if (position.state === REPLICA_COPYING || (isEmpty && !wasEmpty)) continue;
-    if (bestPosition !== undefined && !isAhead(position, bestPosition)) continue;
+    const isFitter = unfitnessOf(replica.node, observed) < unfitnessOf(slot.replicas[best]?.node, observed);
+    if (bestPosition !== undefined && (isFitter ? isAhead(bestPosition, position) : !isAhead(position, bestPosition)))
+      continue;
     best = index;
     bestPosition = position;
   }

@@ -1,4 +1,4 @@
-import { mkdir, readFile, rmdir, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, rmdir, writeFile } from "node:fs/promises";
 import { createServer, request, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -201,6 +201,8 @@ describe("the manager's agent", () => {
     const path = join(node.directory, "topology.json");
     const written = async () => JSON.parse(await readFile(path, "utf8")).tables.length;
     await waitFor(async () => (await written()) === 1);
+    await node.agent.keeper.idle();
+    await rm(`${path}.new`);
     await mkdir(`${path}.new`);
     await client.putTable("u", putTableRequest({ slots: 2 }));
     await waitFor(() => node.agent.current()?.tables.size === 2);

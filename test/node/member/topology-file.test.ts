@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { link, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
@@ -6,6 +6,8 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { readTopologyFile, writeTopologyFile } from "../../../node/member/topology-file.ts";
 import type { ClusterId } from "../../../node/meta/ids.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
+import { encodeTopology } from "../../../node/meta/topology-codec.ts";
+import { canMount, SmallDisk } from "../../support/small-disk.ts";
 import { CLUSTER, topologyArbitrary } from "../../support/topology-arbitrary.ts";
 
 const topology = fc.sample(topologyArbitrary(), { numRuns: 1, seed: 4 })[0] as Topology;
@@ -16,12 +18,38 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
 describe("the persisted topology", () => {
-  test("is what was written last, and leaves no other file", async () => {
+  test("is what was written last, beside one spare file", async () => {
     expect(await readTopologyFile(directory, CLUSTER)).toBeUndefined();
     await writeTopologyFile(directory, topology);
     await writeTopologyFile(directory, { ...topology, epoch: 2000 });
     expect(await readTopologyFile(directory, CLUSTER)).toEqual({ ...topology, epoch: 2000 });
-    expect(await readdir(directory)).toEqual(["topology.json"]);
+    expect(await readdir(directory)).toEqual(["topology.json", "topology.json.new"]);
+  });
+
+  test("is not overwritten through a link that a crash has left", async () => {
+    await writeTopologyFile(directory, topology);
+    await link(join(directory, "topology.json"), join(directory, "topology.json.old"));
+    for (const epoch of [2000, 2001]) await writeTopologyFile(directory, { ...topology, epoch });
+    expect((await readTopologyFile(directory, CLUSTER))?.epoch).toBe(2001);
+    expect(JSON.parse(await readFile(join(directory, "topology.json.new"), "utf8")).epoch).toBe(2000);
+  });
+
+  test.skipIf(!canMount())("is written, and grows, on a disk that others keep full to the last byte", async () => {
+    const disk = new SmallDisk(directory, 1);
+    try {
+      // As 0.3.0 has left it.
+      await writeFile(join(directory, "topology.json"), JSON.stringify(encodeTopology(topology)));
+      await writeTopologyFile(directory, topology);
+      for (const count of [1, 16, 2, 12]) {
+        disk.fillTo(0);
+        const managers = Array.from({ length: count }, (_, i) => `http://${"m".repeat(240)}-${i}:9230`);
+        await writeTopologyFile(directory, { ...topology, epoch: 2000 + count, managers });
+        expect(await readTopologyFile(directory, CLUSTER)).toEqual({ ...topology, epoch: 2000 + count, managers });
+        expect(disk.availableBytes).toBe(0);
+      }
+    } finally {
+      disk.remove();
+    }
   });
 
   test("of another cluster, torn or not understood is an error that says what to do", async () => {

@@ -1,8 +1,10 @@
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
+import { silentLogger } from "../../../node/base/log.ts";
 import { countNeededGrants, countNeededPromises, type LeaseRules } from "../../../node/meta/lease-rules.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
+import { ClockWatch } from "../../../node/replication/clock-watch.ts";
 import { grantedByPeersUntilMs } from "../../../node/replication/core/lease.ts";
 import { GrantAsker } from "../../../node/replication/grant-asker.ts";
 import { Granter } from "../../../node/replication/granter.ts";
@@ -33,18 +35,20 @@ function setUp(count: number) {
     return world.managerGrantMs;
   };
   const source = sourceOf(count);
+  const clocks = new ClockWatch({ clock, logger: silentLogger });
   const asker = new GrantAsker({
     self: SELF,
     clock,
     source,
     lease,
+    clocks,
     manager: { askGrant, hurry: () => world.hurries++ },
   });
   asker.apply(source.current());
   asker.start();
   const link = (number: number) => {
     const source = sourceOf(count);
-    const peer = { source, granter: new Granter(source, clock), delayMs: 1 };
+    const peer = { source, granter: new Granter(source, clock, clocks), delayMs: 1 };
     const reply = (_: string, id: number, message: never) =>
       clock.after(peer.delayMs, () => asker.handlers.heartbeatReply(there, id, message));
     const back = { peer: SELF, sendUrgent: reply } as unknown as Channel;
@@ -119,7 +123,9 @@ test("a node that has just started counts as having granted, and one that sees i
   source.leases.bars[SELF] = { epoch: 2, isLifted: false };
   asker.apply(source.current());
   expect(lease.isHeld).toBe(false);
-  expect(new Granter(source, clock).promises(source.current())).toEqual([[SELF, 607]]);
+  expect(
+    new Granter(source, clock, new ClockWatch({ clock, logger: silentLogger })).promises(source.current()),
+  ).toEqual([[SELF, 607]]);
 });
 
 test("a machine that was suspended drops its grants, and those that were on their way", async () => {

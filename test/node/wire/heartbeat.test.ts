@@ -1,6 +1,13 @@
 import fc from "fast-check";
-import { grantSetCodec, heartbeatCodec, heartbeatReplyCodec } from "../../../node/wire/heartbeat.ts";
+import {
+  grantSetCodec,
+  type HeartbeatReply,
+  heartbeatCodec,
+  heartbeatReplyCodec,
+} from "../../../node/wire/heartbeat.ts";
 import { anyU16, anyU32, anyU64, describeCodec } from "../../support/codec-suite.ts";
+
+const GRANT = { sequence: 5, epoch: 9, grantMs: 600, grantSet: 0, refused: [] };
 
 describeCodec({
   name: "heartbeat",
@@ -12,7 +19,7 @@ describeCodec({
   arbitrary: fc.record({ sequence: anyU32, epoch: anyU64, grantMs: anyU32, grantSet: anyU32 }),
 });
 
-describeCodec({
+describeCodec<HeartbeatReply>({
   name: "heartbeat reply",
   codec: heartbeatReplyCodec,
   golden: {
@@ -26,6 +33,16 @@ describeCodec({
     grantSet: anyU32,
     refused: fc.array(fc.record({ table: anyU32, slot: anyU16, term: anyU64 }), { maxLength: 5 }),
   }),
+});
+
+describeCodec<HeartbeatReply>({
+  name: "heartbeat reply of protocol 8",
+  codec: heartbeatReplyCodec,
+  golden: {
+    message: { ...GRANT, clock: { wallMs: 1_700_000_000_000, machine: 7 } },
+    hex: "00000005 0000000000000009 00000258 00000000 00 0000018bcfe56800 00000007",
+  },
+  arbitrary: fc.record({ wallMs: anyU64, machine: anyU32 }).map((clock) => ({ ...GRANT, clock })),
 });
 
 describeCodec({

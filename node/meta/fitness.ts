@@ -1,0 +1,36 @@
+/**
+ * Whether a node is fit to lead, judged by what it reports of its disk and its clock. Pure.
+ * The manager hands slots over by this, and a voter delays its own campaign by it. It affects no rule of safety.
+ * Both reports already have hysteresis, so the result does not flap.
+ */
+
+import { type ClockReport, isOutvoted } from "./clock-report.ts";
+import type { DiskReport } from "./disk-report.ts";
+
+export const FIT = 0;
+/** The node takes writes, and normally corrects its time (shard/node-time.ts). */
+export const WRONG_CLOCK = 1;
+/** The node refuses its clients' writes, but can still follow and vote. */
+export const DISK_FULL = 2;
+/** The node cannot write its log either. */
+export const DISK_UNWRITABLE = 3;
+
+/** The higher the number, the worse the node is as a leader. */
+export type Unfitness = typeof FIT | typeof WRONG_CLOCK | typeof DISK_FULL | typeof DISK_UNWRITABLE;
+
+/** With less free space than this, the next write of the log may fail. */
+const LOG_ROOM_BYTES = 1024 * 1024;
+
+export interface FitnessReports {
+  readonly disk?: DiskReport | undefined;
+  readonly clock?: ClockReport | undefined;
+}
+
+/** A node that reports neither counts as fit. */
+export function judgeFitness({ disk, clock }: FitnessReports): Unfitness {
+  if (disk?.state === "WriteFailed") return DISK_UNWRITABLE;
+  if (disk?.state === "Full") {
+    return disk.errorCode !== undefined || disk.availableBytes < LOG_ROOM_BYTES ? DISK_UNWRITABLE : DISK_FULL;
+  }
+  return isOutvoted(clock) ? WRONG_CLOCK : FIT;
+}

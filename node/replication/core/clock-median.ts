@@ -1,0 +1,49 @@
+/**
+ * The arithmetic of comparing clocks. Pure.
+ * A *skew* is a wall clock minus this node's monotonic clock. It stays the same while time passes, and changes when that
+ * wall clock is set.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { canDecide, MAX_CLOCK_OFFSET_MS } from "../../meta/clock-report.ts";
+
+/** A reading that took longer says too little: one of the two nodes or their link has stalled. */
+const MAX_ROUND_TRIP_MS = 1000;
+
+/** A peer read its wall clock at some moment between two readings of this node's monotonic clock. */
+export interface ClockReading {
+  readonly wallMs: number;
+  readonly sentMs: number;
+  readonly receivedMs: number;
+}
+
+/**
+ * The skew that is nearest to the known one and fits the reading. So a slow reply leaves a good estimate alone.
+ * Undefined if the reading is of no use.
+ */
+export function refineSkew(knownMs: number | undefined, reading: ClockReading): number | undefined {
+  const { wallMs, sentMs, receivedMs } = reading;
+  assert(sentMs <= receivedMs, "a reply comes after its request");
+  if (receivedMs - sentMs > MAX_ROUND_TRIP_MS) return undefined;
+  const [leastMs, mostMs] = [wallMs - receivedMs, wallMs - sentMs];
+  return knownMs === undefined ? (leastMs + mostMs) / 2 : Math.min(Math.max(knownMs, leastMs), mostMs);
+}
+
+export interface ClockMedian {
+  readonly skewMs: number;
+  /** There are at least three machines, and more than half of them are near the median. */
+  readonly hasMajority: boolean;
+}
+
+/**
+ * With an even number of machines, the median is halfway between the two in the middle.
+ * @param skews one for each machine.
+ * @param unknownCount nodes whose clocks are not known. Each may be on a machine that disagrees.
+ */
+export function findMedian(skews: readonly number[], unknownCount: number): ClockMedian {
+  assert(skews.length > 0, "a node knows its own clock");
+  const sorted = skews.toSorted((a, b) => a - b);
+  const skewMs = ((sorted[(sorted.length - 1) >> 1] as number) + (sorted[sorted.length >> 1] as number)) / 2;
+  const nearCount = sorted.filter((one) => Math.abs(one - skewMs) <= MAX_CLOCK_OFFSET_MS).length;
+  return { skewMs, hasMajority: canDecide(sorted.length) && 2 * nearCount > sorted.length + unknownCount };
+}
