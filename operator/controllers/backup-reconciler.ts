@@ -6,7 +6,7 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { NamedBackup } from "../../node/meta/backup-api.ts";
-import { storedClusterSpec } from "../api/v1alpha1/stored-spec.ts";
+import { specInForce } from "../api/v1alpha1/stored-spec.ts";
 import { type KubeObject, keyOf, namespaceOf, objectKey } from "../kube/core/api-object.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
 import { PIKA_BACKUPS } from "../resources/kinds.ts";
@@ -67,7 +67,7 @@ export class BackupReconciler implements Reconciler {
   /** Undefined also while no manager answers, which the cluster's status reports. */
   async #ask(live: LiveBackup, cluster: LiveCluster, signal: AbortSignal): Promise<NamedBackup | undefined> {
     const { observer, looks } = this.#deps;
-    const spec = storedClusterSpec.safeParse(cluster.spec).data;
+    const spec = specInForce(cluster);
     if (!spec?.backup || spec.suspend || cluster.status?.epoch === undefined || isOfOtherCluster(live, cluster))
       return undefined;
     try {

@@ -9,7 +9,6 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import { randomHex, sha256 } from "../../node/base/mac.ts";
-import { storedClusterSpec } from "../api/v1alpha1/stored-spec.ts";
 import { type KubeObject, keyOf, namespaceOf, objectKey } from "../kube/core/api-object.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
@@ -30,7 +29,7 @@ import { type ClusterObserver, clusterAsker } from "./cluster-observer.ts";
 import { readNow } from "./cluster-presence.ts";
 import type { ArchiverFacts } from "./core/backup-status.ts";
 import { findUnusedCopy } from "./core/client-tls.ts";
-import type { ClusterObservation, ClusterSpec, ClusterStatus, LiveCluster } from "./core/cluster-observation.ts";
+import type { ClusterObservation, ClusterStatus, LiveCluster } from "./core/cluster-observation.ts";
 import { clusterStatusOf, progressOf } from "./core/cluster-status.ts";
 import { deadlineLeftMs, isPassing, progressConditions } from "./core/conditions.ts";
 import { listCertifiedHosts } from "./core/external-addresses.ts";
@@ -40,8 +39,9 @@ import { planRelease } from "./core/plan-claims.ts";
 import { type ClusterPlan, planCluster } from "./core/plan-cluster.ts";
 import { planInheritance } from "./core/plan-inheritance.ts";
 import type { OperatorSettings } from "./core/settings.ts";
-import { strangeSpec } from "./core/spec-fault.ts";
+import { type SettledSpec, settleSpec, settleWithout } from "./core/settle-spec.ts";
 import { firstUnfinished, POLL_MS, retriesOf, retry, type Unfinished } from "./core/task.ts";
+import { findSecretFault, SECRET_FIELDS } from "./core/validate-cluster.ts";
 import { findForbidden, forbiddenOf } from "./forbidden.ts";
 import { keepIssuance } from "./issuance-keeper.ts";
 import type { ManagerLooks } from "./manager-looks.ts";
@@ -123,31 +123,51 @@ export class ClusterReconciler implements Reconciler {
 
   async #reconcileLive(live: LiveCluster, signal: AbortSignal): Promise<ReconcileResult> {
     const caches = this.#deps.caches.of(live.metadata.namespace ?? "");
-    const parsed = storedClusterSpec.safeParse(live.spec);
-    if (!parsed.success) {
-      return this.#refuse(live, { unfinished: strangeSpec(parsed.error), deadlineMs: 0 }, signal);
-    }
-    const deadlineMs = parsed.data.progressDeadlineSeconds * 1000;
+    const settled = settleSpec(live, this.#deps.settings);
+    if (!("spec" in settled)) return this.#refuse(live, { unfinished: settled, deadlineMs: 0 }, signal);
+    const deadlineMs = settled.spec.progressDeadlineSeconds * 1000;
     const forbidden = findForbidden(caches);
     if (forbidden) return this.#refuse(live, { unfinished: forbidden, deadlineMs }, signal);
     const isFirst = live.status?.clusterID === undefined;
-    const result = await this.#bringCloser(live, parsed.data, signal);
+    const result = await this.#bringCloser(settled, signal);
     // The status that has the identity now is the start of everything else.
     const hasIdentity = caches.clusters.byKey(keyOf(live))?.status?.clusterID !== undefined;
     return isFirst && hasIdentity ? { requeueAfterMs: 0 } : result;
   }
 
-  async #bringCloser(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<ReconcileResult> {
-    const { observer, settings } = this.#deps;
+  /**
+   * Observes the cluster under the spec that it works with. An edit that names an unusable Secret is refused here.
+   * @param issuing the observation of the spec before that, whose Certificate must stay until cert-manager has issued it.
+   */
+  async #observe(settled: SettledSpec, signal: AbortSignal, issuing?: ClusterObservation): Promise<ClusterObservation> {
+    const { observer, runtime, settings } = this.#deps;
+    const { live, spec, refused } = settled;
+    let seen: ClusterObservation;
+    try {
+      seen = await observer.observe(live, spec, signal);
+    } catch (error) {
+      const unfinished = forbiddenOf(error);
+      const next = unfinished && settleWithout(settled, { unfinished, suspects: SECRET_FIELDS }, settings);
+      if (!next) throw error;
+      return this.#observe(next, signal, issuing);
+    }
+    // Before the plan, which has no children until the Certificate's Secret exists.
+    const names = { clusterDomain: settings.clusterDomain, externalHosts: listCertifiedHosts(seen) };
+    const issuance = issuing ? issuing.issuance : await keepIssuance(seen, { runtime, ...names, signal });
+    const observation = { ...seen, refused, issuance };
+    const fault = findSecretFault(observation);
+    const next = fault && settleWithout(settled, fault, settings);
+    return next ? this.#observe(next, signal, observation) : observation;
+  }
+
+  async #bringCloser(settled: SettledSpec, signal: AbortSignal): Promise<ReconcileResult> {
+    const { runtime, settings } = this.#deps;
+    const { live, spec } = settled;
     let observation: ClusterObservation;
     try {
-      const seen = await observer.observe(live, spec, signal);
-      const { runtime } = this.#deps;
+      const seen = await this.#observe(settled, signal);
       const refusals = await this.#missing.explain(keyOf(live), seen, { client: runtime.client, signal });
-      // Before the plan, which has no children until the Certificate's Secret exists.
-      const names = { clusterDomain: settings.clusterDomain, externalHosts: listCertifiedHosts(seen) };
-      const issuance = await keepIssuance(seen, { runtime, ...names, signal });
-      observation = { ...seen, refusals, issuance };
+      observation = { ...seen, refusals };
     } catch (error) {
       const unfinished = forbiddenOf(error);
       if (!unfinished) throw error;

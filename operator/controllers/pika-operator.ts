@@ -108,7 +108,16 @@ export class PikaOperator implements Service {
     const tables = runtime.control(
       { name: "pikatable", concurrency: CONCURRENCY },
       {
-        reconciler: new TableReconciler({ runtime, caches, observer, looks, clock, clusterDomain, omitsUserIds }),
+        reconciler: new TableReconciler({
+          runtime,
+          caches,
+          observer,
+          looks,
+          clock,
+          clusterDomain,
+          omitsUserIds,
+          programVersion,
+        }),
         keys: () => caches.tableKeys(),
         has: (key) => caches.of(namespaceOf(key)).tables.byKey(key) !== undefined,
       },

@@ -5,7 +5,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { archiveOfRestore, type RestoreSpec } from "../api/v1alpha1/backup.ts";
-import { storedClusterSpec } from "../api/v1alpha1/stored-spec.ts";
+import { specInForce } from "../api/v1alpha1/stored-spec.ts";
 import { statusOf } from "../kube/api-error.ts";
 import type { ChildCall } from "../kube/child-writer.ts";
 import { controllerUidOf, objectKey, type Resource } from "../kube/core/api-object.ts";
@@ -101,7 +101,7 @@ class RestoreKeeper {
     const { runtime, caches, omitsUserIds, signal } = this.#deps;
     const forbidden = describeForbidden(JOBS, this.#call(JOBS).store);
     if (forbidden) return { ...forbidden, message: `spec.restore: ${forbidden.message}` };
-    const ofCluster = storedClusterSpec.safeParse(cluster?.spec).data;
+    const ofCluster = specInForce(cluster);
     const location = ofCluster && archiveOfRestore(restore, ofCluster.backup);
     const image = ofCluster?.image || cluster?.status?.images?.pika;
     if (!ofCluster || !location || !image) return undefined;

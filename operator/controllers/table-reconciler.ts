@@ -8,10 +8,11 @@ import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { sha256 } from "../../node/base/mac.ts";
 import type { PutTableRequest } from "../../node/meta/manager-api.ts";
 import { tableSpec } from "../api/v1alpha1/pika-table.ts";
-import { storedClusterSpec } from "../api/v1alpha1/stored-spec.ts";
+import { specInForce } from "../api/v1alpha1/stored-spec.ts";
 import { type KubeObject, keyOf, namespaceOf, objectKey } from "../kube/core/api-object.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
 import { PIKA_TABLES } from "../resources/kinds.ts";
+import { isNewer } from "../resources/version-order.ts";
 import type { ReconcileResult, Reconciler } from "../runtime/controller.ts";
 import type { OperatorRuntime } from "../runtime/operator-runtime.ts";
 import { keepBinding } from "./binding-keeper.ts";
@@ -23,6 +24,7 @@ import { newsOfTable } from "./core/news.ts";
 import {
   acceptedLevelOf,
   judgeRefusal,
+  planCredentials,
   planTable,
   TABLE_FINALIZER,
   type TablePlan,
@@ -53,6 +55,7 @@ export interface TableReconcilerDeps {
   readonly looks: ManagerLooks;
   readonly clock: Clock;
   readonly clusterDomain: string;
+  readonly programVersion: string;
   readonly omitsUserIds?: boolean | undefined;
 }
 
@@ -71,7 +74,11 @@ export class TableReconciler implements Reconciler {
       const isEnding = live.metadata.deletionTimestamp !== undefined;
       if (isEnding && !isHeld(live)) return {};
       const parsed = tableSpec.safeParse(live.spec);
-      if (!parsed.success) return await this.#refuse(live, strangeSpec(parsed.error), signal);
+      if (!parsed.success) {
+        const restMs = isEnding ? undefined : await this.#keepCredentials(live, signal);
+        const refusal = await this.#refuse(live, strangeSpec(parsed.error), signal);
+        return restMs === undefined ? refusal : { requeueAfterMs: Math.min(restMs, refusal.requeueAfterMs ?? restMs) };
+      }
       const behindMs = this.#deps.looks.behindMs(askerOf(live, parsed.data));
       // It was told something, and what is known of the managers is older.
       if (behindMs > 0) return { requeueAfterMs: behindMs };
@@ -99,6 +106,41 @@ export class TableReconciler implements Reconciler {
     return { requeueAfterMs: Math.min(againMs, ...due.filter((afterMs) => afterMs !== undefined)) };
   }
 
+  /**
+   * Applies the users and the password of a spec that is not understood otherwise. Returns when to look again.
+   * Newer managers are left alone, because they may store fields that this operator's request would erase.
+   */
+  async #keepCredentials(live: LiveTable, signal: AbortSignal): Promise<number | undefined> {
+    const { runtime, looks, programVersion } = this.#deps;
+    const fields = Object.entries(live.spec ?? {}).filter(([field]) => CREDENTIAL_FIELDS.includes(field));
+    const spec = tableSpec.safeParse(Object.fromEntries(fields)).data;
+    if (!spec) return undefined;
+    const observation = await this.#observe(live, spec, signal);
+    const version = observation.cluster?.status?.version;
+    if (runtime.isLeading && version !== undefined && !isNewer(version, programVersion)) {
+      const plan = planCredentials(observation, sha256);
+      const caches = this.#deps.caches.of(live.metadata.namespace ?? "");
+      await keepBinding(observation, plan, { runtime, caches, signal });
+      await this.#send(observation, plan, signal);
+    }
+    return looks.restMs(askerOf(live, spec).cluster);
+  }
+
+  /** Tries the plan's requests until the managers accept one. Returns why they refuse the first. */
+  async #send(
+    observation: TableObservation,
+    { desired, fallbacks = [] }: TablePlan,
+    signal: AbortSignal,
+  ): Promise<Unfinished | undefined> {
+    const put = (request: PutTableRequest) =>
+      this.#tell((port) => port.putTable(tableNameOf(observation.live), request), observation, signal);
+    const refusal = desired && (await put(desired));
+    for (const fallback of refusal ? fallbacks : []) {
+      if ((await put(fallback)) === undefined) break;
+    }
+    return refusal;
+  }
+
   /** Writes the status; only then the manager is told: whoever comes after a crash finds that this was begun. */
   async #sayAndTell(
     observation: TableObservation,
@@ -115,13 +157,7 @@ export class TableReconciler implements Reconciler {
       if (!desired || tooSoonMs !== undefined) return { unfinished, tooSoonMs };
     }
     if (!this.#deps.runtime.isLeading) return { unfinished, tooSoonMs: undefined };
-    const put = (request: PutTableRequest) =>
-      this.#tell((port) => port.putTable(tableNameOf(live), request), observation, signal);
-    const refusal = await put(desired);
-    for (const fallback of refusal ? (plan.fallbacks ?? []) : []) {
-      if ((await put(fallback)) === undefined) break;
-    }
-    const left = refusal ?? unfinished;
+    const left = (await this.#send(observation, plan, signal)) ?? unfinished;
     return { unfinished: left, tooSoonMs: await say(left) };
   }
 
@@ -164,9 +200,9 @@ export class TableReconciler implements Reconciler {
   async #askManager(cluster: LiveCluster | undefined, asker: Asker, signal: AbortSignal): Promise<TablesView> {
     const away = { kind: "Away", message: "the cluster has no manager yet" } as const;
     if (!cluster) return away;
-    const parsed = storedClusterSpec.safeParse(cluster.spec);
-    if (!parsed.success) return STRANGE;
-    if (parsed.data.suspend) return RESTING;
+    const spec = specInForce(cluster);
+    if (!spec) return STRANGE;
+    if (spec.suspend) return RESTING;
     // No manager ever led.
     if (cluster.status?.epoch === undefined) return away;
     const port = await this.#connect(cluster, signal);
@@ -192,8 +228,8 @@ export class TableReconciler implements Reconciler {
   }
 
   async #connect(cluster: LiveCluster, signal: AbortSignal): Promise<ManagerPort | undefined> {
-    const parsed = storedClusterSpec.safeParse(cluster.spec);
-    return parsed.success ? this.#deps.observer.reach(cluster, parsed.data, signal) : undefined;
+    const spec = specInForce(cluster);
+    return spec && this.#deps.observer.reach(cluster, spec, signal);
   }
 
   /**
@@ -323,6 +359,8 @@ export class TableReconciler implements Reconciler {
     return due.length === 0 ? {} : { requeueAfterMs: Math.min(...due) };
   }
 }
+
+const CREDENTIAL_FIELDS = ["clusterRef", "tableName", "passwordSecretRef", "users", "connectionSecret"];
 
 const RESTING: TablesView = { kind: "Away", reason: SUSPENDED, message: "its PikaCluster is suspended" };
 

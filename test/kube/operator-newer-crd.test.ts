@@ -111,8 +111,8 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
     const told = await place.until("pikaclusters", "demo", stalled);
     expect(conditionOf(told, "Stalled")?.message).toMatch(/^spec: .*"later".*upgrade the operator/);
     expect(conditionOf(told, "Ready")?.status).toBe("False");
-    const table = await place.until("pikatables", "default", { type: "Ready", status: "False" });
-    expect(conditionOf(table, "Ready")?.message).toContain("does not understand the spec of its PikaCluster");
+    await place.edit("pikatables", "default", { spec: { clientRouting: "Redirect" } });
+    await place.ready("pikatables", "default");
     expect(await children()).toEqual(before);
     // One that begins now tells, too, when the certificates end that it does not renew.
     await operator.stop();
@@ -129,6 +129,12 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
     await setLater("pikatables", "default");
     const told = await place.until("pikatables", "default", stalled);
     expect(conditionOf(told, "Stalled")?.message).toMatch(/^spec: .*"later".*upgrade the operator/);
+    const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "new" }, stringData: { k: "p" } };
+    await place.apply([secret]);
+    await place.edit("pikatables", "default", { spec: { passwordSecretRef: { name: "new", key: "k" } } });
+    const hashes = () =>
+      [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0]?.passwordHashes;
+    await waitFor(() => hashes()?.length === 1, { timeoutMs: 30_000, what: "the password" });
     await place.edit("pikatables", "default", { spec: { later: null } });
     await place.ready("pikatables", "default");
     const auto = { clusterRef: { name: "demo" }, slots: 4, clientRouting: "Auto" };

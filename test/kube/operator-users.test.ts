@@ -143,6 +143,36 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     expect((await readSecret(place, "demo-admin"))?.["password-previous"]).toBe(password);
   }, 240_000);
 
+  test("mistakes in the cluster's spec delay neither a revocation nor the cluster's other changes", async () => {
+    const place = await ground.place();
+    await place.operator({ release: RELEASE });
+    const table = () => [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0];
+    await place.apply([
+      ...[secret("ann", { k: "a" }), secret("bob", { k: "b" })],
+      ours("PikaCluster", "demo", { ...SMALL, backup: { url: "s3://b", schedule: "0 3 * * *" } }),
+      ours("PikaTable", "orders", { clusterRef: { name: "demo" }, slots: 1, users: [user("ann"), user("bob")] }),
+    ]);
+    await place.ready("pikatables", "orders");
+    await place.ready("pikaclusters", "demo");
+    const tls = { mode: "Preferred", secretRef: { name: "typo" } };
+    const backup = { schedule: "0 25 * * *", retentionDays: 3 };
+    await place.edit("pikaclusters", "demo", { spec: { backup, tls, nodes: { replicas: 2 } } });
+    const stalled = await place.until("pikaclusters", "demo", {
+      type: "Stalled",
+      status: "True",
+      reason: "InvalidSpec",
+    });
+    expect(conditionOf(stalled, "Stalled")?.message).toMatch(/^spec.backup.schedule: .*hour.*spec.tls.secretRef: /);
+    await place.edit("pikatables", "orders", { spec: { users: [user("ann")] } });
+    await becomes(() => table()?.users?.map(({ name }) => name), ["ann"]);
+    await place.ready("pikatables", "orders");
+    await becomes(() => place.kubelet.topologies().size, 2);
+    const archiver = JSON.stringify(await place.list("apps/v1", "deployments"));
+    expect(archiver).toMatch(/schedule\W+0 3 \* \* \*.*retention-days\W+3/);
+    await place.edit("pikaclusters", "demo", { spec: { backup: { schedule: "0 4 * * *" }, tls: null } });
+    await place.ready("pikaclusters", "demo");
+  }, 240_000);
+
   test("with named Secrets, one that may not be read holds back its own user alone", async () => {
     const place = await ground.place();
     const own = ["admin", "secret", "ca", "tls-etcd", "tls-manager", "tls-node", "tls-operator"].map(

@@ -8,6 +8,7 @@ import { monitoringStatus } from "./monitoring.ts";
 export const MAX_ZONES = 16;
 /** While zones are replaced, a cluster has up to twice its nodes. */
 export const MAX_EXTERNAL_ADDRESSES = 512;
+export const MAX_ACCEPTED_SPEC_LENGTH = 256 * 1024;
 
 const zoneStatus = z.strictObject({
   name: z.string().max(63).describe("Name of the zone."),
@@ -155,6 +156,11 @@ export const clusterStatus = z
       .optional()
       .describe("What the archive can restore. `pika backup list` shows it for each table."),
     monitoring: monitoringStatus.optional(),
+    acceptedSpec: z
+      .string()
+      .max(MAX_ACCEPTED_SPEC_LENGTH)
+      .optional()
+      .describe("The spec that the operator applies, as JSON. A part whose change is refused keeps its value here."),
     conditions: conditions.optional(),
   })
   .describe("The state that the operator last observed.");

@@ -1,15 +1,23 @@
 /**
- * The spec of a PikaCluster as the API server has stored it. Releases up to 0.2.0 stored any map as `service.announce`.
- * One that does not fit today's schema must not stop the cluster's tables and certificates. It is read as an empty one,
- * which the operator refuses. Pure.
+ * The spec of a PikaCluster as the API server has stored it, which need not fit this release's schema. Pure.
  */
 
 import { z } from "zod";
 import { ANNOUNCE_FIELD, announceSpec } from "./announce.ts";
-import { clusterSpec } from "./pika-cluster.ts";
+import { clusterSpec, type PikaCluster } from "./pika-cluster.ts";
 
 type Stored = { readonly service?: { readonly announce?: unknown } } | undefined;
 
+interface StoredCluster {
+  readonly metadata: { readonly generation?: number | undefined };
+  readonly spec: unknown;
+  readonly status?: { readonly observedGeneration?: number | undefined; readonly acceptedSpec?: string | undefined };
+}
+
+/**
+ * Releases up to 0.2.0 stored any map as `service.announce`. One that does not fit must not stop the renewal of certificates,
+ * so it is read as an empty one, which the operator refuses.
+ */
 export const storedClusterSpec = z.preprocess((spec) => {
   if (findStoredAnnounceFault(spec) === undefined) return spec;
   return { ...(spec as Stored), service: { ...(spec as Stored)?.service, announce: {} } };
@@ -19,4 +27,48 @@ export function findStoredAnnounceFault(spec: unknown): string | undefined {
   const announce = (spec as Stored)?.service?.announce;
   const [issue] = announce === undefined ? [] : (announceSpec.safeParse(announce).error?.issues ?? []);
   return issue && `${[ANNOUNCE_FIELD, ...issue.path].join(".")}: ${issue.message}; correct or remove this field`;
+}
+
+/** `status.acceptedSpec`, without defaults. Undefined if there is none, or if it is no JSON. */
+export function readAcceptedSpec({ status }: StoredCluster): unknown {
+  try {
+    return JSON.parse(status?.acceptedSpec ?? "");
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * The spec that a cluster's tables and backups go by: the accepted one, or a newer one that the operator has not judged yet.
+ * Fields that do not fit the schema are left out, so no mistake in a cluster's spec stops its tables.
+ */
+export function specInForce(cluster: StoredCluster | undefined): PikaCluster["spec"] | undefined {
+  if (!cluster) return undefined;
+  const isJudged = cluster.status?.observedGeneration === cluster.metadata.generation;
+  let spec = (isJudged ? readAcceptedSpec(cluster) : undefined) ?? cluster.spec;
+  for (;;) {
+    const { data, error } = clusterSpec.safeParse(spec);
+    const [issue] = error?.issues ?? [];
+    if (!issue) return data;
+    const path = [...issue.path, ...(issue.code === "unrecognized_keys" ? issue.keys.slice(0, 1) : [])];
+    // A list goes as a whole, and so does an object that lacks a required field.
+    const isUnremovable = () => path.some((step) => typeof step !== "string") || valueAt(spec, path) === undefined;
+    while (path.length > 0 && isUnremovable()) path.pop();
+    if (path.length === 0) return undefined;
+    spec = withValueAt(spec, path, undefined);
+  }
+}
+
+type Fields = Readonly<Record<PropertyKey, unknown>> | undefined;
+
+export function valueAt(spec: unknown, path: readonly PropertyKey[]): unknown {
+  return path.reduce((value, step) => (value as Fields)?.[step], spec);
+}
+
+/** A copy of `spec`. An undefined `value` removes the field. */
+export function withValueAt(spec: unknown, [step, ...rest]: readonly PropertyKey[], value: unknown): unknown {
+  if (step === undefined) return value;
+  const { [step]: before, ...others } = (spec as Fields) ?? {};
+  const after = withValueAt(before, rest, value);
+  return after === undefined ? others : { ...others, [step]: after };
 }

@@ -46,6 +46,7 @@ export function redactData(data: unknown): unknown {
 }
 
 function redactField(name: string, value: unknown, owner: Fields): unknown {
+  if (name === "acceptedSpec") return redactData(parseObject(String(value)) ?? REDACTED);
   if (name === "annotations" && isFields(value)) {
     const redact = ([key, text]: [string, unknown]) => [key, KNOWN_ANNOTATION.test(key) ? text : REDACTED];
     return redactData(Object.fromEntries(Object.entries(value).map(redact)));

@@ -8,6 +8,7 @@ import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation, ClusterStatus, Pod } from "./cluster-observation.ts";
 import { makeCondition, REASON_PATTERN, SUSPENDED } from "./conditions.ts";
 import { diagnosePod } from "./diagnose-pods.ts";
+import { findRefusalOf } from "./spec-parts.ts";
 import type { Unfinished } from "./task.ts";
 
 export const BACKUP_HEALTHY = "BackupHealthy";
@@ -72,7 +73,8 @@ function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | und
   const { live, spec, manager } = observation;
   const condition = (status: Condition["status"], why: BackupProblem) => makeCondition(BACKUP_HEALTHY, status, why);
   if (spec.suspend) return condition("Unknown", { reason: SUSPENDED, message: "the cluster is suspended" });
-  if (facts?.fault) return condition("False", facts.fault);
+  const fault = facts?.fault ?? findRefusalOf(observation.refused, "backup");
+  if (fault) return condition("False", fault);
   const said = saidOf(observation);
   if (said?.health === "healthy")
     return condition("True", { reason: "Archiving", message: `archiving to ${spec.backup?.url}` });

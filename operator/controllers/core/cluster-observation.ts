@@ -21,6 +21,7 @@ import type { Condition } from "../../kube/core/status-change.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
 import type { CertificateObservation } from "./certificate-facts.ts";
 import type { ClientTlsObservation, Issuance } from "./client-certificate-facts.ts";
+import type { Unfinished } from "./task.ts";
 
 export type ClusterSpec = PikaCluster["spec"];
 /** Conditions without their times: the writer has them. */
@@ -106,9 +107,17 @@ export function lastSyncMs(manager: { readonly kind: "Away" } | Pick<LeadingMana
 /** A Secret that the user names: its values in base64, or that there is none. */
 export type UserSecret = Readonly<Record<string, string>> | undefined;
 
+/** Fields of the spec whose edit is not applied, as paths such as `nodes.config`, and why. */
+export interface RefusedPart {
+  readonly fields: readonly string[];
+  readonly unfinished: Unfinished;
+}
+
 export interface ClusterObservation {
   readonly live: LiveCluster;
   readonly spec: ClusterSpec;
+  /** In `spec` and `live.spec`, these parts have their last accepted values. */
+  readonly refused?: readonly RefusedPart[];
   /** Children that the cluster controls. */
   readonly sets: readonly StatefulSet[];
   /** Pods and volumes with the cluster's label, without the pods of the archiver and of restores. */

@@ -28,6 +28,7 @@ import { isCurrent } from "./plan-update.ts";
 import { lastEnd } from "./pod-ends.ts";
 import { releaseOf } from "./release.ts";
 import type { OperatorSettings } from "./settings.ts";
+import { findRefusalOf, recordSpec } from "./spec-parts.ts";
 import { spreadConditions } from "./spread-condition.ts";
 import type { Unfinished } from "./task.ts";
 import { volumesStatusOf } from "./unbound-claims.ts";
@@ -78,6 +79,7 @@ function describeCluster(input: StatusInput): ClusterStatus {
     ...tlsPart(input),
     ...backupPartOf(observation),
     ...monitoringPartOf(input.monitoring),
+    ...dropAbsent({ acceptedSpec: plan.blueprint ? recordSpec(live) : previous.acceptedSpec }),
     conditions: progressConditions(progressOf(input), [
       ...aspects(input),
       ...failoverConditions(observation),
@@ -215,6 +217,7 @@ export function progressOf({ observation, unfinished }: StatusInput): ProgressIn
       : { reason: "Ready", message: "all nodes, tables and slots are ready" },
     // Nobody is making an etcd that somebody else runs.
     failures: spec.etcd?.external ? ["EtcdUnavailable"] : [],
+    isUnstarted: live.status?.epoch === undefined,
   };
 }
 
@@ -229,7 +232,10 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
   const add = (type: string, status: Condition["status"] | boolean, why: { reason: string; message: string }) =>
     conditions.push(makeCondition(type, status, why));
   const { result: inner, notAfterMs } = plan.certificates ?? {};
-  const certified = inner && inner.kind !== "Complete" ? inner : (findClientTlsFault(observation) ?? inner);
+  const unusable = findRefusalOf(observation.refused, "tls");
+  const forClients = unusable?.kind === "Fail" ? undefined : unusable;
+  const certified =
+    inner && inner.kind !== "Complete" ? inner : (forClients ?? findClientTlsFault(observation) ?? inner);
   if (certified?.kind === "Complete" && notAfterMs !== undefined) {
     const message = `the internal certificates are valid; the first expires at ${new Date(notAfterMs).toISOString()}`;
     add("CertificatesValid", true, { reason: "CertificatesValid", message });

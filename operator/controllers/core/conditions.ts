@@ -44,6 +44,8 @@ export interface ProgressInput {
   readonly done: { readonly reason: string; readonly message: string };
   /** Reasons that are failures from the first moment on. */
   readonly failures?: readonly string[];
+  /** Nothing of it has run yet. */
+  readonly isUnstarted?: boolean;
 }
 
 export function makeCondition(
@@ -85,9 +87,12 @@ export function progressConditions(input: ProgressInput, aspects: readonly Condi
   return isFirst && isOnItsWay(unfinished, input) ? conditions.map(asFirst) : conditions;
 }
 
-/** It was never ready and never stalled, or runs again after its spec had said that it should not. */
-function isBeginning({ before }: ProgressInput): boolean {
+const SPEC_REFUSALS = ["InvalidSpec", "NotSupported", "UnsupportedVersion"];
+
+/** It was never ready and stalled only for a refused spec, or runs again after its spec had said that it should not. */
+function isBeginning({ before, isUnstarted }: ProgressInput): boolean {
   const ready = before?.find(({ type }) => type === "Ready");
+  if (isUnstarted && ready && SPEC_REFUSALS.includes(ready.reason)) return true;
   return ready === undefined || ready.status === "Unknown" || ready.reason === SUSPENDED;
 }
 

@@ -34,12 +34,12 @@ function placesIn(spread: NodeSpread): NodePlace[] {
   return [...spread].flatMap(([zone, count]) => Array.from({ length: count }, (_, ordinal) => ({ zone, ordinal })));
 }
 
-function valuesOf({ live }: ClusterObservation, place: NodePlace): TemplateValues {
+function valuesOf({ live }: Pick<ClusterObservation, "live">, place: NodePlace): TemplateValues {
   return templateValuesOf({ namespace: live.metadata.namespace ?? "", name: live.metadata.name ?? "" }, place);
 }
 
 /** What is wrong with `spec.service.announce`. A template must also work for a second node, so a scale-out cannot break it. */
-export function findSpecFault(observation: ClusterObservation): string | undefined {
+export function findSpecFault(observation: Pick<ClusterObservation, "live" | "spec">): string | undefined {
   const { live, spec } = observation;
   if (!spec.service.announce) return undefined;
   const zones = spec.nodes.zones.map(({ name }) => name);

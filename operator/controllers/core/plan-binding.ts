@@ -3,12 +3,12 @@
 import { loginOf } from "../../../node/meta/table-users.ts";
 import { bindingEntries } from "../../api/v1alpha1/binding.ts";
 import { previousKeyOf, type SecretKeyRef } from "../../api/v1alpha1/passwords.ts";
-import { storedClusterSpec } from "../../api/v1alpha1/stored-spec.ts";
+import { readAcceptedSpec } from "../../api/v1alpha1/stored-spec.ts";
 import { bindingSecret, type SecretTexts } from "../../resources/certificates.ts";
 import { listOwnSecrets, PORTS, secretNames } from "../../resources/child-names.ts";
 import type { PlannedChild } from "../../resources/cluster-blueprint.ts";
+import type { ClusterSpec } from "./cluster-observation.ts";
 import type { TablePlan } from "./plan-table.ts";
-import { readTablePasswords } from "./plan-users.ts";
 import { type TableObservation, tableNameOf } from "./table-observation.ts";
 import { fail, type Unfinished } from "./task.ts";
 
@@ -39,7 +39,7 @@ export function listBindings(observation: TableObservation, plan: TablePlan): Bi
     user: undefined,
     login: table,
     ref: spec.passwordSecretRef,
-    passwords: plan.isSaid && readTablePasswords(observation).passwords,
+    passwords: plan.users?.storedTablePasswords,
   };
   const ofUsers = (spec.users ?? []).map(({ name, connectionSecret = "", passwordSecretRef }, index) => ({
     name: connectionSecret,
@@ -70,17 +70,22 @@ function guardOf({
   cluster,
 }: TableObservation): (name: string, ref: SecretKeyRef | undefined) => string | undefined {
   const own = listOwnSecrets(spec.clusterRef.name);
-  const { auth, etcd, tls, backup } = storedClusterSpec.safeParse(cluster?.spec).data ?? {};
-  const named = [
-    etcd?.external?.authSecretRef,
-    etcd?.external?.tlsSecretRef,
-    tls?.secretRef,
-    tls?.clientCertificates?.caSecretRef,
-    backup?.credentialsSecretRef,
-  ].map((each) => each?.name);
-  const admin = auth?.adminSecretRef;
+  // The specs are not parsed, so that a mistake in them hides no Secret. A refused edit leaves the earlier Secret in use.
+  const specs = (cluster ? [cluster.spec, readAcceptedSpec(cluster)] : []).map(
+    (each) => (each ?? {}) as Partial<ClusterSpec>,
+  );
+  const named = specs
+    .flatMap(({ etcd, tls, backup }) => [
+      etcd?.external?.authSecretRef,
+      etcd?.external?.tlsSecretRef,
+      tls?.secretRef,
+      tls?.clientCertificates?.caSecretRef,
+      backup?.credentialsSecretRef,
+    ])
+    .map((each) => each?.name);
+  const admins = specs.flatMap(({ auth }) => auth?.adminSecretRef ?? []);
   const isAdmin = ({ name, key }: SecretKeyRef) =>
-    name === admin?.name && [admin.key, previousKeyOf(admin.key)].includes(key);
+    admins.some((admin) => name === admin.name && [admin.key, previousKeyOf(admin.key)].includes(key));
   return (name, ref) => {
     if (own.includes(name)) return `${name} is a Secret of the cluster; take another name`;
     if (!ref || !([...own, ...named].includes(ref.name) || isAdmin(ref))) return undefined;

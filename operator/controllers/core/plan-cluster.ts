@@ -104,12 +104,12 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const validity = validateCluster(observation, settings);
   const identity = identify(observation, fresh.clusterId);
   const outcomes: TaskOutcome[] = [
-    { task: "validate", result: validity },
+    { task: "validate", result: validity.result },
     { task: "identity", result: identity.result },
   ];
   const { clusterId } = identity;
   const isFirst = observation.live.status?.clusterID === undefined;
-  const isSound = validity.kind === "Complete" && identity.result.kind === "Complete";
+  const isSound = validity.isUsable && identity.result.kind === "Complete";
   const nothing: ClusterPlan = {
     outcomes,
     clusterId,
@@ -141,7 +141,10 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const update = planUpdate(observation, blueprint, input.hold);
   const planned = planChildren(input, blueprint, { spread, update });
   const forClients = isSound || observation.clientTls?.kept ? planClientCertificate(observation) : [];
-  if (!isSound) return { ...nothing, certificates, children: [...forClients, ...planned.filter(isUpkeep)] };
+  if (!isSound) {
+    const children = [...forClients, ...planned.filter(isUpkeep)];
+    return { ...nothing, certificates, children, desired: planPasswordOnly(input, clusterId) };
+  }
   const unbound = planUnbound(observation);
   outcomes.push({ task: "secrets", result: certificates.result }, { task: "storage class", result: unbound.result });
   const desired = planDesired(input, clusterId, spread);
@@ -267,6 +270,17 @@ function mayLoseNode({ live, manager }: ClusterObservation): boolean {
   return !manager.isBrief || (live.status?.slots?.underReplicated ?? 0) === 0;
 }
 
+/** Nothing that is wrong elsewhere delays a new administrator password, because the old one may have leaked. */
+function planPasswordOnly({ observation, hashPassword }: PlanInput, clusterId: string): PutClusterRequest | undefined {
+  const { live, manager } = observation;
+  if (manager.kind === "Away") return undefined;
+  const { spec, owner, generation, clusterId: adopt } = manager.cluster;
+  const adminPasswordHashes = readAdminPasswords(observation)?.passwords?.map((password) => hashPassword(password));
+  if (!spec || !owner || owner !== live.metadata.uid || adopt !== clusterId || !adminPasswordHashes) return undefined;
+  if (isSameData(spec.adminPasswordHashes, adminPasswordHashes)) return undefined;
+  return { owner, generation, adopt, spec: { ...spec, adminPasswordHashes } };
+}
+
 function planDesired(
   { observation, settings, hashPassword }: PlanInput,
   clusterId: string,
@@ -274,8 +288,11 @@ function planDesired(
 ): PutClusterRequest | undefined {
   const { live, spec, manager } = observation;
   if (manager.kind === "Away") return undefined;
-  const passwords = readAdminPasswords(observation)?.passwords;
-  if (passwords === undefined) return undefined;
+  const { passwords, fault } = readAdminPasswords(observation) ?? {};
+  const adminPasswordHashes = fault
+    ? manager.cluster.spec?.adminPasswordHashes
+    : passwords?.map((password) => hashPassword(password));
+  if (adminPasswordHashes === undefined) return undefined;
   const owner = live.metadata.uid ?? "";
   const generation = live.metadata.generation ?? 0;
   const level = hasSince(observation, settings, HELD_LEVEL_SINCE) ? heldLevelOf(spec) : {};
@@ -285,7 +302,7 @@ function planDesired(
   const external = planExternalAccess(observation, spread);
   const wanted = {
     nodes: spec.nodes.replicas,
-    adminPasswordHashes: passwords.map((password) => hashPassword(password)),
+    adminPasswordHashes,
     nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
     ...level,
     ...newer,

@@ -9,7 +9,7 @@ import { dropAbsent } from "../../../node/base/plain-data.ts";
 import type { RestoreStatus } from "../../../node/meta/backup-api.ts";
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import { archiveOfRestore, NO_ARCHIVE_FAULT } from "../../api/v1alpha1/backup.ts";
-import { storedClusterSpec } from "../../api/v1alpha1/stored-spec.ts";
+import { specInForce } from "../../api/v1alpha1/stored-spec.ts";
 import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
 import { INPUT_HASH } from "../../resources/child-names.ts";
 import { timeText } from "./backup-status.ts";
@@ -61,7 +61,7 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
     const message = `spec.restore: the cluster already has a table ${known.name}, and a restore only fills a new one: use another table name, or remove spec.restore to adopt the table as it is`;
     return fail("Immutable", message);
   }
-  const parsed = storedClusterSpec.safeParse(cluster?.spec).data;
+  const parsed = specInForce(cluster);
   const lacksArchive = parsed && isRestoreDue(observation, known) && !archiveOfRestore(spec.restore, parsed.backup);
   return lacksArchive ? fail("InvalidSpec", `spec.restore.url ${NO_ARCHIVE_FAULT}`) : undefined;
 }

@@ -10,8 +10,7 @@ import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v
 import { minInSyncOf } from "../../api/v1alpha1/failover.ts";
 import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";
 import { tablePlacementOf } from "../../api/v1alpha1/placement.ts";
-import { storedClusterSpec } from "../../api/v1alpha1/stored-spec.ts";
-import type { TableFeatures } from "../../api/v1alpha1/table-features.ts";
+import { specInForce, valueAt, withValueAt } from "../../api/v1alpha1/stored-spec.ts";
 import { canonicalJson } from "../../kube/core/intent.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { findFieldAbove } from "../../manager/core/field-levels.ts";
@@ -19,7 +18,7 @@ import { findUnplaced } from "./balance.ts";
 import type { LeadingManager } from "./cluster-observation.ts";
 import { MAJORITY_LOST, REASON_PATTERN, SUSPENDED } from "./conditions.ts";
 import { findRestoreFault, restoreMarkOf } from "./plan-restore.ts";
-import { planUsers, planUsersOnly, readTablePasswords, type UsersPlan } from "./plan-users.ts";
+import { isOwn, planCredentialsOnly, planUsers, readTablePasswords, type UsersPlan } from "./plan-users.ts";
 import {
   awaitsRestore,
   type LiveTable,
@@ -57,23 +56,60 @@ export function planTable(observation: TableObservation, hashPassword: (password
   const barred = findBar(observation);
   if (barred) return { unfinished: barred, desired: undefined, known };
   const users = planUsers(observation, known, hashPassword);
-  const plan = planSpec(observation, known, { users, hashPassword });
+  const plan = planSpec(observation, known, users);
   const [desired, ...fallbacks] = [
     ...(plan.desired ? [plan.desired] : []),
-    ...planUsersOnly(observation, known, users.features),
+    ...planCredentialsOnly(observation, known, users),
   ];
   return { ...plan, users, desired, fallbacks };
 }
 
-function planSpec(
+/** The plan of a PikaTable of which only the users, the password and the connection Secrets can be read. */
+export function planCredentials(observation: TableObservation, hashPassword: (password: string) => string): TablePlan {
+  const { known, users } = planTable(observation, hashPassword);
+  const [desired, ...fallbacks] = users ? planCredentialsOnly(observation, known, users) : [];
+  return { unfinished: undefined, known, desired, fallbacks, ...(users && { users }) };
+}
+
+type DeclaredSpec = TableDeclaration["spec"];
+
+/** These limit each other, so they keep their stored values together. */
+const REPLICATION_FIELDS = ["replicas", "consistency", "minInSyncReplicas"];
+
+/**
+ * Gives the fields that cannot be applied the values that the managers have, so that the rest of the spec is applied.
+ * `fault` is the first reason for that. `spec` is undefined if there are no such values.
+ */
+function holdBack(
   observation: TableObservation,
-  known: TableReply | undefined,
-  { users, hashPassword }: { readonly users: UsersPlan; readonly hashPassword: (password: string) => string },
-): TablePlan {
+  wanted: DeclaredSpec,
+  stored: DeclaredSpec | undefined,
+): { readonly spec: DeclaredSpec | undefined; readonly fault: Unfinished | undefined } {
+  let spec = wanted;
+  let fault: Unfinished | undefined;
+  const hold = (unfinished: Unfinished | undefined, field: string): void => {
+    if (!unfinished) return;
+    fault ??= unfinished;
+    for (const each of REPLICATION_FIELDS.includes(field) ? REPLICATION_FIELDS : [field])
+      spec = withValueAt(spec, [each], valueAt(stored, [each])) as DeclaredSpec;
+  };
+  hold(readTablePasswords(observation).fault, "passwordHashes");
+  hold(findCapacityFault(observation), "replicas");
+  const held = new Set<string>();
+  for (let later = findLaterField(observation, spec); later; later = findLaterField(observation, spec)) {
+    if (held.has(later.field)) return { spec: undefined, fault };
+    held.add(later.field);
+    hold(later.unfinished, later.field);
+  }
+  return { spec: fault && !stored ? undefined : spec, fault };
+}
+
+function planSpec(observation: TableObservation, known: TableReply | undefined, users: UsersPlan): TablePlan {
   const { manager } = observation;
-  const { passwords, fault } = readTablePasswords(observation);
-  const barred = fault ?? findCapacityFault(observation) ?? (known ? undefined : users.quotaFault);
-  if (barred) return { unfinished: barred, desired: undefined, known };
+  const stored = isOwn(observation, known) ? known.spec : undefined;
+  const barred =
+    readTablePasswords(observation).fault ?? findCapacityFault(observation) ?? (known ? undefined : users.quotaFault);
+  if (barred && !stored) return { unfinished: barred, desired: undefined, known };
   if (manager.kind === "Away") {
     // As it should be, as its cluster is; what was edited meanwhile the managers are told when they are back.
     const unfinished = manager.reason === SUSPENDED ? undefined : waitForManager(manager);
@@ -94,17 +130,15 @@ function planSpec(
       known,
     };
   }
-  const held =
-    judgeDistribution(observation, known) ??
-    findRestoreFault(observation, known) ??
-    judgeLevel(observation, users.features);
-  if (held) return { unfinished: held, desired: undefined, known };
-  const base = requestOf(
-    observation,
-    passwords.map((password) => hashPassword(password)),
-  );
-  const request = { ...base, spec: { ...base.spec, ...users.features, ...restoreMarkOf(observation, known) } };
+  const impossible = judgeDistribution(observation, known) ?? findRestoreFault(observation, known);
+  if (impossible) return { unfinished: impossible, desired: undefined, known };
+  const base = requestOf(observation, users.passwordHashes ?? []);
+  const wanted = { ...base.spec, ...users.features, ...restoreMarkOf(observation, known) };
+  const { spec, fault } = holdBack(observation, wanted, stored);
+  if (!spec) return { unfinished: fault, desired: undefined, known };
+  const request = { ...base, spec };
   if (known && isSaid(known, request)) {
+    if (fault) return { unfinished: fault, desired: undefined, known };
     const unplaced = findUnplaced(known, manager.moves);
     // A lack of nodes explains slots without leaders or followers. A move does not.
     const unfinished = unplaced?.reason === "InsufficientCapacity" ? unplaced : (judge(known) ?? unplaced);
@@ -116,7 +150,7 @@ function planSpec(
     const message = `spec.slots: the existing table ${known.name} has ${known.spec.slots} slots, which cannot be changed`;
     return { unfinished: fail("Immutable", message), desired: undefined, known };
   }
-  return { unfinished: retry("Applying", "sending the spec to the managers"), desired: request, known };
+  return { unfinished: fault ?? retry("Applying", "sending the spec to the managers"), desired: request, known };
 }
 
 /** The API server has checked the fields, but cannot know the table that a PikaTable adopts. */
@@ -131,21 +165,19 @@ function levelTwoFields(spec: TableObservation["spec"]) {
   return { ...minInSyncOf(spec), ...tablePlacementOf(spec) };
 }
 
-/** Waits for the field that needs the highest level. */
-function judgeLevel(observation: TableObservation, features: TableFeatures): Unfinished | undefined {
-  const { live, cluster, manager } = observation;
-  const spec = {
-    ...requestOf(observation, []).spec,
-    ...features,
-    ...(awaitsRestore(live) && { restore: true as const }),
-  };
-  const later = findFieldAbove(Number(cluster?.status?.featureLevel ?? 1), spec);
+/** The field that needs the highest level, if the managers would refuse it. */
+function findLaterField(
+  { live, cluster, manager }: TableObservation,
+  spec: DeclaredSpec,
+): { readonly field: string; readonly unfinished: Unfinished } | undefined {
+  const needed = { ...spec, ...(awaitsRestore(live) && { restore: true as const }) };
+  const later = findFieldAbove(Number(cluster?.status?.featureLevel ?? 1), needed);
   if (later === undefined) return undefined;
   const { field, level } = later;
-  const held = findHeldBelow(level, storedClusterSpec.safeParse(cluster?.spec).data?.featureLevel ?? "");
-  if (held !== undefined) return fail("NotSupported", `spec.${field}: ${held}`);
+  const held = findHeldBelow(level, specInForce(cluster)?.featureLevel ?? "");
+  if (held !== undefined) return { field, unfinished: fail("NotSupported", `spec.${field}: ${held}`) };
   const isAccepted = manager.kind === "Leads" && (manager.acceptedLevel ?? 1) >= level;
-  return isAccepted ? undefined : waitForLevel(`spec.${field}`, level);
+  return isAccepted ? undefined : { field, unfinished: waitForLevel(`spec.${field}`, level) };
 }
 
 export function acceptedLevelOf({ status, nodes }: Pick<LeadingManager, "status" | "nodes">): number {
@@ -193,8 +225,7 @@ function findBar(observation: TableObservation): Unfinished | undefined {
 }
 
 function findCapacityFault({ spec, cluster }: TableObservation): Unfinished | undefined {
-  const parsed = storedClusterSpec.safeParse(cluster?.spec);
-  const nodes = parsed.success ? parsed.data.nodes.replicas : undefined;
+  const nodes = specInForce(cluster)?.nodes.replicas;
   if (nodes !== undefined && (spec.replicas ?? 1) > nodes) {
     const message = `spec.replicas is ${spec.replicas}; the cluster has ${nodes} nodes, one replica each at most`;
     return waitFor("InsufficientCapacity", message);

@@ -1,8 +1,9 @@
 /**
  * Passwords, users and quota of a PikaTable as the managers shall get them, and the fields that are refused. Pure.
- * Invariant: nothing that is wrong elsewhere in the spec delays a change of a user, because that change may be a revocation.
+ * Invariant: nothing that is wrong elsewhere in the spec delays a change of a user or a password, because that change may be a revocation.
  */
 
+import { isSameData } from "../../../node/base/plain-data.ts";
 import type { TableDeclaration, TableReply } from "../../../node/meta/manager-api.ts";
 import { decodeValues, type Passwords, readPasswords } from "../../api/v1alpha1/passwords.ts";
 import {
@@ -23,6 +24,10 @@ export interface UsersPlan {
   readonly quotaFault: Unfinished | undefined;
   /** By name, of the users whose current passwords the managers have. */
   readonly storedPasswords: ReadonlyMap<string, Passwords>;
+  /** The hashes of the table's own passwords. Undefined while its Secret cannot be used. */
+  readonly passwordHashes: string[] | undefined;
+  /** The table's own passwords, once the managers have them. */
+  readonly storedTablePasswords: readonly string[] | undefined;
 }
 
 /** The table's own passwords: none if it has no Secret. */
@@ -52,7 +57,12 @@ export function planUsers(
     ? [...passwords].filter(([name]) => hashesOf(name, known.spec) === hashesOf(name, features))
     : [];
   const quotaFault = faults.find(({ path }) => path[0] === "quota");
+  const own = readTablePasswords(observation);
+  const passwordHashes = own.fault ? undefined : own.passwords.map((password) => hashPassword(password));
+  const isStored = isOwn(observation, known) && isSameData(known.spec.passwordHashes, passwordHashes);
   return {
+    passwordHashes,
+    storedTablePasswords: isStored ? own.passwords : undefined,
     features,
     faults: faults.map((fault) => judgeFault(fault, observation)),
     quotaFault: quotaFault && judgeFault(quotaFault, observation),
@@ -61,25 +71,36 @@ export function planUsers(
 }
 
 /**
- * Requests for when the rest of the spec cannot be applied, to be tried in order. The first changes the users alone. The second
- * only removes users, in case the managers refuse the new list for its size. Empty if the users are as wanted.
+ * Requests for when the rest of the spec cannot be applied, to be tried in order. Both have the table's new password. The first
+ * changes the users. The second only removes users, in case the managers refuse the new list for its size.
+ * Empty if users and password are as wanted.
  */
-export function planUsersOnly(
+export function planCredentialsOnly(
   observation: TableObservation,
   known: TableReply | undefined,
-  { users: wanted = [] }: TableFeatures,
+  { features, passwordHashes }: UsersPlan,
 ): TableDeclaration[] {
+  if (!isOwn(observation, known)) return [];
+  const { users: stored = [], ...rest } = known.spec;
   // Without stored users there is nothing to revoke, and the cluster may lack the feature level for them.
-  if (!isOwn(observation, known) || known.spec.users === undefined) return [];
-  const { users: stored, ...rest } = known.spec;
+  const wanted = stored.length === 0 ? [] : (features.users ?? []);
   const remaining = stored.filter(({ name }) => wanted.some((user) => user.name === name));
-  const lists = new Map([wanted, remaining].map((users) => [canonicalJson(users), users]));
-  lists.delete(canonicalJson(stored));
+  const specs = [wanted, remaining].map((users) => ({
+    ...rest,
+    // The removal of a password revokes nothing, and what was to replace it may be refused.
+    ...(passwordHashes?.length && { passwordHashes }),
+    ...(users.length > 0 && { users }),
+  }));
+  const distinct = new Map(specs.map((spec) => [canonicalJson(spec), spec]));
+  distinct.delete(canonicalJson(known.spec));
   const intent = { owner: known.owner, generation: observation.live.metadata.generation ?? 0 };
-  return [...lists.values()].map((users) => ({ ...intent, spec: { ...rest, ...(users.length > 0 && { users }) } }));
+  return [...distinct.values()].map((spec) => ({ ...intent, spec }));
 }
 
-function isOwn({ live, cluster, manager }: TableObservation, known: TableReply | undefined): known is TableReply {
+export function isOwn(
+  { live, cluster, manager }: TableObservation,
+  known: TableReply | undefined,
+): known is TableReply {
   const isRightCluster = manager.kind === "Leads" && manager.clusterId === cluster?.status?.clusterID;
   return isRightCluster && known !== undefined && known.owner === live.metadata.uid;
 }

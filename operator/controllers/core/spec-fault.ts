@@ -1,13 +1,28 @@
 /**
- * A spec that the API server has accepted and this program does not understand: its CRD is of a newer one, as after a
- * rollback. Nothing is done then: what an unknown field asks for must not be undone by who does not know it. Pure.
+ * A spec that the API server has accepted and this program's schema refuses. Either the CRD cannot express the check, or the
+ * CRD is that of a newer operator, as after a rollback. Pure.
  */
 
 import type { z } from "zod";
 import { fail, type Unfinished } from "./task.ts";
 
-export function strangeSpec({ issues: [issue] }: z.ZodError): Unfinished {
+type Issue = z.ZodError["issues"][number];
+
+/** The API server itself refuses the fields and the choices that its CRD does not have. */
+function isUnknown({ code }: Issue): boolean {
+  return code === "unrecognized_keys" || code === "invalid_value";
+}
+
+export function isOfNewerCrd({ issues }: z.ZodError): boolean {
+  return issues.some(isUnknown);
+}
+
+export function strangeSpec({ issues }: z.ZodError): Unfinished {
+  const unknown = issues.find(isUnknown);
+  const issue = unknown ?? issues[0];
   const field = ["spec", ...(issue?.path ?? [])].join(".");
-  const remedy = "the CRD comes from a newer operator: upgrade the operator, or remove this field";
+  const remedy = unknown
+    ? "the CRD comes from a newer operator: upgrade the operator, or remove this field"
+    : "correct or remove this field";
   return fail("InvalidSpec", `${field}: ${issue?.message ?? "it is not understood"}; ${remedy}`);
 }

@@ -3,7 +3,7 @@
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import { findCrowding, findSoleLeader } from "../../api/v1alpha1/crowding.ts";
 import { findFragility } from "../../api/v1alpha1/failover.ts";
-import { storedClusterSpec } from "../../api/v1alpha1/stored-spec.ts";
+import { specInForce } from "../../api/v1alpha1/stored-spec.ts";
 import { type Condition, isWritten } from "../../kube/core/status-change.ts";
 import { PORTS } from "../../resources/child-names.ts";
 import { judgePlaced } from "./balance.ts";
@@ -26,9 +26,9 @@ const DEADLINE_MS = 600_000;
 
 /** A table has no deadline of its own: its cluster's. Suspended it waits for as long as somebody wants. */
 export function tableDeadlineMs(cluster: LiveCluster | undefined): number {
-  const parsed = storedClusterSpec.safeParse(cluster?.spec);
-  if (!parsed.success) return DEADLINE_MS;
-  return parsed.data.suspend ? Number.POSITIVE_INFINITY : parsed.data.progressDeadlineSeconds * 1000;
+  const spec = specInForce(cluster);
+  if (!spec) return DEADLINE_MS;
+  return spec.suspend ? Number.POSITIVE_INFINITY : spec.progressDeadlineSeconds * 1000;
 }
 
 /** While slots move, another count of them is written only with other news. */

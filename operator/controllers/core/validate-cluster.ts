@@ -1,7 +1,7 @@
 /**
  * What of a PikaCluster cannot be done: what its version or feature level lacks is `NotSupported` with the field, a version that the
  * operator cannot know is `UnsupportedVersion`, a wrong option is `InvalidSpec`, a Secret that is missing or malformed is
- * waited for. Pure.
+ * waited for. Each fault names the fields whose edit can have caused it. Pure.
  */
 
 import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/external-access.ts";
@@ -21,33 +21,62 @@ import { findSpecFault } from "./external-addresses.ts";
 import { findPemFault } from "./pem-fault.ts";
 import { findVersionFault, hasSince, releaseOf } from "./release.ts";
 import type { OperatorSettings } from "./settings.ts";
-import { COMPLETE, fail, type TaskResult, waitFor } from "./task.ts";
+import { describeRefused, type SpecFault } from "./spec-parts.ts";
+import { COMPLETE, fail, type TaskResult, type Unfinished, waitFor } from "./task.ts";
 
-export function validateCluster(observation: ClusterObservation, settings: OperatorSettings): TaskResult {
-  const { spec } = observation;
-  const refused =
-    findUnsupported(spec) ??
-    findTlsTooNew(observation, settings) ??
-    findClientCertificatesTooNew(observation, settings) ??
-    findEngineTooNew(observation, settings) ??
-    findAnnounceTooNew(observation, settings);
-  if (refused) return fail("NotSupported", refused);
-  const tooNew = findVersionFault(observation, settings);
-  if (tooNew) return fail("UnsupportedVersion", tooNew);
-  const wrong = findWrongOption(observation, settings) ?? findSpecFault(observation);
-  if (wrong) return fail("InvalidSpec", wrong);
-  if (spec.tls.mode !== "Disabled" && !hasCertificateSource(spec.tls)) {
-    return fail(
-      "InvalidSpec",
-      `spec.tls.mode: ${spec.tls.mode} needs a certificate: set spec.tls.secretRef or spec.tls.certManager`,
-    );
-  }
-  return findClientTlsBlocker(observation) ?? checkSecrets(observation);
+type Declared = Pick<ClusterObservation, "live" | "spec">;
+
+/** The fields that name Secrets which the cluster needs. */
+export const SECRET_FIELDS = ["auth", "tls", "etcd"];
+
+/** The first fault that shows in the spec itself. */
+export function findFieldFault(declared: Declared, settings: OperatorSettings): SpecFault | undefined {
+  const { spec } = declared;
+  const blame = (reason: Parameters<typeof fail>[0], message: string | undefined, suspects: readonly string[]) =>
+    message === undefined ? undefined : { unfinished: fail(reason, message), suspects };
+  const [held] = findLevelFaults(spec);
+  const lacksCertificate = spec.tls.mode !== "Disabled" && !hasCertificateSource(spec.tls);
+  const noCertificate = `spec.tls.mode: ${spec.tls.mode} needs a certificate: set spec.tls.secretRef or spec.tls.certManager`;
+  return (
+    (held && blame("NotSupported", `spec.${held.field}: ${held.reason}`, [held.field, "version"])) ??
+    blame("NotSupported", findTlsTooNew(declared, settings), ["tls", "version"]) ??
+    blame("NotSupported", findClientCertificatesTooNew(declared, settings), ["tls", "version"]) ??
+    blame("NotSupported", findEngineTooNew(declared, settings), [ENGINE_FIELD, "version"]) ??
+    blame("NotSupported", findAnnounceTooNew(declared, settings), ["service.announce", "version"]) ??
+    blame("UnsupportedVersion", findVersionFault(declared, settings), ["version"]) ??
+    blame("InvalidSpec", findWrongOption(declared, settings), ["nodes.config", "version"]) ??
+    blame("InvalidSpec", findSpecFault(declared), ["service.announce", "nodes.zones", "nodes.replicas"]) ??
+    blame("InvalidSpec", lacksCertificate ? noCertificate : undefined, ["tls"])
+  );
+}
+
+/** The first Secret that the spec names and that cannot be used. The administrator's comes last, because no pod needs it. */
+export function findSecretFault(observation: ClusterObservation): SpecFault | undefined {
+  const blame = (unfinished: Unfinished | undefined, field: string) => unfinished && { unfinished, suspects: [field] };
+  return (
+    blame(findClientTlsBlocker(observation), "tls") ??
+    blame(findEtcdSecretFault(observation), "etcd") ??
+    blame(findAdminSecretFault(observation), "auth")
+  );
+}
+
+export interface Validity {
+  readonly result: TaskResult;
+  /** Whether the observation's spec can be applied. The result may still name a part that is left as it was. */
+  readonly isUsable: boolean;
+}
+
+export function validateCluster(observation: ClusterObservation, settings: OperatorSettings): Validity {
+  const fault = findFieldFault(observation, settings) ?? findSecretFault(observation);
+  // Managers that have led keep the administrator's last password.
+  const isUsable = !fault || (fault.suspects.includes("auth") && observation.live.status?.epoch !== undefined);
+  const refused = describeRefused(observation.refused);
+  return { result: (isUsable ? (refused ?? fault?.unfinished) : fault?.unfinished) ?? COMPLETE, isUsable };
 }
 
 const CLIENT_TLS_SINCE = "0.2.0";
 
-function findTlsTooNew(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
+function findTlsTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
   const { tls } = observation.spec;
   const isUnused = tls.mode === "Disabled" && !hasCertificateSource(tls);
   if (isUnused || hasSince(observation, settings, CLIENT_TLS_SINCE)) return undefined;
@@ -56,21 +85,21 @@ function findTlsTooNew(observation: ClusterObservation, settings: OperatorSettin
   return `spec.tls.${field}: TLS for clients came with version ${CLIENT_TLS_SINCE}, and nodes of ${version} have none: set spec.version, or leave it out`;
 }
 
-function findClientCertificatesTooNew(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
+function findClientCertificatesTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
   if (!observation.spec.tls.clientCertificates || hasSince(observation, settings, CLIENT_CERTIFICATES_SINCE))
     return undefined;
   const { version } = releaseOf(observation, settings);
   return `spec.tls.clientCertificates came with version ${CLIENT_CERTIFICATES_SINCE}, and nodes of ${version} cannot check them: set spec.version, or leave it out`;
 }
 
-function findEngineTooNew(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
+function findEngineTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
   if (observation.spec.nodes.storage.engine === undefined || hasSince(observation, settings, ENGINE_SINCE))
     return undefined;
   const { version } = releaseOf(observation, settings);
   return `spec.${ENGINE_FIELD}: the choice of an engine came with version ${ENGINE_SINCE}, and nodes of ${version} have only LevelDB: set spec.version, or leave it out`;
 }
 
-function findAnnounceTooNew(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
+function findAnnounceTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
   const { service, featureLevel } = observation.spec;
   if (!service.announce) return undefined;
   if (!hasSince(observation, settings, ANNOUNCE_SINCE)) {
@@ -81,13 +110,7 @@ function findAnnounceTooNew(observation: ClusterObservation, settings: OperatorS
   return held && `${ANNOUNCE_FIELD}: ${held}`;
 }
 
-function findUnsupported(spec: ClusterSpec): string | undefined {
-  const [held] = findLevelFaults(spec);
-  if (held) return `spec.${held.field}: ${held.reason}`;
-  return undefined;
-}
-
-function findWrongOption(observation: ClusterObservation, settings: OperatorSettings): string | undefined {
+function findWrongOption(observation: Declared, settings: OperatorSettings): string | undefined {
   const { config } = observation.spec.nodes;
   const fault = findConfigFault(config, settings.nodeOptions);
   if (fault) return `spec.nodes.config.${fault.option} ${fault.message}`;
@@ -121,30 +144,41 @@ export function neededSecrets(spec: ClusterSpec): Needed[] {
   return needed;
 }
 
-function checkSecrets(observation: ClusterObservation): TaskResult {
-  const { spec, userSecrets } = observation;
-  for (const { field, name, keys } of neededSecrets(spec)) {
+function findMissingSecret({ spec, userSecrets }: ClusterObservation, part: string): Unfinished | undefined {
+  for (const { field, name, keys } of neededSecrets(spec).filter(({ field }) => field.startsWith(`spec.${part}.`))) {
     const secret = userSecrets.get(name);
     if (secret === undefined) return waitFor("SecretNotFound", `${field}: there is no Secret ${name}`);
     const missing = keys.find((key) => (secret[key] ?? "") === "");
     if (missing) return waitFor("SecretNotFound", `${field}: Secret ${name} has no value for the key ${missing}`);
   }
-  const tls = spec.etcd?.external?.tlsSecretRef;
-  const torn = tls && findTlsFault(userSecrets.get(tls.name) ?? {});
-  if (tls && torn) return waitFor("SecretInvalid", `spec.etcd.external.tlsSecretRef: in Secret ${tls.name} ${torn}`);
-  if (!spec.auth?.adminSecretRef) return checkOwnPassword(observation);
+  return undefined;
+}
+
+function findEtcdSecretFault(observation: ClusterObservation): Unfinished | undefined {
+  const missing = findMissingSecret(observation, "etcd");
+  const tls = observation.spec.etcd?.external?.tlsSecretRef;
+  if (missing || !tls) return missing;
+  const torn = findTlsFault(observation.userSecrets.get(tls.name) ?? {});
+  return torn ? waitFor("SecretInvalid", `spec.etcd.external.tlsSecretRef: in Secret ${tls.name} ${torn}`) : undefined;
+}
+
+function findAdminSecretFault(observation: ClusterObservation): Unfinished | undefined {
+  if (!observation.spec.auth?.adminSecretRef) return findOwnPasswordFault(observation);
   const fault = readAdminPasswords(observation)?.fault;
-  return fault ? waitFor(fault.reason, `spec.auth.adminSecretRef: ${fault.message}`) : COMPLETE;
+  return (
+    findMissingSecret(observation, "auth") ??
+    (fault && waitFor(fault.reason, `spec.auth.adminSecretRef: ${fault.message}`))
+  );
 }
 
 /** The administrator's password that the operator made may be changed by hand. */
-function checkOwnPassword(observation: ClusterObservation): TaskResult {
+function findOwnPasswordFault(observation: ClusterObservation): Unfinished | undefined {
   const { live, adminSecret } = observation;
-  if (adminSecret === undefined) return COMPLETE;
+  if (adminSecret === undefined) return undefined;
   const where = `the value of ${ADMIN_KEY} in Secret ${secretNames.admin(live.metadata.name ?? "")} (delete it to get a new one)`;
   const fault = findPasswordFault(Buffer.from(adminSecret, "base64").toString("utf8"));
   const message = fault ? `${where} ${fault}` : readAdminPasswords(observation)?.fault?.message;
-  return message === undefined ? COMPLETE : waitFor("SecretInvalid", message);
+  return message === undefined ? undefined : waitFor("SecretInvalid", message);
 }
 
 /** A manager that were started with it would end, one that runs would not take it. */

@@ -1556,6 +1556,10 @@ spec:
                       type: string
                       description: The PrometheusRule of spec.monitoring.prometheusRule.
                       maxLength: 253
+                acceptedSpec:
+                  type: string
+                  description: The spec that the operator applies, as JSON. A part whose change is refused keeps its value here.
+                  maxLength: 262144
                 conditions:
                   type: array
                   description: Conditions of the resource.

@@ -115,6 +115,33 @@ test.each<[string, object, Secrets]>([
   });
 });
 
+test.each<[string, object, Scene, string]>([
+  ["its Secret is missing", { passwordSecretRef: { name: "table", key: "typo" } }, {}, "SecretNotFound"],
+  ["it wants more replicas than there are nodes", { replicas: 7 }, {}, "InsufficientCapacity"],
+  ["a field needs a higher level", { orderedKeys: true, quota: { maxBytes: "1G" } }, {}, "WaitingForFeatureLevel"],
+  ["that level is held", { consistency: "Consistent" }, { cluster: { featureLevel: "2" } }, "NotSupported"],
+])("the other fields of a table are applied while %s", (_, change, over, reason) => {
+  const base = { passwordSecretRef: SPEC.passwordSecretRef, connectionSecret: "app" };
+  const known = store(see(base));
+  const scene = { ...over, featureLevel: "2", secrets: { table: { k: "t2" } } };
+  const spec = { ...base, clientRouting: "Redirect", ...change };
+  const { desired } = plan(see(spec, { ...scene, known }));
+  const password = reason === "SecretNotFound" ? undefined : "t2";
+  const passwordHashes = [`hash of ${password ?? "t"}`];
+  expect(desired?.spec).toEqual({ ...known.spec, clientRouting: "Redirect", passwordHashes });
+  const after = see(spec, { ...scene, known: { ...known, ...desired } });
+  expect(plan(after)).toMatchObject({ desired: undefined, unfinished: { reason } });
+  expect(listBindings(after, plan(after))[0]?.passwords?.[0]).toBe(password);
+});
+
+test("a table's password changes although the managers refuse its spec, but it is never removed then", () => {
+  const base = { passwordSecretRef: SPEC.passwordSecretRef };
+  const known = store(see(base));
+  const { fallbacks } = plan(see({ ...base, leaders: "Together" }, { known, secrets: { table: { k: "t2" } } }));
+  expect(fallbacks?.map(({ spec }) => spec)).toEqual([{ ...known.spec, passwordHashes: ["hash of t2"] }]);
+  expect(plan(see({ leaders: "Together" }, { known })).fallbacks).toEqual([]);
+});
+
 test("in case the managers refuse the spec, there are requests with the users alone, and with their removal alone", () => {
   const known = store(see(SPEC));
   const spec = { ...SPEC, users: [user("ann", { rules: "off" })], leaders: "Together" };
