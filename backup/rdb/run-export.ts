@@ -160,11 +160,16 @@ class Export {
     const exporter = new KeyExporter(source, facts, { file, clock, onFlaw });
     const pages = new KeyPages(source, facts);
     const listed = new NameSet(file.path);
+    let hasGaps = false;
     const ticker = every(clock, TICK_MS, () => output.status(progress.describe(sample())));
     try {
       for (let position: ScanPosition = START_OF_PASS; ; ) {
         const page = await this.#patience.insist(() => pages.read(position));
-        if (page === undefined) return;
+        if (page === undefined) break;
+        if (page.gap !== undefined) {
+          hasGaps = true;
+          this.#noteProblem(`not written${this.#where}: ${page.gap}`);
+        }
         const large = await this.#writeSmall(
           exporter,
           page.keys.filter((key) => listed.add(key)),
@@ -173,6 +178,7 @@ class Export {
         await file.settle(signal);
         position = page.next;
       }
+      if (hasGaps) this.#counts.failed += Math.max(0, totalKeys - (countDone() - doneBefore));
     } finally {
       ticker.cancel();
       output.status("");

@@ -4,16 +4,26 @@
  * - A round that left something to do is soon followed by the next, but behind a pause as long as itself: half of the
  *   time and more is the clients' alone. So the work keeps up with what makes it, however much that is.
  * - No slot has a second turn before all that have work had one.
+ * - A slot whose work meets damage is passed over for a while, so that it does not hold up the others.
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { RecordCache } from "./record-cache.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import { isStoreDamage, type Store, type StoreEntry, type StoreRange } from "./store.ts";
+import {
+  isStoreDamage,
+  type RangeRead,
+  type RangeSlice,
+  type Store,
+  type StoreEntry,
+  type StoreRange,
+} from "./store.ts";
 
 /** Turns are taken for this long in a row. */
 const ROUND_MS = 10;
+/** How long a slot is passed over after its work has met damage. An I/O error may have passed by then. */
+const DAMAGE_PAUSE_MS = 60_000;
 
 export interface BackgroundDeps {
   readonly store: Store;
@@ -102,13 +112,44 @@ export function keyBehind(key: Buffer): Buffer {
 
 /** Whose turn it is. */
 export class SlotTurns {
-  readonly #spaces: () => Iterable<SlotSpace>;
+  readonly #deps: BackgroundDeps;
+  /** The slots that are passed over, and until when, in monotonic ms. */
+  readonly #pausedUntilMs = new WeakMap<SlotSpace, number>();
   readonly #hasWork: (space: SlotSpace) => boolean;
   readonly #waiting: SlotSpace[] = [];
 
-  constructor(spaces: () => Iterable<SlotSpace>, hasWork: (space: SlotSpace) => boolean) {
-    this.#spaces = spaces;
-    this.#hasWork = hasWork;
+  constructor(deps: BackgroundDeps, hasWork: (space: SlotSpace) => boolean) {
+    this.#deps = deps;
+    this.#hasWork = (space) => hasWork(space) && !this.#isPaused(space);
+  }
+
+  /** Waits for one slot's work. If that fails with damage, the slot is passed over from now on. Rejects as the work does. */
+  async blame<Result>(space: SlotSpace, work: Promise<Result>): Promise<Result> {
+    try {
+      return await work;
+    } catch (error) {
+      if (isStoreDamage(error)) this.#pausedUntilMs.set(space, this.#deps.clock.monotonicMs() + DAMAGE_PAUSE_MS);
+      throw error;
+    }
+  }
+
+  /** Reads the ranges of several slots together. If that fails with damage, it finds the slots to pass over, and rejects. */
+  async readTogether(
+    parts: readonly { readonly space: SlotSpace; readonly reads: readonly RangeRead[] }[],
+  ): Promise<readonly RangeSlice[]> {
+    const { store } = this.#deps;
+    try {
+      return await store.readRanges(parts.flatMap(({ reads }) => reads));
+    } catch (error) {
+      if (isStoreDamage(error))
+        await Promise.allSettled(parts.map(({ space, reads }) => this.blame(space, store.readRanges(reads))));
+      throw error;
+    }
+  }
+
+  #isPaused(space: SlotSpace): boolean {
+    const untilMs = this.#pausedUntilMs.get(space);
+    return untilMs !== undefined && this.#deps.clock.monotonicMs() < untilMs;
   }
 
   /** The next slot that has work; undefined where none has. */
@@ -116,7 +157,7 @@ export class SlotTurns {
     for (let space = this.#waiting.pop(); space !== undefined; space = this.#waiting.pop()) {
       if (this.#hasWork(space)) return space;
     }
-    for (const space of this.#spaces()) if (this.#hasWork(space)) this.#waiting.push(space);
+    for (const space of this.#deps.spaces()) if (this.#hasWork(space)) this.#waiting.push(space);
     return this.#waiting.pop();
   }
 }

@@ -21,6 +21,7 @@ import type { OverlayTransaction } from "./overlay-transaction.ts";
 import { Pace } from "./pace.ts";
 import { endsWithLastField, isRecordExpired, recordDueMs, recordEndMs, recordTreeIds } from "./record-format.ts";
 import type { SlotSpace } from "./slot-space.ts";
+import { ignoreDamage, isStoreDamage } from "./store.ts";
 import { MISS, View } from "./transaction.ts";
 
 const REST_MS = 100;
@@ -67,7 +68,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
 
   constructor(deps: ExpirerDeps) {
     super(deps, REST_MS);
-    this.#turns = new SlotTurns(deps.spaces, hasDue);
+    this.#turns = new SlotTurns(deps, hasDue);
   }
 
   protected async turn(): Promise<boolean> {
@@ -75,7 +76,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const space = this.isEnabled ? this.#turns.next() : undefined;
     if (space === undefined) return false;
     if (space.dirtyExpiryMs <= space.nowMs) await this.#expireDirty(space);
-    if (space.nextExpiryMs <= space.nowMs) await this.#expireIndexed(space);
+    if (space.nextExpiryMs <= space.nowMs) await this.#turns.blame(space, this.#expireIndexed(space));
     return true;
   }
 
@@ -122,7 +123,8 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
       const group = keys.slice(at, at + GROUP_ENTRIES);
       const visits = await Promise.all(group.map((key) => this.#visit(space, generation, key)));
       if (visits.includes(false)) return false;
-      for (const visit of visits) if (typeof visit === "object") await this.#removeFields(space, visit, pace);
+      for (const visit of visits)
+        if (typeof visit === "object") await this.#removeFields(space, visit, pace).catch(ignoreDamage);
       if (pace.isDue(at + GROUP_ENTRIES - 1)) await pace.nextTurn();
     }
     // A cursor into the old generation would lead the next search through other slots' keys.
@@ -165,8 +167,10 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
         tx.commit();
       } catch (thrown) {
         tx.rollback();
+        // A damaged record keeps its index entry, and the search goes on behind it.
+        if (isStoreDamage(thrown)) return true;
         if (thrown !== MISS) throw thrown;
-        await tx.loadMissed();
+        await tx.loadMissed().catch(ignoreDamage);
         continue;
       }
       const isVisible = database !== NO_DATABASE && database < DATABASE_COUNT;

@@ -20,7 +20,7 @@ import {
 } from "./key-codec.ts";
 import { encodeSlotRecord, type SlotRecord } from "./slot-record.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import type { StoreBatch, StoreEntry, StoreRange } from "./store.ts";
+import { isStoreDamage, type StoreBatch, type StoreEntry, type StoreRange } from "./store.ts";
 
 const REST_MS = 500;
 /** Keys deleted at a time, marks included. */
@@ -51,13 +51,15 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   #generations: readonly Buffer[] = [];
   /** Where a range goes on that is deleted in part, by its mark: the engine would walk over all that was deleted before. */
   readonly #reached = new Map<string, Buffer>();
+  /** The marks of ranges that are damaged. They stay until the next start, and the others are worked off. */
+  readonly #damaged = new Set<string>();
   /** What was deleted of a generation since it was last compacted. */
   #uncompacted: { readonly gte: Buffer; sizeBytes: number } | undefined;
   #sweepHand: { chunk: number; item: number } | undefined;
 
   constructor(deps: GarbageDeps) {
     super(deps, REST_MS);
-    this.#turns = new SlotTurns(deps.spaces, (space) => space.mayHaveDroppedTrees);
+    this.#turns = new SlotTurns(deps, (space) => space.mayHaveDroppedTrees);
   }
 
   /** A slot was opened with data of an earlier run. */
@@ -80,7 +82,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     await this.#sweep();
     const hadGenerations = await this.#deleteGenerations();
     const space = this.#turns.next();
-    if (space !== undefined) await this.#deleteTrees(space);
+    if (space !== undefined) await this.#turns.blame(space, this.#deleteTrees(space));
     const hadWork = hadGenerations || space !== undefined;
     // What is left then is of slots that were dropped themselves meanwhile.
     if (!hadWork) this.#reached.clear();
@@ -92,7 +94,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
       this.#mayHaveGenerations = false;
       const marks = await this.read(droppedGenerationRange(), TURN_KEYS, TURN_BYTES);
       if (marks.length === TURN_KEYS) this.#mayHaveGenerations = true;
-      this.#generations = marks.map(({ key }) => key);
+      this.#generations = this.#intact(marks.map(({ key }) => key));
     }
     if (this.#generations.length === 0) return false;
     const range = generationRange(parseDroppedGenerationKey(this.#generations[0] as Buffer));
@@ -113,9 +115,8 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   async #deleteTrees(space: SlotSpace): Promise<void> {
     const { generation } = space;
     space.mayHaveDroppedTrees = false;
-    const marks = (await this.read(droppedTreeRange(generation, TURN_KEYS), TURN_KEYS, TURN_BYTES)).map(
-      ({ key }) => key,
-    );
+    const found = await this.read(droppedTreeRange(generation, TURN_KEYS), TURN_KEYS, TURN_BYTES);
+    const marks = this.#intact(found.map(({ key }) => key));
     if (marks.length === 0) return;
     // Alone: the slot record says the size, too, and no flush may write another one meanwhile.
     await this.deps.runAlone(async () => {
@@ -136,7 +137,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
         for (const mark of marks.slice(0, doneCount))
           space.deadBytes.noteCollected(parseDroppedTreeKey(mark), Infinity);
       }
-      const isLeft = doneCount < marks.length || marks.length === TURN_KEYS;
+      const isLeft = doneCount < marks.length || found.length === TURN_KEYS;
       if (isLeft && space.generation === generation) space.mayHaveDroppedTrees = true;
     });
   }
@@ -159,7 +160,12 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
       if (limit === 0 || this.isStopped) break;
       const { gte, lt } = rangeOf(mark);
       this.deps.cache.readers.beforeCollect({ gte, lt });
-      const found = await this.read({ gte: this.#reached.get(nameOf(mark)) ?? gte, lt }, limit, TURN_BYTES);
+      const found = await this.read({ gte: this.#reached.get(nameOf(mark)) ?? gte, lt }, limit, TURN_BYTES).catch(
+        (error: unknown) => {
+          if (isStoreDamage(error)) this.#damaged.add(nameOf(mark));
+          throw error;
+        },
+      );
       entries.push(...found);
       if (found.length === limit || found.reduce((sum, { value }) => sum + value.length, 0) >= TURN_BYTES) {
         begun = mark;
@@ -182,6 +188,10 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     return { doneCount: done.length, entries };
   }
 
+  #intact(marks: readonly Buffer[]): readonly Buffer[] {
+    return marks.filter((mark) => !this.#damaged.has(nameOf(mark)));
+  }
+
   async #sweep(): Promise<void> {
     while (this.#sweepHand !== undefined && !this.isStopped) {
       if (this.deps.cache.sweep(this.#sweepHand, SWEEP_ITEMS)) this.#sweepHand = undefined;
@@ -191,6 +201,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
 
   protected forgetProgress(): void {
     this.#mayHaveGenerations = true;
+    this.#generations = this.#intact(this.#generations);
     for (const space of this.deps.spaces()) space.mayHaveDroppedTrees = true;
   }
 }

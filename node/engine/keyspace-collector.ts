@@ -55,7 +55,7 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
 
   constructor(deps: KeyspaceCollectorDeps) {
     super(deps, REST_MS);
-    this.#turns = new SlotTurns(deps.spaces, (space) => this.#hasWork(space));
+    this.#turns = new SlotTurns(deps, (space) => this.#hasWork(space));
   }
 
   #hasWork(space: SlotSpace): boolean {
@@ -95,7 +95,7 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
       };
       this.#passes.set(space, pass);
     }
-    if (pass.run !== undefined) await this.#workOff(space, pass, pass.run);
+    if (pass.run !== undefined) await this.#turns.blame(space, this.#workOff(space, pass, pass.run));
     else if (space.abandonedCount > 0) beginRun(pass, space.databases);
     else pass.nextKeyspace = KEYSPACES;
     return true;

@@ -23,6 +23,8 @@ export interface LoadedRange extends ScanStart {
   readonly settleCount: number;
   readonly limit: number;
   readonly pack: RecordPack;
+  /** Set if the read met damage. The pack is then complete only below `endHash`. */
+  readonly damage?: { readonly error: unknown; readonly endHash: number };
 }
 
 /** One more than the largest hash. */
@@ -45,8 +47,14 @@ export function rangePiece(range: LoadedRange | undefined, fromHash: number): St
 }
 
 /** Hashes from this one on may be missing in the range, in part or all. */
-function rangeEnd({ pack, limit }: LoadedRange): number {
+function rangeEnd({ pack, limit, damage }: LoadedRange): number {
+  if (damage !== undefined) return damage.endHash;
   return pack.count < limit ? HASHES : pack.hashAt(pack.count - 1);
+}
+
+/** Whether the database is still what it was when the range was read. */
+export function isFresh({ space, generation, settleCount }: LoadedRange): boolean {
+  return generation === space.generation && settleCount === space.settleCount;
 }
 
 /** Whether a scan from `fromHash` can begin with the range. */
@@ -70,9 +78,8 @@ export class LoadedRanges {
   find({ space, keyspace, fromHash }: ScanStart): LoadedRange | undefined {
     let best: LoadedRange | undefined;
     for (const range of this.#ranges) {
-      const isFresh =
-        range.space === space && range.generation === space.generation && range.settleCount === space.settleCount;
-      if (!isFresh || range.keyspace !== keyspace || !rangeCovers(range, fromHash)) continue;
+      if (range.space !== space || !isFresh(range) || range.keyspace !== keyspace || !rangeCovers(range, fromHash))
+        continue;
       if (best === undefined || rangeEnd(range) > rangeEnd(best)) best = range;
     }
     return best;

@@ -7,7 +7,7 @@ import { assert } from "../base/assert.ts";
 import { OperatingError } from "../base/errors.ts";
 import { FLAG_PAGE, hashPage, PAGE_KEY_BYTES, writePageKey } from "./cache-entry.ts";
 import { pageKey } from "./key-codec.ts";
-import type { LoadedRange, ScanStart } from "./loaded-range.ts";
+import { isFresh, type LoadedRange, type ScanStart } from "./loaded-range.ts";
 import type { IndexPiece } from "./ordered/index-piece.ts";
 import type { PieceRequest } from "./ordered/piece-loader.ts";
 import type { SlotIndex } from "./ordered/slot-index.ts";
@@ -75,9 +75,9 @@ export class Misses {
   }
 
   /** Whether what is not cached is to be read on the thread pool rather than here. */
-  mustMiss(): boolean {
+  mustMiss(databaseKey: Buffer): boolean {
     this.count++;
-    return this.#reads.shouldMiss(this.isForcedSync);
+    return this.#reads.shouldMiss(this.isForcedSync || this.#reads.isSuspect(databaseKey));
   }
 
   /** Remembers what was missing and ends the attempt. */
@@ -109,13 +109,18 @@ export class Misses {
     return this.#missRecords(start, ranges.lastFrom(start)?.limit ?? this.#firstRangeEntries());
   }
 
-  /** Ends the attempt of a scan that needs more records than were read. */
+  /** Ends the attempt of a scan that needs more records than were read. Throws the damage if those cannot be read. */
   missRange(start: ScanStart): never {
     const tooShort = this.#reads.ranges.lastFrom(start);
+    if (tooShort?.damage !== undefined && isFresh(tooShort)) {
+      // The next scan asks the disk again.
+      this.#reads.ranges.drop(tooShort);
+      if (tooShort.pack.count < tooShort.limit) throw tooShort.damage.error;
+    }
     this.#missRecords(start, tooShort ? tooShort.limit * RANGE_GROWTH : this.#firstRangeEntries());
   }
 
-  /** The piece of the stored index that an ordered scan begins with. Ends the attempt if that has to be read. */
+  /** The piece of the stored index that an ordered scan begins with. Ends the attempt if that has to be read, or is damaged. */
   indexPiece(request: PieceRequest): IndexPiece {
     const { pieces } = this.#reads;
     const found = pieces.find(request);

@@ -517,7 +517,7 @@ export class OverlayTransaction implements Transaction {
     const space = this.#activeSpace();
     const { salt, keyspace } = this.#databases;
     const databaseKey = recordKey({ generation: space.generation, keyspace }, (hash ^ salt) >>> 0, { buf, start, end });
-    if (this.#misses.mustMiss()) {
+    if (this.#misses.mustMiss(databaseKey)) {
       const key = databaseKey.subarray(recordKeyOffset(databaseKey));
       this.#misses.missEntry({ space, pageFlag: 0, hash, key, databaseKey });
     }
@@ -551,9 +551,11 @@ export class OverlayTransaction implements Transaction {
   #readStoredPage(tree: TreeId, page: PageNumber): Buffer {
     const { origin } = this.#activeSpace();
     const space = origin ?? this.#activeSpace();
-    let value = origin && this.#cachedPage(origin, tree, page);
-    if (value === undefined && this.#misses.mustMiss()) this.#misses.missPage(space, tree, page);
-    value ??= this.#reads.readSync(pageKey(space.generation, tree, page));
+    const cached = origin && this.#cachedPage(origin, tree, page);
+    if (cached !== undefined) return cached;
+    const databaseKey = pageKey(space.generation, tree, page);
+    if (this.#misses.mustMiss(databaseKey)) this.#misses.missPage(space, tree, page);
+    const value = this.#reads.readSync(databaseKey);
     if (value === undefined) throw lostPage(space, tree, page);
     return value;
   }

@@ -3,20 +3,23 @@
  * Invariant: what the pool read enters the cache only if no flush of the slot ended meanwhile and the slot is still in
  * the same generation: otherwise the database may have been older than what was evicted since, and the command that
  * wanted it simply misses again.
+ * Damage that a read on the pool meets is remembered for the next attempt, which fails with it instead of missing again.
  */
 
+import { crc32 } from "node:zlib";
 import type { Clock } from "../base/clock.ts";
 import { hash32 } from "../base/hash.ts";
 import type { Keyspace } from "../meta/databases.ts";
 import { type KeyBytes, recordKey, recordKeyOffset, recordRange } from "./key-codec.ts";
 import { saltOf } from "./keyspace-salt.ts";
-import { LoadedRanges, type ScanStart } from "./loaded-range.ts";
+import { type LoadedRange, LoadedRanges, type ScanStart } from "./loaded-range.ts";
 import { PieceLoader } from "./ordered/piece-loader.ts";
 import { FIRST_READ_MODE, keysPerPoolRead, nextReadMode, type ReadMode, shouldOverlap } from "./read-mode.ts";
+import { readPrefix } from "./readable-prefix.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { RecordPack } from "./record-pack.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import type { RangeRead, RangeSlice, Store } from "./store.ts";
+import { isStoreDamage, type RangeRead, type RangeSlice, type Store } from "./store.ts";
 
 /** While reads are asynchronous, every so manieth is made here all the same, to see whether the disk became fast: at 1 ms
  * a read that costs 8 µs for each miss. */
@@ -27,6 +30,8 @@ const LONE_READS = 4;
 const SCAN_HOLD_TICKS = 8;
 /** Entries read from an iterator at a time. */
 const RANGE_SLICE = 1024;
+/** The most keys of failed reads that are remembered. */
+const MAX_SUSPECTS = 16 * 1024;
 
 /** A record or page that a command missed. */
 export interface MissedEntry {
@@ -67,6 +72,8 @@ export class ReadPath {
   #waiting: Wanted[] = [];
   /** What is waiting or in flight, by its hash. If two keys share one, they may be read twice. */
   readonly #loads = new Map<number, Wanted>();
+  /** Hashes of the database keys of reads that met damage. One damaged key fails all that are read with it. */
+  readonly #suspects = new Set<number>();
   #inFlightCount = 0;
   #isScheduled = false;
   /** Set while the database is closed for a reopen: only the pool's reads can wait for it. */
@@ -96,6 +103,11 @@ export class ReadPath {
     if (this.#paused !== undefined) return true;
     if (isForcedSync) return false;
     return (this.mode.isAsynchronous || this.#hasCompany()) && ++this.#missCount % PROBE_EVERY !== 0;
+  }
+
+  /** Whether the key must be read on this thread and alone, because its read on the pool has met damage. */
+  isSuspect(databaseKey: Buffer): boolean {
+    return this.#suspects.size > 0 && this.#suspects.delete(crc32(databaseKey));
   }
 
   /** Whether the read could overlap with others. */
@@ -133,7 +145,7 @@ export class ReadPath {
     this.#isStopped = true;
   }
 
-  /** Reads one value here and now; one that fails ends the node. */
+  /** Reads one value here and now. A failure other than damage ends the node. */
   readSync(key: Buffer): Buffer | undefined {
     const startMs = this.#clock.monotonicMs();
     let value: Buffer | undefined;
@@ -186,24 +198,34 @@ export class ReadPath {
     while (this.#paused !== undefined) await this.#paused.resumed;
     const pauseCount = this.#pauseCount;
     const { generation, settleCount } = space;
-    const iterator = this.#store.iterate(recordRange({ generation, keyspace }, fromHash, limit));
+    const place = { space, keyspace, generation, settleCount, fromHash, limit };
+    const salvage = async (error: unknown): Promise<Pick<LoadedRange, "pack" | "damage">> => {
+      if (!isStoreDamage(error)) throw error;
+      const { pack, endHash } = await readPrefix(this.#store, place, limit);
+      return { pack, damage: { error: this.#failed(error), endHash } };
+    };
+    try {
+      this.ranges.add({ ...place, ...(await this.#readRecords(place).catch(salvage)) });
+    } catch (error) {
+      // Closed meanwhile, which ends iterators: the scan misses again.
+      if (pauseCount === this.#pauseCount) throw this.#failed(error);
+    }
+  }
+
+  async #readRecords(place: Omit<LoadedRange, "pack">): Promise<Pick<LoadedRange, "pack">> {
+    const iterator = this.#store.iterate(recordRange(place, place.fromHash, place.limit));
     const pack = new RecordPack();
     try {
       for (;;) {
         // Again and again: a flush that settles meanwhile makes all of it stale.
-        space.holdUntilTick = this.#cache.dirty.tick + SCAN_HOLD_TICKS;
+        place.space.holdUntilTick = this.#cache.dirty.tick + SCAN_HOLD_TICKS;
         const slice = await iterator.next(RANGE_SLICE);
-        if (slice.length === 0) break;
+        if (slice.length === 0) return { pack };
         for (const entry of slice) pack.add(entry);
       }
-    } catch (error) {
-      // Closed meanwhile, which ends iterators: the scan misses again.
-      if (pauseCount !== this.#pauseCount) return;
-      throw this.#failed(error);
     } finally {
       await iterator.close();
     }
-    this.ranges.add({ space, keyspace, generation, settleCount, fromHash, limit, pack });
   }
 
   async #readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[] | undefined> {
@@ -250,6 +272,8 @@ export class ReadPath {
       this.#cache.trim();
       for (const { loaded } of batch) loaded.resolve();
     } catch (error) {
+      if (this.#suspects.size > MAX_SUSPECTS) this.#suspects.clear();
+      if (isStoreDamage(error)) for (const { entry } of batch) this.#suspects.add(crc32(entry.databaseKey));
       for (const { loaded } of batch) loaded.reject(error);
     }
     for (const { entry } of batch) this.#loads.delete(entry.hash | 0);

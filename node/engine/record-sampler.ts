@@ -29,7 +29,7 @@ import { keyspaceOf, saltOf } from "./keyspace-salt.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { isRecordExpired, recordDueMs, recordExpireAtMs } from "./record-format.ts";
 import type { SlotSpace } from "./slot-space.ts";
-import type { Store, StoreEntry, StoreRange } from "./store.ts";
+import { ignoreDamage, type Store, type StoreEntry, type StoreRange } from "./store.ts";
 import { View } from "./transaction.ts";
 
 /** Limits of one sample. Deleted records and pages use them up too, until the next flush. */
@@ -101,7 +101,7 @@ export class RecordSampler {
     this.#cache = cache;
   }
 
-  /** Rejects as the store does. */
+  /** It leaves out what is damaged, and rejects with the store's other errors. */
   async sample(space: SlotSpace, request: SampleRequest): Promise<readonly SampledRecord[]> {
     const { count, among } = request;
     const population = countEvictable(space, among !== "all");
@@ -160,9 +160,11 @@ export class RecordSampler {
     const whole = recordRange({ generation, keyspace }, 0);
     const from =
       byKeyspace.get(keyspace) ?? recordRange({ generation, keyspace }, Math.floor(draw.random * 2 ** 32)).gte;
-    const entries = await this.#readAround(whole, from, count);
+    const entries = (await this.#readAround(whole, from, count).catch(ignoreDamage)) ?? [];
     const last = entries.at(-1);
-    if (last !== undefined) byKeyspace.set(keyspace, keyBehind(last.key));
+    // After damage, the next sample begins at a random place.
+    if (last === undefined) byKeyspace.delete(keyspace);
+    else byKeyspace.set(keyspace, keyBehind(last.key));
     for (const entry of entries) this.#addStored(draw, entry);
   }
 
@@ -174,9 +176,9 @@ export class RecordSampler {
     cursors.settleCount = space.settleCount;
     const whole = expiryRange(cursors.generation, count);
     const from = cursors.expiry ?? whole.gte;
-    const index = await this.#readAround(whole, from, count);
+    const index = (await this.#readAround(whole, from, count).catch(ignoreDamage)) ?? [];
     const keys = index.map(({ key }) => recordKeyOfExpiry(space, cursors.generation, key));
-    const values = keys.length === 0 ? [] : await this.#store.getMany(keys);
+    const values = keys.length === 0 ? [] : await this.#readIntact(keys);
     let firstLive: Buffer | undefined;
     for (const [i, { key }] of index.entries()) {
       const value = values[i];
@@ -185,6 +187,12 @@ export class RecordSampler {
     }
     const last = index.at(-1);
     cursors.expiry = (isSoonest ? firstLive : undefined) ?? (last && keyBehind(last.key));
+  }
+
+  /** A damaged record is undefined, as an absent one is. */
+  async #readIntact(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]> {
+    const read = (some: readonly Buffer[]) => this.#store.getMany(some).catch(ignoreDamage);
+    return (await read(keys)) ?? (await Promise.all(keys.map(async (key) => (await read([key]))?.[0])));
   }
 
   /** Up to `count` entries from `from` on, going on at the beginning of the range where it ends. */

@@ -82,6 +82,12 @@ export function isStoreDamage(error: unknown): boolean {
   return codeOf(error) === "StoreCorrupt" || codeOf(error) === "StoreUnreadable";
 }
 
+/** For `catch`: turns damage into undefined, and throws any other error again. */
+export function ignoreDamage(error: unknown): undefined {
+  if (!isStoreDamage(error)) throw error;
+  return undefined;
+}
+
 /**
  * All methods but `getSync` are asynchronous and work on the library's threads. There is no synchronous read of a range.
  * `close` and then `open` again is allowed, and is the way out of StoreFull.

@@ -47,6 +47,8 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
   readonly trees: readonly TreeId[];
   /** Whether pages could not be read, as after the database was opened anew. The read must begin again. */
   isLost = false;
+  /** What a load has met. Reading again would not help, so the next missing page throws it. */
+  #damage: unknown;
   readonly #deps: ValueSnapshotDeps;
   readonly #space: SlotSpace;
   readonly #value: Buffer | undefined;
@@ -86,7 +88,7 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
   }
 
   readPage(tree: TreeId, page: PageNumber, out: View): void {
-    if (!this.#find(this.#nameOf(tree, page), out)) throw MISS;
+    if (!this.#find(this.#nameOf(tree, page), out)) throw this.#damage ?? MISS;
   }
 
   missAlso(tree: TreeId, page: PageNumber): boolean {
@@ -102,8 +104,10 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
     for (const name of this.#loaded.keys()) if (!this.#asked.has(name)) this.#loaded.delete(name);
     const loading = this.#read(this.#missed)
       .catch((error) => {
-        this.isLost = true;
-        if (isStoreDamage(error)) this.#deps.fatal(error);
+        if (isStoreDamage(error)) {
+          this.#damage = error;
+          this.#deps.fatal(error);
+        } else this.isLost = true;
       })
       .finally(() => {
         for (const id of ids) loads.delete(id);

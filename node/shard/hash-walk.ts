@@ -3,6 +3,7 @@
 import { scanSlot } from "../commands/keys/scan.ts";
 import type { ScanOptions } from "../commands/keys/scan-options.ts";
 import { HASHES } from "../engine/loaded-range.ts";
+import { ignoreDamage } from "../engine/store.ts";
 import { MISS, type Transaction } from "../engine/transaction.ts";
 import { enterSlot, type TableSlots, type TableWalk, untilRead } from "./table-walk.ts";
 
@@ -81,8 +82,9 @@ export class HashWalk {
       try {
         if (count > 0 && slot > missed) tx.scanRecords(0, () => false);
       } catch (thrown) {
-        if (thrown !== MISS) throw thrown;
-        this.#run.noteMiss();
+        // The walk may end before it needs a damaged slot.
+        if (thrown === MISS) this.#run.noteMiss();
+        else ignoreDamage(thrown);
       }
     }
   }

@@ -33,7 +33,7 @@ export function makeFolder(): string {
   return folder;
 }
 
-async function openEnd(port: number): Promise<TestEnd> {
+export async function openEnd(port: number): Promise<TestEnd> {
   const socket = await waitFor(() => ReplySocket.connect(port));
   onTestFinished(() => socket.close());
   const send: TestEnd["send"] = async (commands) => decodeReplies(Buffer.concat(await socket.pipeline(commands)));

@@ -39,6 +39,8 @@ export interface LiveNodeOptions {
   readonly slots?: number;
   readonly cacheBytes?: number;
   readonly disk?: TestDisk;
+  /** As a node with the only copy does. Otherwise damage is a complaint. */
+  readonly toleratesDamage?: boolean;
   /** The feature level that log entries are made at; the highest where this is absent. */
   readonly level?: () => number;
   readonly server?: Partial<ClientServerOptions>;
@@ -197,6 +199,7 @@ function makePlane(options: LiveNodeOptions, complaints: Complaint[]): DataPlane
       seeds: new Prng(7),
       resolve: (argv) => registry.resolve(argv),
       logger: keepingLogger(complaints),
+      ...(options.toleratesDamage && { onDamage: () => {} }),
       fatal: (error) => complaints.push({ level: "fatal", message: String(error), fields: error }),
     },
   );

@@ -2,6 +2,9 @@
  * A range of LevelDB, read in slices. The library keeps a copy of an iterator's last slice outside the heap, also after
  * `close`, until a full collection finds the iterator. V8 does not know of that memory and has no reason for such a
  * collection, so deleting or scanning gigabytes would fill the node. Here the copy is made small, and what is left is told.
+ *
+ * LevelDB skips a block that it cannot read, and the library reports that only when it finds the end of the range or of
+ * the limit. So a read that reaches its limit asks for one more entry, which also empties the copy.
  */
 
 import type { StoreEntry, StoreIterator } from "../store.ts";
@@ -12,8 +15,12 @@ const ITERATOR_BYTES = 1024;
 /** A last slice of this size is replaced by one more entry, which costs a trip to the library's thread. */
 const REPLACED_FROM_BYTES = 8 * 1024;
 
-interface NativeIterator {
+export interface NativeIterator {
   nextv(count: number): Promise<readonly (readonly [Buffer, Buffer])[]>;
+  /** What `nextv` calls, unless it has counted that the limit is reached. */
+  _nextv(count: number): ReturnType<NativeIterator["nextv"]>;
+  /** The entries that `nextv` has returned. */
+  readonly count: number;
   close(): Promise<void>;
 }
 
@@ -31,11 +38,18 @@ export class LevelIterator implements StoreIterator {
   #lastSliceBytes = 0;
   #longestSliceCount = 0;
 
-  /** @param limit the most entries that it gives. The library must not have one, or it could not read beyond it. */
+  /** @param limit the most entries that it gives. The library's iterator must have the same. */
   constructor(native: NativeIterator, limit: number, events: IteratorEvents) {
     this.#native = native;
     this.#leftCount = limit;
     this.#events = events;
+    // Within `nextv`, so that closing the database waits for the further read too.
+    const read = native._nextv.bind(native);
+    native._nextv = async (count) => {
+      const slice = await read(count);
+      if (native.count + slice.length === limit) await read(1);
+      return slice;
+    };
   }
 
   async next(count: number, maxBytes = Number.POSITIVE_INFINITY): Promise<StoreEntry[]> {
@@ -52,6 +66,7 @@ export class LevelIterator implements StoreIterator {
       }
     }
     this.#leftCount -= entries.length;
+    if (this.#leftCount === 0) this.#lastSliceBytes = 0;
     this.#events.onIterated?.(entries.length, sizeBytes);
     return entries;
   }

@@ -23,7 +23,7 @@ import type {
 } from "../store.ts";
 import { StatisticsSum, type StoreStatistics } from "../store-statistics.ts";
 import { InfoLog } from "./info-log.ts";
-import { type IteratorEvents, LevelIterator } from "./level-iterator.ts";
+import { type IteratorEvents, LevelIterator, type NativeIterator } from "./level-iterator.ts";
 import { TableCheck } from "./table-check.ts";
 
 export interface LevelStoreOptions extends IteratorEvents {
@@ -280,7 +280,11 @@ export class LevelStore implements DiskStore {
     } finally {
       await iterator.close();
     }
-    return sliceOf(entries, read);
+    const slice = sliceOf(entries, read);
+    // A read that stops at its bytes does not learn of a skipped block. One that stops at its count does.
+    if (!slice.isEnd && entries.length < read.limit)
+      await this.#readRange({ ...read, limit: slice.count, maxBytes: Number.POSITIVE_INFINITY });
+    return slice;
   }
 
   #iterate(range: StoreRange, isReverse: boolean, snapshot?: StoreSnapshot): StoreIterator {
@@ -289,11 +293,16 @@ export class LevelStore implements DiskStore {
       gte: range.gte,
       lt: range.lt,
       reverse: isReverse,
+      limit: range.limit ?? Number.POSITIVE_INFINITY,
       highWaterMarkBytes: HIGH_WATER_BYTES,
       snapshot: Object.create(own ?? (snapshot as LevelStoreSnapshot).handle, UNCOUNTED),
     });
     void own?.close();
-    const slices = new LevelIterator(iterator, range.limit ?? Number.POSITIVE_INFINITY, this.#options);
+    const slices = new LevelIterator(
+      iterator as unknown as NativeIterator,
+      range.limit ?? Number.POSITIVE_INFINITY,
+      this.#options,
+    );
     return {
       next: (count, maxBytes) => this.#convert("reading a range", () => slices.next(count, maxBytes)),
       close: () => slices.close(),

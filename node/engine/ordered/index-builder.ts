@@ -52,7 +52,7 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
 
   constructor(deps: IndexBuilderDeps) {
     super(deps, REST_MS);
-    this.#turns = new SlotTurns(deps.spaces, (space) => this.#hasWork(space));
+    this.#turns = new SlotTurns(deps, (space) => this.#hasWork(space));
   }
 
   #hasWork({ index }: SlotSpace): boolean {
@@ -87,7 +87,7 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
   /** Adds to `emptied` the ranges that are worth a compaction. */
   async #work(steps: readonly Step[], emptied: StoreRange[]): Promise<void> {
     const { store, clock, write } = this.deps;
-    const slices = await store.readRanges(steps.map(({ read }) => read));
+    const slices = await this.#turns.readTogether(steps.map(({ space, read }) => ({ space, reads: [read] })));
     const batch = store.newBatch();
     const pace = new Pace(clock);
     const ends: StepEnd[] = [];

@@ -44,7 +44,7 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
 
   constructor(deps: IndexWorkDeps) {
     super(deps, REST_MS);
-    this.#turns = new SlotTurns(deps.spaces, (space) => this.#findStep(space) !== undefined);
+    this.#turns = new SlotTurns(deps, (space) => this.#findStep(space) !== undefined);
   }
 
   protected async turn(): Promise<boolean> {
@@ -84,15 +84,19 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
     if (steps.length === 0) return;
     const { store, clock, write, indexes } = this.deps;
     const allCount = steps.reduce((sum, { entryCount }) => sum + entryCount, 0);
-    const reads = steps.map((step) => {
+    const parts = steps.map((step) => {
       const share = step.entryCount / allCount;
-      return planReads(step, 2 * share * MERGE_TURN.blockCount, share * MERGE_TURN.sizeBytes);
+      const reads = planReads(step, 2 * share * MERGE_TURN.blockCount, share * MERGE_TURN.sizeBytes);
+      return { space: step.space, reads };
     });
-    const slices = [...(await store.readRanges(reads.flat()))];
+    const slices = [...(await this.#turns.readTogether(parts))];
     const out = { batch: store.newBatch(), pace: new Pace(clock) };
     const results: StepResult[] = [];
     for (const step of steps) {
-      const result = await takeStep(step, slices.splice(0, step.merge.inputs.length), out);
+      const result = await this.#turns.blame(
+        step.space,
+        takeStep(step, slices.splice(0, step.merge.inputs.length), out),
+      );
       const { generation, isMaintained, buildFrom } = step.index;
       const state = encodeIndexState({ isMaintained, buildFrom, runs: result.runs }, step.space.flushed);
       out.batch.put(indexStateKey(generation), state);

@@ -21,6 +21,8 @@ export class IndexPiece {
   lt: Buffer | undefined;
   /** Undefined while it is being read. */
   slice: RangeSlice | undefined;
+  /** Why it could not be read. It then has no slice. */
+  damage: unknown;
   /** What was flushed since it was asked for, the oldest first. */
   readonly flushedSince: KeyBlock[] = [];
   /** Flushes since it was read. */
@@ -51,6 +53,12 @@ export class IndexPiece {
     if (!this.#isAlike(keyspace, span)) return false;
     if (span.isReverse) return compareBounds(this.gte, span.lt) < 0 && compareBounds(span.lt, this.lt) <= 0;
     return compareBounds(this.gte, span.gte) <= 0 && compareBounds(span.gte, this.lt) < 0;
+  }
+
+  /** Whether it was asked for by a scan of this very span. */
+  isFor(keyspace: Keyspace, { gte, lt, isReverse }: KeySpan): boolean {
+    if (this.keyspace !== keyspace || this.isReverse !== isReverse) return false;
+    return this.gte.equals(gte) && compareBounds(this.lt, lt) === 0;
   }
 
   /** Whether the span begins where the piece ends. */

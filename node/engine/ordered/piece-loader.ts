@@ -10,7 +10,7 @@ import type { Keyspace } from "../../meta/databases.ts";
 import type { KeySpan } from "../key-span.ts";
 import { Pace } from "../pace.ts";
 import { SlicePacker, sliceBytes, unpackSlices } from "../range-slice.ts";
-import type { RangeRead, RangeSlice } from "../store.ts";
+import { isStoreDamage, type RangeRead, type RangeSlice } from "../store.ts";
 import { IndexPiece } from "./index-piece.ts";
 import { PieceReader } from "./piece-reader.ts";
 import type { SlotIndex } from "./slot-index.ts";
@@ -64,15 +64,24 @@ export class PieceLoader {
     this.#deps = deps;
   }
 
-  /** The newest piece that a scan of the span can begin with. */
+  /** The newest piece that a scan of the span can begin with. Throws the damage that the read of its piece has met, once. */
   find({ index, keyspace, span }: PieceRequest): IndexPiece | undefined {
     let found: IndexPiece | undefined;
     for (const piece of index.pieces) if (piece.serves(keyspace, span)) found = piece;
-    if (found?.isUsed === false) {
+    if (found === undefined) this.#throwDamage({ index, keyspace, span });
+    else if (!found.isUsed) {
       found.isUsed = true;
       this.#used.add(found);
     }
     return found;
+  }
+
+  #throwDamage({ index, keyspace, span }: PieceRequest): void {
+    for (const piece of index.pieces) {
+      if (piece.damage === undefined || !piece.isFor(keyspace, span)) continue;
+      this.drop(piece);
+      throw piece.damage;
+    }
   }
 
   /** Makes the piece that `load` will read. It copies the bounds. */
@@ -83,7 +92,7 @@ export class PieceLoader {
     return new IndexPiece(keyspace, span, Math.min(limit, PIECE.mostCount));
   }
 
-  /** Resolves when the piece is kept, or is of no more use. Rejects as the store does. */
+  /** Resolves when the piece is kept, is damaged, or is of no more use. Rejects with the store's other errors. */
   load(index: SlotIndex, piece: IndexPiece): Promise<void> {
     if (index.pieces.size >= KEPT_USED_PER_SLOT) {
       const oldest = index.pieces.values().find(({ isUsed }) => isUsed);
@@ -110,15 +119,21 @@ export class PieceLoader {
 
   dropOld(): void {
     const oldestTick = this.#deps.tick() - KEPT_TICKS;
-    for (const piece of this.#owners.keys()) if (piece.slice !== undefined && piece.tick < oldestTick) this.drop(piece);
+    for (const piece of this.#owners.keys()) if (isRead(piece) && piece.tick < oldestTick) this.drop(piece);
   }
 
   async #read(asked: readonly IndexPiece[]): Promise<void> {
     if (this.#nextTrip?.pieces === asked) this.#nextTrip = undefined;
     try {
       for (let left = asked; left.length > 0; ) left = await this.#readSteady(left);
+    } catch (error) {
+      if (!isStoreDamage(error)) throw error;
+      const unread = asked.filter((piece) => !isRead(piece));
+      // One damaged piece must not fail the scans of other slots and tables.
+      if (asked.length > 1) for (const piece of unread) await this.#read([piece]);
+      else for (const piece of unread) [piece.damage, piece.tick] = [error, this.#deps.tick()];
     } finally {
-      for (const piece of asked) if (piece.slice === undefined) this.drop(piece);
+      for (const piece of asked) if (!isRead(piece)) this.drop(piece);
     }
     this.#trim();
   }
@@ -171,6 +186,10 @@ export class PieceLoader {
       if (piece.slice !== undefined) this.drop(piece);
     }
   }
+}
+
+function isRead({ slice, damage }: IndexPiece): boolean {
+  return slice !== undefined || damage !== undefined;
 }
 
 function sizeOf({ slice, gte, lt }: IndexPiece): number {

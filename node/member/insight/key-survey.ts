@@ -11,6 +11,7 @@ import { typeName } from "../../commands/keys/type-name.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { isRecordExpired, recordType } from "../../engine/record-format.ts";
 import { measureRecord } from "../../engine/record-sampler.ts";
+import { ignoreDamage } from "../../engine/store.ts";
 import { MISS, View } from "../../engine/transaction.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { MAX_KEY_BYTES, MAX_SHOWN_KEYS } from "../../meta/insight-api.ts";
@@ -106,7 +107,7 @@ async function drawRecords(
   return { largest, count: drawnCount };
 }
 
-/** Undefined where the key is gone, or this node does not lead its slot. */
+/** Undefined where the key is gone or damaged, or this node does not lead its slot. */
 export async function measureKey(
   clock: Clock,
   shard: SlotShard | undefined,
@@ -126,7 +127,7 @@ export async function measureKey(
       if (!isLive) return undefined;
       return { type: typeName(recordType(value.buf, value.start)), sizeBytes: measureRecord(bytes.length, value) };
     } catch (thrown) {
-      if (thrown !== MISS) throw thrown;
+      if (thrown !== MISS) return ignoreDamage(thrown);
       hasMissed = true;
     } finally {
       if (hasMissed) data.rollbackMiss();

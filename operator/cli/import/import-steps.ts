@@ -89,7 +89,9 @@ async function runPasses(job: DatabaseImport, { clock, output }: ImportDeps): Pr
   });
   try {
     await passes.run();
-    return passes.position;
+    const { position, gapCount } = passes;
+    const unlistedCount = gapCount === 0 ? 0 : Math.max(0, job.totalKeys - position.seen - gapCount);
+    return { ...position, missing: position.missing + unlistedCount };
   } catch (error) {
     journal.write(passes.safePosition);
     const { copied, late, database } = passes.position;

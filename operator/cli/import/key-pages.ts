@@ -1,9 +1,10 @@
 /** Lists the keys of the source page by page, one master after another, from a position that a journal can keep. */
 
-import { OperatingError } from "../../../node/base/errors.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { type SalvagedPage, scanAroundDamage } from "./damaged-scan.ts";
 import type { Position } from "./journal.ts";
 import { scanKvrocks } from "./kvrocks.ts";
-import { type Names, PikaKeys, typesToList } from "./pika-keys.ts";
+import { PikaKeys, typesToList } from "./pika-keys.ts";
 import { itemsOf, type Server, stringsOf } from "./server.ts";
 import { findMasters, type Master, type ServerFacts } from "./survey.ts";
 import type { ValueType } from "./value-reader.ts";
@@ -15,6 +16,8 @@ export interface KeyPage {
   /** Each once. */
   readonly keys: readonly Buffer[];
   readonly next: ScanPosition;
+  /** Describes damaged data of a table that were skipped before `next`. */
+  readonly gap?: string | undefined;
 }
 
 /** Each type of a Pika counts as a master of its own. */
@@ -53,14 +56,14 @@ export class KeyPages {
     const master = open.find(({ identity }) => identity === position.master) ?? open[0];
     if (master === undefined) return undefined;
     const from = master.identity === position.master ? position.cursor : "0";
-    const { names, cursor } = await this.#readNames(master, from);
+    const { names, cursor, gap } = await this.#readNames(master, from);
     if (this.#interruptionCount !== source.interruptionCount) {
       throw new OperatingError("Interrupted", "the connection to the source was broken");
     }
     const byName = new Map(names.map((key) => [key.toString("latin1"), key]));
     const keys = [...byName].filter(([name]) => !isWorkKey(name)).map(([, key]) => key);
     const done = cursor === "0" ? [...doneMasters, master.identity] : doneMasters;
-    return { keys, next: { doneMasters: done, master: master.identity, cursor } };
+    return { keys, gap, next: { doneMasters: done, master: master.identity, cursor } };
   }
 
   async #findListings(): Promise<readonly Listing[]> {
@@ -70,14 +73,20 @@ export class KeyPages {
     return masters.flatMap(({ node, identity }) => types.map((type) => ({ node, identity: identity + type, type })));
   }
 
-  async #readNames({ node, type }: Listing, cursor: string): Promise<Names> {
+  async #readNames({ node, type }: Listing, cursor: string): Promise<SalvagedPage> {
     if (type !== undefined) return await this.#pikaKeys.read(type, cursor);
-    const scan = async (from: Buffer | string) => {
-      const [next, names] = itemsOf(await this.#source.callAt(node, ["SCAN", from, "COUNT", PAGE_KEYS], PAGE_BYTES));
+    const scan = async (from: Buffer | string, count = PAGE_KEYS) => {
+      const [next, names] = itemsOf(await this.#source.callAt(node, ["SCAN", from, "COUNT", count], PAGE_BYTES));
       return { names: stringsOf(names), cursor: next as Buffer };
     };
     if (this.#facts.product === "Kvrocks") return await scanKvrocks(cursor, this.#facts, scan);
-    const page = await scan(cursor);
-    return { names: page.names, cursor: String(page.cursor) };
+    const scanFrom = async (from: string | number, count: number) => {
+      const page = await scan(String(from), count);
+      return { names: page.names, cursor: String(page.cursor) };
+    };
+    return await scanFrom(cursor, PAGE_KEYS).catch((refusal: unknown) => {
+      if (this.#facts.product !== "Pika cluster" || codeOf(refusal) !== "Refused") throw refusal;
+      return scanAroundDamage(scanFrom, { cursor: Number(cursor), count: PAGE_KEYS, refusal });
+    });
   }
 }

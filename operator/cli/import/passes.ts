@@ -39,6 +39,8 @@ export class Passes {
   position: Position;
   /** Keys of the current page that are done with. */
   doneOfPage = 0;
+  /** Damaged parts of the source that the check has skipped. Each counts as one missing key. */
+  gapCount = 0;
   readonly #isReplacing: boolean;
   readonly #deps: PassDeps;
   /** Earlier positions of an import that replaces, the oldest first. */
@@ -84,6 +86,7 @@ export class Passes {
 
   #beginCheck(): void {
     const { stale, failures } = this.position;
+    this.gapCount = 0;
     const counts = { present: 0, missing: 0, failures: failures.slice(0, stale) };
     this.position = { ...this.position, pass: "check", ...START_OF_PASS, ...counts };
   }
@@ -101,6 +104,10 @@ export class Passes {
     const page = await patience.insist(() => pages.read(this.position));
     if (page === undefined) return false;
     const next = { ...this.position, ...page.next, seen: this.position.seen + page.keys.length };
+    if (page.gap !== undefined && next.pass === "check") {
+      this.gapCount++;
+      noteFailure(next, "missing", page.gap);
+    }
     const isReplacing = this.#isReplacing && next.pass === "copy";
     let tasks = page.keys.map((key): Task => ({ key, isReplacing, mayBeWritten: false, triesLeft: TRIES }));
     while (tasks.length > 0) {

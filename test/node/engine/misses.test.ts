@@ -10,6 +10,7 @@ import { EngineHarness } from "../../support/engine-harness.ts";
 function record(): { misses: Misses; loads: unknown[]; ranges: LoadedRanges } {
   const loads: unknown[] = [];
   const reads = {
+    isSuspect: () => false,
     shouldMiss: (isForcedSync: boolean) => !isForcedSync,
     load: async (entry: { readonly hash: number }) => void loads.push(entry.hash),
     ranges: new LoadedRanges(),
@@ -40,9 +41,9 @@ test("what was missed is loaded, once", async () => {
 
 test("nothing is missed once reads are made here", () => {
   const { misses } = record();
-  expect(misses.mustMiss()).toBe(true);
+  expect(misses.mustMiss(Buffer.of(1))).toBe(true);
   misses.isForcedSync = true;
-  expect([misses.mustMiss(), misses.count]).toEqual([false, 2]);
+  expect([misses.mustMiss(Buffer.of(1)), misses.count]).toEqual([false, 2]);
 });
 
 test("a scan that needs more than the last piece gets a larger one, from elsewhere a small one", async () => {

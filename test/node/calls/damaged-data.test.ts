@@ -1,0 +1,182 @@
+/** A node with the only copy of damaged data: each command that needs them gets the error, and all other work goes on. */
+
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import {
+  expiryRange,
+  recordKeyOffset,
+  recordRange,
+  treeRange,
+  wholeIndexRange,
+} from "../../../node/engine/key-codec.ts";
+import type { SlotSpace } from "../../../node/engine/slot-space.ts";
+import type { StoreRange } from "../../../node/engine/store.ts";
+import { DAMAGE_TEXT, damageEntries } from "../../support/damaged-store.ts";
+import { importBetween, makeFolder, openEnd, startRedis, startTable } from "../../support/import-bench.ts";
+import { LiveNode, type LiveNodeOptions } from "../../support/live-node.ts";
+import { numberedKeys } from "../../support/ordered-nodes.ts";
+import { exportFile, importFile } from "../../support/rdb-files.ts";
+import { TestDisk } from "../../support/test-data-plane.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+type Commands = readonly (readonly string[])[];
+
+const KEYS = numberedKeys("key:", 2000);
+const SET_KEYS: Commands = KEYS.map((key) => ["SET", key, "value"]);
+const ORDERED = { table: { orderedKeys: true } };
+const records = (generation: number) => recordRange({ generation, keyspace: 0 }, 0);
+
+/** A node that has these data on its disk, and nothing in its cache. */
+async function startWith(commands: Commands, options: LiveNodeOptions = {}) {
+  const all = { disk: new TestDisk(), cacheBytes: 8 * 1024 * 1024, toleratesDamage: true, ...options };
+  const first = await LiveNode.start(all);
+  first.plane.setActiveExpiry(false);
+  await (await openEnd(first.port)).send(commands);
+  await first.stop();
+  const node = await LiveNode.start(all);
+  onTestFinished(async () => {
+    await node.stop();
+    expect(node.complaints).toEqual([]);
+  });
+  const { engine } = node.plane;
+  const spaceOf = (slot: number) => engine.slot(1, slot) as SlotSpace;
+  const damage = (slot: number, rangeOf: (generation: number) => StoreRange, part = {}) =>
+    damageEntries(all.disk.store, rangeOf(spaceOf(slot).generation), part);
+  return { ...(await openEnd(node.port)), engine, spaceOf, damage };
+}
+
+/** Sends each command alone, in a transaction and in a script. Returns the ways that did not end in the error. */
+async function findUnrefused(node: Awaited<ReturnType<typeof startWith>>, commands: Commands): Promise<string[]> {
+  const unrefused: string[] = [];
+  for (const command of commands) {
+    const ways = [
+      [command],
+      [["MULTI"], command, ["EXEC"]],
+      [["EVAL", "return redis.call(unpack(ARGV))", "0", ...command]],
+    ];
+    for (const way of ways) {
+      const reply = JSON.stringify((await node.send(way)).at(-1));
+      if (!reply.includes(DAMAGE_TEXT)) unrefused.push(`${way.join(" ")}: ${reply.slice(0, 100)}`);
+    }
+  }
+  return unrefused;
+}
+
+test("walks over damaged records get the error", async () => {
+  const node = await startWith(SET_KEYS);
+  await node.damage(2, records, { from: 300, count: 5 });
+  const walks = [
+    ["KEYS", "*"],
+    ["SCAN", "0", "COUNT", "5000"],
+  ];
+  expect(await findUnrefused(node, walks)).toEqual([]);
+  expect(await node.ask("PKSCANRANGE", "string_with_value", "", "")).toEqual({ error: `ERR ${DAMAGE_TEXT}` });
+  const page = await node.ask("SCAN", String(2 * 2 ** 32), "COUNT", "300");
+  expect(page).toEqual([expect.any(String), expect.objectContaining({ length: 300 })]);
+});
+
+test("RANDOMKEY, WATCH and a blocking pop of a damaged key answer", async () => {
+  const node = await startWith([["RPUSH", "only", "a"]], { slots: 1 });
+  await node.damage(0, records);
+  expect(await findUnrefused(node, [["RANDOMKEY"]])).toEqual([]);
+  expect(await node.ask("BLPOP", "only", "0")).toEqual({ error: `ERR ${DAMAGE_TEXT}` });
+  const replies = await node.send([["WATCH", "only"], ["MULTI"], ["LPOP", "only"], ["EXEC"], ["PING"]]);
+  expect([JSON.stringify(replies), replies.at(-1)]).toEqual([expect.stringContaining(DAMAGE_TEXT), "PONG"]);
+});
+
+test("commands over a large collection with a damaged page get the error", async () => {
+  const node = await startWith([["SADD", "large", ...numberedKeys("member:", 30_000)]], { slots: 1 });
+  await node.damage(0, (generation) => treeRange(generation, 1), { from: 60 });
+  const commands = [
+    ["SMEMBERS", "large"],
+    ["SSCAN", "large", "0", "COUNT", "100000"],
+    ["DUMP", "large"],
+    ["COPY", "large", "other"],
+    ["SUNIONSTORE", "other", "large"],
+    ["SORT", "large", "ALPHA"],
+  ];
+  expect(await findUnrefused(node, commands)).toEqual([]);
+  expect(await node.ask("SREM", "large", ...numberedKeys("member:", 30_000))).toEqual({ error: `ERR ${DAMAGE_TEXT}` });
+  expect(await node.ask("SCARD", "large")).toBe(30_000);
+});
+
+test("ordered scans of a damaged index get the error, and those of other slots their keys", async () => {
+  const node = await startWith([...SET_KEYS, ["SET", "{a}1", "v"], ["SET", "{b}1", "v"]], ORDERED);
+  const slotOf = async (key: string) => Math.floor(Number(await node.ask("CLUSTER", "KEYSLOT", key)) / 4096);
+  await node.damage(await slotOf("{a}"), wholeIndexRange, { count: 1000 });
+  const scans = [
+    ["KEYS", "key:*"],
+    ["SCAN", "0", "MATCH", "key:*"],
+    ["PKRSCANRANGE", "string_with_value", "", ""],
+  ];
+  expect(await findUnrefused(node, scans)).toEqual([]);
+  const other = await openEnd(node.port);
+  expect(await Promise.all([node.ask("KEYS", "{a}*"), other.ask("KEYS", "{b}*")])).toEqual([
+    { error: `ERR ${DAMAGE_TEXT}` },
+    ["{b}1"],
+  ]);
+});
+
+test("a damaged slot does not keep the others from building their indexes", async () => {
+  const node = await startWith(SET_KEYS);
+  await node.damage(1, records, { from: 100 });
+  const spaces = [0, 1, 2, 3].map(node.spaceOf);
+  for (const space of spaces) node.engine.indexes.set(space, true);
+  await waitFor(() => spaces.filter(({ hasKeyIndex }) => hasKeyIndex).length === 3);
+  expect(spaces[1]?.hasKeyIndex).toBe(false);
+});
+
+test("the expirer and the evictor's samples pass damaged records", async () => {
+  const node = await startWith(
+    KEYS.map((key) => ["SET", key, "value", "EX", "3600"]),
+    { slots: 2 },
+  );
+  await node.damage(0, records, { from: 100, count: 100 });
+  await node.damage(1, (generation) => expiryRange(generation, 1));
+  const space = node.spaceOf(0);
+  for (const among of ["all", "soonest"] as const) {
+    const found = new Set<string>();
+    for (let i = 0; i < 40; i++) {
+      const request = { count: 50, among, nowMs: 0, random: i / 40 };
+      for (const { key } of await node.engine.sampler.sample(space, request)) found.add(key);
+    }
+    expect(found.size).toBeGreaterThan(among === "all" ? 500 : 30);
+  }
+  for (const slot of [0, 1]) node.spaceOf(slot).advanceTime(Date.now() + 7_200_000);
+  await waitFor(() => space.keyCount === 100, { what: "all intact records to expire" });
+});
+
+test("the garbage of other slots is collected beside a damaged one", async () => {
+  const node = await startWith(SET_KEYS);
+  const intactCount = KEYS.length - node.spaceOf(0).keyCount - node.spaceOf(3).keyCount;
+  for (const slot of [0, 3]) await node.damage(slot, records, { from: 100 });
+  await node.send([["FLUSHALL"], ["SAVE"]]);
+  await waitFor(() => node.engine.garbage.deletedCount >= intactCount);
+});
+
+test("an export and an import copy every key that can be read, and name the rest", async () => {
+  const node = await startWith([...SET_KEYS, ["SADD", "large", ...numberedKeys("member:", 30_000)]]);
+  const large = [0, 1, 2, 3].find((slot) => node.spaceOf(slot).nextTreeId > 1) as number;
+  await node.damage(large, (generation) => treeRange(generation, 1), { from: 60 });
+  const lost = [
+    ...(await node.damage(3, records, { from: node.spaceOf(3).keyCount - 3, count: 3 })),
+    ...(await node.damage(1, records, { from: 300, count: 20 })),
+    ...(await node.damage(1, records, { from: 280, count: 10 })),
+    ...(await node.damage(2, records, { count: 7 })),
+  ].map((key) => key.toString("latin1", recordKeyOffset(key)));
+  const path = join(makeFolder(), "dump.rdb");
+  const [restored, imported] = await Promise.all([startTable(), startRedis()]);
+  const runs = [await exportFile(node.url, path), await importBetween(node.url, imported.url)];
+  await importFile(path, restored.url);
+  for (const { result, text } of runs) {
+    expect([result, text.match(/the keys from SCAN cursor \d+ to \d+, .*damaged/g)?.length]).toEqual([false, 4]);
+    expect(text).toMatch(/"large": .*damaged/);
+  }
+  expect(runs[0]?.text).toMatch(/wrote 1,960 keys .*; 41 could not be written/);
+  expect(runs[1]?.text).toContain("the source has 2,001 keys; the target has 1,960 of them");
+  for (const table of [restored, imported]) {
+    expect(((await table.ask("KEYS", "key:*")) as string[]).toSorted()).toEqual(
+      KEYS.filter((key) => !lost.includes(key)),
+    );
+  }
+});

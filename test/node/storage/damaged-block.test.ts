@@ -1,0 +1,56 @@
+/** One damaged block in an SST file of the only copy, with each real engine. */
+
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
+import { ALL_KEYS } from "../../../node/storage/conversion.ts";
+import { startDiskNode } from "../../support/disk-node.ts";
+import { createDiskStore, filesIn } from "../../support/disk-stores.ts";
+import { makeFolder, startTable } from "../../support/import-bench.ts";
+import { numberedKeys } from "../../support/ordered-nodes.ts";
+import { exportFile, importFile } from "../../support/rdb-files.ts";
+
+const KEYS = numberedKeys("key:", 3000);
+const textOf = (key: string) => `${key} `.repeat(10);
+
+test.each(STORAGE_ENGINES)(
+  "%s: SCAN and KEYS get the error, and an export saves what GET reads",
+  async (engine) => {
+    const directory = makeFolder();
+    const first = await startDiskNode(directory, engine);
+    await first.send(KEYS.map((key) => ["SET", key, textOf(key)]));
+    await first.stop();
+    const store = createDiskStore(engine, join(directory, "database"));
+    await store.open();
+    await store.compact(ALL_KEYS);
+    await store.close();
+    const [path] = filesIn(join(directory, "database"), /\.(sst|ldb)$/) as [string];
+    const at = Math.floor(0.4 * statSync(path).size);
+    // LevelDB notices only what it cannot decompress.
+    writeFileSync(path, readFileSync(path).fill(0xff, at, at + 100));
+
+    const node = await startDiskNode(directory, engine);
+    const damaged = { error: expect.stringMatching(/^ERR the database .* is damaged/) };
+    expect(await node.ask("KEYS", "*")).toEqual(damaged);
+    let page = await node.ask("SCAN", "0");
+    while (Array.isArray(page) && page[0] !== "0") page = await node.ask("SCAN", page[0] as string);
+    expect(page).toEqual(damaged);
+
+    const file = join(makeFolder(), "dump.rdb");
+    const run = await exportFile(node.url, file);
+    expect([run.result, run.text]).toEqual([false, expect.stringMatching(/not written: the keys from SCAN cursor/)]);
+    const restored = await startTable();
+    await importFile(file, restored.url);
+    const [readable, saved] = await Promise.all(
+      [node, restored].map(async ({ send }) => {
+        const values = await send(KEYS.map((key) => ["GET", key]));
+        return new Set(KEYS.filter((key, i) => values[i] === textOf(key)));
+      }),
+    );
+    expect(readable?.size).toSatisfy((size) => size > KEYS.length - 100 && size < KEYS.length);
+    // LevelDB's iterator cannot vouch for the last record before a damaged block.
+    expect(readable?.difference(saved ?? new Set()).size).toBeLessThanOrEqual(engine === "LevelDB" ? 1 : 0);
+  },
+  60_000,
+);
