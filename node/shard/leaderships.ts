@@ -52,7 +52,7 @@ export class Leaderships {
     this.#used.add(slot);
   }
 
-  /** To be called before a turn is written. A lookup does not say in which slot it was, so all that were used count. */
+  /** To be called before a turn is written, and before a table is held. A lookup does not say in which slot it was, so all that were used count. */
   logExpiries(): void {
     const { expiredMs } = lookups;
     lookups.expiredMs = 0;

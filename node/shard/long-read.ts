@@ -17,6 +17,9 @@ export class LongRead extends SlotRun {
   #snapshot: ValueSnapshot | undefined;
 
   protected advance(reply: ReplyWriter): StepOutcome {
+    // Any step may find a field expired, and then the slot must be able to log its time (leaderships.ts).
+    if (this.host.isConsistent && this.node.heldTables.has(this.host.log.table)) return "more";
+    this.host.noteUse();
     this.#snapshot ??= this.#openSnapshot();
     const tx = this.#snapshot;
     if (tx === undefined || tx.isLost) return this.host.refuseForNow();

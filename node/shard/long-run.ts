@@ -25,7 +25,10 @@ export interface RunHost extends Pick<SlotExecutor, "onTouched"> {
   readonly keyspace: KeyspaceCounts;
   /** Grows whenever the data may change other than by a command of this leader. */
   readonly interruptionCount: number;
+  readonly isConsistent: boolean;
   nowMs(): number;
+  /** See `Leaderships.noteUse`. */
+  noteUse(): void;
   /** Whether the command may run now. If not, the refusal is set. */
   admits(command: DataCommand): boolean;
   /** Refuses a run that must begin again. */

@@ -278,13 +278,14 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
 
   /** Moves the slot's time on by an entry without commands, within the current turn. False: not here, or not now. */
   advanceTime(): boolean {
-    return this.isServing && this.logTime(Number.POSITIVE_INFINITY);
+    return this.isServing && this.#node.deps.refuseForRoom() === undefined && this.logTime(Number.POSITIVE_INFINITY);
   }
 
+  /** A reply depends on this entry, so it is made also when the disk is low, as that of a DEL is. */
   logTime(leastMs: number): boolean {
     const node = this.#node;
     if (this.state.nowMs >= leastMs) return true;
-    if (node.heldTables.has(this.table) || node.deps.refuseForRoom() !== undefined) return false;
+    if (node.heldTables.has(this.table)) return false;
     this.appendNoop();
     return true;
   }

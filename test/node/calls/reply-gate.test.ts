@@ -1,9 +1,13 @@
 /** What clients of a consistent table see while the followers' disks do not sync. */
 
 import { afterEach, beforeEach, expect, it } from "vitest";
+import { Argv } from "../../../node/base/argv.ts";
+import { commandNamed } from "../../../node/commands/registry.ts";
 import { tableId } from "../../../node/meta/ids.ts";
+import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { type LinkedNode, LinkedNodes } from "../../support/linked-nodes.ts";
 import { ListeningClient } from "../../support/listening-client.ts";
+import { ONE_SLOT } from "../../support/test-log.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 let nodes: LinkedNodes;
@@ -117,6 +121,40 @@ it("shows a READONLY client only what is committed, and keeps the rest out of th
   followers[1].files.releaseSyncs();
   await saved;
   expect(shardsOf(leader).filter(({ data, state }) => data.storedIndex !== state.index)).toEqual([]);
+});
+
+/** Sets a key that has expired after the slot's last entry, and that nobody has looked at since. */
+async function expire(client: ListeningClient): Promise<number> {
+  leader.plane.setActiveExpiry(false);
+  await client.call("set k v px 50");
+  const expiresMs = Math.max(...shardsOf(leader).map(({ state }) => state.nowMs)) + 50;
+  await waitFor(() => Date.now() > expiresMs, { what: "the expiry" });
+  return expiresMs;
+}
+
+/** Whether a majority would give the next leader a time at which the key is gone. */
+function hasCommittedTime(expiresMs: number): boolean {
+  return shardsOf(leader).some(({ state, commitIndex }) => state.nowMs >= expiresMs && commitIndex >= state.index);
+}
+
+it("commits the time before it says that a key has expired, also when its disk is low", async () => {
+  const client = await connect(leader);
+  const expiresMs = await expire(client);
+  leader.plane.room.watermarkBytes = Number.MAX_SAFE_INTEGER;
+  expect(nodes.complaints.splice(0)).toMatchObject([{ requiredBytes: Number.MAX_SAFE_INTEGER }]);
+  expect(await client.call("set other v")).toEqual({ error: expect.stringMatching(/^OOM/) });
+  expect(await client.call("get k")).toBe(null);
+  expect(hasCommittedTime(expiresMs)).toBe(true);
+});
+
+it("logs the time for a read of an expired key before a long script takes the table", async () => {
+  const expiresMs = await expire(await connect(leader));
+  const { executors } = leader.plane;
+  for (const shard of shardsOf(leader)) shard.execute(commandNamed("get"), Argv.of("GET", "k"), new ReplyWriter());
+  const hold = executors.scriptRuns.hold({ table: tableId(1), slot: 0 }, ONE_SLOT);
+  executors.endTurn();
+  expect(shardsOf(leader).every(({ state }) => state.nowMs >= expiresMs)).toBe(true);
+  hold.release();
 });
 
 it("says whether a command may have been executed when no commit comes", { timeout: 60_000 }, async () => {
