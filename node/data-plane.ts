@@ -393,8 +393,7 @@ export class DataPlane implements Service {
       lostWritesDirectory: paths.lostWrites,
       onLostWrites: (lost) => {
         this.lostEntryCount += lost.count;
-        const fate = lost.path === undefined ? "are lost: the log no longer held them" : "were set aside";
-        logger.warn(lost, `entries that the new leader never had ${fate}`);
+        logger.warn(lost, "entries that the new leader never had were set aside");
       },
     });
     shards.onLogFailed = (errorCode) => room.noteFailedWrite(errorCode);

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { type Clock, nextTurn } from "../../node/base/clock.ts";
 import type { HashKey } from "../../node/base/hash.ts";
 import { readU64, viewOf } from "../../node/binlog/entry.ts";
+import type { PageSource, StoredRecord } from "../../node/commands/keys/stored-key.ts";
 import { isIndexKind, pageKey, recordKeyOffset } from "../../node/engine/key-codec.ts";
 import { isRecordExpired, isRecordTree } from "../../node/engine/record-format.ts";
 import type { Store, StoreIterator } from "../../node/engine/store.ts";
@@ -20,7 +21,7 @@ import { JOURNAL_KEY, type Tally } from "./journal.ts";
 import type { LogSpool } from "./log-spool.ts";
 import type { Progress } from "./progress.ts";
 import { ScratchPlane, type ScratchSlot } from "./scratch-plane.ts";
-import { type PageSource, readLibraries, readValue, type StoredRecord } from "./stored-value.ts";
+import { readLibraries, readValue } from "./stored-value.ts";
 
 const MIB = 1024 * 1024;
 /** Opening a plane is slow, so small slots share one until it holds this much. */

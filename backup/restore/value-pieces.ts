@@ -3,7 +3,7 @@
  * The commands begin by deleting the key, so they can be sent again from the start. Pages are read as commands are taken.
  */
 
-import type { DumpedKey } from "../../node/commands/keys/dump-rdb.ts";
+import type { OpenValue } from "../../node/commands/keys/stored-key.ts";
 import type { Collection } from "../../node/datatypes/collection.ts";
 import { Hash } from "../../node/datatypes/hash.ts";
 import { List } from "../../node/datatypes/list.ts";
@@ -11,7 +11,7 @@ import { RedisSet } from "../../node/datatypes/set.ts";
 import { copyFromString, stringSize } from "../../node/datatypes/string.ts";
 import { Zset } from "../../node/datatypes/zset.ts";
 import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_STREAM, RECORD_STRING } from "../../node/engine/record-format.ts";
-import type { Transaction, View } from "../../node/engine/transaction.ts";
+import type { View } from "../../node/engine/transaction.ts";
 import { MAX_COMMAND_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import { expectCount, type Pieces } from "./batch-writer.ts";
 import { buildStream } from "./stream-pieces.ts";
@@ -22,12 +22,6 @@ const PIECE_BYTES = 256 * 1024;
 const STRING_PIECE_BYTES = 16 * 1024;
 const ZEROS = Buffer.alloc(STRING_PIECE_BYTES);
 const BITS_OF_BYTE = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll("0", "").length);
-
-export interface OpenValue extends DumpedKey {
-  readonly key: Buffer;
-  /** The same value as it is at another time. */
-  readonly readAt: (nowMs: number) => Transaction;
-}
 
 interface CollectionForm {
   readonly collection: Collection;

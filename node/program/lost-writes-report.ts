@@ -28,8 +28,9 @@ import { MAX_BODY_BYTES, RECORD_HEADER_BYTES } from "../binlog/segment.ts";
 const SHOWN_BYTES = 128;
 /** The last moment that a Date knows, in ms. */
 const LAST_DATE_MS = 8.64e15;
-/** Table, slot, term and first index, and a count where that name was taken. */
-const FILE_NAME = /^\d+(-\d+){3,4}\.log$/;
+/** Table, slot, term and first index, the part of a copy of keys, and a count where that name was taken. */
+const FILE_NAME = /^\d+(-\d+){3}(-keys-\d+)?(-\d+)?\.log$/;
+const KEYS_NAME = /-keys-\d+(-\d+)?\.log$/;
 
 export interface LostWritesReport {
   readonly isJson: boolean;
@@ -85,7 +86,7 @@ function explain(path: string, error: unknown): string {
 function reportFile(path: string, files: FileSystem, report: LostWritesReport): void {
   const file = files.open(path, "read");
   try {
-    const scratch = { header: new EntryHeader(), argv: new Argv() };
+    const scratch = { header: new EntryHeader(), argv: new Argv(), isKeys: KEYS_NAME.test(path) };
     const sizeBytes = file.sizeBytes();
     for (let offset = 0; offset < sizeBytes; ) {
       const body = readBody(file, { path, offset, sizeBytes });
@@ -130,24 +131,27 @@ function damaged(path: string, offset: number, what: string): OperatingError {
 interface Scratch {
   readonly header: EntryHeader;
   readonly argv: Argv;
+  /** The file has a replica's keys, and not its log entries. */
+  readonly isKeys: boolean;
 }
 
-function entryAsText(body: Buffer, { header, argv }: Scratch): string {
+function entryAsText(body: Buffer, { header, argv, isKeys }: Scratch): string {
   readHeader(viewOf(body), 0, header);
   const { table, slot, term, index } = header;
   const what =
     header.kind === KIND_COMMANDS ? commandsOf(body, header.count, argv).map(commandAsText) : [kindOf(header)];
-  return `table ${table} slot ${slot} term ${term} index ${index} ${timeOf(header)} ${what.join(" ; ")}`;
+  return `table ${table} slot ${slot} term ${term} index ${index} ${timeOf(header)} ${isKeys ? "key " : ""}${what.join(" ; ")}`;
 }
 
-function entryAsJson(body: Buffer, { header, argv }: Scratch): string {
+function entryAsJson(body: Buffer, { header, argv, isKeys }: Scratch): string {
   readHeader(viewOf(body), 0, header);
   const { table, slot, term, index } = header;
   const commands = header.kind === KIND_COMMANDS ? commandsOf(body, header.count, argv) : [];
   const shown = commands.map((args) =>
     args.map((arg) => (isUtf8(arg) ? arg.toString() : { base64: arg.toString("base64") })),
   );
-  return JSON.stringify({ table, slot, term, index, time: timeOf(header), kind: kindOf(header), commands: shown });
+  const kind = isKeys ? "key" : kindOf(header);
+  return JSON.stringify({ table, slot, term, index, time: timeOf(header), kind, commands: shown });
 }
 
 /** The argument lists of a well-formed entry, as views of it. A SELECT stands wherever the database changes, from 0 on. */

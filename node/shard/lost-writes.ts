@@ -1,23 +1,7 @@
-/**
- * Sets aside the entries of a divergent tail: what a leader had taken and its followers never had.
- * A file of framed records (docs/formats/binlog.md) that a person can read with `pika lost-writes`, never read by the node.
- */
+/** The files of `lost-writes/` (docs/formats/binlog.md). `pika lost-writes` prints them, and the node never reads them. */
 
 import type { FileSystem } from "../binlog/file-system.ts";
 import { frameRecord } from "../binlog/segment.ts";
-import type { TermEnd } from "../engine/slot-record.ts";
-
-/**
- * The last index that two histories of a slot share; undefined if they remember no common term.
- * One leader made all entries of a term, so two histories that both have the term agree as far as both have it.
- */
-export function findLastShared(ours: readonly TermEnd[], theirs: readonly TermEnd[]): number | undefined {
-  for (const { term, index } of ours.toReversed()) {
-    const other = theirs.find((end) => end.term === term);
-    if (other !== undefined) return Math.min(index, other.index);
-  }
-  return undefined;
-}
 
 export interface LostWrites {
   readonly table: number;
@@ -25,6 +9,8 @@ export interface LostWrites {
   readonly firstIndex: number;
   readonly term: number;
   readonly bodies: readonly Buffer[];
+  /** Set if the bodies are keys (key-entries.ts): the number of this file among those of the copy, from 1. */
+  readonly keysPart?: number;
 }
 
 /**
@@ -34,7 +20,7 @@ export interface LostWrites {
 export function writeLostWrites(files: FileSystem, directory: string, lost: LostWrites): string {
   files.makeDirectory(directory);
   const records = Buffer.concat(lost.bodies.map((body) => frameRecord(body)));
-  const stem = `${lost.table}-${lost.slot}-${lost.term}-${lost.firstIndex}`;
+  const stem = `${lost.table}-${lost.slot}-${lost.term}-${lost.firstIndex}${lost.keysPart ? `-keys-${lost.keysPart}` : ""}`;
   const taken = new Set(files.list(directory));
   let path = `${directory}/${stem}.log`;
   for (let i = 2; taken.has(path.slice(directory.length + 1)) && !holds(files, path, records); i++) {
@@ -45,6 +31,10 @@ export function writeLostWrites(files: FileSystem, directory: string, lost: Lost
   try {
     if (!isThere) file.write(records, { start: 0, end: records.length }, 0);
     file.syncNow();
+  } catch (error) {
+    // Each retry on a full disk would leave another torn file.
+    if (!isThere) files.remove(path);
+    throw error;
   } finally {
     file.close();
   }

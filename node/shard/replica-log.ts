@@ -13,6 +13,7 @@ import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { SlotRecord } from "../engine/slot-record.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import type { Leadership } from "./leaderships.ts";
+import type { TermHistory } from "./term-history.ts";
 
 /** An entry's place in a slot's log; all 0 before the first. */
 export interface LogPosition {
@@ -207,6 +208,9 @@ export interface ReplicaLog extends ConsistentLog {
   prepareAppend(body: Buffer): PreparedCommands;
   /** Sets the entries behind `position` aside (a divergent tail) and goes on from there. */
   cutBehind(position: Pick<LogPosition, "index">): Promise<CutResult>;
+  readHistory(): TermHistory;
+  /** Saves in `lost-writes/` what a replica with that history lacks. Rejects if that fails: this replica must then be kept. */
+  saveLostWrites(theirs: TermHistory, signal?: AbortSignal): Promise<void>;
   /**
    * Calls `listener` after each turn that put entries of this slot into the log's file, or failed to and dropped them:
    * `last` tells. Returns how to forget it.

@@ -20,6 +20,7 @@ import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import type { DiskRoom } from "./disk-room.ts";
 import { StoredSlot } from "./hash/stored-slot.ts";
 import { IncomingCopy } from "./incoming-copy.ts";
+import { readKeyEntries } from "./key-entries.ts";
 import { OutgoingCopy } from "./outgoing-copy.ts";
 import type {
   RangeComparison,
@@ -98,6 +99,12 @@ export class EngineSlotCopies implements SlotCopies {
     return await this.#freeze(shard, (snapshot, record) =>
       StoredSlot.open(store, { snapshot, record, hashKey, discardIndex }),
     );
+  }
+
+  async *readKeys(shard: SlotShard): AsyncIterable<Buffer> {
+    const { engine, store } = this.#deps;
+    const { generation } = spaceOf(engine, shard);
+    yield* readKeyEntries(await this.openStored(shard), { table: shard.table, slot: shard.slot, generation, store });
   }
 
   /** Lets `open` use a snapshot briefly. The record is undefined where the slot has never had data. */

@@ -17,7 +17,6 @@ import {
   readHeader,
   viewOf,
 } from "../binlog/entry.ts";
-import type { FileSystem } from "../binlog/file-system.ts";
 import type { GroupLink } from "../binlog/group-link.ts";
 import { appendAsOne } from "../binlog/group-writer.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
@@ -26,7 +25,7 @@ import { DurableIndex } from "./durable-index.ts";
 import { hashSlot } from "./hash/slot-hash.ts";
 import type { StoredSlot } from "./hash/stored-slot.ts";
 import type { Leadership } from "./leaderships.ts";
-import { findLastShared, writeLostWrites } from "./lost-writes.ts";
+import { LostTail, type LostTailDeps } from "./lost-tail.ts";
 import type {
   AppendResult,
   CutResult,
@@ -42,6 +41,7 @@ import type {
 import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
 import type { SlotShard } from "./slot-shard.ts";
+import { findFirstLost, readHistory, type TermHistory } from "./term-history.ts";
 
 /** Reads and replaces the data of a slot as a whole. */
 export interface SlotCopies {
@@ -51,22 +51,14 @@ export interface SlotCopies {
   hasPartial(shard: SlotShard): boolean;
   dropPartial(shard: SlotShard): void;
   openStored(shard: SlotShard): Promise<StoredSlot>;
+  /** See key-entries.ts. */
+  readKeys(shard: SlotShard): AsyncIterable<Buffer>;
 }
 
-export interface SlotReplicaDeps {
+export interface SlotReplicaDeps extends LostTailDeps {
   readonly node: ShardNode;
   readonly shards: Shards;
   readonly copies: SlotCopies;
-  readonly files: FileSystem;
-  readonly lostWritesDirectory: string;
-  /** Told of entries that were set aside. */
-  readonly onLostWrites: (lost: {
-    readonly table: TableId;
-    readonly slot: number;
-    readonly count: number;
-    /** Undefined where the log no longer held them. */
-    readonly path: string | undefined;
-  }) => void;
 }
 
 /** What the form of entries is checked with: one for all, used within a call. */
@@ -83,13 +75,13 @@ export class SlotReplica implements ReplicaLog {
   #ownTerm = 0;
   #isListening = false;
   #isExecuting = false;
-  /** A tail that was set aside and stays in the log until a snapshot replaces it. */
-  #aside: { readonly from: number; readonly lastCrc: number } | undefined;
+  readonly #lostTail: LostTail;
 
   constructor(shard: SlotShard, deps: SlotReplicaDeps) {
     this.shard = shard;
     this.#deps = deps;
     this.#durable = new DurableIndex(shard.log.index);
+    this.#lostTail = new LostTail(this, () => deps.copies.readKeys(shard), deps);
   }
 
   get table(): TableId {
@@ -325,19 +317,30 @@ export class SlotReplica implements ReplicaLog {
     const lostCount = this.last.index - index;
     if (lostCount <= 0) return { kind: "cut", lostCount: 0, path: undefined };
     if (index + 1 < this.firstIndex) return { kind: "needsSnapshot" };
-    const path = this.#setAside(index + 1);
+    const path = await this.#lostTail.save(index + 1);
     const isCut = await this.shard.rewind(index, async () => {
       await this.shard.data.dropPagesAhead?.();
       // An entry that the log no longer holds is in the database, so the rewound data stand exactly at it.
       this.#deps.node.log.writer.cutBehind(this.shard.log, this.positionAt(index) ?? this.applied);
       this.#durable.reset(index);
       if (this.isConsistent) this.shard.commitIndex = Math.min(this.commitIndex, index);
-      this.#aside = undefined;
+      this.#lostTail.forget();
       // `last` says the cut only from the next turn on, and nobody else may have a reason to end this one.
       this.#deps.shards.requestEnd();
       await this.#settle();
     });
     return isCut ? { kind: "cut", lostCount, path } : { kind: "needsSnapshot" };
+  }
+
+  readHistory(): TermHistory {
+    return readHistory(this.shard.data.termEnds ?? [], this);
+  }
+
+  async saveLostWrites(theirs: TermHistory, signal?: AbortSignal): Promise<void> {
+    assert(this.role !== "leader", "a leader has lost no writes");
+    if (this.shard.log.index === 0) return;
+    await this.applyAll();
+    await this.#lostTail.save(findFirstLost(this.readHistory(), theirs), signal);
   }
 
   onWritten(listener: () => void): () => void {
@@ -372,13 +375,9 @@ export class SlotReplica implements ReplicaLog {
 
   async installSnapshot(state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
     assert(this.role !== "leader", "a leader installs no snapshot");
-    if (state.termEnds !== undefined && this.shard.log.index > 0) {
-      await this.applyAll();
-      const shared = findLastShared(
-        [...(this.shard.data.termEnds ?? []), this.applied],
-        [...state.termEnds, state.position],
-      );
-      if (shared !== undefined) this.#setAside(shared + 1);
+    // Feature level 1 keeps no term ends, and neither does an empty slot.
+    if (state.termEnds !== undefined || state.position.index === 0) {
+      await this.saveLostWrites([...(state.termEnds ?? []), state.position], signal);
     }
     const sink = await this.#deps.copies.install(this.shard, state, signal);
     return {
@@ -442,22 +441,5 @@ export class SlotReplica implements ReplicaLog {
 
   #crcOf(body: Buffer): number {
     return crc32(body, 0, body.length);
-  }
-
-  /** Counts the entries from an index on as lost, once, and writes those that the log still holds to a file. */
-  #setAside(from: number): string | undefined {
-    const { files, lostWritesDirectory, onLostWrites } = this.#deps;
-    const { table, slot, last } = this;
-    const end = this.#aside?.lastCrc === last.crc ? this.#aside.from : last.index + 1;
-    // No client was told that an uncommitted entry is kept.
-    if (from >= end || from > this.commitIndex) return undefined;
-    const firstIndex = Math.max(from, this.firstIndex);
-    const bodies =
-      this.entriesFrom(firstIndex, Number.POSITIVE_INFINITY)?.slice(0, Math.max(0, end - firstIndex)) ?? [];
-    const lost = { table, slot, firstIndex, term: last.term, bodies };
-    const path = bodies.length > 0 ? writeLostWrites(files, lostWritesDirectory, lost) : undefined;
-    this.#aside = { from, lastCrc: last.crc };
-    onLostWrites({ table, slot, count: end - from, path });
-    return path;
   }
 }

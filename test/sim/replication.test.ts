@@ -239,8 +239,8 @@ it("has it wait with the other parts of a transaction, however long the copy of 
   expect(ends.map(({ index }, slot) => cluster.replica(slot, 0).positionAt(index))).toEqual(ends);
 });
 
-/** The entries of slot 0, and the one that slot 2 began with. */
-const TAIL_COUNT = ENTRY_COUNT + 1;
+/** The entries of slot 0. The tail of slot 2 is only the noop that it began with, so no write is lost there. */
+const TAIL_COUNT = ENTRY_COUNT;
 
 /** All have crashed, and only node 1, which is still down, has the entries. */
 async function withTailOnAbsentFollower(seed: number): Promise<SimulatedCluster> {

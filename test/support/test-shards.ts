@@ -116,6 +116,7 @@ export class TestShards {
       refuse: () => undefined,
       hasPartial: () => false,
       dropPartial() {},
+      async *readKeys() {},
     };
     return new SlotReplica(shard, {
       node: this.node,

@@ -3,11 +3,11 @@
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { REPLICA_IN_SYNC } from "../../../node/meta/manager-api.ts";
 import type { Consensus, Replica, SlotAssignment } from "../../../node/meta/topology.ts";
-import { majorityOf, votersOf } from "../../../node/meta/voters.ts";
+import { MIN_TERM_LEAP, majorityOf, votersOf } from "../../../node/meta/voters.ts";
 import type { ClusterState, Observations } from "./cluster-state.ts";
 
 /** Added to a term that the manager assigns, so that it is above any that nodes have reached without being heard. */
-export const TERM_LEAP = 1000;
+export const TERM_LEAP = 2 * MIN_TERM_LEAP;
 
 /** Undefined while the table is asynchronous, or not placed. */
 export function consensusOf({ assignments }: ClusterState, table: TableId): Consensus | undefined {

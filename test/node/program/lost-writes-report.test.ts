@@ -128,6 +128,13 @@ test("what is no such file is said to be none", () => {
   expect(String(report(others, [path]).error)).toMatch(/holds no entry/);
 });
 
+test("a line of a copy of keys says so", () => {
+  const files = new MemoryFileSystem();
+  const bodies = [entry(3, ["SET", "k", "v"])];
+  const path = writeLostWrites(files, "/lost", { table: 1, slot: 5, term: 7, firstIndex: 3, keysPart: 1, bodies });
+  expect(report(files, [path]).lines).toEqual([expect.stringMatching(/Z key "SET" "k" "v"$/)]);
+});
+
 test("a directory stands for its files of lost writes, each slot's in the order of its log", () => {
   const files = new MemoryFileSystem();
   const tails = [

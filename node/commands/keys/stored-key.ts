@@ -1,0 +1,95 @@
+/** Reads a key from its record and pages as a database or a base copy has them, without the cache. */
+
+import { Argv } from "../../base/argv.ts";
+import { present } from "../../base/assert.ts";
+import type { HashKey } from "../../base/hash.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
+import { stringSize } from "../../datatypes/string.ts";
+import { ReadOnlyTransaction } from "../../engine/read-only-transaction.ts";
+import {
+  descriptorsOffset,
+  isRecordTree,
+  RECORD_STRING,
+  recordExpireAtMs,
+  recordPayloadStart,
+  recordType,
+} from "../../engine/record-format.ts";
+import type { PageNumber, Transaction, TreeId, View } from "../../engine/transaction.ts";
+import { DESCRIPTOR_BYTES, treeSizeBytes } from "../../engine/tree-pages.ts";
+import type { DumpedKey } from "./dump-rdb.ts";
+
+const NO_NAME = Buffer.alloc(0);
+
+export interface StoredRecord {
+  /** The user's key. */
+  readonly key: Buffer;
+  /** See docs/formats/keys.md, "Record value". */
+  readonly value: Buffer;
+}
+
+export interface PageSource {
+  readonly hashKey: HashKey;
+  readonly readPage: (tree: TreeId, page: PageNumber) => Buffer | undefined;
+}
+
+export interface OpenValue extends DumpedKey {
+  readonly key: Buffer;
+  /** The same value as it is at another time. */
+  readonly readAt: (nowMs: number) => Transaction;
+}
+
+/** Shows one record under every name, by default at a time when nothing has expired. It keeps no page, so a value may exceed memory. */
+class RecordTransaction extends ReadOnlyTransaction {
+  readonly #value: Buffer;
+  readonly #pages: PageSource;
+
+  constructor(value: Buffer, pages: PageSource, nowMs = 0) {
+    super(nowMs, pages.hashKey);
+    this.#value = value;
+    this.#pages = pages;
+  }
+
+  readRecord(_buf: Buffer, _start: number, _end: number, out: View): boolean {
+    return this.show(this.#value, out);
+  }
+
+  readPage(tree: TreeId, page: PageNumber, out: View): void {
+    this.show(present(this.#pages.readPage(tree, page), "a page of a stored tree"), out);
+  }
+}
+
+export function openStoredKey({ key, value }: StoredRecord, pages: PageSource): OpenValue {
+  const tx = new RecordTransaction(value, pages);
+  const argv = Argv.of(NO_NAME, key);
+  const record = new LiveRecord();
+  record.findArgument(tx, argv, 1);
+  return { key, tx, argv, record, readAt: (nowMs) => new RecordTransaction(value, pages, nowMs) };
+}
+
+/** The size of the value outside its record. */
+export function treeBytesOf(record: LiveRecord): number {
+  if (!record.isTree) return 0;
+  if (record.type === RECORD_STRING) return stringSize(record);
+  let sizeBytes = 0;
+  for (let at = record.payloadStart + descriptorsOffset(record.type); at < record.payloadEnd; at += DESCRIPTOR_BYTES) {
+    sizeBytes += treeSizeBytes(record.buf, at);
+  }
+  return sizeBytes;
+}
+
+/** The value of a string that lies in its record. Undefined for any other record. */
+export function inlineStringOf(value: Buffer): Buffer | undefined {
+  const isInline = recordType(value, 0) === RECORD_STRING && !isRecordTree(value, 0);
+  return isInline ? value.subarray(recordPayloadStart(value, 0)) : undefined;
+}
+
+/** The SET that creates the key, given its string. */
+export function setCommandOf({ key, value }: StoredRecord, text: Buffer): (string | number | Buffer)[] {
+  const expireAtMs = recordExpireAtMs(value, 0);
+  return expireAtMs === 0 ? ["SET", key, text] : ["SET", key, text, "PXAT", expireAtMs];
+}
+
+/** The RESTORE that creates the key, given its DUMP. */
+export function restoreCommandOf({ key, value }: StoredRecord, payload: Buffer): (string | number | Buffer)[] {
+  return ["RESTORE", key, recordExpireAtMs(value, 0), payload, "REPLACE", "ABSTTL"];
+}
