@@ -4,7 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { measureMemory } from "../base/process-memory.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
-import type { SlotsAhead } from "../meta/clock-report.ts";
+import { MAX_NAMED_SLOTS, type SlotsAhead } from "../meta/clock-report.ts";
 import type { EngineReport } from "../meta/engine-report.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import {
@@ -167,10 +167,11 @@ export class NodeReporter implements NodeReport {
 
   #slotsAhead(): SlotsAhead {
     const [plane, tables] = [this.#sources.plane(), this.#sources.topology?.()?.tables];
-    return [...Map.groupBy(plane?.findSlotsAhead() ?? [], ({ table }) => table)].flatMap(([id, slots]) => {
+    return [...Map.groupBy(plane?.findSlotsAhead() ?? [], ({ table }) => table)].flatMap(([id, found]) => {
       const table = tables?.get(id)?.name;
-      const { slot, aheadMs } = slots.reduce((worst, one) => (one.aheadMs > worst.aheadMs ? one : worst));
-      return table === undefined ? [] : [{ table, count: slots.length, slot, aheadMs }];
+      const slots = found.slice(0, MAX_NAMED_SLOTS).map(({ slot }) => slot);
+      const aheadMs = Math.max(...found.map((one) => one.aheadMs));
+      return table === undefined ? [] : [{ table, count: found.length, slots, aheadMs }];
     });
   }
 

@@ -19,14 +19,17 @@ export const clockReportSchema = z.object({
 });
 export type ClockReport = z.infer<typeof clockReportSchema>;
 
+export const MAX_NAMED_SLOTS = 5;
+
 /** For each table, the slots that the node leads and whose time is ahead of its clock. */
 export const slotsAheadSchema = z
   .array(
     z.object({
       table: tableNameSchema,
       count: countSchema,
-      /** The slot that is furthest ahead, and by how much. */
-      slot: countSchema,
+      /** The lowest of them. */
+      slots: z.array(countSchema).max(MAX_NAMED_SLOTS),
+      /** How far the furthest one is ahead. */
       aheadMs: countSchema,
     }),
   )

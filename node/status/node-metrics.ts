@@ -78,6 +78,11 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   );
   observe("write_delay_seconds", "current throttling delay of writes", () => plane.writeDelayMs() / 1000);
   observeDisk(observe, plane);
+  observe(
+    "slots_time_ahead",
+    "slots led here whose time is more than 5 s ahead of the clock",
+    () => plane.findSlotsAhead().length,
+  );
   observeStorage(observe, node.storage);
   observeResources(metrics, node);
   if (peering !== undefined) {
@@ -105,6 +110,15 @@ function observePeering(observe: Observe, peering: Peering, figures: NodeFigures
     () => copies().failureCount,
   );
   observe("forwards_in_flight", "commands sent to peers and not answered", () => peering.forwardsInFlight);
+  const clock = () => peering.replication.clocks.report;
+  observe(
+    "clock_offset_seconds",
+    "this node's clock minus the median of the machines' clocks",
+    () => (clock()?.offsetMs ?? 0) / 1000,
+  );
+  observe("clock_wrong", "1 while the clock is more than 5 s from that median", () =>
+    Number(clock()?.isWrong === true),
+  );
   observe("peers_linked", "peers with a link", () => peering.peers().filter(({ isLinked }) => isLinked).length);
   observe(
     "followers_lag_entries",

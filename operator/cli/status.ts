@@ -7,6 +7,7 @@ import { engineOf } from "../../node/meta/engine-report.ts";
 import { describeMajority } from "../../node/meta/machines-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../node/meta/protocol-version.ts";
+import { type ClockFault, findClockFaults } from "../api/v1alpha1/clock-faults.ts";
 import { describeLostMajority } from "../api/v1alpha1/consistency.ts";
 import { findCrowding } from "../api/v1alpha1/crowding.ts";
 import { type DiskFault, findDiskFaults } from "../api/v1alpha1/disk-faults.ts";
@@ -90,7 +91,7 @@ function printFindings(
   }
   const obstacles = status.moves?.obstacles.map(({ text }) => text) ?? [];
   for (const text of obstacles) output.line(`obstacle: ${text}`);
-  for (const line of disks.flatMap(diskLines)) output.line(line);
+  for (const line of [...disks.flatMap(diskLines), ...findClockFaults(nodes).flatMap(clockLines)]) output.line(line);
   for (const line of describeBlockers(nodes, () => "The node tries again when it restarts"))
     output.line(`warning: ${line}`);
   // Those of the tables are among them.
@@ -140,6 +141,10 @@ function diskLines({ message, nodes, refusesWrites }: DiskFault): string[] {
     return `  ${name}: ${free}${formatBytes(roomBytes)} above the watermark`;
   });
   return [`${refusesWrites ? "error" : "warning"}: ${message}`, ...figures];
+}
+
+function clockLines({ message, figures }: ClockFault): string[] {
+  return [`warning: ${message}`, ...figures.map((line) => `  ${line}`)];
 }
 
 function stateOf({ state, isAlive, isReady, isSettling }: NodeReply): string {

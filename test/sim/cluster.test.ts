@@ -38,6 +38,17 @@ test(`a slot waits for the write that a power cut took, from seed ${first} on`, 
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toContain("slots that waited after a power cut");
 });
 
+test(`a wrong clock frees no lock, and a full disk stops no slot, from seed ${first} on`, {
+  timeout: hangLimitMs(),
+}, async () => {
+  const results = [
+    ...(await Array.fromAsync(runJob({ first, count: budget(6), story: "wrongClock" }))),
+    ...(await Array.fromAsync(runJob({ first, count: budget(4), story: "fullDisk" }))),
+  ];
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+  expect(results.flatMap(({ counts }) => Object.keys(counts))).toContain("hand-overs");
+});
+
 test(`nobody sees a part of a transaction, from seed ${first} on`, { timeout: hangLimitMs() }, async () => {
   const results = [
     ...(await Array.fromAsync(runJob({ first, count: budget(10), story: "transactions" }))),

@@ -3,6 +3,7 @@
 import { formatBytes } from "../../../node/base/format-bytes.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import type { NodeReply } from "../../../node/meta/manager-api.ts";
+import { findClockFaults } from "../../../operator/api/v1alpha1/clock-faults.ts";
 import { findCrowding } from "../../../operator/api/v1alpha1/crowding.ts";
 import { type DiskReason, findDiskFaults } from "../../../operator/api/v1alpha1/disk-faults.ts";
 import { describeBlockers } from "../../../operator/api/v1alpha1/storage-engines.ts";
@@ -25,6 +26,7 @@ export function findNodeProblems(snapshot: Snapshot, target: Target): Finding[] 
   return [
     ...snapshot.nodes.flatMap((node) => findOutage(node, snapshot, target) ?? []),
     ...findDiskProblems(snapshot),
+    ...findClockProblems(snapshot),
     ...snapshot.nodes.flatMap((node) => [...findOverload(node, snapshot), ...findStates(node)]),
   ];
 }
@@ -68,6 +70,19 @@ function findDiskProblems(snapshot: Snapshot): Finding[] {
       notes: [message],
     };
   });
+}
+
+function findClockProblems(snapshot: Snapshot): Finding[] {
+  return findClockFaults(snapshot.nodes).map(({ reason, nodes, tables, message, figures }) => ({
+    severity: "warning",
+    title:
+      reason === "ClockWrong"
+        ? `The clock is wrong on ${joinNames(nodes)}`
+        : `Slots of ${joinNames(tables)} are ahead of the clock`,
+    remedy: `${toSentence(message)} ${figures.join("; ")}.`,
+    nodes,
+    tables,
+  }));
 }
 
 function findLargestTable(nodes: readonly NodeReply[], { tables }: Snapshot) {

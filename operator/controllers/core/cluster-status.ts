@@ -8,6 +8,7 @@ import { inputHash } from "../../resources/pod-inputs.ts";
 import { type ArchiverFacts, backupConditions, backupPartOf } from "./backup-status.ts";
 import { isMoving, judgeBalanced } from "./balance.ts";
 import { clientsStatusOf, findClientTlsFault, judgeClientCertificate } from "./client-tls.ts";
+import { judgeClocks } from "./clock-condition.ts";
 import { type ClusterObservation, type ClusterStatus, lastSyncMs, type Pod } from "./cluster-observation.ts";
 import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
 import { countEngines, engineConditions } from "./engine-status.ts";
@@ -85,6 +86,7 @@ function describeCluster(input: StatusInput): ClusterStatus {
       ...failoverConditions(observation),
       ...spreadConditions(observation),
       ...judgeDiskSpace(observation),
+      ...judgeClocks(observation),
       ...engineConditions(observation),
       ...judgeOrphans(observation),
       ...doubtOfCluster(observation),

@@ -5,6 +5,7 @@
 
 import type { Condition } from "../../kube/core/status-change.ts";
 import { BACKUP_HEALTHY, NAMED_BACKUPS_DISABLED } from "./backup-status.ts";
+import { CLOCK_SKEWED } from "./clock-condition.ts";
 import { MAJORITY_LOST } from "./conditions.ts";
 import { ENGINE_BLOCKED } from "./engine-status.ts";
 import { INCIDENT_CONDITIONS } from "./failover-conditions.ts";
@@ -50,6 +51,7 @@ const BEGINS: Readonly<Record<string, News["type"]>> = {
   [ACCESS_AT_RISK]: "Warning",
   [QUOTA_REACHED]: "Warning",
   [DISK_SPACE_LOW]: "Warning",
+  [CLOCK_SKEWED]: "Warning",
   [NAMED_BACKUPS_DISABLED]: "Warning",
   [REBUILD_ALLOWED]: "Warning",
 };

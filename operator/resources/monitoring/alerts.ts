@@ -31,7 +31,7 @@ export function clusterAlerts(select: Select): Alert[] {
 
 /** Alerts that keep the labels of the node's scrape target. */
 export function nodeAlerts(select: Select): Alert[] {
-  return [servingAlerts, diskAlerts, overloadAlerts].flatMap((list) => list(select));
+  return [servingAlerts, diskAlerts, clockAlerts, overloadAlerts].flatMap((list) => list(select));
 }
 
 function outageAlerts(select: Select): Alert[] {
@@ -330,7 +330,7 @@ function diskAlerts(select: Select): Alert[] {
       severity: "critical",
       summary: `The disk of node ${THE_NODE} is full.`,
       description:
-        "The node refuses writes to the slots that it leads. Raise spec.nodes.storage.size of the PikaCluster, add nodes or delete data.",
+        "The node hands its slots to followers with room, and refuses writes to the rest. Raise spec.nodes.storage.size of the PikaCluster, add nodes or delete data.",
     },
     {
       name: "PikaDiskWriteFailed",
@@ -346,6 +346,28 @@ function diskAlerts(select: Select): Alert[] {
       summary: `Node ${THE_NODE} has damaged data.`,
       description:
         "Commands that need the damaged part fail until the node is replaced. The node's log names the file.",
+    },
+  ];
+}
+
+function clockAlerts(select: Select): Alert[] {
+  const node = (name: string) => select(`pika_node_${name}`);
+  return [
+    {
+      name: "PikaClockWrong",
+      expr: `${node("clock_wrong")} == 1`,
+      for: "1m",
+      severity: "warning",
+      summary: `The clock of node ${THE_NODE} is more than 5 s from the median of the machines.`,
+      description: "Check NTP on its machine. With fewer than three machines, keys can expire early.",
+    },
+    {
+      name: "PikaSlotTimeAhead",
+      expr: `${node("slots_time_ahead")} > 0`,
+      for: "1m",
+      severity: "warning",
+      summary: `Node ${THE_NODE} leads slots whose time is ahead of the clock.`,
+      description: "A leader's clock was ahead, and keys may have expired early. `pika status` names the slots.",
     },
   ];
 }

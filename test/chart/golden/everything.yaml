@@ -1014,7 +1014,7 @@ spec:
             severity: critical
           annotations:
             summary: The disk of node {{ $labels.namespace }}/{{ $labels.pod }} is full.
-            description: The node refuses writes to the slots that it leads. Raise spec.nodes.storage.size of the PikaCluster, add nodes or delete data.
+            description: The node hands its slots to followers with room, and refuses writes to the rest. Raise spec.nodes.storage.size of the PikaCluster, add nodes or delete data.
             runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikadiskfull
         - alert: PikaDiskWriteFailed
           expr: pika_node_disk_write_failing == 1 unless on (job, instance) (up{pika_io_cluster!="",service!=""} and on (instance) up{pika_io_cluster!="",service=""}) unless on (namespace, pika_io_cluster) pika:cluster_rules:present
@@ -1032,6 +1032,24 @@ spec:
             summary: Node {{ $labels.namespace }}/{{ $labels.pod }} has damaged data.
             description: Commands that need the damaged part fail until the node is replaced. The node's log names the file.
             runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikadatadamaged
+        - alert: PikaClockWrong
+          expr: pika_node_clock_wrong == 1 unless on (job, instance) (up{pika_io_cluster!="",service!=""} and on (instance) up{pika_io_cluster!="",service=""}) unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: The clock of node {{ $labels.namespace }}/{{ $labels.pod }} is more than 5 s from the median of the machines.
+            description: Check NTP on its machine. With fewer than three machines, keys can expire early.
+            runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikaclockwrong
+        - alert: PikaSlotTimeAhead
+          expr: pika_node_slots_time_ahead > 0 unless on (job, instance) (up{pika_io_cluster!="",service!=""} and on (instance) up{pika_io_cluster!="",service=""}) unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} leads slots whose time is ahead of the clock.
+            description: A leader's clock was ahead, and keys may have expired early. `pika status` names the slots.
+            runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikaslottimeahead
         - alert: PikaCommitsSlow
           expr: pika_node_consensus_commit_lag_seconds > 0.5 unless on (job, instance) (up{pika_io_cluster!="",service!=""} and on (instance) up{pika_io_cluster!="",service=""}) unless on (namespace, pika_io_cluster) pika:cluster_rules:present
           for: 5m

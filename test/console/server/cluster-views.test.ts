@@ -72,6 +72,17 @@ test("tabs share one poll, and nothing is asked before a tab asks", async () => 
   await client.until(({ outage }) => outage === null);
 });
 
+test("a wrong clock names its node, and slots that are ahead their table", async () => {
+  const { client, loads } = await start({ target: ON_KUBERNETES });
+  const slotsAhead = [{ table: "orders", count: 1, slots: [3], aheadMs: 60_000 }];
+  loads.set("n1", { clock: { offsetMs: -7000, machines: 3, isWrong: true }, slotsAhead });
+  const { problems } = await client.until((overview) => overview.problems.length > 1);
+  expect(problems.toSorted((a, b) => a.title.localeCompare(b.title))).toMatchObject([
+    { tables: ["orders"], remedy: expect.stringContaining("slot orders/3") },
+    { title: "The clock is wrong on n1", nodes: ["n1"], remedy: expect.stringContaining("7 s behind") },
+  ]);
+});
+
 test("a full disk names its node and largest table, and a silent node the slots that it leads", async () => {
   const { client, managers, loads, nodes } = await start({ target: ON_KUBERNETES });
   const { id } = await managers.table("orders");

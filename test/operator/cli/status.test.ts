@@ -40,6 +40,15 @@ test("does not tell what a manager that was just elected does not know", async (
   expect(lines.flat()).toContain("note: just elected");
 });
 
+test("names a wrong clock and the slots that are ahead, with their offsets", async () => {
+  const clock = { offsetMs: 600_000, machines: 3, isWrong: true };
+  const slotsAhead = [{ table: "t", count: 2, slots: [1, 5], aheadMs: 60_000 }];
+  const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [], clock, slotsAhead };
+  expect((await print({}, { load }, {})).join("\n")).toMatch(
+    /warning: the clock of n .*n: 600 s ahead of the median of 3.*warning: the time of slots t\/1, t\/5 .*t: up to 60 s ahead/s,
+  );
+});
+
 test("tells of relieved and barred nodes, of what a restart costs, and of failovers", async () => {
   const incidents = [{ kind: "Failover", atMs: 1, text: "followers took over" }];
   const text = (

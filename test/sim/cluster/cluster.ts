@@ -21,6 +21,8 @@ export interface Shape {
   readonly minInSyncReplicas: number;
   readonly fsync: FsyncPolicy;
   readonly leaders: "Spread" | "Together";
+  /** Nodes compare their clocks as if they ran on so many machines. Absent: each has its own. */
+  readonly clocks?: number;
 }
 
 export const DETECTION_MS = 1000;

@@ -28,7 +28,7 @@ interface Surroundings {
   readonly world: SimulatedWorld;
   readonly network: Network;
   readonly managers: Managers;
-  readonly shape: { readonly fsync: FsyncPolicy };
+  readonly shape: { readonly fsync: FsyncPolicy; readonly clocks?: number };
   readonly planeOptions?: Partial<DataPlaneOptions>;
   /** Opens a process's client port. Without it, clients use the process's calls directly. */
   serveClients?(node: NodeProcess): Promise<void>;
@@ -68,6 +68,11 @@ export class Machine {
     const { current, random } = this.around.world;
     return delay(present(current, "a process that uses its disk"), random.nextBelow(this.maxDiskMs));
   };
+
+  get clockName(): string | undefined {
+    const { clocks } = this.around.shape;
+    return clocks === undefined ? undefined : `clock-${Number(this.host.slice(1)) % clocks}`;
+  }
 
   get hasCountedLoss(): boolean {
     return this.#hadCountedLoss || (this.node?.plane?.lostEntryCount ?? 0) > 0;
@@ -218,6 +223,9 @@ export class NodeProcess {
         routes,
         host: plane.replicas,
         syncMark: plane.syncMark,
+        time: plane.time,
+        disk: plane.room.health,
+        machine: machine.clockName,
         manager: this.#leadership,
         calls,
         onLostWrites,

@@ -11,6 +11,7 @@ import { type Cluster, DETECTION_MS, type Shape } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 import { Transactions } from "./transactions.ts";
+import { fullDisk, wrongClock } from "./unfit-leaders.ts";
 import type { SimulatedWorld } from "./world.ts";
 
 type FaultName = keyof typeof FAULTS;
@@ -375,7 +376,9 @@ const STORIES = [
 
 /** These take longer, and run only where they are named. */
 const TRANSACTION_STORIES = [transactions, deathAmidSnapshots, deathAmidSpreading];
-const OTHER_STORIES = [
+export const OTHER_STORIES = [
+  wrongClock,
+  fullDisk,
   managersAwayForHours,
   autoscaler,
   cutThenDeath,
@@ -386,6 +389,8 @@ const OTHER_STORIES = [
 
 /** What a story needs of its cluster. The seed chooses the rest. */
 const NEEDED_SHAPES = new Map<unknown, (nodes: number) => Partial<Shape>>([
+  [wrongClock, (nodes) => ({ nodes: Math.max(3, nodes) })],
+  [fullDisk, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3 })],
   [cutThenDeath, () => ({ replicas: 2, minInSyncReplicas: 0 })],
   [powerCutBesideDeath, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 })],
 ]);

@@ -307,7 +307,17 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
     reasons: {
       DiskSpaceLow:
         "A node has used 80 % of the space above its watermark, or less than 5 % of its volume is left above it.",
-      DiskFull: "A node's free space is below its watermark. It refuses writes to the slots that it leads.",
+      DiskFull:
+        "A node's free space is below its watermark. It hands its slots to followers with room, and refuses writes to the rest.",
+    },
+  },
+  ClockSkewed: {
+    on: "PikaCluster",
+    meaning:
+      "Present while a clock is wrong or a slot's time is ahead of the clock. The message names the nodes and slots.",
+    reasons: {
+      ClockWrong: "A node's clock is more than 5 s from the median of the machines' clocks.",
+      SlotTimeAhead: "A leader's clock was ahead, and the slot's time is still more than 5 s ahead of the clock.",
     },
   },
   EngineApplied: {
