@@ -8,6 +8,7 @@
  * 4. A base copy has no ordered index. It is derived from the records, and the target of a restore makes its own.
  */
 
+import { assert } from "../base/assert.ts";
 import { codeOf } from "../base/errors.ts";
 import type { Topology } from "../meta/topology.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
@@ -122,6 +123,7 @@ function readSlot(log: ReplicaLog, known: readonly LogPosition[], maxBytes: numb
   const { last } = log;
   const endIndex = Math.min(last.index, log.commitIndex);
   const answer = (from: LogPosition, entries: readonly Buffer[]): SlotAnswer => {
+    assert(entries.length === 0 || from.index + entries.length <= endIndex, "an archiver gets only committed entries");
     const { isServing } = log;
     const isAll = isServing && from.index + entries.length === log.applied.index;
     return { state: isAll ? "all" : "more", from, nowMs: isServing ? log.nowMs : 0, entries };

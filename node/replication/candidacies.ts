@@ -9,6 +9,7 @@
  * 3. Where no manager gave the term nobody is led without: every other replica has promised the term, durably.
  */
 
+import { assert, present } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
@@ -286,7 +287,11 @@ export class Candidacies {
 
   #fetch(candidate: Candidate, node: NodeId): void {
     const { log, term } = candidate;
-    const other = candidate.others.find((one) => one.node === node) as Other;
+    const other = present(
+      candidate.others.find((one) => one.node === node),
+      "the source of a fetch",
+    );
+    assert(candidate.fetch === undefined, "a candidate fetches from one replica at a time");
     this.#fetchedCount++;
     this.#deps.logger.debug(
       { table: log.table, slot: log.slot, node, from: log.last.index, to: other.standing?.last.index },
@@ -348,6 +353,10 @@ export class Candidacies {
   }
 
   #mayLead(candidate: Candidate): void {
+    const { log, term, needsAll, fetch } = candidate;
+    assert(fetch === undefined, "a candidate leads only after its fetch has ended");
+    assert(log.last.term < term, "a candidate leads in a term that none of its entries has");
+    assert(!needsAll || (log.promised?.term ?? 0) >= term, "a term that no manager gave is promised before it is led");
     candidate.state = "mayLead";
     this.#hasNews = true;
   }

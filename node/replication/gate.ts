@@ -1,5 +1,7 @@
 /** Lets a bounded number of tasks run at once; the others wait their turn, first come first served. */
 
+import { assert } from "../base/assert.ts";
+
 export class Gate {
   #limit: number;
   #running = 0;
@@ -22,6 +24,7 @@ export class Gate {
     try {
       return await task();
     } finally {
+      assert(this.#running > 0, "a running task holds a place");
       this.#running--;
       this.#admit();
     }

@@ -7,6 +7,7 @@
  * 2. A request names the epoch that the replicas here have carried out, not the newest one that is known.
  */
 
+import { assert } from "../base/assert.ts";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { GRANT_MS, mayHoldLease, RENEW_MS } from "../meta/lease-rules.ts";
@@ -97,6 +98,7 @@ export class GrantAsker {
 
   /** No replica here leads any more that the topology of this epoch has replaced. */
   noteCarriedOut(epoch: number): void {
+    assert(epoch >= this.#carriedEpoch, "topologies are carried out in the order of their epochs");
     this.#carriedEpoch = epoch;
     this.#renew();
   }
@@ -159,6 +161,7 @@ export class GrantAsker {
     const { lease, clock } = this.#deps;
     peer.sent.set(sequence, { leaseMs: lease.nowMs(), monotonicMs: clock.monotonicMs() });
     peer.sent.delete(sequence - MAX_REMEMBERED);
+    assert(peer.sent.size <= MAX_REMEMBERED, "a bounded number of heartbeats is remembered");
     peer.channel.sendUrgent("heartbeat", 0, { sequence, epoch: this.#carriedEpoch, grantMs: GRANT_MS, grantSet: 0 });
   }
 

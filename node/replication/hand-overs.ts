@@ -9,6 +9,7 @@
  * 4. Of a table whose slots lead together, all that are marked step down in one turn, or none does.
  */
 
+import { assert } from "../base/assert.ts";
 import { type Clock, delay, nextTurn } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
@@ -72,6 +73,7 @@ export class HandOvers {
 
   async #run(node: NodeId): Promise<void> {
     const { clock, grants } = this.#deps;
+    assert(!this.#running.has(node), "one hand-over to a node runs at a time");
     this.#running.add(node);
     for (let due = this.#dueTo(node); due.length > 0; due = this.#dueTo(node)) {
       const near = await this.#catchUp(node, due);

@@ -1,5 +1,6 @@
 /** Entries that a follower's stream has received and not appended, because the first of them waits for its group. */
 
+import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_NOOP, readHeader, viewOf } from "../binlog/entry.ts";
 import { GROUP_LINK_BYTES, type GroupLink, isGrouped, readGroupLink } from "../binlog/group-link.ts";
@@ -57,6 +58,7 @@ export class HeldEntries {
   }
 
   takeHead(): readonly Buffer[] {
+    assert(this.head !== undefined, "only the first entry of a group is taken alone");
     const taken = this.#entries.slice(this.#first, ++this.#first);
     this.head = undefined;
     if (this.isEmpty) this.clear();

@@ -4,6 +4,7 @@
  * States are those of the FollowerTrack; behind a snapshot the stream waits for the follower to open a new one.
  */
 
+import { assert } from "../base/assert.ts";
 import { codeOf } from "../base/errors.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type {
@@ -163,6 +164,7 @@ export class LeaderStream {
     let sizeBytes = 0;
     for (const entry of entries) sizeBytes += entry.length;
     const lastIndex = log.last.index;
+    assert(track.sentIndex + entries.length <= lastIndex, "only entries in the log's file are sent");
     const isAll = track.sentIndex + entries.length === lastIndex;
     channel.send("binlogSync", id, { term, lastIndex, entries });
     track.sent(entries.length, sizeBytes, isAll);
@@ -223,6 +225,7 @@ export class LeaderStream {
 
   #stream(last: LogPosition): void {
     const { channel, id, log, track, term, onProgress } = this.#options;
+    assert(last.index <= log.last.index, "a follower is never ahead of its leader's log");
     track.begin(last.index, this.#windowBytes);
     track.isAwaited = this.#options.learner !== undefined;
     if (this.#options.learner !== undefined) this.#usedBytes = log.appendedBytes;
@@ -242,6 +245,7 @@ export class LeaderStream {
     const learner = this.#options.learner?.isStill() ? this.#options.learner : undefined;
     // Unless it was streaming, the follower's last entry may differ from ours, so a snapshot at that index is progress.
     const lastIndex = track.mode === "streaming" ? track.sentIndex : Math.max(0, this.#openedAtIndex - 1);
+    assert(this.#sender === undefined, "a stream carries at most one snapshot");
     track.become("copying");
     const sender = new SnapshotSender(log, {
       channel,

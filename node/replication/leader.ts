@@ -9,6 +9,7 @@
  *    (a fetch), and to nobody else; a link has one such stream a slot, so it has no more than this node has replicas.
  */
 
+import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { type NodeId, type ReplicaId, type TableId, tableId } from "../meta/ids.ts";
@@ -146,6 +147,7 @@ export class ReplicationLeader implements FollowerProgressSource {
   /** This node leads a slot in a term from now on, or its followers have changed. `onProgress` hears of this slot alone. */
   lead(wanted: WantedReplica, log: ReplicaLog, onProgress?: () => void): void {
     this.#largeCopies.setLimit(this.#topology?.()?.copyLimits?.maxConcurrentMoves ?? MAX_SNAPSHOTS);
+    assert(log.table === wanted.table && log.slot === wanted.slot, "a slot is led with its own log");
     const key = slotKey(wanted.table, wanted.slot);
     const before = this.#slots.get(key);
     if (before !== undefined && before.term === wanted.term && before.log === log) {
@@ -244,6 +246,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     slot.stopListening();
     for (const follower of slot.followers.values()) {
       follower.stream?.refuse(code, "the leadership of the slot has changed");
+      assert(follower.stream === undefined, "a stream ends with its term");
     }
     // What followers lack may have to be set aside, so it stays in the log until that agrees with a leader's.
     const { needFrom } = progressOf([...slot.followers.values()].map(({ track }) => track));
@@ -267,6 +270,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     }
     const follower = slot.followers.get(message.replica as ReplicaId) as Follower;
     follower.stream?.close();
+    assert(follower.stream === undefined, "a follower has one stream at a time");
     const placement = { table: slot.log.table, slot: slot.log.slot, replica: follower.replica };
     const isLearner = () => isLearnerIn(this.#topology?.(), placement);
     const copies = slot.log.sizeBytes < LARGE_SLOT_BYTES ? this.#smallCopies : this.#largeCopies;
@@ -305,6 +309,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     const key = slotKey(log.table, log.slot);
     const fetches = this.#fetches.get(channel);
     fetches?.get(key)?.close();
+    assert(!fetches?.has(key), "a link has one fetch for each slot");
     const track = new FollowerTrack();
     const stream = new LeaderStream({
       id,

@@ -10,6 +10,7 @@
  *    of a slot that is handed over would wait for all of them. Only a new replica of the same slot waits for that.
  */
 
+import { assert } from "../base/assert.ts";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
@@ -221,6 +222,7 @@ export class ReplicaRoles {
     for (const { table, slot } of ended) {
       leader.unlead(table, slot);
       await follower.unfollow(table, slot);
+      assert(leader.followersOf({ table, slot }) === undefined, "a replica stops leading before it is dropped");
     }
     logger.info({ count: ended.length }, "dropping replicas that are no longer assigned to this node");
     const dropped = host.drop(ended);
@@ -258,6 +260,7 @@ export class ReplicaRoles {
       if (target === undefined || target.id === replica.replica || log.term > replica.term) {
         await follower.unfollow(replica.table, replica.slot);
       } else {
+        assert(log.role === "follower", "a replica stops leading before it follows");
         await follower.follow(log, replica.term, { node: target.node, isFetch: false });
       }
     }
@@ -270,6 +273,8 @@ export class ReplicaRoles {
       if (log === undefined) continue;
       leader.unlead(replica.table, replica.slot);
       await follower.unfollow(replica.table, replica.slot);
+      assert(follower.streamOf(log.table, log.slot) === undefined, "a replica stops following before it leads");
+      assert(log.replica === replica.replica, "only the replica that the topology names leads");
       // It serves once its log is applied; no other slot and no later topology waits for that.
       const leads = log.becomeLeader(replica.term).then(() => {
         if (replica.others.length > 0) log.begin();

@@ -5,6 +5,7 @@
  * where the stream is gone. The source is closed whatever happens.
  */
 
+import { assert } from "../base/assert.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
 import { isIndexKind } from "../engine/key-codec.ts";
 import { cutIntoRanges, describeRange, sizeOfEntries } from "../shard/copy-ranges.ts";
@@ -137,6 +138,7 @@ export class SnapshotSender {
     if (this.#target.throttle !== undefined && this.#log.firstIndex > position.index + 1) {
       throw new OperatingError("LogOutrun", LOG_OUTRUN);
     }
+    assert(this.#offers.length === 0, "a snapshot ends only after all its offers are served");
     channel.send("snapshotEnd", stream, { chunkCount: this.#sentCount, entryCount: this.#entryCount });
     return true;
   }
@@ -185,6 +187,7 @@ export class SnapshotSender {
     const sizeBytes = sizeOfEntries(entries);
     await this.#pay(sizeBytes);
     if (!(await this.#until(() => hasRoom() && channel.hasBulkRoom))) return;
+    assert(untaken.length < WINDOW_CHUNKS, "at most a window of chunks is unacknowledged");
     untaken.push(sizeBytes);
     channel.send("snapshotChunk", stream, { number: this.#sentCount++, entries });
   }

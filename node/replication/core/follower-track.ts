@@ -5,6 +5,8 @@
  * window of bytes is in flight, and one message more only when nothing is.
  */
 
+import { assert } from "../../base/assert.ts";
+
 export type FollowerMode =
   /** No stream. */
   | "away"
@@ -78,12 +80,15 @@ export class FollowerTrack {
 
   /** The copy is the state at `index`. */
   copies(index: number): void {
+    assert(this.mode === "copying", "only a follower that is being copied jumps to a snapshot's index");
     this.appendedIndex = index;
     this.#copyIndex = index;
     this.isAwaited = false;
   }
 
   sent(count: number, sizeBytes: number, wasAll = false): void {
+    assert(this.mode === "streaming", "entries are sent only on a stream");
+    assert(this.roomBytes > 0, "nothing is sent while a whole window is in flight");
     this.sentIndex += count;
     this.#onTheWay.push({ lastIndex: this.sentIndex, sizeBytes, wasAll });
     this.#onTheWayBytes += sizeBytes;
@@ -103,6 +108,10 @@ export class FollowerTrack {
       if (this.#onTheWay[0].wasAll) this.hasCaughtUp = true;
       this.#onTheWay.shift();
     }
+    assert(
+      this.durableIndex <= this.appendedIndex && this.appendedIndex <= this.sentIndex,
+      "a follower has synced no more than it has, and has no more than it was sent",
+    );
     if (this.appendedIndex >= leaderLastIndex) this.hasCaughtUp = true;
     return true;
   }
