@@ -22,9 +22,14 @@ export function findTakeovers(before: Topology, now: Topology, self: NodeId): Ta
     if (nextSlots === slots || nextSlots === undefined) continue;
     for (const [slot, old] of slots.entries()) {
       const next = nextSlots[slot] ?? old;
-      // An election loses nothing that a client was told of.
-      if (next.consensus !== undefined) continue;
       const node = old.replicas[old.leader]?.node;
+      if (next.consensus !== undefined) {
+        // An election loses nothing that a client was told of. A failover before the first one may.
+        const wasAsynchronous = (old.consensus ?? "joining") === "joining";
+        if (wasAsynchronous && next.term > old.term && node !== undefined && wasBarred(node))
+          takeovers.push({ table, slot, replaced: undefined });
+        continue;
+      }
       const isSameNode = next.replicas[next.leader]?.node === node;
       if (node === undefined || (isSameNode && next.term === old.term)) continue;
       const isRetired = (now.nodes.get(node)?.state ?? "retired") === "retired";

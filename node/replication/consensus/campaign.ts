@@ -80,7 +80,11 @@ export class Campaign {
     this.seenTerm = Math.max(this.seenTerm, term);
     const isVoter = electorate.voters.some((voter) => voter.node === node && hasReplicas(voter, logs));
     if (isVoter && this.#world.witness.trusts(channel)) round.votes.set(node, logs);
-    if (isWon(electorate, round.votes) || round.awaited.size === 0) round.end();
+    if (this.#isWon(round.votes) || round.awaited.size === 0) round.end();
+  }
+
+  #isWon(votes: Votes): boolean {
+    return isWon(this.candidacy.electorate, votes, this.#world.syncMark?.isSuspect);
   }
 
   /** Undefined without a majority. */
@@ -105,7 +109,7 @@ export class Campaign {
     if (round.awaited.size > 0) await promise;
     timer.cancel();
     this.#round = undefined;
-    return isWon(electorate, votes) && !this.#abort.signal.aborted ? votes : undefined;
+    return this.#isWon(votes) && !this.#abort.signal.aborted ? votes : undefined;
   }
 }
 

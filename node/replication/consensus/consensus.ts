@@ -8,6 +8,7 @@ import { type Clock, every, nextTurn, type Timer } from "../../base/clock.ts";
 import type { Durations } from "../../base/durations.ts";
 import type { Logger } from "../../base/log.ts";
 import { finishSteps, type Steps } from "../../base/steps.ts";
+import type { SyncMark } from "../../binlog/sync-mark.ts";
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
 import { BOUND_MS, DEFAULT_DETECTION_MS, RENEW_MS } from "../../meta/lease-rules.ts";
 import { REPLICA_ELECTED, REPLICA_SETTLED } from "../../meta/manager-api.ts";
@@ -19,7 +20,7 @@ import type { ReplicaLog } from "../../shard/replica-log.ts";
 import type { GroupTerm, Leading, LogMark, StreamGrant, VoteAnswer, VoteAsk } from "../../wire/consensus.ts";
 import { type Channel, slotKey } from "../channel.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
-import type { ReplicationFollower } from "../follower.ts";
+import type { FollowingStatus, ReplicationFollower } from "../follower.ts";
 import type { ReplicationLeader } from "../leader.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { Abstentions } from "./abstentions.ts";
@@ -27,6 +28,7 @@ import { BlockedPeers } from "./blocked-peers.ts";
 import { CommitNotices } from "./commit-notices.ts";
 import { type GroupName, groupOf } from "./core/electorate.ts";
 import type { ElectedTopology } from "./elected-topology.ts";
+import { FormerStreams } from "./former-streams.ts";
 import { Group } from "./group.ts";
 import type { ElectionCounts, GroupWorld } from "./group-world.ts";
 import { LeaderClaims } from "./leader-claims.ts";
@@ -48,6 +50,8 @@ export interface ConsensusDeps {
   readonly manager: ManagerPort;
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
+  /** Absent: no log is suspect. */
+  readonly syncMark?: Pick<SyncMark, "isSuspect"> | undefined;
   readonly isMissed: (node: NodeId) => boolean;
   /** Whether this node's clock is wrong or its disk is full. */
   readonly isUnfit?: () => boolean;
@@ -69,6 +73,7 @@ export class Consensus {
   readonly #deps: ConsensusDeps;
   readonly #world: GroupWorld;
   readonly #accepted = new Links();
+  readonly #formerStreams = new FormerStreams();
   readonly #groups = new Map<number, Group>();
   /** All consistent replicas, also those whose group is not complete. */
   readonly #logs = new Set<ReplicaLog>();
@@ -141,6 +146,7 @@ export class Consensus {
         const group = this.#find(ask);
         if (group === undefined) channel.send("voteAnswer", id, { ...ask, term: 0, logs: [] });
         else this.#world.claims.noteEnded({ ...ask, term: ask.endedTerm }, ask.replica);
+        this.#formerStreams.noteCandidate(group?.logs ?? [], channel.peer as NodeId, this.#deps.clock.monotonicMs());
         group?.takeAsk(channel, id, ask);
       },
       outranked: (_channel: Channel, _id: number, group: GroupTerm): void =>
@@ -171,6 +177,11 @@ export class Consensus {
   standingOf({ leadership }: { readonly leadership: Leadership | undefined }): number | undefined {
     if (!(leadership instanceof LedGroup) || !leadership.isOpen) return undefined;
     return leadership.isEstablished ? REPLICA_SETTLED : REPLICA_ELECTED;
+  }
+
+  /** While a table is becoming consistent: how far the replica had followed its former leader. */
+  formerStatusOf(log: ReplicaLog): FollowingStatus | undefined {
+    return this.#formerStreams.find(log);
   }
 
   listAbstaining(): ReplicaId[] {
@@ -224,7 +235,9 @@ export class Consensus {
     await Promise.all(ended.map(([key, group]) => this.#end(key, group, topology)));
     for (const log of this.#logs) {
       const isHere = this.#deps.host.find(log.table, log.slot) === log;
-      if (isHere && !isAsynchronous(assignmentOf(topology, log))) continue;
+      const assignment = assignmentOf(topology, log);
+      if (assignment?.consensus !== "joining") this.#formerStreams.delete(log);
+      if (isHere && !isAsynchronous(assignment)) continue;
       log.becomeAsynchronous();
       this.#logs.delete(log);
     }
@@ -272,12 +285,14 @@ export class Consensus {
 
   /** An asynchronous leader ends its term like this. Its log is in the first election, so nothing that it wrote is lost. */
   async #takeFromRoles(logs: readonly ReplicaLog[]): Promise<void> {
-    const { leader, follower } = this.#deps;
+    const { leader, follower, clock } = this.#deps;
     const led = logs.filter(({ role }) => role === "leader");
     for (const log of led) log.setFenced(true);
     if (led.length > 0) await nextTurn();
     await Promise.all(
       logs.map(async (log) => {
+        const status = follower.statusOf(log);
+        if (status !== undefined) this.#formerStreams.add(log, status, clock.monotonicMs());
         leader.unlead(log.table, log.slot);
         await follower.unfollow(log.table, log.slot);
         log.becomeFollower(log.term);

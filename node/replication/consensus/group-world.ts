@@ -3,6 +3,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { DurationHistogram } from "../../base/durations.ts";
 import type { Logger } from "../../base/log.ts";
+import type { SyncMark } from "../../binlog/sync-mark.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { ReplicationFollower } from "../follower.ts";
@@ -33,6 +34,7 @@ export interface GroupWorld {
   /** Whether this node's clock is wrong or its disk is full. */
   readonly isUnfit?: () => boolean;
   readonly host: Pick<ReplicaHost, "lease" | "leaderships">;
+  readonly syncMark?: Pick<SyncMark, "isSuspect"> | undefined;
   readonly manager: Pick<ManagerPort, "kept" | "hurry">;
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;

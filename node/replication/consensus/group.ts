@@ -274,11 +274,17 @@ export class Group {
     const electorate = this.#electorate;
     if (electorate === undefined || electorate.mark === "leaving" || this.#abstains) return false;
     if (this.led !== undefined || this.#followed !== undefined) return false;
-    if (clock.monotonicMs() < this.#boundUntilMs) return false;
+    if (clock.monotonicMs() < this.#boundUntilMs || this.#isSuspectFormerLeader(electorate)) return false;
     if (electorate.epoch > ask.epoch && electorate.fingerprint !== ask.fingerprint) return false;
     // It could not follow a leader that it cannot dial.
     if (dialled.to(channel.peer as NodeId) === undefined || !witness.trusts(channel)) return false;
     return ask.term > this.#term;
+  }
+
+  /** Another candidate would take this node's log for complete, so only this node can win the first election (core/ballot.ts). */
+  #isSuspectFormerLeader({ leader, term, minInSync }: Electorate): boolean {
+    const { self, syncMark } = this.#world;
+    return minInSync > 0 && leader === self && syncMark?.isSuspect === true && this.#first.last.term < term;
   }
 
   /** Of two trials, that of the voter who comes first goes on. */

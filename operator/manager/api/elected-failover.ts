@@ -1,6 +1,7 @@
 /**
  * What `pika failover` does to the slots of consistent tables. Their replicas elect by themselves, so it can only ask a live leader
- * to hand over, or replace a lost majority where the caller accepts the loss.
+ * to hand over,
+ * replace a lost majority where the caller accepts the loss, or replace a former leader that a first election waits for.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -9,7 +10,7 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import type { FailoverReply } from "../../../node/meta/leadership-api.ts";
 import type { ClusterState, Observations } from "../core/cluster-state.ts";
 import { explainStuck } from "../core/consensus-notes.ts";
-import { type FailoverView, isMeant, type Replacement } from "../core/failover.ts";
+import { canReplaceFormerLeader, type FailoverView, isMeant, type Replacement } from "../core/failover.ts";
 import { nameSuccessors } from "../core/hand-overs.ts";
 import { cannotElect, replaceMajorities } from "../core/lost-majority.ts";
 import { hasElectedLeader, TERM_LEAP } from "../core/majorities.ts";
@@ -57,12 +58,28 @@ export class ElectedFailover {
 
   /** Waits until each slot has a new leadership, at most until `untilMs` on the monotonic clock. */
   async finish(untilMs: number): Promise<FailoverOutcome> {
+    const { wishes } = this.#session.leadership;
+    try {
+      return await this.#wait(untilMs);
+    } finally {
+      wishes.delete(this.#wish);
+    }
+  }
+
+  async #wait(untilMs: number): Promise<FailoverOutcome> {
     const session = this.#session;
+    const { node } = this.#wish;
     for (;;) {
       const state = present(session.state, "the state of a session that answers");
       const left = this.#listLeft(state);
       const view = session.leadership.viewOf(state);
-      const isHopeless = left.every(({ slot }) => cannotElect(slot, view));
+      const isFailingOver =
+        (!view.isAlive(node) || view.isAbsent(node)) && canReplaceFormerLeader(state, this.#wish, view);
+      if (isFailingOver) {
+        session.leadership.wishes.add(this.#wish);
+        session.leadership.lookSoon();
+      }
+      const isHopeless = !isFailingOver && left.every(({ slot }) => cannotElect(slot, view));
       if (isHopeless || session.clock.monotonicMs() >= untilMs) {
         const reason = left.length === 0 ? undefined : this.#explain(state, left);
         const majorities = this.isRecovery ? this.#countMajorities(state) : undefined;

@@ -39,7 +39,7 @@ export function explainStuck(state: ClusterState, slots: Slots, observed: Observ
   if (leaders.length === 0) return undefined;
   return (
     `the first election of ${waiting.length} slots waits for their former leader (${listNames(leaders)}), ` +
-    `which may have the last writes: bring it back, or run ${remedy(leaders[0])}`
+    `which may have the last writes: if no failover replaces it, bring it back, or run ${remedy(leaders[0])}`
   );
 }
 

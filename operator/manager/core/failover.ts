@@ -3,6 +3,7 @@
  * Each call takes one step from what is stored, so the next manager goes on where this one stopped.
  * Invariants: only a fenced node is replaced; a node is barred only if some slot gains a leader by it; a replica in the middle
  * of a copy never leads; slots that lead together get one successor, or none.
+ * A slot that is becoming consistent fails over by the same rules until its first election, which then needs the successor's promise.
  */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
@@ -11,8 +12,11 @@ import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../nod
 import { joiningOf } from "../../../node/meta/slot-moves.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, isRetired, memberIds } from "./cluster-state.ts";
+import { hasElected } from "./elected.ts";
 import { canBeFenced, isFenced, isUnawareOfLeases, type NodeReports, promiseOf, withBar } from "./leases.ts";
 import { type LossView, LossWindow } from "./loss-window.ts";
+import { awaitsFormerLeader, leapTerm } from "./lost-majority.ts";
+import { canVote, isMajority } from "./majorities.ts";
 import { isReplicaInSync } from "./plan.ts";
 import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsAssignedTo } from "./slot-changes.ts";
 import { commonNodes, type Group, groupSlots, replicaOn, wantsTogether } from "./together.ts";
@@ -53,14 +57,48 @@ function replace(state: ClusterState, replacement: Replacement, view: LossView):
   const { node, acceptsLoss = false } = replacement;
   const fencing = { node, isVouched: acceptsLoss };
   const choice = new SuccessorChoice(state, replacement, view);
-  const slots = slotsToReplace(state, replacement).filter((placed) => choice.eligible(placed).length > 0);
+  const slots = slotsToFailOver(state, replacement, view).filter((placed) => choice.eligible(placed).length > 0);
   if (slots.length === 0 || !canBeFenced(state, fencing, view)) return undefined;
   if (!isRetired(state, node) && !isBarred(state.settings.leases, node)) return withBar(state, node, false);
   if (!isFenced(state, fencing, view)) return state;
+  // Voters may have reached terms that the manager has not heard of.
+  const joining = slots.filter(({ slot }) => slot.consensus !== undefined);
+  const terms = new Map(
+    [...Map.groupBy(joining, ({ table }) => table)].map(([table, its]) => [table, leapTerm(its, view)]),
+  );
   return changeSlots(state, slots, (placed) => {
     const chosen = choice.choose(placed);
-    return chosen && { ...ledBy(placed.slot, chosen.id, view), ...(acceptsLoss && { acceptsLoss }) };
+    if (chosen === undefined) return undefined;
+    const slot = ledBy(placed.slot, chosen.id, view);
+    return { ...slot, term: terms.get(placed.table) ?? slot.term, ...(acceptsLoss && { acceptsLoss }) };
   });
+}
+
+function slotsToFailOver(state: ClusterState, replacement: Replacement, view: FailoverView): PlacedSlot[] {
+  return [...slotsToReplace(state, replacement), ...listUnelected(state, replacement, view)];
+}
+
+/**
+ * The slots whose first election waits for the node. A node that has restarted takes part in it by itself, unless it was restored.
+ * An accepted loss replaces the majority instead (lost-majority.ts).
+ */
+function listUnelected(state: ClusterState, replacement: Replacement, view: FailoverView): PlacedSlot[] {
+  const { node, acceptsLoss, isRestarted } = replacement;
+  if (acceptsLoss || isRetired(state, node)) return [];
+  const isWaiting = (slot: SlotAssignment) =>
+    slot.consensus === "joining" &&
+    leaderNodeOf(slot) === node &&
+    (isRestarted ? awaitsFormerLeader(slot, view) : !hasElected(slot, view)) &&
+    isMajority(slot, (voter) => voter.node !== node && canVote(slot, voter, view));
+  return findSlots(state, isWaiting).filter((placed) => isMeant(state, replacement, placed));
+}
+
+/** Whether a failover of the node would let the first election of some slot go on. */
+export function canReplaceFormerLeader(state: ClusterState, replacement: Replacement, view: LossView): boolean {
+  const slots = listUnelected(state, replacement, view);
+  if (slots.length === 0 || !canBeFenced(state, { node: replacement.node, isVouched: false }, view)) return false;
+  const choice = new SuccessorChoice(state, replacement, view);
+  return slots.some((placed) => choice.eligible(placed).length > 0);
 }
 
 /** The slots of a retired node have no leader, and still name its replica. Consistent tables replace their leaders themselves. */
@@ -79,10 +117,10 @@ export function isMeant(state: ClusterState, { only }: Replacement, { table, ind
  * Transactions run as soon as the replicas that count are on the same nodes, while single slots may still be moving. So the slots
  * of a table that leads together are one group wherever a follower has them all.
  */
-function groupsToReplace(state: ClusterState, replacement: Replacement): Group[] {
+function groupsToReplace(state: ClusterState, replacement: Replacement, view: FailoverView): Group[] {
   const followersOf = ({ slot }: PlacedSlot) =>
     slot.replicas.filter(({ node, isLearner }) => node !== replacement.node && !isLearner);
-  return [...Map.groupBy(slotsToReplace(state, replacement), ({ table }) => table)].flatMap(([table, slots]) =>
+  return [...Map.groupBy(slotsToFailOver(state, replacement, view), ({ table }) => table)].flatMap(([table, slots]) =>
     wantsTogether(state, table) && commonNodes(slots, followersOf).length > 0
       ? [slots as [PlacedSlot, ...PlacedSlot[]]]
       : groupSlots(state, slots),
@@ -97,7 +135,7 @@ export function formerLeaderOf(state: ClusterState, slot: SlotAssignment): NodeI
 export function explainObstacle(state: ClusterState, replacement: Replacement, view: LossView): string | undefined {
   const { node, acceptsLoss = false } = replacement;
   const choice = new SuccessorChoice(state, replacement, view);
-  const slots = slotsToReplace(state, replacement);
+  const slots = slotsToFailOver(state, replacement, view);
   const stuck = slots.filter((placed) => choice.eligible(placed).length === 0);
   const name = state.nodes.get(node)?.node.name;
   const force = `\`pika failover ${isRetired(state, node) ? node : name} --accept-data-loss\``;
@@ -109,7 +147,7 @@ export function explainObstacle(state: ClusterState, replacement: Replacement, v
   }
   if (stuck.length === 0) return explainBar(state, node, view);
   const forced = new SuccessorChoice(state, { ...replacement, acceptsLoss: true }, view);
-  return stuck.some((placed) => forced.eligible(placed).length > 0)
+  return stuck.some((placed) => placed.slot.consensus !== undefined || forced.eligible(placed).length > 0)
     ? `${stuck.length} slots have no follower that is known to have their last writes: bring ${name} back, or run ${force}`
     : `${stuck.length} slots have no other replica that could lead: bring ${name} back`;
 }
@@ -128,7 +166,9 @@ function explainBar(state: ClusterState, node: NodeId, view: FailoverView): stri
 /** Whether a node that does not reach the manager has a slot that nobody leads: it never heard of it, or has stepped down. */
 export function isStranding(state: ClusterState, node: NodeId, view: FailoverView): boolean {
   if (view.isAlive(node)) return false;
-  return slotsAssignedTo(state, node).some(({ slot }) =>
+  // The followers of a joining slot have left a leader that may not know it yet, and that still serves.
+  const slots = slotsAssignedTo(state, node).filter(({ slot }) => slot.consensus === undefined);
+  return slots.some(({ slot }) =>
     slot.replicas.every((replica) => {
       const position = view.positionOf(replica.id);
       return replica.node === node
@@ -161,7 +201,7 @@ class SuccessorChoice {
     this.#view = view;
     this.#present = new Set(nodes);
     this.#window = new LossWindow(state, node, view);
-    for (const slots of groupsToReplace(state, replacement)) this.#addGroup(slots);
+    for (const slots of groupsToReplace(state, replacement, view)) this.#addGroup(slots);
   }
 
   eligible({ slot }: PlacedSlot): readonly NodeId[] {

@@ -29,9 +29,12 @@ export function slotsLedBy(state: ClusterState, node: NodeId): PlacedSlot[] {
   return findSlots(state, (slot) => leaderNodeOf(slot) === node);
 }
 
-/** Those that it leads by the manager's word and under a lease, so without the slots of consistent tables. */
+/**
+ * Those that it leads by the manager's word and under a lease, so without the slots of consistent tables.
+ * A table that is becoming consistent still counts, because its first election needs this leader.
+ */
 export function slotsAssignedTo(state: ClusterState, node: NodeId): PlacedSlot[] {
-  return findSlots(state, (slot) => slot.consensus === undefined && leaderNodeOf(slot) === node);
+  return findSlots(state, (slot) => (slot.consensus ?? "joining") === "joining" && leaderNodeOf(slot) === node);
 }
 
 /** The state with each of the slots replaced by what `change` makes of it; undefined leaves a slot alone. */

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { present } from "../../../node/base/assert.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import type { FailoverReply } from "../../../node/meta/leadership-api.ts";
-import type { TableReply, TableSpec } from "../../../node/meta/manager-api.ts";
+import { REPLICA_CATCHING_UP, type TableReply, type TableSpec } from "../../../node/meta/manager-api.ts";
 import { votersOf } from "../../../node/meta/voters.ts";
 import { answerTable } from "../../../operator/manager/api/answers.ts";
 import { ConsensusKeeper } from "../../../operator/manager/consensus-keeper.ts";
@@ -427,15 +427,40 @@ describe.each(LAYOUTS)("a change of mode with leaders: %s", (leaders) => {
     ]);
   });
 
+  test("fails over a former leader that is down", async () => {
+    const play = await start(3, { leaders, replicas: 3 });
+    await declare(play, { ...CONSISTENT, leaders });
+    setPulse(play, "gone", [0]);
+    await play.pass(5000);
+    expect([marksOf(play), tableOf(play).slots.withLeader, play.leads[0]]).toEqual([["on"], 16, 0]);
+    expect([voterCounts(play), play.isBarred(0)]).toEqual([[3], false]);
+  });
+
+  test("leaves that failover to a person in mode Manual, who need not accept a loss", async () => {
+    const play = await start(3, { leaders, replicas: 3 });
+    const failover = { mode: "Manual", detectionSeconds: 2 } as const;
+    await play.session.putCluster({ owner: "o", generation: 2, spec: { nodes: 3, adminPasswordHashes: [], failover } });
+    const [moved] = play.leads;
+    await declare(play, { ...CONSISTENT, leaders });
+    setPulse(play, "gone", [0]);
+    await play.pass(10_000);
+    expect([marksOf(play), play.leads[0]]).toEqual([["joining"], moved]);
+    expect(play.session.leadership.notes(play.state).join()).toContain("Manual: run `pika failover demo-nodes-0`");
+    expect(await failOver(play, 0)).toMatchObject({ moved, left: 0 });
+    await play.pass(3000);
+    expect([marksOf(play), tableOf(play).slots.withLeader]).toEqual([["on"], 16]);
+  });
+
   test.each<[string, (play: ScriptedNodes) => unknown]>([
     ["returns", (play) => setPulse(play, "running", [0])],
     ["is replaced", (play) => wipe(play, [0])],
     ["is given up", (play) => failOver(play, 0, ACCEPTED)],
-  ])("waits for a former leader that is down, until it %s", async (_, resolve) => {
+  ])("waits for a former leader whose followers are behind, until it %s", async (_, resolve) => {
     const play = await start(3, { leaders, replicas: 3 });
     const [count] = play.leads;
     await declare(play, { ...CONSISTENT, leaders });
     setPulse(play, "gone", [0]);
+    for (const number of [1, 2]) play.node(number).followerState = REPLICA_CATCHING_UP;
     await play.pass(5000);
     expect([marksOf(play), play.leads[0], play.isBarred(0)]).toEqual([["joining"], count, false]);
     expect(tableOf(play).notes[0]).toContain("waits for their former leader (demo-nodes-0)");

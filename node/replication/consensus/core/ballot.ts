@@ -16,12 +16,16 @@ export interface BestLog extends VoterLog {
 
 /**
  * While a table becomes consistent, only its former leader is sure to have all acknowledged writes. So its vote is needed, unless
- * the logs show that an elected leader has taken those writes over.
+ * the logs show that an elected leader has taken those writes over. After a failover, the successor's vote is needed in its place.
+ * With `minInSyncReplicas`, the votes must also include one of the replicas that have each acknowledged write.
+ * @param isSuspect the candidate's machine has gone down before a sync, so its own log proves nothing.
  */
-export function isWon({ majority, mark, leader, term }: Electorate, votes: Votes): boolean {
+export function isWon(electorate: Electorate, votes: Votes, isSuspect = false): boolean {
+  const { voters, majority, mark, leader, term, minInSync } = electorate;
   if (votes.size < majority) return false;
-  if (mark !== "joining" || leader === undefined || votes.has(leader)) return true;
-  return findBestLogs(votes).every(({ last }) => last.term >= term);
+  if (mark !== "joining" || findBestLogs(votes).every(({ last }) => last.term >= term)) return true;
+  if (leader !== undefined && !votes.has(leader)) return false;
+  return minInSync === 0 || voters.length - votes.size + Number(isSuspect) <= minInSync;
 }
 
 /** For each slot the highest {term, index}. Of equal logs it is the candidate's. */

@@ -31,7 +31,8 @@ export interface Electorate {
   /** The manager's record. Elections are for higher terms. */
   readonly term: number;
   readonly leader: NodeId | undefined;
-  readonly acceptsLoss: boolean;
+  /** While the table is joining: so many followers have each write that it acknowledged before. Otherwise 0. */
+  readonly minInSync: number;
 }
 
 export function groupOf({ tables }: Topology, { table, slot }: GroupName): GroupName {
@@ -44,7 +45,8 @@ export function findElectorate(topology: Topology | undefined, name: GroupName):
   const first = all[name.slot];
   if (topology === undefined || first?.consensus === undefined) return undefined;
   if (groupOf(topology, name).slot !== name.slot) return undefined;
-  const slots = topology.tables.get(name.table)?.leaders === "Together" ? all : [first];
+  const table = topology.tables.get(name.table);
+  const slots = table?.leaders === "Together" ? all : [first];
   const leader = first.replicas[first.leader]?.node;
   const voters = votersOf(first).map(({ node }) => ({ node, replicas: slots.map((slot) => voterOn(slot, node)) }));
   const text = Buffer.from(`${first.consensus} ${voters.flatMap(({ replicas }) => replicas).toSorted()}`);
@@ -56,7 +58,7 @@ export function findElectorate(topology: Topology | undefined, name: GroupName):
     fingerprint: crc32(text, 0, text.length),
     term: slots.reduce((highest, { term }) => Math.max(highest, term), 0),
     leader,
-    acceptsLoss: first.acceptsLoss === true,
+    minInSync: first.consensus === "joining" && !first.acceptsLoss ? (table?.minInSyncReplicas ?? 0) : 0,
   };
 }
 

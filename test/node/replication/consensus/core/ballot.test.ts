@@ -11,7 +11,7 @@ const log = (term: number, index: number, firstIndex = 1) => ({
   last: { term, index, crc: 0 },
 });
 const votes = (byNode: Record<string, VoterLog[]>) => new Map(Object.entries(byNode)) as Map<NodeId, VoterLog[]>;
-const ON = { majority: 2, mark: "on", leader: "c", term: 1001 } as Electorate;
+const ON = { majority: 2, mark: "on", leader: "c", term: 1001, minInSync: 0 } as Electorate;
 const JOINING: Electorate = { ...ON, mark: "joining" };
 
 it("is won by a majority", () => {
@@ -24,6 +24,14 @@ it("needs the former leader of a joining table, until every slot has an elected 
   expect(isWon(JOINING, votes({ a: [log(1, 1)], c: [log(1, 1)] }))).toBe(true);
   expect(isWon(JOINING, votes({ a: [log(1, 1), log(1, 1)], b: [log(1002, 2), log(1, 1)] }))).toBe(false);
   expect(isWon(JOINING, votes({ a: [log(1, 1), log(1002, 2)], b: [log(1002, 2), log(1, 1)] }))).toBe(true);
+});
+
+it("leaves at most minInSyncReplicas voters of a joining table unheard, and counts a suspect candidate as one", () => {
+  const voters = [..."abcde"].map((node) => ({ node: node as NodeId, replicas: [] }));
+  const electorate = { ...JOINING, voters, majority: 3, minInSync: 1 };
+  const of = (nodes: string) => votes(Object.fromEntries([...nodes].map((node) => [node, [log(1, 1)]])));
+  expect(["cab", "cabd"].map((nodes) => isWon(electorate, of(nodes)))).toEqual([false, true]);
+  expect(["cabd", "cabde"].map((nodes) => isWon(electorate, of(nodes), true))).toEqual([false, true]);
 });
 
 it("takes each slot's best log by term before length, and the candidate's own of equal ones", () => {
