@@ -118,6 +118,10 @@ sim-mutants: install ## plant bugs in the product, each of which the simulation 
 differential: redis-tools ## compare random commands of all families with redis-server: COMMANDS=1000000 FIRST=1 REDIS=7.0|7.4|8; COMMANDS=1 prints a seed
 	$(NODE) test/differential/run.ts
 
+.PHONY: swarm
+swarm: install ## run random combinations of features and faults on real processes: SEEDS=10 FIRST=new WITH="kill watch" COMMIT= (needs root)
+	$(NODE) test/swarm/run.ts
+
 .PHONY: chaos
 chaos: test-tools ## put five nodes, three managers and etcd through faults under load: MINUTES=10 CONSISTENT=1 (needs root)
 	$(NODE) test/chaos/run.ts --minutes $(or $(MINUTES),10) $(if $(CONSISTENT),--consistent)

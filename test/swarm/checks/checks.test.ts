@@ -1,0 +1,132 @@
+/** Each check passes a right history and fails the wrong ones that it is for. */
+
+import { expect, test } from "vitest";
+import { CHECKS, compareRestored } from "./checks.ts";
+import type { Episode, SwarmOperation } from "./episode.ts";
+import { INTERRUPTED, type TablePromise, UNDISTURBED } from "./promises.ts";
+
+const START_MS = 100_000;
+
+/** An operation in the given second of the step. */
+function at(second: number, fields: Partial<SwarmOperation>): SwarmOperation {
+  const times = { sentMs: START_MS + 1000 * second, endedMs: START_MS + 1000 * second + 10 };
+  return {
+    kind: "write",
+    table: "one",
+    key: "k",
+    node: "0",
+    mayReadStale: false,
+    outcome: "done",
+    value: 0,
+    ...times,
+    ...fields,
+  };
+}
+
+const read = (second: number, value: number, fields = {}) => at(second, { kind: "read", value, ...fields });
+const failed = (outcome: SwarmOperation["outcome"], error: string) => at(5, { value: 9, outcome, error });
+/** 1 is a minute old, and 2 was written just before the step. */
+const WRITES = [at(1, { value: 3, length: 3 }), at(3, { value: 4, length: 4 })];
+
+interface Change extends Partial<Episode> {
+  readonly more?: readonly SwarmOperation[];
+  readonly after?: readonly number[];
+  readonly promise?: Partial<TablePromise>;
+  readonly expires?: boolean;
+}
+
+function findFailing({ more = [], after = [1, 2, 3, 4], promise, expires = false, ...rest }: Change): string[] {
+  const operations = [...WRITES, ...more];
+  const episode: Episode = {
+    ...{ startMs: START_MS, operations, hit: [], extraErrors: [], saved: new Set(), exits: [], damaged: [] },
+    writtenMs: new Map([
+      [1, START_MS - 60_000],
+      [2, START_MS - 500],
+      ...WRITES.map(({ value, endedMs }): [number, number] => [value, endedMs]),
+    ]),
+    sequences: [{ table: "one", key: "k", expires, before: [1, 2], after }],
+    promises: new Map([["one", { ...UNDISTURBED, ...promise }]]),
+    ...rest,
+  };
+  return Object.entries(CHECKS).flatMap(([name, check]) => (check(episode).length > 0 ? name : []));
+}
+
+const CASES: readonly (readonly [string, Change, keyof typeof CHECKS | "nothing"])[] = [
+  ["a right history", { more: [read(0, 2), read(2, 3), read(4, 4)] }, "nothing"],
+  ["an acknowledged write is missing", { after: [1, 2, 3] }, "lost write"],
+  ["a lost write is saved, where nothing may be lost", { after: [1, 2, 3], saved: new Set([4]) }, "lost write"],
+  ["a lost write is not saved", { after: [1, 2, 3], promise: { loss: "saved" } }, "lost write"],
+  ["a lost write is saved", { after: [1, 2, 3], promise: { loss: "saved" }, saved: new Set([4]) }, "nothing"],
+  [
+    "an earlier step's write is lost and saved",
+    { after: [1], promise: { loss: "saved" }, saved: new Set([2, 3, 4]) },
+    "lost write",
+  ],
+  ["this step's writes go with a disk", { after: [1, 2], promise: { loss: "recent" } }, "nothing"],
+  ["an earlier step's write goes with a disk", { after: [1], promise: { loss: "recent" } }, "lost write"],
+  ["the last seconds were unsynced", { after: [1], promise: { loss: "unsynced" } }, "nothing"],
+  ["the last minute was unsynced", { after: [], promise: { loss: "unsynced" } }, "lost write"],
+  ["nothing was ever synced", { after: [], promise: { loss: "any" } }, "nothing"],
+  ["a key expires early", { after: [], expires: true }, "lost write"],
+  [
+    "a key expires on its only node, whose clock is ahead",
+    { after: [], expires: true, promise: { mayExpire: true } },
+    "nothing",
+  ],
+  ["a key without an expiry vanishes there", { after: [], promise: { mayExpire: true } }, "lost write"],
+  ["a write is doubled", { after: [1, 2, 3, 4, 4] }, "wrong order"],
+  ["two writes change places", { after: [1, 2, 4, 3] }, "wrong order"],
+  ["earlier writes change places", { after: [2, 1, 3, 4] }, "wrong order"],
+  [
+    "a refused write is executed",
+    { more: [failed("refused", "TRYAGAIN")], after: [1, 2, 3, 4, 9], promise: INTERRUPTED },
+    "wrong order",
+  ],
+  [
+    "a write with an unknown outcome is executed",
+    { more: [failed("unknown", "ERR outcome unknown")], after: [1, 2, 3, 4, 9], promise: INTERRUPTED },
+    "nothing",
+  ],
+  ["a read is stale", { more: [read(4, 3)] }, "wrong order"],
+  ["a read finds nothing", { more: [read(0, 0)] }, "wrong order"],
+  ["a read after READONLY is stale", { more: [read(4, 3, { mayReadStale: true })] }, "nothing"],
+  ["a number appears that nobody wrote", { after: [1, 2, 3, 4, 7] }, "phantom"],
+  ["a read returns what nobody wrote", { more: [read(4, 7)] }, "phantom"],
+  [
+    "a consistent table shows an uncommitted write",
+    { more: [failed("broken", "closed"), read(6, 9)], promise: { ...INTERRUPTED, readsLast: true } },
+    "phantom",
+  ],
+  ["an asynchronous table does", { more: [failed("broken", "closed"), read(6, 9)], promise: INTERRUPTED }, "nothing"],
+  [
+    "a reply contradicts itself",
+    { more: [{ ...failed("unknown", "EXEC ran on"), isWrong: true }], promise: INTERRUPTED },
+    "wrong reply",
+  ],
+  ["another table gets an error", { more: [failed("refused", "TRYAGAIN")] }, "error"],
+  ["another table's connection is closed", { more: [failed("broken", "closed")] }, "error"],
+  ["a connection to the victim is closed", { more: [failed("broken", "closed")], hit: ["node-0"] }, "nothing"],
+  ["an error does not fit the fault", { more: [failed("refused", "OOM no room")], promise: INTERRUPTED }, "error"],
+  [
+    "an error fits the fault",
+    { more: [failed("refused", "OOM no room")], promise: INTERRUPTED, extraErrors: ["OOM"] },
+    "nothing",
+  ],
+  ["a process is killed by somebody else", { exits: [{ name: "node-1", how: "SIGKILL" }], hit: ["node-0"] }, "crash"],
+  ["the victim fails when it starts", { exits: [{ name: "node-0", how: "exit code 1" }], hit: ["node-0"] }, "crash"],
+  ["the victim is killed", { exits: [{ name: "node-0", how: "SIGKILL: it was killed" }], hit: ["node-0"] }, "nothing"],
+  ["a damaged node exits", { exits: [{ name: "node-0", how: "exit code 1" }], damaged: ["node-0"] }, "nothing"],
+];
+
+test.each(CASES)("%s", (_, change, wanted) => {
+  expect(findFailing(change)).toEqual(wanted === "nothing" ? [] : [wanted]);
+});
+
+test("every check has a history that fails it", () => {
+  expect(Object.keys(CHECKS).filter((name) => !CASES.some(([, , wanted]) => wanted === name))).toEqual([]);
+});
+
+test("a restore must have no write more and no write less", () => {
+  expect(compareRestored("k", [1, 2], [1, 2])).toEqual([]);
+  for (const restored of [[1], [1, 2, 3], [2, 1]]) expect(compareRestored("k", [1, 2], restored)).toHaveLength(1);
+});

@@ -1,0 +1,141 @@
+/** The checks of a step, one row each. Each returns what is wrong, as sentences. Pure. */
+
+import { present } from "../../../node/base/assert.ts";
+import { findAnomalies } from "../../chaos/history.ts";
+import type { Episode, SequenceState, SwarmOperation } from "./episode.ts";
+import type { TablePromise } from "./promises.ts";
+
+/** `fsync: everysec` leaves up to two seconds unsynced. The rest is for a busy machine. */
+const UNSYNCED_MS = 10_000;
+/** The errors that docs/develop/errors.md lists for a slot that is unavailable. */
+const PASSING_ERRORS = ["ERR outcome unknown", "CLUSTERDOWN", "TRYAGAIN", "NOREPLICAS"];
+
+function promiseOf({ promises }: Episode, table: string): TablePromise {
+  return present(promises.get(table), `the promise of ${table}`);
+}
+
+function operationsOf({ operations }: Episode, { key }: SequenceState): SwarmOperation[] {
+  return operations.filter((operation) => operation.key === key);
+}
+
+function describe({ kind, key, node, value, length, error, sentMs, endedMs }: SwarmOperation): string {
+  const result = error ?? (kind === "write" ? `length ${length}` : value);
+  const times = `${(sentMs / 1000).toFixed(2)} to ${(endedMs / 1000).toFixed(2)} s`;
+  return `${kind}${kind === "write" ? ` of ${value}` : ""} on ${key} at node ${node}, ${times}: ${result}`;
+}
+
+/** Every number that was there before the step, or was acknowledged in it, is still there, unless the promise allows its loss. */
+function findLostWrites(episode: Episode): string[] {
+  return episode.sequences.flatMap((sequence) => {
+    const { loss, mayExpire } = promiseOf(episode, sequence.table);
+    if (sequence.expires && mayExpire) return [];
+    const written = operationsOf(episode, sequence).filter(
+      ({ kind, outcome }) => kind === "write" && outcome === "done",
+    );
+    const kept = new Set(sequence.after);
+    const isAllowed = (value: number) => {
+      const ageMs = episode.startMs - (episode.writtenMs.get(value) ?? Number.NEGATIVE_INFINITY);
+      if (loss === "saved") return ageMs <= 0 && episode.saved.has(value);
+      return loss === "any" || (loss === "recent" && ageMs <= 0) || (loss === "unsynced" && ageMs <= UNSYNCED_MS);
+    };
+    const lost = [...sequence.before, ...written.map(({ value }) => value)].filter(
+      (value) => !kept.has(value) && !isAllowed(value),
+    );
+    if (lost.length === 0) return [];
+    const savedCount = lost.filter((value) => episode.saved.has(value)).length;
+    return `${sequence.key} lost ${lost.length} writes (allowed: ${loss}; ${savedCount} in lost-writes): ${lost.slice(0, 5).join(", ")}`;
+  });
+}
+
+/** No write is doubled, misplaced, or executed after a refusal, and no read is stale. */
+function findWrongOrder(episode: Episode): string[] {
+  return episode.sequences.flatMap((sequence) => {
+    const own = operationsOf(episode, sequence).filter(({ kind, mayReadStale }) => kind === "write" || !mayReadStale);
+    const { table, key, before, after } = sequence;
+    const earlier = before.map((value, index): SwarmOperation => {
+      const times = { sentMs: Number.NEGATIVE_INFINITY, endedMs: episode.startMs - 1 };
+      return {
+        kind: "write",
+        table,
+        key,
+        node: "any",
+        mayReadStale: false,
+        outcome: "done",
+        value,
+        length: index + 1,
+        ...times,
+      };
+    });
+    const earlierSet = new Set(earlier);
+    return findAnomalies([...earlier, ...own], after)
+      .map(({ kind, operation }) => ({ kind, operation: operation as SwarmOperation }))
+      .filter(({ kind, operation }) => kind !== "lost" && !(kind === "stale" && earlierSet.has(operation)))
+      .map(({ kind, operation }) => `${kind}: ${describe(operation)}`);
+  });
+}
+
+/** A sequence holds, and a read returns, only what was written to it. Where nothing may be lost, nothing that was read vanishes. */
+function findPhantoms(episode: Episode): string[] {
+  return episode.sequences.flatMap((sequence) => {
+    const own = operationsOf(episode, sequence);
+    const sent = new Set([
+      0,
+      ...sequence.before,
+      ...own.filter(({ kind }) => kind === "write").map(({ value }) => value),
+    ]);
+    const kept = new Set([0, ...sequence.after]);
+    const { readsLast, mayExpire } = promiseOf(episode, sequence.table);
+    const allowed = readsLast && !(sequence.expires && mayExpire) ? kept : sent;
+    const reads = own.filter(
+      ({ kind, outcome, value }) => kind === "read" && outcome === "done" && !allowed.has(value),
+    );
+    return [
+      ...sequence.after
+        .filter((value) => !sent.has(value))
+        .map((value) => `${sequence.key} has ${value}, which this step did not write`),
+      ...reads.map((read) => `a read saw what the table does not have: ${describe(read)}`),
+    ];
+  });
+}
+
+function findWrongReplies({ operations }: Episode): string[] {
+  return operations.filter(({ isWrong }) => isWrong).map(describe);
+}
+
+/** Tables that the step does not disturb see no error and no closed connection. The others see only documented errors. */
+function findErrors(episode: Episode): string[] {
+  const allowed = [...PASSING_ERRORS, ...episode.extraErrors];
+  const failed = episode.operations.filter(({ error, isWrong }) => error !== undefined && !isWrong);
+  return failed.flatMap((operation) => {
+    const { table, node, outcome, error = "" } = operation;
+    if (!promiseOf(episode, table).mayFail && !episode.hit.includes(`node-${node}`))
+      return `table ${table} should see no error: ${describe(operation)}`;
+    const cause = error.replace(/^EXECABORT Transaction discarded because of: /, "");
+    const isKnown = outcome === "broken" || allowed.some((start) => cause.startsWith(start));
+    return isKnown ? [] : `an error that this fault does not explain: ${describe(operation)}`;
+  });
+}
+
+/** No process ends by itself, as it does when an assertion fails. */
+function findCrashes({ exits, hit, damaged }: Episode): string[] {
+  const isExplained = ({ name, how }: Episode["exits"][number]) =>
+    (hit.includes(name) && /^SIGKILL|^SIGTERM|^exit code (0|143)$/.test(how)) ||
+    (damaged.includes(name) && /^exit code|^SIGBUS/.test(how));
+  return exits.filter((exit) => !isExplained(exit)).map(({ name, how }) => `${name} ended by itself: ${how}`);
+}
+
+export const CHECKS = {
+  "lost write": findLostWrites,
+  "wrong order": findWrongOrder,
+  phantom: findPhantoms,
+  "wrong reply": findWrongReplies,
+  error: findErrors,
+  crash: findCrashes,
+} as const satisfies Record<string, (episode: Episode) => string[]>;
+
+/** How a restored sequence differs from its source at the moment; nothing if it does not. */
+export function compareRestored(key: string, source: readonly number[], restored: readonly number[]): string[] {
+  if (`${source}` === `${restored}`) return [];
+  const ends = `ending in ${restored.at(-1)}, instead of ${source.length}, ending in ${source.at(-1)}`;
+  return [`${key} was restored with ${restored.length} numbers, ${ends}`];
+}

@@ -1,0 +1,43 @@
+/** What the checks get to see of one step. */
+
+import type { Operation } from "../../chaos/history.ts";
+import type { TablePromise } from "./promises.ts";
+
+/** `node` is the number of the node that the client was connected to. */
+export interface SwarmOperation extends Operation {
+  /** The name of the PikaTable. */
+  readonly table: string;
+  readonly mayReadStale: boolean;
+  /** The workload found that the reply contradicts itself. `error` says how. */
+  readonly isWrong?: boolean;
+}
+
+export interface SequenceState {
+  readonly table: string;
+  readonly key: string;
+  readonly expires: boolean;
+  /** What it held before and after the step, while no client wrote. */
+  readonly before: readonly number[];
+  readonly after: readonly number[];
+}
+
+export interface Episode {
+  readonly startMs: number;
+  /** Those of this step, in the order of their ends. */
+  readonly operations: readonly SwarmOperation[];
+  /** When the write of each number ended, in this step or an earlier one. */
+  readonly writtenMs: ReadonlyMap<number, number>;
+  readonly sequences: readonly SequenceState[];
+  /** By the name of the PikaTable. */
+  readonly promises: ReadonlyMap<string, TablePromise>;
+  /** The processes that the step ended, paused or cut off. Their own clients cannot expect anything. */
+  readonly hit: readonly string[];
+  /** The beginnings of the error replies that only this step may cause. */
+  readonly extraErrors: readonly string[];
+  /** The numbers in lost-writes files. */
+  readonly saved: ReadonlySet<number>;
+  /** The processes that ended, other than by an order of `pika up`. */
+  readonly exits: readonly { readonly name: string; readonly how: string }[];
+  /** The nodes whose files were damaged, which may exit with an error. */
+  readonly damaged: readonly string[];
+}

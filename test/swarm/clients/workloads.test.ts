@@ -1,0 +1,49 @@
+/** The checks inside the workloads, against a server that sends scripted replies. */
+
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { Connection, ReplyError, WrongReply } from "./connection.ts";
+import { WORKLOADS } from "./workloads.ts";
+
+const PLACE = { key: "k", spansSlots: false };
+const QUEUED = "+QUEUED\r\n";
+
+/** Each batch of commands gets the next of the answers. */
+async function connectTo(...answers: string[]): Promise<Connection> {
+  const server = createServer((socket) => socket.on("data", () => socket.write(answers.shift() ?? "")));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const connection = await Connection.open((server.address() as AddressInfo).port);
+  onTestFinished(() => {
+    connection.close();
+    server.close();
+  });
+  return connection;
+}
+
+test("watch fails if EXEC ran on other data than it read", async () => {
+  const append = async (exec: string) =>
+    WORKLOADS.watch.append(await connectTo("+OK\r\n+OK\r\n", ":4\r\n", `+OK\r\n${QUEUED}${exec}`), PLACE, 1);
+  expect(await append("*1\r\n:5\r\n")).toBe(5);
+  expect(await append("*-1\r\n")).toBeUndefined();
+  await expect(append("*1\r\n:6\r\n")).rejects.toThrow(WrongReply);
+});
+
+test("pair fails if it sees half of a transaction", async () => {
+  const halves = `+OK\r\n${QUEUED}${QUEUED}*2\r\n:1\r\n:2\r\n`;
+  await expect(WORKLOADS.pair.append(await connectTo(halves), PLACE, 1)).rejects.toThrow(WrongReply);
+  await expect(WORKLOADS.pair.readLast(await connectTo(halves), PLACE)).rejects.toThrow(WrongReply);
+  await expect(WORKLOADS.pair.readAll(await connectTo("*1\r\n:1\r\n", "*0\r\n"), PLACE)).rejects.toThrow(WrongReply);
+});
+
+test("keys fails if SCAN misses a key, or a value is damaged", async () => {
+  const missing = await connectTo(":1\r\n", "*2\r\n+0\r\n*0\r\n", "*1\r\n+k:000001\r\n");
+  await expect(WORKLOADS.keys.readAll(missing, PLACE)).rejects.toThrow("SCAN found 0 keys");
+  await expect(WORKLOADS.keys.readLast(await connectTo("+1000001x\r\n"), PLACE)).rejects.toThrow(WrongReply);
+});
+
+test("a connection counts invalidations apart from replies, and reports an error inside EXEC", async () => {
+  const connection = await connectTo(">2\r\n+invalidate\r\n_\r\n:7\r\n", `+OK\r\n${QUEUED}*1\r\n-OOM\r\n`);
+  expect([await connection.call("LLEN", "k"), connection.invalidationCount]).toEqual([7, 1]);
+  await expect(connection.transact([["RPUSH", "k", 1]])).rejects.toThrow(ReplyError);
+});

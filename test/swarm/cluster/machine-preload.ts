@@ -1,0 +1,71 @@
+/**
+ * Node loads this file before the program under test. It gives each node and manager of `pika up` a machine of its own: a name,
+ * a power switch, a boot id, a wall clock, and a record of what was synced. The program itself is unchanged, and may be any commit's.
+ */
+
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { basename, join } from "node:path";
+import { isMainThread } from "node:worker_threads";
+import { groupOf, MACHINES_VARIABLE, type MachineState } from "./machine-state.ts";
+
+const BOOT_ID = "/proc/sys/kernel/random/boot_id";
+const { readFileSync, fdatasync, fdatasyncSync, ftruncateSync } = fs;
+
+function blockThread(lengthMs: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, lengthMs);
+}
+
+/** Appends a line whenever more or less of a file has become durable. */
+function recordSyncs(ledger: string): void {
+  const out = fs.openSync(ledger, "a");
+  const measure = (fd: number) => {
+    const { ino, size } = fs.fstatSync(fd);
+    return `${ino} ${size}\n`;
+  };
+  Object.assign(fs, {
+    fdatasyncSync(fd: number) {
+      fdatasyncSync(fd);
+      fs.writeSync(out, measure(fd));
+    },
+    fdatasync(fd: number, done: fs.NoParamCallback) {
+      const line = measure(fd);
+      fdatasync(fd, (error) => {
+        if (!error) fs.writeSync(out, line);
+        done(error);
+      });
+    },
+    ftruncateSync(fd: number, sizeBytes: number) {
+      ftruncateSync(fd, sizeBytes);
+      fs.writeSync(out, `cut ${measure(fd)}`);
+    },
+  });
+}
+
+function enterMachine(directory: string, name: string): void {
+  const read = (): MachineState => JSON.parse(readFileSync(join(directory, `${name}.json`), "utf8"));
+  while (read().isOff) blockThread(50);
+  process.setgid?.(groupOf(name));
+  process.env.PIKA_MACHINE = name;
+  const watcher = fs.watch(directory, (_, file) => {
+    if (file !== `${name}.json`) return;
+    const { id } = state.block;
+    state = read();
+    if (state.block.id !== id) blockThread(state.block.lengthMs);
+  });
+  watcher.unref();
+  let state = read();
+  const { now } = Date;
+  Date.now = () => now() + state.clockOffsetMs;
+  Object.assign(fs, {
+    readFileSync: (...call: Parameters<typeof readFileSync>) =>
+      call[0] === BOOT_ID ? `${name}-boot-${state.bootCount}\n` : readFileSync(...call),
+  });
+  recordSyncs(join(directory, `${name}.synced`));
+  syncBuiltinESMExports();
+}
+
+const [verb, ...flags] = process.argv.slice(2);
+const directory = process.env[MACHINES_VARIABLE];
+if (isMainThread && directory !== undefined && (verb === "node" || verb === "manager"))
+  enterMachine(directory, basename(flags[flags.indexOf("--data-dir") + 1] ?? ""));

@@ -1,0 +1,18 @@
+/** What the test and a process under test share about the machine that this process seems to run on. */
+
+export interface MachineState {
+  /** A process that starts waits until this is false. */
+  readonly isOff: boolean;
+  readonly bootCount: number;
+  readonly clockOffsetMs: number;
+  /** The main thread is blocked once for each new id. */
+  readonly block: { readonly id: number; readonly lengthMs: number };
+}
+
+/** Has the directory with a file `<process>.json` for each state, and a file `<process>.synced` with lines of `inode size`. */
+export const MACHINES_VARIABLE = "SWARM_MACHINES";
+
+/** The group that a process runs as, by which the firewall knows its packets. */
+export function groupOf(process: string): number {
+  return process.startsWith("node-") ? 5001 + Number(process.slice("node-".length)) : 5000;
+}

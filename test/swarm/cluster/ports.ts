@@ -1,0 +1,14 @@
+/** The default ports of `pika up`, which are free in the sealed network. */
+
+export const MANAGER_PORT = 9200;
+const FIRST_CLIENT_PORT = 9221;
+const PORTS_PER_NODE = 10;
+
+/** The node's peer port and HTTP port follow it. */
+export function clientPortOf(node: number): number {
+  return FIRST_CLIENT_PORT + PORTS_PER_NODE * node;
+}
+
+export function nodeAtPort(clientPort: number): number {
+  return (clientPort - FIRST_CLIENT_PORT) / PORTS_PER_NODE;
+}

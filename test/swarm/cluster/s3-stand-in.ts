@@ -1,0 +1,58 @@
+/**
+ * As much of S3 as an archiver and a restore use, over TLS and in memory. It checks no signature. The tests with a real S3 server
+ * are elsewhere, because that server takes longer to start than a step of the swarm.
+ */
+
+import { once } from "node:events";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { createServer } from "node:https";
+import { TestAuthority } from "../../support/certificates.ts";
+import { ARCHIVE } from "../plan/fields.ts";
+import { secret } from "../plan/setup.ts";
+
+type Objects = Map<string, Buffer>;
+
+function list(objects: Objects, query: URLSearchParams): string {
+  const [prefix, delimiter] = [query.get("prefix") ?? "", query.get("delimiter")];
+  const keys = [...objects.keys()].filter((key) => key.startsWith(prefix) && key > (query.get("start-after") ?? ""));
+  const entries = keys.toSorted().map((key) => {
+    const end = delimiter ? key.indexOf(delimiter, prefix.length) : -1;
+    if (end >= 0) return `<CommonPrefixes><Prefix>${key.slice(0, end + 1)}</Prefix></CommonPrefixes>`;
+    return `<Contents><Key>${key}</Key><Size>${objects.get(key)?.length}</Size></Contents>`;
+  });
+  return `<ListBucketResult><Name>archive</Name><IsTruncated>false</IsTruncated><KeyCount>${new Set(entries).size}</KeyCount>${[...new Set(entries)].join("")}</ListBucketResult>`;
+}
+
+async function serve(objects: Objects, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  const { pathname, searchParams } = new URL(request.url ?? "", "https://127.0.0.1");
+  const key = decodeURIComponent(pathname.split("/").slice(2).join("/"));
+  const body = Buffer.concat(await request.toArray());
+  if (request.method === "PUT") objects.set(key, body);
+  if (request.method === "DELETE") objects.delete(key);
+  if (request.method !== "GET") return void response.writeHead(200, { etag: '"0"' }).end();
+  const found = key === "" ? Buffer.from(list(objects, searchParams)) : objects.get(key);
+  const bytes = found ?? Buffer.from("<Error><Code>NoSuchKey</Code></Error>");
+  response.writeHead(found ? 200 : 404, { "content-length": bytes.length, etag: '"0"' }).end(bytes);
+}
+
+/** The Secret with the server's CA and credentials, and with a certificate that a restore can present. */
+export function s3Secret(identity: { readonly ca: string; readonly cert: string; readonly key: string }): object {
+  const credentials = { AWS_ACCESS_KEY_ID: "swarm", AWS_SECRET_ACCESS_KEY: "swarm" };
+  return secret(ARCHIVE.s3Secret, {
+    ...credentials,
+    "ca.crt": identity.ca,
+    "tls.crt": identity.cert,
+    "tls.key": identity.key,
+  });
+}
+
+/** Serves until the process ends. @returns its Secret. */
+export async function startS3StandIn(): Promise<object> {
+  const identity = await (await TestAuthority.create("swarm")).identity("s3");
+  const objects: Objects = new Map();
+  const server = createServer({ cert: identity.cert, key: identity.key }, (request, response) => {
+    serve(objects, request, response).catch(() => response.destroy());
+  });
+  await once(server.listen(ARCHIVE.s3Port, "127.0.0.1"), "listening");
+  return s3Secret(identity);
+}

@@ -1,0 +1,49 @@
+/**
+ * Notices when the machine keeps a process from running. To its peers that is a pause which the plan does not have, so the
+ * checks must allow what a pause allows. Only time spent waiting for a core counts, so a process that blocks itself has no excuse.
+ */
+
+import { readFileSync } from "node:fs";
+import { SystemClock } from "../../../node/base/clock.ts";
+
+const clock = new SystemClock();
+const SAMPLE_MS = 250;
+/** A lease lasts 600 ms. */
+const STARVED_MS = 400;
+
+function readWaitedMs(pid: number): number | undefined {
+  try {
+    return Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[1]) / 1e6;
+  } catch {
+    return undefined;
+  }
+}
+
+export class StarvationWatch {
+  readonly #starved = new Set<string>();
+  /** The last two samples of each pid. */
+  readonly #waitedMs = new Map<number, number[]>();
+
+  /** Samples until the process ends. */
+  start(listProcesses: () => readonly { readonly name: string; readonly pid: number }[]): void {
+    const dueMs = clock.monotonicMs() + SAMPLE_MS;
+    clock.after(SAMPLE_MS, () => {
+      const isLate = clock.monotonicMs() - dueMs > 2 * STARVED_MS;
+      for (const { name, pid } of listProcesses()) {
+        const waitedMs = readWaitedMs(pid);
+        if (waitedMs === undefined) continue;
+        const earlier = this.#waitedMs.get(pid) ?? [waitedMs];
+        if (isLate || waitedMs - Math.min(...earlier) > STARVED_MS) this.#starved.add(name);
+        this.#waitedMs.set(pid, [...earlier.slice(-1), waitedMs]);
+      }
+      this.start(listProcesses);
+    });
+  }
+
+  /** The processes that were starved since the last call. */
+  take(): string[] {
+    const names = [...this.#starved];
+    this.#starved.clear();
+    return names;
+  }
+}

@@ -1,0 +1,48 @@
+/** What a row of the table of faults consists of. */
+
+import type { Situation, TablePromise } from "../checks/promises.ts";
+import type { Load } from "../clients/load.ts";
+import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
+import type { Dice } from "../plan/dice.ts";
+import type { Step } from "../plan/plan.ts";
+import type { Setup } from "../plan/setup.ts";
+
+/** What a fault can use while it runs. */
+export interface Scene {
+  readonly cluster: SwarmCluster;
+  readonly load: Load;
+  readonly step: Step;
+  readonly dice: Dice;
+  /** The node that the step chose, such as `node-1`. */
+  readonly victim: string;
+  /** The other nodes, in a random order. */
+  readonly others: readonly string[];
+  /** Declares processes whose own clients cannot expect anything, and which may be killed. */
+  hit(...processes: readonly string[]): void;
+  /** Declares a node whose files are damaged. */
+  damage(node: string): void;
+  /** Declares that a table was deleted, so that its sequences are empty. */
+  forget(table: string): void;
+  /** Lets the clients run. */
+  wait(lengthMs: number): Promise<void>;
+  /** Waits until `listProblems` returns nothing, and records a violation if that does not happen. */
+  expect(what: string, listProblems: () => Promise<readonly string[]> | readonly string[]): Promise<boolean>;
+  /** Records a violation. */
+  fail(what: string, problem: string): void;
+  /** Prints a detail that the plan does not have. */
+  note(text: string): void;
+}
+
+export interface Fault {
+  /** Whether the manual promises anything about this fault in that setup. Default: yes. */
+  isPossible?(setup: Setup): boolean;
+  /** It may begin while a table is being edited. */
+  readonly overlapsEdits?: true;
+  /** The beginnings of the error replies that it may cause, beside those of an unavailable slot. */
+  readonly errors?: readonly string[];
+  promise(situation: Situation): TablePromise;
+  /** Afterwards the fault lasts for the step's length and until the promised tables serve. `SwarmCluster.heal` then ends it. */
+  begin(scene: Scene): Promise<void> | void;
+  /** Undoes what `SwarmCluster.heal` does not. */
+  end?(scene: Scene): Promise<void> | void;
+}

@@ -1,0 +1,9 @@
+/** All faults that a step can be. */
+
+import { DISK_FAULTS } from "./disk-faults.ts";
+import { PROCESS_FAULTS } from "./process-faults.ts";
+import { SPEC_FAULTS } from "./spec-faults.ts";
+
+export const FAULTS = { ...PROCESS_FAULTS, ...DISK_FAULTS, ...SPEC_FAULTS } as const;
+
+export type FaultName = keyof typeof FAULTS;

@@ -1,0 +1,164 @@
+/** Faults of processes, machines and the network. */
+
+import { join } from "node:path";
+import {
+  hasSpareReplica,
+  INTERRUPTED,
+  UNDISTURBED,
+  whenAllLosePower,
+  whenNodeFails,
+  whenNodeLosesPower,
+  whenNodeStops,
+} from "../checks/promises.ts";
+import { EXPIRY_MS } from "../clients/workloads.ts";
+import { MANAGER } from "../cluster/swarm-cluster.ts";
+import { allTableSettings, clusterSettings, nodeName } from "../plan/setup.ts";
+import type { Fault, Scene } from "./fault.ts";
+
+/** The name that the managers know a process by. */
+export function memberOf(node: string): string {
+  return nodeName(Number(node.slice("node-".length)));
+}
+
+export async function kill({ cluster, hit }: Scene, ...processes: readonly string[]): Promise<void> {
+  hit(...processes);
+  await cluster.end(processes, "SIGKILL");
+}
+
+async function cutPower(scene: Scene, nodes: readonly string[]): Promise<void> {
+  const { cluster, dice } = scene;
+  await kill(scene, ...nodes);
+  for (const node of nodes.filter((name) => name !== MANAGER)) {
+    const droppedBytes = cluster.machine(node).losePower(join(cluster.disk(node).path, "binlog"), dice);
+    scene.note(`${node} loses ${droppedBytes} unsynced bytes`);
+  }
+}
+
+async function evictLeaders({ cluster, victim, expect }: Scene): Promise<void> {
+  await expect("hand-over", async () => {
+    const { pending } = await cluster.manager.handOver(memberOf(victim), { isRelieved: true });
+    return pending === 0 ? [] : [`${victim} still has ${pending} slots to hand over`];
+  });
+}
+
+async function allowLeaders({ cluster, victim }: Scene): Promise<void> {
+  await cluster.manager.handOver(memberOf(victim), { isRelieved: false });
+}
+
+export const PROCESS_FAULTS = {
+  kill: { overlapsEdits: true, promise: whenNodeFails, begin: (scene) => kill(scene, scene.victim) },
+  crash: {
+    overlapsEdits: true,
+    promise: whenNodeFails,
+    begin: (scene) => kill(scene, scene.victim).then(() => scene.cluster.switchOn([scene.victim])),
+  },
+  stop: {
+    overlapsEdits: true,
+    promise: whenNodeStops,
+    begin({ cluster, victim, hit }) {
+      hit(victim);
+      return cluster.end([victim], "SIGTERM");
+    },
+  },
+  pause: {
+    overlapsEdits: true,
+    promise: whenNodeFails,
+    begin({ cluster, victim, hit }) {
+      hit(victim);
+      cluster.pause(victim);
+    },
+  },
+  cut: {
+    overlapsEdits: true,
+    promise: whenNodeFails,
+    begin({ cluster: { firewall }, victim, others, hit, dice, note }) {
+      hit(victim);
+      const rest = [...others, MANAGER];
+      const cuts = {
+        "both ways": () => firewall.cut([victim], rest),
+        "from its peers": () => firewall.cut([victim], others),
+        "as a receiver": () => firewall.cutOneWay(rest, [victim]),
+        "as a sender": () => firewall.cutOneWay([victim], rest),
+      };
+      const [how, cut] = dice.pick(Object.entries(cuts));
+      note(`${victim} is cut off ${how}`);
+      cut();
+    },
+  },
+  "hand-over": { overlapsEdits: true, promise: () => UNDISTURBED, begin: evictLeaders, end: allowLeaders },
+  "kill-with-manager": {
+    promise: (situation) => ({
+      ...whenNodeFails(situation),
+      // An asynchronous slot whose leader has just stepped down waits for the manager.
+      mayFail: true,
+      mustServe: situation.table.isConsistent && whenNodeFails(situation).mustServe,
+    }),
+    begin: (scene) => kill(scene, MANAGER, scene.victim),
+  },
+  "power-cut": { overlapsEdits: true, promise: whenNodeLosesPower, begin: (scene) => cutPower(scene, [scene.victim]) },
+  "power-cut-all": { promise: whenAllLosePower, begin: (scene) => cutPower(scene, [...scene.cluster.nodes, MANAGER]) },
+  /** The node's thread is blocked as by one long command, but for a time that does not depend on the machine's speed. */
+  block: {
+    promise: () => UNDISTURBED,
+    async begin({ cluster, victim, dice, wait, note }) {
+      const lengthMs = dice.pick([2400, 4000, 6000, 8000]);
+      note(`${victim} is blocked for ${lengthMs} ms`);
+      cluster.machine(victim).block(lengthMs);
+      await wait(lengthMs);
+    },
+  },
+  /** A follower's clock steps. Once the status names it, the node may lead again, and must not be given slots. */
+  clock: {
+    promise: ({ table, isOnVictim }) => ({ ...UNDISTURBED, mayExpire: isOnVictim && table.replicas === 1 }),
+    async begin(scene) {
+      const { cluster, victim, dice } = scene;
+      await evictLeaders(scene);
+      const clockOffsetMs = dice.pick([2 * EXPIRY_MS, 2 * EXPIRY_MS, -2 * EXPIRY_MS]);
+      scene.note(`the clock of ${victim} steps by ${clockOffsetMs / 60_000} minutes`);
+      cluster.machine(victim).set({ clockOffsetMs });
+      await scene.expect("diagnosis", async () => {
+        const { notes } = await cluster.manager.status();
+        const isNamed = notes.some((note) => note.includes(memberOf(victim)) && note.includes("clock"));
+        return isNamed ? [] : [`the status does not name the clock of ${victim}`];
+      });
+      await allowLeaders(scene);
+      await scene.wait(3000);
+    },
+  },
+  /** `pika down`, and `pika up` while one machine stays off. */
+  "stop-all": {
+    promise: ({ cluster, table, isOnVictim }) => {
+      const hasRecord = !cluster.isLevelHeld && !cluster.isManual;
+      return {
+        ...INTERRUPTED,
+        mustServe: !isOnVictim || (hasSpareReplica(table) && (table.isConsistent || hasRecord)),
+      };
+    },
+    async begin({ cluster, victim, hit }) {
+      await cluster.down();
+      hit(victim);
+      cluster.machine(victim).set({ isOff: true });
+      cluster.up();
+    },
+  },
+  /** Two of three nodes die with writes that the third lacks, a person accepts the loss, and the two return. */
+  "accept-loss": {
+    isPossible: (setup) =>
+      clusterSettings(setup).nodeCount === 3 &&
+      allTableSettings(setup).some(({ isConsistent, replicas }) => isConsistent && replicas === 3),
+    promise: () => ({ ...INTERRUPTED, loss: "saved" }),
+    async begin(scene) {
+      const { cluster, victim, others } = scene;
+      const [survivor = "", second = ""] = others;
+      cluster.firewall.cut([survivor], [victim, second]);
+      await scene.wait(1500);
+      await kill(scene, victim, second);
+      cluster.firewall.heal();
+      await scene.wait(3000);
+      for (const node of [victim, second]) {
+        const { code } = await cluster.pika("failover", memberOf(node), "--accept-data-loss");
+        scene.note(`pika failover ${memberOf(node)} --accept-data-loss exits with ${code}`);
+      }
+    },
+  },
+} as const satisfies Record<string, Fault>;

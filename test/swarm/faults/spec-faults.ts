@@ -1,0 +1,71 @@
+/** What a user does to the manifests while the cluster runs. */
+
+import { INTERRUPTED, type Situation, type TablePromise, UNDISTURBED } from "../checks/promises.ts";
+import { applyEdit, type Edit, tableSettings } from "../plan/setup.ts";
+import type { Fault, Scene } from "./fault.ts";
+
+const onlyTarget = ({ isTarget }: Situation): TablePromise => (isTarget ? INTERRUPTED : UNDISTURBED);
+
+/** Each of these breaks a rule of the manual. */
+function listInvalidEdits(table: string): Edit[] {
+  return [
+    { path: "backup", value: { url: "file:///run/other", schedule: "0 25 * * *" } },
+    { path: "nodes.config.fsync", value: "sometimes" },
+    { table, path: "minInSyncReplicas", value: 6 },
+    { table, path: "passwordSecretRef", value: { name: "missing", key: "password" } },
+    {
+      table,
+      path: "users",
+      value: [{ name: "bad", passwordSecretRef: { name: "passwords", key: "first" }, rules: "+nothing" }],
+    },
+    { table, path: "quota", value: { evictionPolicy: "allkeys-lru" } },
+  ];
+}
+
+async function apply({ cluster, fail }: Scene, setup = cluster.setup): Promise<void> {
+  const { code, stderr } = await cluster.apply(setup);
+  if (code !== 0) fail("apply", `pika apply exits with ${code}: ${stderr}`);
+}
+
+export const SPEC_FAULTS = {
+  /** Nothing but the step's edit. */
+  edit: { promise: () => UNDISTURBED, begin: () => undefined },
+  "invalid-edit": {
+    promise: () => UNDISTURBED,
+    async begin({ cluster, step, dice, note, fail }) {
+      const edit = dice.pick(listInvalidEdits(step.table));
+      note(`${edit.path} = ${JSON.stringify(edit.value)}`);
+      const { code, stderr } = await cluster.apply(applyEdit(cluster.setup, edit), { isTemporary: true });
+      const field = edit.path.split(".").at(-1) ?? "";
+      if (code === 0 || !stderr.includes(field)) fail("diagnosis", `pika apply exits with ${code} and says: ${stderr}`);
+    },
+    end: (scene) => apply(scene),
+  },
+  /** The table is deleted and created again under its name, while its clients keep their connections. */
+  recreate: {
+    promise: onlyTarget,
+    errors: ["ERR table"],
+    async begin(scene) {
+      const { cluster, load, step } = scene;
+      load.pause([step.table]);
+      await scene.expect("reply", () => load.listBusy());
+      const { name, owner, generation } = await cluster.manager.table(tableSettings(cluster.setup, step.table).name);
+      await cluster.manager.deleteTable(name, { owner, generation });
+      scene.forget(step.table);
+      await scene.wait(step.delayMs);
+      await apply(scene);
+      load.resume();
+    },
+  },
+  /** The table's quota is set below its size, without eviction. */
+  "full-quota": {
+    promise: onlyTarget,
+    errors: ["OOM"],
+    async begin({ cluster, step, fail }) {
+      const full = applyEdit(cluster.setup, { table: step.table, path: "quota", value: { maxBytes: "100" } });
+      const { code, stderr } = await cluster.apply(full, { isTemporary: true });
+      if (code !== 0) fail("apply", `pika apply exits with ${code}: ${stderr}`);
+    },
+    end: (scene) => apply(scene),
+  },
+} as const satisfies Record<string, Fault>;

@@ -1,0 +1,107 @@
+/** The generator must keep up with the schemas: a new field fails here until a row of fields.ts draws it. */
+
+import { expect, test } from "vitest";
+import { nodeOptions } from "../../../node/options/node-options.ts";
+import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
+import { formatProblem, readManifest } from "../../../operator/api/v1alpha1/manifest.ts";
+import { planLocalCluster } from "../../../operator/cli/local-plan.ts";
+import { TestAuthority } from "../../support/certificates.ts";
+import { schemaLines } from "../../support/surface-schemas.ts";
+import { s3Secret } from "../cluster/s3-stand-in.ts";
+import { forVersion, TABLE_FIELDS } from "./fields.ts";
+import { drawPlan, type Plan, RESTORED_TABLE, setupsOf } from "./plan.ts";
+import { renderManifests, type Setup, valueAt, withSpec } from "./setup.ts";
+
+const PLANS = Array.from({ length: 500 }, (_, seed) => drawPlan(seed));
+
+/** The fields that no edit changes, each with its reason. */
+const NOT_EDITED: Readonly<Record<string, RegExp>> = {
+  "the API server refuses a change":
+    /^(clusterRef|tableName|slots|distribution|splitKeys|restore|nodes\.storage\.storageClassName)\b/,
+  "a restore needs one archive for the whole seed":
+    /^backup\.(url|endpoint|region|credentialsSecretRef|caSecretRef|volumeClaimName)\b/,
+};
+
+/** A pod template has no effect outside Kubernetes, and counts as one field. */
+const shorten = (path: string) => path.replace(/podTemplate.*/, "podTemplate");
+
+function listSchemaLines(kind: string): readonly string[] {
+  const definition = customResourceDefinitions().find((one) => valueAt(one, "spec.names.kind") === kind) ?? {};
+  return schemaLines(valueAt(definition, "spec.versions.0.schema.openAPIV3Schema.properties.spec"));
+}
+
+/** The paths of all fields, and `path = value` for each choice of a text. */
+function listWanted(kind: string, scope: RegExp): string[] {
+  const lines = listSchemaLines(kind).filter((line) => scope.test(line) && !/ = \d+$/.test(line));
+  return [
+    ...new Set(
+      lines
+        .filter((line) => !line.startsWith("needs "))
+        .map((line) => shorten(line.replace(/ [a-z]+$/, (type) => (line.includes(" = ") ? type : "")))),
+    ),
+  ];
+}
+
+function listDrawn(value: unknown, path: string): string[] {
+  if (Array.isArray(value)) return [path, ...value.flatMap((item) => listDrawn(item, `${path}[]`))];
+  if (typeof value !== "object" || value === null) return value === undefined ? [] : [path, `${path} = ${value}`];
+  return [
+    path,
+    ...Object.entries(value).flatMap(([name, inner]) => listDrawn(inner, path === "" ? name : `${path}.${name}`)),
+  ];
+}
+
+function allSetupsOf(plan: Plan): Setup[] {
+  const setups = setupsOf(plan);
+  return plan.restore ? [...setups, withSpec(setups.at(-1) ?? plan.setup, RESTORED_TABLE, plan.restore.spec)] : setups;
+}
+
+const SCOPES = [
+  { kind: "PikaTable", scope: /^/, specsOf: ({ tables }: Setup) => Object.values(tables) },
+  { kind: "PikaCluster", scope: /^(nodes\.storage|backup)\b/, specsOf: ({ cluster }: Setup) => [cluster] },
+];
+
+test.each(SCOPES)("every field of $kind in scope is drawn, with each of its choices", ({ kind, scope, specsOf }) => {
+  const drawn = new Set(
+    PLANS.flatMap(allSetupsOf)
+      .flatMap(specsOf)
+      .flatMap((spec) => listDrawn(spec, "")),
+  );
+  const wanted = listWanted(kind, scope);
+  expect(wanted.length).toBeGreaterThan(20);
+  expect(
+    wanted.filter((line) => !drawn.has(line)),
+    "add a row to test/swarm/plan/fields.ts",
+  ).toEqual([]);
+});
+
+test.each(SCOPES)("every field of $kind in scope is edited, unless it is listed with a reason", ({ kind, scope }) => {
+  const edits = PLANS.flatMap(({ steps }) => steps.flatMap(({ edit }) => edit ?? []));
+  const own = edits.filter(({ table }) => (table !== undefined) === (kind === "PikaTable"));
+  const parents = own.flatMap(({ path }) =>
+    path.split(".").map((_, index, names) => names.slice(0, index + 1).join(".")),
+  );
+  const edited = new Set([...parents, ...own.flatMap(({ path, value }) => listDrawn(value, path))]);
+  const isExcused = (path: string) => Object.values(NOT_EDITED).some((pattern) => pattern.test(path));
+  const paths = listWanted(kind, scope).filter((line) => !line.includes(" = "));
+  expect(paths.filter((path) => edited.has(path) === isExcused(path))).toEqual([]);
+});
+
+test("pika up accepts the manifests of every stage of a plan", async () => {
+  const secrets = [s3Secret(await (await TestAuthority.create("swarm")).identity("s3"))];
+  const problems = PLANS.slice(0, 25)
+    .flatMap(allSetupsOf)
+    .flatMap((setup) => {
+      const manifest = readManifest([{ name: "swarm.yaml", text: renderManifests(setup, secrets) }]);
+      const result = planLocalCluster(manifest, { portBase: 9200, hasEtcd: false, nodeOptions });
+      return result.ok ? [] : result.problems.map(formatProblem);
+    });
+  expect(problems).toEqual([]);
+});
+
+test("a program gets only the fields of its version", () => {
+  const setup = { cluster: {}, tables: { one: Object.fromEntries(TABLE_FIELDS.map(({ path }) => [path, 1])) } };
+  const older = TABLE_FIELDS.filter(({ since }) => since === undefined).map(({ path }) => path);
+  expect(Object.keys(forVersion(setup, "0.3.0").tables.one ?? {})).toEqual(older);
+  expect(forVersion(setup, "0.10.0")).toEqual(setup);
+});

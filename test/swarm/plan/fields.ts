@@ -1,0 +1,166 @@
+/**
+ * The fields that a seed can set, one row each. fields.test.ts compares what they draw with the schemas.
+ * A row may draw a value that conflicts with another field, since invalid setups are drawn again.
+ */
+
+import type { Dice } from "./dice.ts";
+import { applyEdit, CLUSTER, nodeName, PASSWORDS, type Setup, type Spec, USER, ZONES } from "./setup.ts";
+
+export interface FieldContext {
+  /** The name of the PikaTable or the PikaCluster. */
+  readonly name: string;
+  /** Its other fields. In a new spec, those of the rows above. */
+  readonly spec: Spec;
+  /** The names in the cluster of the tables that exist. */
+  readonly tables: readonly string[];
+}
+
+export interface Field {
+  /** Below `spec`. */
+  readonly path: string;
+  /** The share of new specs that have it. */
+  readonly share: number;
+  /** How often it is edited, relative to the others; 0 if it cannot be changed. Default: 1. */
+  readonly edits?: number;
+  /** The release that introduced it, if that is after 0.3.0. The manifests of an older program omit it. */
+  readonly since?: string;
+  /** Undefined leaves it out. */
+  draw(dice: Dice, context: FieldContext): unknown;
+}
+
+/** These values of `spec.restore` are replaced when the restore starts. */
+const PLACEHOLDERS = { time: "2000-01-01T00:00:00Z", clusterID: "0".repeat(32) } as const;
+export const BACKUP_NAME = "moment";
+/** The first letters of all keys. Ranges begin at these. */
+export const KEY_LETTERS = ["b", "f", "k", "p", "u"] as const;
+/** The directory and the S3 server that the sealed script has. */
+export const ARCHIVE = {
+  directory: "/run/archive",
+  s3Port: 9000,
+  s3Secret: "s3",
+} as const;
+
+const oneOf =
+  (...values: readonly unknown[]) =>
+  (dice: Dice) =>
+    dice.pick(values);
+const password = (dice: Dice) => ({ name: PASSWORDS.name, key: dice.pick(PASSWORDS.keys) });
+const POD_TEMPLATE = { resources: { limits: { memory: "1Gi" } } };
+const EVICTION_POLICIES = ["allkeys", "volatile"].flatMap((keys) =>
+  ["lru", "lfu", "random"].map((order) => `${keys}-${order}`),
+);
+
+const DIRECTORY_LOCATION = { url: `file://${ARCHIVE.directory}`, volumeClaimName: "archive" };
+const S3_LOCATION = {
+  url: "s3://archive/pika",
+  endpoint: `https://127.0.0.1:${ARCHIVE.s3Port}`,
+  region: "us-east-1",
+  credentialsSecretRef: { name: ARCHIVE.s3Secret },
+  caSecretRef: { name: ARCHIVE.s3Secret, key: "ca.crt" },
+};
+
+/** A row that applies only to a cluster with `spec.backup`. */
+function backupField(name: string, share: number, draw: Field["draw"]): Field {
+  return { path: `backup.${name}`, share, draw: (dice, context) => context.spec.backup && draw(dice, context) };
+}
+
+export const CLUSTER_FIELDS: readonly Field[] = [
+  { path: "featureLevel", share: 0.12, edits: 0, draw: oneOf("3") },
+  { path: "nodes.replicas", share: 1, edits: 3, draw: oneOf(3, 3, 4) },
+  { path: "nodes.zones", share: 0.4, edits: 0, draw: () => ZONES.map((name) => ({ name })) },
+  { path: "nodes.storage.size", share: 0.3, draw: oneOf("10Gi", "20Gi") },
+  { path: "nodes.storage.storageClassName", share: 0.3, edits: 0, draw: oneOf("fast") },
+  { path: "nodes.storage.engine", share: 0.5, edits: 3, draw: oneOf("RocksDB", "LevelDB") },
+  { path: "nodes.storage.onScaleIn", share: 0.5, draw: oneOf("Retain", "Delete") },
+  { path: "nodes.config.fsync", share: 0.6, edits: 2, draw: oneOf("always", "everysec", "no") },
+  { path: "nodes.config.cacheBytes", share: 0.5, edits: 0, draw: oneOf("4Mi", "32Mi") },
+  // These fit the small disks, and let the background check find damage within a step.
+  { path: "nodes.config.segmentBytes", share: 1, draw: oneOf("1Mi", "4Mi") },
+  { path: "nodes.config.diskWatermarkBytes", share: 1, edits: 0, draw: oneOf("8Mi") },
+  { path: "nodes.config.dataCheckSeconds", share: 1, edits: 0, draw: oneOf(5) },
+  { path: "failover.mode", share: 0.25, draw: oneOf("Automatic", "Manual") },
+  { path: "failover.detectionSeconds", share: 0.3, draw: oneOf(2, 3) },
+  { path: "placement.rebalance", share: 0.2, draw: oneOf("Automatic", "Manual") },
+  {
+    path: "backup",
+    share: 0.55,
+    edits: 0,
+    draw: (dice) => (dice.chance(0.3) ? S3_LOCATION : DIRECTORY_LOCATION),
+  },
+  backupField("schedule", 0.5, oneOf("* * * * *", "@daily", "0 3 * * *")),
+  backupField("retentionDays", 0.5, oneOf(1, 7)),
+  backupField("tables", 0.3, (dice, { tables }) => (tables.length > 0 ? dice.subset(tables) : undefined)),
+  backupField("podTemplate", 0.2, oneOf(POD_TEMPLATE)),
+];
+
+export const TABLE_FIELDS: readonly Field[] = [
+  { path: "clusterRef", share: 1, edits: 0, draw: () => ({ name: CLUSTER }) },
+  { path: "tableName", share: 0.25, edits: 0, draw: (_, { name }) => `${name}-named` },
+  { path: "slots", share: 1, edits: 0, draw: oneOf(1, 2, 4, 8) },
+  { path: "consistency", share: 0.7, edits: 8, draw: oneOf("Asynchronous", "Consistent", "Consistent") },
+  { path: "replicas", share: 0.7, edits: 3, draw: oneOf(1, 2, 2, 3, 3, 3, 3, 4) },
+  { path: "minInSyncReplicas", share: 0.4, edits: 2, draw: oneOf(0, 1, 1, 1, 2) },
+  { path: "leaders", share: 0.7, edits: 3, draw: oneOf("Spread", "Together", "Together") },
+  { path: "distribution", share: 0.5, edits: 0, draw: oneOf("Hash", "Range") },
+  {
+    path: "splitKeys",
+    share: 1,
+    edits: 0,
+    draw: (dice, { spec }) => (spec.distribution === "Range" ? dice.subset(KEY_LETTERS) : undefined),
+  },
+  { path: "orderedKeys", share: 0.4, edits: 2, draw: oneOf(true, true, false) },
+  { path: "passwordSecretRef", share: 0.6, draw: password },
+  { path: "connectionSecret", share: 0.3, draw: (dice, { name }) => `${name}-${dice.pick(["a", "b"])}` },
+  {
+    path: "users",
+    share: 0.6,
+    draw: (dice, { name }) => [
+      {
+        name: USER,
+        passwordSecretRef: password(dice),
+        rules: dice.pick(["+@all ~* &*", "+@all -flushall ~?:*"]),
+        ...dice.maybe({ connectionSecret: `${name}-${USER}` }),
+      },
+    ],
+  },
+  { path: "clientRouting", share: 0.4, draw: oneOf("Forward", "Redirect", "Standalone") },
+  { path: "redisVersion", share: 0.4, draw: oneOf("7.0", "7.4") },
+  {
+    // The clients stay below both limits, so nothing may be evicted or refused.
+    path: "quota",
+    share: 0.4,
+    draw: (dice) => ({
+      ...dice.maybe({ maxOpsPerSecond: 5000 }),
+      maxBytes: dice.pick(["64Mi", "1Gi"]),
+      ...dice.maybe({ evictionPolicy: dice.pick(["noeviction", "volatile-ttl", ...EVICTION_POLICIES]) }, 0.7),
+    }),
+  },
+  { path: "placement.zones", share: 0.25, draw: (dice) => dice.subset(ZONES, 2) },
+  { path: "placement.nodes", share: 0.2, edits: 2, draw: (dice) => dice.subset([0, 1, 2, 3].map(nodeName), 2) },
+  { path: "deletionPolicy", share: 0.4, draw: oneOf("Retain", "Delete") },
+];
+
+/** The setup without the fields that a program of this version does not know. */
+export function forVersion(setup: Setup, version: string): Setup {
+  const isNewer = ({ since }: Field) =>
+    since !== undefined && since.localeCompare(version, "en", { numeric: true }) > 0;
+  const removals = [
+    ...CLUSTER_FIELDS.filter(isNewer).map(({ path }) => ({ path })),
+    ...TABLE_FIELDS.filter(isNewer).flatMap(({ path }) => Object.keys(setup.tables).map((table) => ({ table, path }))),
+  ];
+  return removals.reduce<Setup>(applyEdit, setup);
+}
+
+/** `spec.restore` of the table that receives a restore. @param source the archived table, by its name in the cluster. */
+export function drawRestore(dice: Dice, source: string, backup: Spec): Spec {
+  const storageClass = dice.maybe({ storageClassName: "fast" });
+  return {
+    table: source,
+    ...(dice.chance(0.5) ? { time: PLACEHOLDERS.time } : { backup: BACKUP_NAME }),
+    ...dice.maybe(backup.endpoint === undefined ? DIRECTORY_LOCATION : S3_LOCATION),
+    ...dice.maybe({ clusterID: PLACEHOLDERS.clusterID }),
+    ...dice.maybe({ scratch: { size: "1Gi", ...storageClass } }, 0.3),
+    ...dice.maybe({ podTemplate: POD_TEMPLATE }, 0.3),
+    ...dice.maybe({ clientCertificateSecretRef: { name: ARCHIVE.s3Secret } }, 0.2),
+  };
+}

@@ -1,0 +1,55 @@
+/** The choices that `WITH` takes away from the seed. */
+
+import { CONNECTION_KINDS, type ConnectionKindName } from "../clients/connection-kinds.ts";
+import { WORKLOADS, type WorkloadName } from "../clients/workloads.ts";
+import { FAULTS, type FaultName } from "../faults/faults.ts";
+import { CLUSTER_FIELDS, type Field, TABLE_FIELDS } from "./fields.ts";
+import type { Spec } from "./setup.ts";
+
+export interface Forced {
+  /** The steps, in this order. */
+  readonly faults: readonly FaultName[];
+  /** The paths that the first steps edit. */
+  readonly edits: readonly string[];
+  readonly workloads: readonly WorkloadName[];
+  /** Every connection is of these kinds. */
+  readonly kinds: readonly ConnectionKindName[];
+  /** Values by path, for the cluster and for the first table. */
+  readonly cluster: Spec;
+  readonly table: Spec;
+}
+
+/** As a value: the field is set, to whatever its row draws. */
+export const ANY = "any";
+export const NOTHING_FORCED: Forced = parseForced("");
+
+/** Reads words such as `kill readonly stream leaders=Together backup=any edit:consistency`. @throws Error for an unknown one. */
+export function parseForced(text: string): Forced {
+  const words = text.split(/[\s,]+/).filter((word) => word !== "");
+  const namesIn = <T extends object>(rows: T) => words.filter((word) => Object.hasOwn(rows, word)) as (keyof T)[];
+  const paths = [...TABLE_FIELDS, ...CLUSTER_FIELDS].map(({ path }) => path);
+  const names = [FAULTS, WORKLOADS, CONNECTION_KINDS].flatMap((rows) => Object.keys(rows));
+  const isKnown = (word: string) =>
+    names.includes(word) || paths.some((path) => word === `edit:${path}` || word.startsWith(`${path}=`));
+  const unknown = words.find((word) => !isKnown(word));
+  if (unknown !== undefined) {
+    const fields = `FIELD=VALUE, FIELD=${ANY} or edit:FIELD, with the fields ${paths.join(", ")}`;
+    throw new Error(`WITH has the unknown word "${unknown}". Use ${names.join(", ")}; or ${fields}`);
+  }
+  return {
+    faults: namesIn(FAULTS),
+    edits: words.filter((word) => word.startsWith("edit:")).map((word) => word.slice("edit:".length)),
+    workloads: namesIn(WORKLOADS),
+    kinds: namesIn(CONNECTION_KINDS),
+    cluster: valuesOf(words, CLUSTER_FIELDS),
+    table: valuesOf(words, TABLE_FIELDS),
+  };
+}
+
+function valuesOf(words: readonly string[], fields: readonly Field[]): Spec {
+  const pairs = words.map((word) => word.split("=")).filter(([name]) => fields.some(({ path }) => path === name));
+  // The feature level is a text of digits.
+  const decode = (path: string, value: string): unknown =>
+    /^(\d+|true|false)$/.test(value) && path !== "featureLevel" ? JSON.parse(value) : value;
+  return Object.fromEntries(pairs.map(([path = "", value = ""]) => [path, decode(path, value)]));
+}

@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { CONNECTION_KINDS } from "../clients/connection-kinds.ts";
+import { WORKLOADS } from "../clients/workloads.ts";
+import type { Fault } from "../faults/fault.ts";
+import { FAULTS } from "../faults/faults.ts";
+import { parseForced } from "./forced.ts";
+import { describePlan, drawPlan, setupsOf } from "./plan.ts";
+
+const PLANS = Array.from({ length: 60 }, (_, seed) => drawPlan(seed));
+
+test("a seed repeats its plan, also after JSON, and other seeds have other plans", () => {
+  expect(JSON.parse(JSON.stringify(drawPlan(7)))).toStrictEqual(PLANS[7]);
+  expect(new Set(PLANS.map((plan) => describePlan({ ...plan, seed: 0 }))).size).toBe(PLANS.length);
+});
+
+test("a few dozen seeds have every fault, workload and kind of connection", () => {
+  const drawn = new Set<string>(
+    PLANS.flatMap(({ steps, sequences, clients }) => [
+      ...steps.map(({ fault }) => fault),
+      ...sequences.map(({ workload }) => workload),
+      ...clients.flatMap(({ kinds }) => kinds),
+    ]),
+  );
+  const names = [FAULTS, WORKLOADS, CONNECTION_KINDS].flatMap((rows) => Object.keys(rows));
+  expect(names.filter((name) => !drawn.has(name))).toEqual([]);
+  expect(new Set(names).size, "WITH needs names that differ").toBe(names.length);
+});
+
+test("each fault has a setup in which it is possible, and overlaps an edit only if its row says so", () => {
+  for (const plan of PLANS) {
+    for (const [index, step] of plan.steps.entries()) {
+      const fault: Fault = FAULTS[step.fault];
+      expect(fault.isPossible?.(setupsOf(plan)[index + 1] ?? plan.setup) ?? true).toBe(true);
+      if (step.edit && step.fault !== "edit")
+        expect([fault.overlapsEdits, step.edit.table]).toEqual([true, step.table]);
+    }
+  }
+});
+
+test("WITH forces faults, edits, fields, workloads and kinds of connection", () => {
+  const forced = parseForced(
+    "kill,pause watch readonly leaders=Together replicas=3 backup=any featureLevel=3 edit:consistency",
+  );
+  for (const seed of [1, 2, 3]) {
+    const { setup, steps, sequences, clients, restore } = drawPlan(seed, forced);
+    expect(steps).toMatchObject([{ fault: "kill", edit: { table: "one", path: "consistency" } }, { fault: "pause" }]);
+    expect(setup).toMatchObject({
+      cluster: { featureLevel: "3" },
+      tables: { one: { leaders: "Together", replicas: 3 } },
+    });
+    expect(sequences.every(({ workload }) => workload === "watch")).toBe(true);
+    expect(clients.every(({ kinds }) => kinds.includes("readonly"))).toBe(true);
+    expect(restore).toBeDefined();
+  }
+});
+
+test("WITH refuses an unknown word, and choices that exclude each other", () => {
+  expect(() => parseForced("kill explode")).toThrow(/unknown word "explode". Use kill, /);
+  expect(() => drawPlan(1, parseForced("accept-loss nodes.replicas=4"))).toThrow("exclude each other");
+});

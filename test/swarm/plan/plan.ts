@@ -1,0 +1,281 @@
+/** Draws everything that a seed does. Pure: the same seed and the same forced choices give the same plan. */
+
+import { isDeepStrictEqual } from "node:util";
+import { present } from "../../../node/base/assert.ts";
+import { CONNECTION_KINDS, type ConnectionKindName } from "../clients/connection-kinds.ts";
+import { WORKLOADS, type WorkloadName } from "../clients/workloads.ts";
+import type { Fault } from "../faults/fault.ts";
+import { FAULTS, type FaultName } from "../faults/faults.ts";
+import { Dice } from "./dice.ts";
+import { CLUSTER_FIELDS, drawRestore, KEY_LETTERS, TABLE_FIELDS } from "./fields.ts";
+import { ANY, type Forced, NOTHING_FORCED } from "./forced.ts";
+import {
+  allTableSettings,
+  applyEdit,
+  CLUSTER,
+  type Edit,
+  isValid,
+  type Setup,
+  type Spec,
+  specOf,
+  tableSettings,
+  valueAt,
+  withField,
+  withSpec,
+} from "./setup.ts";
+
+/** Numbers that clients append to one place. Every workload stores them in its own way. */
+export interface Sequence {
+  /** The name of the PikaTable. */
+  readonly table: string;
+  readonly workload: WorkloadName;
+  /** All its keys begin with this, or have its hash tag. */
+  readonly key: string;
+  readonly database: number;
+  /** The table stays `Together`, so the workload may use several slots. */
+  readonly spansSlots: boolean;
+}
+
+export interface ClientPlan {
+  /** An index of `sequences`. */
+  readonly sequence: number;
+  readonly node: number;
+  readonly kinds: readonly ConnectionKindName[];
+  readonly role: "writer" | "reader" | "both";
+}
+
+export interface Step {
+  readonly fault: FaultName;
+  /** It is applied `delayMs` before the fault begins, and may still be in progress then. */
+  readonly edit?: Edit;
+  readonly delayMs: number;
+  /** The fault lasts at least this long. */
+  readonly lengthMs: number;
+  /** The first victim is a leader or a follower of this table. */
+  readonly table: string;
+  readonly role: "leader" | "follower";
+  /** For the fault's own choices. */
+  readonly seed: number;
+}
+
+export interface RestorePlan {
+  /** The moment lies before this step. The restore runs after the last step. */
+  readonly beforeStep: number;
+  readonly source: string;
+  /** Of the new table. */
+  readonly spec: Spec;
+}
+
+export interface Plan {
+  readonly seed: number;
+  readonly setup: Setup;
+  readonly sequences: readonly Sequence[];
+  readonly clients: readonly ClientPlan[];
+  readonly steps: readonly Step[];
+  readonly restore?: RestorePlan;
+}
+
+export const RESTORED_TABLE = "restored";
+const TABLES = ["one", "two", "three"] as const;
+const STEP_COUNT = 4;
+const SEQUENCES_PER_TABLE = 3;
+/** The share of steps that are only an edit, and of the other steps that have one. */
+const EDIT_SHARE = 0.25;
+const ATTEMPTS = 300;
+
+/** @throws Error if the forced choices exclude each other. */
+export function drawPlan(seed: number, forced: Forced = NOTHING_FORCED): Plan {
+  const dice = new Dice(seed);
+  // The faults come first, so that those which need a special setup are not rarer than the others.
+  const faults = forced.faults.length > 0 ? forced.faults : drawFaults(dice);
+  return untilDrawn(`a setup for ${faults.join(", ")}`, () => {
+    const setup = drawSetup(dice, forced);
+    const steps = setup && drawSteps(dice, setup, { ...forced, faults });
+    if (!setup || !steps) return undefined;
+    const sequences = drawSequences(dice, setupsOf({ setup, steps }), forced);
+    const restore = drawRestorePlan(dice, setup, steps);
+    return {
+      seed,
+      setup,
+      sequences,
+      clients: drawClients(dice, sequences, forced),
+      steps,
+      ...(restore && { restore }),
+    };
+  });
+}
+
+/** The first setup, and the one after each step. */
+export function setupsOf({ setup, steps }: Pick<Plan, "setup" | "steps">): Setup[] {
+  const setups = [setup];
+  for (const { edit } of steps) setups.push(applyEdit(setups.at(-1) ?? setup, edit));
+  return setups;
+}
+
+function untilDrawn<T>(what: string, draw: () => T | undefined): T {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const drawn = draw();
+    if (drawn !== undefined) return drawn;
+  }
+  throw new Error(`cannot draw ${what}: the forced choices exclude each other`);
+}
+
+function drawFaults(dice: Dice): FaultName[] {
+  const names = Object.keys(FAULTS) as FaultName[];
+  return Array.from({ length: STEP_COUNT }, () => (dice.chance(EDIT_SHARE) ? "edit" : dice.pickWeighted(names)));
+}
+
+/** Adds a spec to the setup. Undefined if a few attempts give no valid one. */
+function addSpec(
+  dice: Dice,
+  setup: Setup,
+  { table, values = {} }: { readonly table?: string; readonly values?: Spec },
+): Setup | undefined {
+  const tables = allTableSettings(setup).map(({ name }) => name);
+  for (let attempt = 0; attempt < 50; attempt++) {
+    const diceOf = dice.fork();
+    let spec: Spec = {};
+    for (const { path, share, draw } of table === undefined ? CLUSTER_FIELDS : TABLE_FIELDS) {
+      const own = diceOf(path);
+      const isDrawn = own.chance(share) || values[path] === ANY;
+      const drawn = isDrawn ? draw(own, { name: table ?? CLUSTER, spec, tables }) : undefined;
+      spec = withField(spec, path, values[path] === ANY ? drawn : (values[path] ?? drawn));
+    }
+    const added = withSpec(setup, table, spec);
+    if (isValid(added)) return added;
+  }
+  return undefined;
+}
+
+function drawSetup(dice: Dice, forced: Forced): Setup | undefined {
+  let setup = addSpec(dice, { cluster: {}, tables: {} }, { values: forced.cluster });
+  for (const [index, table] of TABLES.slice(0, dice.between(2, TABLES.length)).entries())
+    setup &&= addSpec(dice, setup, { table, values: index === 0 ? forced.table : {} });
+  return setup;
+}
+
+function drawSteps(dice: Dice, first: Setup, forced: Forced): Step[] | undefined {
+  const steps: Step[] = [];
+  const isForced = Object.keys(forced.table).length + forced.edits.length > 0;
+  let setup = first;
+  for (const [index, name] of forced.faults.entries()) {
+    const fault: Fault = FAULTS[name];
+    const path = forced.edits[index];
+    const hasEdit =
+      name === "edit" || path !== undefined || (fault.overlapsEdits === true && dice.chance(2 * EDIT_SHARE));
+    const table = isForced ? TABLES[0] : dice.pick(Object.keys(setup.tables));
+    // An edit of the cluster can restart a node, which would be a second fault.
+    const isOfCluster =
+      path === undefined ? name === "edit" && dice.chance(0.5) : !TABLE_FIELDS.some((field) => field.path === path);
+    const edit = hasEdit ? drawEdit(dice, setup, { table: isOfCluster ? undefined : table, path }) : undefined;
+    if (hasEdit && edit === undefined) return undefined;
+    setup = applyEdit(setup, edit);
+    if (fault.isPossible?.(setup) === false) return undefined;
+    steps.push({
+      fault: name,
+      ...(edit && { edit }),
+      delayMs: dice.between(0, 2000),
+      lengthMs: dice.between(500, 4000),
+      table,
+      role: dice.chance(0.75) ? "leader" : "follower",
+      seed: dice.nextUint32(),
+    });
+  }
+  return steps;
+}
+
+function drawEdit(
+  dice: Dice,
+  setup: Setup,
+  { table, path: forcedPath }: { readonly table: string | undefined; readonly path: string | undefined },
+): Edit | undefined {
+  const editable = (table === undefined ? CLUSTER_FIELDS : TABLE_FIELDS).filter(
+    ({ path, edits }) => edits !== 0 && path === (forcedPath ?? path),
+  );
+  const fields = new Map(editable.map((field) => [field.path, field]));
+  const spec = specOf(setup, table);
+  const context = { name: table ?? CLUSTER, spec, tables: allTableSettings(setup).map(({ name }) => name) };
+  for (let attempt = 0; attempt < 30 && fields.size > 0; attempt++) {
+    const path = dice.pickWeighted([...fields.keys()], (one) => fields.get(one)?.edits ?? 1);
+    const { share, draw } = present(fields.get(path), path);
+    const value = share < 1 && dice.chance(0.2) ? undefined : draw(dice, context);
+    const edit = { ...(table !== undefined && { table }), path, ...(value !== undefined && { value }) };
+    if (isDeepStrictEqual(value, valueAt(spec, path)) || !isValid(applyEdit(setup, edit))) continue;
+    if (path === "leaders" && spec.consistency === "Consistent") continue;
+    if (path === "consistency" && (value ?? "Asynchronous") === (spec.consistency ?? "Asynchronous")) continue;
+    return edit;
+  }
+  return undefined;
+}
+
+function drawSequences(dice: Dice, setups: readonly Setup[], forced: Forced): Sequence[] {
+  const workloads =
+    forced.workloads.length > 0 ? forced.workloads : dice.subset(Object.keys(WORKLOADS) as WorkloadName[], 3);
+  return Object.keys(present(setups[0], "a setup").tables).flatMap((table) => {
+    const all = setups.map((setup) => tableSettings(setup, table));
+    const spansSlots = all.every(({ isTogether, isRedirecting }) => isTogether && !isRedirecting);
+    const mayRedirect = all.some(({ isRedirecting }) => isRedirecting);
+    return Array.from({ length: SEQUENCES_PER_TABLE }, (_, index) => {
+      const workload = dice.pick(workloads);
+      const key = `${dice.pick(KEY_LETTERS)}:{${table}-${workload}-${index}}`;
+      return { table, workload, key, database: mayRedirect ? 0 : dice.pick([0, 0, 0, 5]), spansSlots };
+    });
+  });
+}
+
+/** Each sequence has a client that writes and reads, and one or two more at other nodes. */
+function drawClients(dice: Dice, sequences: readonly Sequence[], forced: Forced): ClientPlan[] {
+  const enabled = dice.subset(Object.keys(CONNECTION_KINDS) as ConnectionKindName[], 2);
+  return sequences.flatMap((_, sequence) =>
+    dice
+      .shuffle([0, 1, 2, 3])
+      .slice(0, dice.between(2, 3))
+      .map((node, index) => ({
+        sequence,
+        node,
+        kinds: [...new Set([...enabled.filter(() => dice.chance(0.5)), ...forced.kinds])],
+        role: index === 0 ? "both" : dice.pick(["writer", "reader", "both"]),
+      })),
+  );
+}
+
+function drawRestorePlan(dice: Dice, first: Setup, steps: readonly Step[]): RestorePlan | undefined {
+  const setups = setupsOf({ setup: first, steps });
+  const last = setups.at(-1) ?? first;
+  const backup = last.cluster.backup as Spec | undefined;
+  if (backup === undefined) return undefined;
+  const beforeStep = dice.between(0, steps.length);
+  const listed = valueAt((setups[beforeStep] ?? first).cluster, "backup.tables") as string[] | undefined;
+  const archived = Object.keys(first.tables).filter((one) => listed?.includes(tableSettings(first, one).name) ?? true);
+  const source = dice.pick(archived);
+  const restore = drawRestore(dice, tableSettings(first, source).name, backup);
+  // The source's keys are read on one connection, in the database that they had.
+  const values = { clientRouting: dice.pick(["Forward", "Standalone"]) };
+  const added = untilDrawn("a table to restore into", () => addSpec(dice, last, { table: RESTORED_TABLE, values }));
+  return { beforeStep, source, spec: { ...specOf(added, RESTORED_TABLE), restore } };
+}
+
+/** The plan for people. */
+export function describePlan({ seed, setup, sequences, clients, steps, restore }: Plan): string {
+  const show = (spec: Spec) => JSON.stringify({ ...spec, clusterRef: undefined }).replaceAll('"', "");
+  const describeClient = ({ role, node, kinds }: ClientPlan) => [`${role}@${node}`, ...kinds].join("+");
+  return [
+    `seed ${seed}`,
+    `  cluster ${show(setup.cluster)}`,
+    ...Object.entries(setup.tables).flatMap(([table, spec]) => [
+      `  table ${table} ${show(spec)}`,
+      ...sequences.flatMap(({ table: own, key, database }, index) => {
+        const its = clients.filter(({ sequence }) => sequence === index).map(describeClient);
+        return own === table ? `    ${key} in database ${database}: ${its.join(", ")}` : [];
+      }),
+    ]),
+    ...steps.map((step, index) => `  step ${index + 1}: ${describeStep(step)}`),
+    ...(restore ? [`  restore ${restore.source} as after step ${restore.beforeStep} ${show(restore.spec)}`] : []),
+  ].join("\n");
+}
+
+export function describeStep({ fault, edit, role, table }: Step): string {
+  const change = edit && `${edit.table ?? "cluster"}.${edit.path} = ${JSON.stringify(edit.value) ?? "unset"}`;
+  if (fault === "edit") return `edit ${change}`;
+  return `${fault} (a ${role} of ${table})${change ? ` during the edit ${change}` : ""}`;
+}

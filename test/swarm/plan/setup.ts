@@ -1,0 +1,148 @@
+/** The specs of a cluster and its tables as a user writes them, their manifests, and the settings that follow from them. Pure. */
+
+import { pikaCluster } from "../../../operator/api/v1alpha1/pika-cluster.ts";
+import { nameOfTable, pikaTable } from "../../../operator/api/v1alpha1/pika-table.ts";
+
+export const CLUSTER = "swarm";
+export const ZONES = ["a", "b", "c"] as const;
+/** The Secret with all passwords. Each is equal to its key. */
+export const PASSWORDS = { name: "passwords", keys: ["first", "second"] } as const;
+/** The user that clients log in as. */
+export const USER = "app";
+
+export type Spec = Readonly<Record<string, unknown>>;
+
+export interface Setup {
+  readonly cluster: Spec;
+  /** By the name of the PikaTable. */
+  readonly tables: Readonly<Record<string, Spec>>;
+}
+
+export interface Edit {
+  /** Absent for the cluster. */
+  readonly table?: string;
+  readonly path: string;
+  /** Absent removes the field. */
+  readonly value?: unknown;
+}
+
+export interface ClusterSettings {
+  readonly nodeCount: number;
+  readonly hasZones: boolean;
+  readonly isManual: boolean;
+  readonly fsync: string;
+  /** The feature level is held at that of the previous release. */
+  readonly isLevelHeld: boolean;
+}
+
+export interface TableSettings {
+  /** The table's name in the cluster. */
+  readonly name: string;
+  readonly replicas: number;
+  readonly minInSyncReplicas: number;
+  readonly isConsistent: boolean;
+  readonly isTogether: boolean;
+  readonly isRedirecting: boolean;
+  readonly isStandalone: boolean;
+  readonly password: string | undefined;
+  /** That of `USER`, if the table has this user. */
+  readonly userPassword: string | undefined;
+}
+
+export function nodeName(index: number): string {
+  return `${CLUSTER}-nodes-${index}`;
+}
+
+export function valueAt(spec: Spec, path: string): unknown {
+  return path.split(".").reduce<unknown>((value, name) => (value as Spec | undefined)?.[name], spec);
+}
+
+/** A copy with one field set, or removed for undefined. */
+export function withField(spec: Spec, path: string, value: unknown): Spec {
+  const [name = "", ...rest] = path.split(".");
+  if (value === undefined && valueAt(spec, path) === undefined) return spec;
+  const inner = rest.length === 0 ? value : withField((spec[name] ?? {}) as Spec, rest.join("."), value);
+  return Object.fromEntries(Object.entries({ ...spec, [name]: inner }).filter(([, one]) => one !== undefined));
+}
+
+/** A copy in which the spec of a table, or of the cluster for undefined, is replaced. */
+export function withSpec(setup: Setup, table: string | undefined, spec: Spec): Setup {
+  return table === undefined ? { ...setup, cluster: spec } : { ...setup, tables: { ...setup.tables, [table]: spec } };
+}
+
+export function specOf(setup: Setup, table: string | undefined): Spec {
+  return table === undefined ? setup.cluster : (setup.tables[table] ?? {});
+}
+
+export function applyEdit(setup: Setup, edit: Edit | undefined): Setup {
+  return edit ? withSpec(setup, edit.table, withField(specOf(setup, edit.table), edit.path, edit.value)) : setup;
+}
+
+function resource(kind: string, name: string, spec: Spec): object {
+  return { apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec };
+}
+
+export function secret(name: string, stringData: Readonly<Record<string, string>>): object {
+  return { apiVersion: "v1", kind: "Secret", metadata: { name }, stringData };
+}
+
+/** The text for `pika up` and `pika apply`. @param others more documents. */
+export function renderManifests({ cluster, tables }: Setup, others: readonly object[] = []): string {
+  const documents = [
+    resource("PikaCluster", CLUSTER, cluster),
+    ...Object.entries(tables).map(([name, spec]) => resource("PikaTable", name, spec)),
+    secret(PASSWORDS.name, Object.fromEntries(PASSWORDS.keys.map((key) => [key, key]))),
+    ...others,
+  ];
+  return `${documents.map((document) => JSON.stringify(document)).join("\n---\n")}\n`;
+}
+
+export function clusterSettings({ cluster }: Setup): ClusterSettings {
+  return {
+    nodeCount: Number(valueAt(cluster, "nodes.replicas") ?? 3),
+    hasZones: valueAt(cluster, "nodes.zones") !== undefined,
+    isManual: valueAt(cluster, "failover.mode") === "Manual",
+    fsync: `${valueAt(cluster, "nodes.config.fsync") ?? "everysec"}`,
+    isLevelHeld: cluster.featureLevel !== undefined,
+  };
+}
+
+export function tableSettings(setup: Setup, table: string): TableSettings {
+  const object = pikaTable.parse(resource("PikaTable", table, specOf(setup, table)));
+  const { spec } = object;
+  const isConsistent = spec.consistency === "Consistent";
+  return {
+    name: nameOfTable(object),
+    replicas: spec.replicas ?? (isConsistent ? 3 : 2),
+    minInSyncReplicas: spec.minInSyncReplicas ?? 0,
+    isConsistent,
+    isTogether: spec.leaders === "Together",
+    isRedirecting: spec.clientRouting === "Redirect",
+    isStandalone: spec.clientRouting === "Standalone",
+    password: spec.passwordSecretRef?.key,
+    userPassword: spec.users?.find(({ name }) => name === USER)?.passwordSecretRef.key,
+  };
+}
+
+export function allTableSettings(setup: Setup): TableSettings[] {
+  return Object.keys(setup.tables).map((table) => tableSettings(setup, table));
+}
+
+/** Whether the product must accept the setup, and can place all its replicas. */
+export function isValid(setup: Setup): boolean {
+  if (!pikaCluster.safeParse(resource("PikaCluster", CLUSTER, setup.cluster)).success) return false;
+  return Object.keys(setup.tables).every((table) => isValidTable(setup, table));
+}
+
+function isValidTable(setup: Setup, table: string): boolean {
+  const parsed = pikaTable.safeParse(resource("PikaTable", table, specOf(setup, table)));
+  if (!parsed.success) return false;
+  const { zones, nodes } = parsed.data.spec.placement ?? {};
+  const { replicas, minInSyncReplicas } = tableSettings(setup, table);
+  const { nodeCount, hasZones } = clusterSettings(setup);
+  const isAllowed = (index: number) =>
+    (zones?.includes(hasZones ? (ZONES[index % ZONES.length] ?? "") : "") ?? true) &&
+    (nodes?.includes(nodeName(index)) ?? true);
+  const allowedCount = Array.from({ length: nodeCount }, (_, index) => index).filter(isAllowed).length;
+  return minInSyncReplicas < replicas && replicas <= allowedCount;
+}

@@ -1,0 +1,36 @@
+/** The program that a swarm tests. It is bundled, because the sources take several times as long to start. */
+
+import { execFileSync } from "node:child_process";
+import { readFileSync, realpathSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { ProgramCopy } from "../releases/program-copy.ts";
+import { BUILT_PIKA, setup } from "../support/built-program.ts";
+import { ROOT } from "../support/local-cluster.ts";
+import type { Program } from "./cluster/swarm-cluster.ts";
+
+export type PreparedProgram = Program & { remove(): void };
+
+function describe(path: string, remove: () => void = () => undefined): PreparedProgram {
+  const { version } = JSON.parse(readFileSync(join(dirname(path), "../package.json"), "utf8"));
+  return { path, version, remove };
+}
+
+/** The launcher that is given, or else the program of the commit, or else that of this checkout. */
+export async function prepareProgram({
+  path,
+  commit,
+}: {
+  readonly path: string;
+  readonly commit: string;
+}): Promise<PreparedProgram> {
+  if (path !== "") return describe(realpathSync(path));
+  if (commit === "") return await setup().then(() => describe(BUILT_PIKA));
+  const copy = new ProgramCopy(commit, ["backup", "console", "rolldown.config.ts", "tsconfig.json"]);
+  execFileSync(join(ROOT, "node_modules/.bin/rolldown"), ["-c"], {
+    cwd: copy.path("."),
+    stdio: ["ignore", "ignore", "inherit"],
+  });
+  // The launcher prefers the sources.
+  rmSync(copy.path("bin/pika-start.ts"));
+  return describe(copy.program, () => copy.remove());
+}

@@ -1,0 +1,14 @@
+/** The sealed script of one seed. It prints the violations, and keeps the logs and the disks if there are any. */
+
+import { endSealed, readSealedInput } from "../chaos/sealed.ts";
+import { type SwarmOptions, SwarmRun } from "./swarm-run.ts";
+
+const run = new SwarmRun(readSealedInput<SwarmOptions>());
+await run.run();
+if (run.violations.length === 0) {
+  await run.cluster.remove();
+  endSealed("", 0);
+} else {
+  await run.cluster.keepDisks();
+  endSealed(`${[...run.violations, `the logs are in ${run.cluster.directory}`].join("\n")}\n`, 1);
+}
