@@ -16,7 +16,12 @@ export interface CheckStep {
   readonly share: number;
 }
 
+/** How both engines report a file that the database needs and that is gone. LevelDB reads past the end of a short one. */
+const LOST_FILE = /(\.(sst|ldb|blob)|MANIFEST-\d+): No such file|\.ldb: Invalid argument/;
+
 export interface DiskStore extends Store {
+  /** A file of data that the last opening found missing or truncated. The rest of the database can be read. */
+  readonly damageAtOpen: OperatingError | undefined;
   /** About the bytes that the range takes on disk. */
   approximateSize(range: StoreRange): Promise<number>;
   /**
@@ -41,7 +46,7 @@ export function storeError(thrown: unknown, doing: string, location: string): Op
       options,
     );
   }
-  if (/corruption/i.test(text + code)) {
+  if (/corruption/i.test(text + code) || LOST_FILE.test(text)) {
     return new OperatingError("StoreCorrupt", describeDamage(location, doing, text), options);
   }
   if (/input\/output error|\bEIO\b/i.test(text + code)) {

@@ -30,6 +30,7 @@ const NODE_COUNTERS = 0x01;
 const NODE_SLOT = 0x02;
 const NODE_DROPPED_GENERATION = 0x03;
 const NODE_INCOMING_GENERATION = 0x04;
+const NODE_BATCH_MARK = 0x05;
 
 const PREFIX_BYTES = 9;
 /** One more than the highest key space. */
@@ -103,6 +104,22 @@ export function incomingGenerationKey(generation: Generation): Buffer {
 /** All such marks; `parseDroppedGenerationKey` reads them too. */
 export function incomingGenerationRange(): StoreRange {
   return kindRange(0, NODE_INCOMING_GENERATION);
+}
+
+/** Says that the database has its first marked batch. It comes first among the marks. */
+export function batchOriginKey(): Buffer {
+  return newKey(0, NODE_BATCH_MARK, 0);
+}
+
+/** The mark of a synced batch. Keys are used again, which bounds the number of their tombstones. */
+export function batchMarkKey(number: number): Buffer {
+  const key = newKey(0, NODE_BATCH_MARK, 2);
+  key.writeUInt16BE(number % 2 ** 16, PREFIX_BYTES);
+  return key;
+}
+
+export function batchMarkRange(): StoreRange {
+  return kindRange(0, NODE_BATCH_MARK);
 }
 
 /** A user's key, where it lies. */

@@ -10,6 +10,7 @@ import type { DataDirectory } from "../engine/data-directory.ts";
 import type { DiskStore } from "../engine/disk-store.ts";
 import type { StoreEntry, StoreRange } from "../engine/store.ts";
 import type { StorageEngine } from "../meta/storage-engine.ts";
+import { BatchMarks } from "./batch-marks.ts";
 
 const MIB = 1024 * 1024;
 /** Every key begins with a generation, which is far below 2^56. */
@@ -44,6 +45,7 @@ export async function convertDatabase(engine: StorageEngine, deps: ConversionDep
   const target = createStore(engine, directory.nextDatabasePath);
   try {
     await source.open();
+    await BatchMarks.verify(source, directory.databasePath);
     await target.open();
     // LevelDB does not verify what it reads, and the copy would give damaged data a valid checksum.
     if (directory.identity.engine === "LevelDB") await checkAll(source, deps);

@@ -137,6 +137,7 @@ export class NodeStorage {
       clock,
     );
     const reclaimer = createDiskReclaimer(plane, { store, clock, log });
+    if (store.damageAtOpen !== undefined) this.damage.report(store.damageAtOpen);
     return [this.#disk, reclaimer, held, this.#indexes, this.#keepRoomForBlobs(plane), this.check];
   }
 

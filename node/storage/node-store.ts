@@ -1,7 +1,8 @@
 /**
- * The Store that a node works with: the one that its data directory has. It adds two things to that store.
+ * The Store that a node works with: the one that its data directory has. It adds three things to that store.
  *
  * - It reports every damage that any reader meets, so that none of them has to.
+ * - It refuses a database that has lost synced batches (batch-marks.ts).
  * - It can put off the choice of the engine until the first write. A new cluster's nodes create their directories before the
  *   cluster has its feature level, and RocksDB needs level 3. Until that write, an empty LevelDB database stands in the
  *   directory, which earlier releases can open.
@@ -22,6 +23,7 @@ import {
   type WriteOptions,
 } from "../engine/store.ts";
 import { NO_STATISTICS, type StoreStatistics } from "../engine/store-statistics.ts";
+import { BatchMarks } from "./batch-marks.ts";
 import { ALL_KEYS } from "./conversion.ts";
 
 export interface NodeStoreDeps {
@@ -39,6 +41,8 @@ class EarlyBatch extends PackedBatch {}
 export class NodeStore implements DiskStore {
   readonly #deps: NodeStoreDeps;
   #disk: DiskStore | undefined;
+  /** Read at the first opening, and kept over later ones. */
+  #marks: BatchMarks | undefined;
   /** Answers reads until the engine is chosen. */
   #empty: MemoryStore | undefined;
   readonly #emptySnapshots = new WeakMap<StoreSnapshot, MemoryStore>();
@@ -55,9 +59,19 @@ export class NodeStore implements DiskStore {
     return this.#isChosen ? this.#disk : undefined;
   }
 
+  get damageAtOpen(): DiskStore["damageAtOpen"] {
+    return this.disk?.damageAtOpen;
+  }
+
   async open(): Promise<void> {
     this.#disk ??= this.#deps.create();
     await this.#disk.open();
+    try {
+      this.#marks ??= await BatchMarks.verify(this.#disk, this.#deps.location);
+    } catch (error) {
+      await this.#disk.close();
+      throw error;
+    }
     this.#isChosen ||= await hasKeys(this.#disk);
     if (this.#isChosen) return;
     await this.#disk.close();
@@ -90,7 +104,7 @@ export class NodeStore implements DiskStore {
   }
 
   async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
-    if (!(batch instanceof EarlyBatch)) return await this.#current.write(batch, options).catch(this.#rethrow);
+    if (!(batch instanceof EarlyBatch)) return await this.#writeOwn(batch, options).catch(this.#rethrow);
     if (batch.operationCount === 0) return;
     if (this.#empty !== undefined) this.#choosing ??= this.#choose();
     await this.#choosing;
@@ -136,6 +150,12 @@ export class NodeStore implements DiskStore {
 
   async statistics(): Promise<StoreStatistics> {
     return (await this.disk?.statistics()) ?? NO_STATISTICS;
+  }
+
+  #writeOwn(batch: StoreBatch, options: WriteOptions): Promise<void> {
+    const write = () => this.#current.write(batch, options);
+    const isMarked = options.sync && !options.mayBeSplit && batch.operationCount > 0;
+    return isMarked && this.#marks !== undefined ? this.#marks.write(batch, write) : write();
   }
 
   get #current(): DiskStore | MemoryStore {

@@ -8,7 +8,15 @@
 import { assert } from "../../base/assert.ts";
 import type { OperatingError } from "../../base/errors.ts";
 import { createLevelDatabase, type LevelDatabase } from "../../base/level-database.ts";
-import { type CheckStep, type DiskStore, notOpenError, refuseDamagedLog, storeError } from "../disk-store.ts";
+import { findShortTable, listLevelTables } from "../../base/level-files/level-tables.ts";
+import {
+  type CheckStep,
+  type DiskStore,
+  damagedFileError,
+  notOpenError,
+  refuseDamagedLog,
+  storeError,
+} from "../disk-store.ts";
 import { LEVEL_TABLE_BYTES, openTablesWithin } from "../engine-options.ts";
 import { sliceOf } from "../range-slice.ts";
 import type {
@@ -145,6 +153,7 @@ class LevelStoreSnapshot implements StoreSnapshot {
 }
 
 export class LevelStore implements DiskStore {
+  damageAtOpen: OperatingError | undefined;
   readonly #check: TableCheck;
   readonly #options: LevelStoreOptions;
   readonly #statistics = new StatisticsSum();
@@ -166,6 +175,8 @@ export class LevelStore implements DiskStore {
   async open(): Promise<void> {
     assert(this.#db === undefined, "a store is opened once before it is closed");
     await refuseDamagedLog(this.#options.location);
+    const short = findShortTable(listLevelTables(this.#options.location));
+    this.damageAtOpen = short && damagedFileError(short, "opening it", this.#options.location);
     const db = createLevelDatabase(this.#options.location, {
       writeBufferSize: this.#options.writeBufferBytes,
       cacheSize: this.#options.blockCacheBytes,

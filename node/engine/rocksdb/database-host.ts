@@ -4,6 +4,8 @@
  * Buffers arrive as Uint8Arrays. Errors leave as the addon threw them.
  */
 
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { present } from "../../base/assert.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { CheckStep } from "../disk-store.ts";
@@ -21,6 +23,7 @@ import {
 } from "./binding.ts";
 import { Compactor } from "./compactor.ts";
 import { forceClose } from "./forced-close.ts";
+import { openWithOptionsFile } from "./options-file.ts";
 import { RangeReader } from "./range-reader.ts";
 import { stage } from "./staging.ts";
 import { parseStatistics } from "./statistics-text.ts";
@@ -210,6 +213,20 @@ export class DatabaseHost {
     return readProperty(this.#opened.database, "live-blob-file-size");
   }
 
+  /** How much less the blob files hold than the manifest says. RocksDB itself checks only its SST files when it opens. */
+  lostBlobBytes(): number {
+    const { database, location } = this.#opened;
+    const versionOf = () => readProperty(database, "current-super-version-number");
+    const sizeOf = (name: string) => statSync(join(location, name), { throwIfNoEntry: false })?.size ?? 0;
+    for (;;) {
+      const [version, liveBytes] = [versionOf(), this.blobBytes()];
+      const names = readdirSync(location).filter((name) => name.endsWith(".blob"));
+      const foundBytes = names.reduce((sum, name) => sum + sizeOf(name), 0);
+      // A compaction that has ended meanwhile has replaced files.
+      if (foundBytes >= liveBytes || version === versionOf()) return Math.max(0, liveBytes - foundBytes);
+    }
+  }
+
   get #opened(): Open {
     return present(this.#open, "an open database");
   }
@@ -226,8 +243,11 @@ export class DatabaseHost {
   }
 
   #openWith(location: string, tuning: RocksTuning, files: OpenFiles): void {
-    const database = new (loadBinding().Database)();
-    database.open(location, nativeOptions(tuning, files));
+    const database = openWithOptionsFile(location, () => {
+      const opened = new (loadBinding().Database)();
+      opened.open(location, nativeOptions(tuning, files));
+      return opened;
+    });
     const [ranges, compactor] = [new RangeReader(database), new Compactor(database)];
     this.#open = { location, database, ranges, compactor };
   }

@@ -10,7 +10,14 @@
 
 import { assert } from "../../base/assert.ts";
 import type { OperatingError } from "../../base/errors.ts";
-import { type CheckStep, type DiskStore, notOpenError, refuseDamagedLog, storeError } from "../disk-store.ts";
+import {
+  type CheckStep,
+  type DiskStore,
+  damagedFileError,
+  notOpenError,
+  refuseDamagedLog,
+  storeError,
+} from "../disk-store.ts";
 import { bufferOf, type Chunks, freeChunks, PackedBatch, unpack } from "../packed-batch.ts";
 import { unpackSlices } from "../range-slice.ts";
 import type {
@@ -70,6 +77,7 @@ interface RocksSnapshot extends StoreSnapshot {
 }
 
 export class RocksStore implements DiskStore {
+  damageAtOpen: OperatingError | undefined;
   readonly #options: RocksStoreOptions;
   readonly #newBufferFlag = loadBinding().constants.ALWAYS_CREATE_NEW_BUFFER_FLAG;
   readonly #statistics = new StatisticsSum();
@@ -89,6 +97,9 @@ export class RocksStore implements DiskStore {
     try {
       await refuseDamagedLog(location);
       const files = await thread.call("open", [location, tuning]);
+      const lostBytes = await thread.call("lostBlobBytes", []);
+      const lost = { path: "*.blob", reason: `${lostBytes} bytes are gone, so a blob file is missing or truncated` };
+      this.damageAtOpen = lostBytes > 0 ? damagedFileError(lost, "opening it", location) : undefined;
       const database = new (loadBinding().Database)();
       database.open(location, nativeOptions(tuning, files));
       this.#opening = { thread, database, files, reads: new Set() };

@@ -6,6 +6,7 @@ import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { DataDirectory } from "../../../node/engine/data-directory.ts";
+import { batchMarkRange } from "../../../node/engine/key-codec.ts";
 import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
 import { ALL_KEYS } from "../../../node/storage/conversion.ts";
 import { EngineChoice } from "../../../node/storage/engine-choice.ts";
@@ -48,7 +49,9 @@ async function expectWhole(path: string, engine: StorageEngine) {
   const { create, directory } = await start(path, "auto");
   const store = create();
   await store.open();
-  const found = await store.iterate(ALL_KEYS).next(2 * ENTRIES.length);
+  const all = await store.iterate(ALL_KEYS).next(2 * ENTRIES.length);
+  const marks = batchMarkRange();
+  const found = all.filter(({ key }) => key.compare(marks.gte) < 0 || key.compare(marks.lt) >= 0);
   await store.close();
   expect([directory.identity.engine, found.length]).toEqual([engine, ENTRIES.length]);
   expect(ENTRIES.filter(([key, value], i) => !found[i]?.key.equals(key) || !found[i].value.equals(value))).toEqual([]);

@@ -1,0 +1,28 @@
+/**
+ * The addon refuses a database whose newest OPTIONS file is missing or unreadable, as after a kill during its first opening.
+ * That file holds no data: every opening passes the options again, and writes a new one. So it is replaced.
+ */
+
+import { readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { messageOf } from "../../base/errors.ts";
+import { replaceFile } from "../../base/whole-file.ts";
+
+const LEAST_OPTIONS = `[Version]
+  rocksdb_version=10.0.0
+  options_file_version=1.1
+[DBOptions]
+[CFOptions "default"]
+`;
+
+/** Calls `open`, and calls it again with a new OPTIONS file if it fails because of that file. */
+export function openWithOptionsFile<Database>(location: string, open: () => Database): Database {
+  try {
+    return open();
+  } catch (error) {
+    if (!messageOf(error).startsWith("Failed to load persisted column family options")) throw error;
+  }
+  for (const name of readdirSync(location)) if (name.startsWith("OPTIONS-")) rmSync(join(location, name));
+  replaceFile(join(location, "OPTIONS-000001"), LEAST_OPTIONS);
+  return open();
+}

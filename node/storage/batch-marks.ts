@@ -1,0 +1,95 @@
+/**
+ * Proves that a database has every batch that was synced to it. If its write-ahead log or manifest is missing or truncated,
+ * either engine opens an older state without an error, which looks like the result of a crash.
+ *
+ * Each synced batch replaces the mark of the batch before it with its own, and the file `LAST-BATCH` beside the engine's
+ * files then gets its number (docs/formats/keys.md). Lost batches therefore leave a trace:
+ *
+ *   the last ones      the mark is older than the file
+ *   some in between    an old mark is left beside the newest
+ *   the first ones     the origin, which only the first batch writes, is missing
+ *
+ * The file is never synced, and so may be behind but never ahead. Without it nothing is checked. Earlier releases leave
+ * both marks and file alone.
+ *
+ *   LAST-BATCH: the number in 16 digits, a space, and the CRC-32 of these digits in 8 hex digits
+ */
+
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { crc32 } from "node:zlib";
+import { readU64, writeU64 } from "../base/bytes.ts";
+import { damagedFileError } from "../engine/disk-store.ts";
+import { batchMarkKey, batchMarkRange, batchOriginKey } from "../engine/key-codec.ts";
+import type { Store, StoreBatch } from "../engine/store.ts";
+
+export const LAST_BATCH_FILE = "LAST-BATCH";
+/** There are no more keys for marks. */
+const MAX_MARKS = 2 ** 16;
+
+export class BatchMarks {
+  readonly #path: string;
+  /** The marks that the database has, or may have because their write is in flight or has failed. */
+  readonly #numbers: Set<number>;
+  #last: number;
+  #hasOrigin: boolean;
+
+  private constructor(path: string, numbers: readonly number[], hasOrigin: boolean) {
+    this.#path = path;
+    this.#numbers = new Set(numbers);
+    this.#last = numbers.reduce((highest, number) => Math.max(highest, number), 0);
+    this.#hasOrigin = hasOrigin;
+  }
+
+  /** Reads the marks of a database that was just opened. @throws OperatingError `StoreCorrupt` if it has lost batches. */
+  static async verify(store: Store, location: string): Promise<BatchMarks> {
+    const path = join(location, LAST_BATCH_FILE);
+    const iterator = store.iterate(batchMarkRange());
+    const entries = await iterator.next(MAX_MARKS + 1).finally(() => iterator.close());
+    const hasOrigin = entries[0]?.key.equals(batchOriginKey()) === true;
+    const numbers = entries.slice(Number(hasOrigin)).map(({ value }) => readU64(value, 0));
+    const marks = new BatchMarks(path, numbers, hasOrigin);
+    const synced = readLastBatch(path);
+    if (synced === undefined || (hasOrigin && numbers.length === 1 && marks.#last >= synced)) return marks;
+    const found = marks.#last < synced ? `ends at batch ${marks.#last}` : "lacks some earlier ones";
+    const reason = `batch ${synced} was synced, but the database ${found}, so a write-ahead log or the manifest is missing or truncated`;
+    throw damagedFileError({ path, reason }, "opening it", location);
+  }
+
+  /** Marks a batch that is written atomically and synced. Batches must be written in the order of these calls. */
+  async write(batch: StoreBatch, write: () => Promise<void>): Promise<void> {
+    const replaced = [...this.#numbers];
+    const number = ++this.#last;
+    const value = Buffer.allocUnsafe(8);
+    writeU64(value, 0, number);
+    for (const old of replaced) batch.delete(batchMarkKey(old));
+    if (!this.#hasOrigin) batch.put(batchOriginKey(), Buffer.alloc(0));
+    batch.put(batchMarkKey(number), value);
+    this.#numbers.add(number);
+    await write();
+    for (const old of replaced) this.#numbers.delete(old);
+    this.#hasOrigin = true;
+    try {
+      // In place, so that it needs no room, and a kill cannot leave it empty.
+      writeFileSync(this.#path, encodeLastBatch(number), { flag: existsSync(this.#path) ? "r+" : "w" });
+    } catch {
+      // The disk is full. The file stays behind, which only proves less.
+    }
+  }
+}
+
+function encodeLastBatch(number: number): string {
+  const digits = String(number).padStart(16, "0");
+  return `${digits} ${crc32(digits).toString(16).padStart(8, "0")}\n`;
+}
+
+/** Undefined if the file is missing or damaged. */
+function readLastBatch(path: string): number | undefined {
+  try {
+    const text = readFileSync(path, "latin1");
+    const number = Number.parseInt(text, 10);
+    return text === encodeLastBatch(number) ? number : undefined;
+  } catch {
+    return undefined;
+  }
+}

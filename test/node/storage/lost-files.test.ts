@@ -1,0 +1,185 @@
+/** Each file of a data directory is missing, empty or truncated. The node then has all its data, or reports damage. */
+
+import { randomBytes } from "node:crypto";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, describe, expect, test } from "vitest";
+import { codeOf } from "../../../node/base/errors.ts";
+import { DataDirectory } from "../../../node/engine/data-directory.ts";
+import { isStoreDamage, type StoreEntry } from "../../../node/engine/store.ts";
+import { STORAGE_ENGINES, type StorageEngine } from "../../../node/meta/storage-engine.ts";
+import { isDataFault } from "../../../node/program/replace-data.ts";
+import { LAST_BATCH_FILE } from "../../../node/storage/batch-marks.ts";
+import { ALL_KEYS, convertDatabase } from "../../../node/storage/conversion.ts";
+import { NodeStore } from "../../../node/storage/node-store.ts";
+import { startDiskNode } from "../../support/disk-node.ts";
+import { createDiskStore, filesIn, putAll } from "../../support/disk-stores.ts";
+import { numberedKeys } from "../../support/ordered-nodes.ts";
+
+const root = mkdtempSync(join(tmpdir(), "pika-lost-"));
+let count = 0;
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+const HARMS = {
+  missing: (path: string) => rmSync(path),
+  empty: (path: string) => truncateSync(path, 0),
+  truncated: (path: string) => truncateSync(path, statSync(path).size >> 1),
+};
+const OUR_KEYS = { gte: Buffer.from("key"), lt: Buffer.from("kez") };
+
+function copyOf(directory: string): string {
+  const copy = join(root, `${count++}`);
+  cpSync(directory, copy, { recursive: true });
+  return copy;
+}
+
+function storeAt(engine: StorageEngine, location: string): NodeStore {
+  const create = () => createDiskStore(engine, location);
+  return new NodeStore({ location, create, beforeFirstWrite: undefined, onDamage: () => {} });
+}
+
+/** 100 entries. Some are large enough for blob files. */
+function putBatch(store: NodeStore, number: number): Promise<void> {
+  const keys = numberedKeys(`key ${number} `, 100);
+  return putAll(
+    store,
+    keys.map((key, i) => [Buffer.from(key), randomBytes(i % 10 === 0 ? 5000 : 100)] as const),
+  );
+}
+
+/** What a crash leaves: 400 entries, in two SST files and the write-ahead log. */
+async function crashedDatabase(engine: StorageEngine): Promise<string> {
+  const location = join(root, `${count++}`);
+  const store = storeAt(engine, location);
+  await store.open();
+  for (const number of [1, 2, 3, 4]) {
+    await putBatch(store, number);
+    if (number <= 2) await store.compact(ALL_KEYS);
+  }
+  const copy = copyOf(location);
+  await store.close();
+  return copy;
+}
+
+/** The number of entries, `damage` if the rest can be read, or `refused`. */
+async function openDatabase(engine: StorageEngine, location: string): Promise<number | "damage" | "refused"> {
+  const store = storeAt(engine, location);
+  const read = async (): Promise<readonly StoreEntry[]> => {
+    const iterator = store.iterate(OUR_KEYS);
+    return await iterator.next(1000).finally(() => iterator.close());
+  };
+  try {
+    await store.open();
+    if (store.damageAtOpen === undefined) return (await read()).length;
+    await expect(read()).rejects.toSatisfy(isStoreDamage);
+    return "damage";
+  } catch (error) {
+    if (!isStoreDamage(error)) throw error;
+    return "refused";
+  } finally {
+    await store.close();
+  }
+}
+
+describe.each(STORAGE_ENGINES)("%s", (engine) => {
+  const LOST = engine === "RocksDB" ? "refused" : expect.stringMatching(/damage|refused/);
+  test.each([
+    ["write-ahead log", /^\d+\.log$/, "refused"],
+    ["manifest", /^MANIFEST/, "refused"],
+    ["CURRENT", /^CURRENT$/, "refused"],
+    ["SST file", /\.(sst|ldb)$/, LOST],
+    ...(engine === "RocksDB" ? [["blob file", /\.blob$/, "damage"] as const] : []),
+    ["files without data", /^(OPTIONS|IDENTITY|LOG|LOCK|LAST-BATCH)/, 400],
+  ] as const)("%s", async (kind, pattern, expected) => {
+    const original = await crashedDatabase(engine);
+    for (const [name, harm] of Object.entries(HARMS)) {
+      const location = copyOf(original);
+      const paths = filesIn(location, pattern);
+      for (const path of kind === "files without data" ? paths : paths.slice(-1)) harm(path);
+      expect([name, await openDatabase(engine, location)]).toEqual([name, expected]);
+      if (name === "truncated") expect(await openDatabase(engine, location), "the next start").toEqual(expected);
+    }
+  });
+
+  test("an older database is not converted", async () => {
+    const path = join(root, `${count++}`);
+    const directory = DataDirectory.open({ path, cluster: undefined });
+    directory.setEngine(engine);
+    cpSync(await crashedDatabase(engine), directory.databasePath, { recursive: true });
+    HARMS.empty(filesIn(directory.databasePath, /^\d+\.log$/).at(-1) as string);
+    const other = engine === "RocksDB" ? "LevelDB" : "RocksDB";
+    await expect(convertDatabase(other, { directory, createStore: createDiskStore })).rejects.toSatisfy(isStoreDamage);
+    directory.release();
+  });
+
+  test("an older database opens once LAST-BATCH is deleted, and is checked again from then on", async () => {
+    const location = await crashedDatabase(engine);
+    HARMS.empty(filesIn(location, /^\d+\.log$/).at(-1) as string);
+    rmSync(join(location, LAST_BATCH_FILE));
+    const store = storeAt(engine, location);
+    await store.open();
+    await putBatch(store, 5);
+    const crashed = copyOf(location);
+    await store.close();
+    HARMS.empty(filesIn(crashed, /^\d+\.log$/).at(-1) as string);
+    expect([await openDatabase(engine, location), await openDatabase(engine, crashed)]).toEqual([300, "refused"]);
+  });
+});
+
+test.each([
+  ["the first batches", 0],
+  ["batches in between", 1],
+])("a database that lacks %s is refused, although it has the last one", async (_, keptCount) => {
+  const location = join(root, `${count++}`);
+  const store = storeAt("LevelDB", location);
+  await store.open();
+  const logOf = (directory: string) => filesIn(directory, /^\d+\.log$/).at(-1) as string;
+  if (keptCount > 0) await putBatch(store, 1);
+  await store.compact(ALL_KEYS);
+  const early = copyOf(location);
+  await putBatch(store, 2);
+  await store.compact(ALL_KEYS);
+  await putBatch(store, 3);
+  writeFileSync(logOf(early), readFileSync(logOf(location)));
+  cpSync(join(location, LAST_BATCH_FILE), join(early, LAST_BATCH_FILE));
+  await store.close();
+  expect(await openDatabase("LevelDB", early)).toBe("refused");
+});
+
+test("RocksDB has the same options after its OPTIONS file was lost", async () => {
+  const original = await crashedDatabase("RocksDB");
+  const optionsAfter = async (harm: (path: string) => void) => {
+    const location = copyOf(original);
+    for (const path of filesIn(location, /^OPTIONS/)) harm(path);
+    await openDatabase("RocksDB", location);
+    return readFileSync(filesIn(location, /^OPTIONS/).at(-1) as string, "utf8").replaceAll(/0x[0-9a-f]+/g, "");
+  };
+  const usual = await optionsAfter(() => {});
+  for (const harm of [HARMS.missing, HARMS.truncated]) expect(await optionsAfter(harm)).toBe(usual);
+});
+
+test("after any harm to another file of the data directory, a node has all keys or does not start", async () => {
+  const keys = numberedKeys("key:", 200);
+  const original = join(root, `${count++}`);
+  const first = await startDiskNode(original, "LevelDB");
+  await first.send(keys.map((key) => ["SET", key, key]));
+  await first.stop();
+  // It is large, and each start makes it again.
+  rmSync(join(original, "reserve"), { force: true });
+  const names = readdirSync(original, { recursive: true, encoding: "utf8" }).filter(
+    (name) => statSync(join(original, name)).isFile() && (!name.startsWith("database") || name.endsWith("CURRENT")),
+  );
+  expect(names).toEqual(expect.arrayContaining(["identity.json", expect.stringMatching(/^binlog/)]));
+  for (const name of names) {
+    for (const [how, harm] of Object.entries(HARMS)) {
+      const directory = copyOf(original);
+      harm(join(directory, name));
+      const outcome = await startDiskNode(directory, "LevelDB").then(
+        (node) => node.ask("MGET", ...keys).finally(node.stop),
+        (error: unknown) => (isDataFault(error) || codeOf(error) === "DataWithoutIdentity" ? "damage" : error),
+      );
+      expect(outcome, `${name} ${how}`).toBeOneOf([keys, "damage"]);
+    }
+  }
+}, 120_000);
