@@ -106,6 +106,10 @@ sim: install ## simulate whole clusters under faults: SEEDS=1000 FIRST=1 JOBS=co
 sim-named: install ## simulate each story that no seed draws: SEEDS=6 of each
 	$(NODE) test/sim/cluster/run.ts named
 
+.PHONY: sim-named
+sim-named: install ## simulate each story that no seed draws: SEEDS=6 of each
+	$(NODE) test/sim/cluster/run.ts named
+
 .PHONY: sim-ladder
 sim-ladder: install ## simulate consistent tables, from no faults to all at once: SEEDS=6 of each story
 	$(NODE) test/sim/cluster/run.ts ladder

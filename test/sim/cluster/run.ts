@@ -1,4 +1,4 @@
-/** `make sim`, `make sim-ladder` and `make sim-mutants` (docs/TESTING.md). */
+/** `make sim`, `make sim-named`, `make sim-ladder` and `make sim-mutants` (docs/TESTING.md). */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -60,12 +60,22 @@ async function simulate(): Promise<boolean> {
   return sum.failed === 0;
 }
 
-/** Runs a few seeds of each story of consistent tables, from the easiest on. `STORY` names the one to begin with. */
+/** The stories of consistent tables, from the easiest on. `STORY` names the one to begin with. */
 async function climb(): Promise<boolean> {
   const { LADDER } = await import("./consistent/scenarios.ts");
+  return await runEach(LADDER.slice(Math.max(0, LADDER.indexOf(story ?? ""))));
+}
+
+async function runNamed(): Promise<boolean> {
+  const { OTHER_STORIES } = await import("./scenarios.ts");
+  return await runEach(OTHER_STORIES.map(({ name }) => name));
+}
+
+/** Runs a few seeds of each story, and stops at a story of which every seed fails. */
+async function runEach(stories: readonly string[]): Promise<boolean> {
   const count = readCount("SEEDS", 6);
   let isPassed = true;
-  for (const rung of LADDER.slice(Math.max(0, LADDER.indexOf(story ?? "")))) {
+  for (const rung of stories) {
     const results = await Array.fromAsync(runJob({ first, count, mutant, story: rung }));
     const failed = results.filter(({ failure }) => failure !== undefined);
     say(`${rung}: ${failed.length} of ${count} failed`);
@@ -116,5 +126,5 @@ async function findMutants(): Promise<boolean> {
   return isEachFound;
 }
 
-const run = { mutants: findMutants, ladder: climb }[process.argv[2] ?? ""] ?? simulate;
+const run = { mutants: findMutants, ladder: climb, named: runNamed }[process.argv[2] ?? ""] ?? simulate;
 if (!(await run())) process.exitCode = 1;
