@@ -3,7 +3,7 @@
  * own. It can be lost (all at once, as by power) and brought back with what is on its disk.
  */
 
-import { readdir, readFile, readlink, writeFile } from "node:fs/promises";
+import { readdir, readFile, readlink, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { stringify } from "yaml";
 import { waitFor } from "../support/wait-for.ts";
@@ -11,6 +11,8 @@ import { createCgroup, processesOf } from "./cgroups.ts";
 import { Child } from "./child.ts";
 import type { SealedTree } from "./sealed-tree.ts";
 import { programPath } from "./tool-cache.ts";
+
+const DEVICE_PLUGIN_SOCKET = "/var/lib/kubelet/device-plugins/kubelet.sock";
 
 export interface KubeNodeOptions {
   readonly name: string;
@@ -58,7 +60,10 @@ export class KubeNode {
     await waitFor(isAnswering, { timeoutMs: 30_000, what: `containerd of ${name}` });
   }
 
-  /** Starts the kubelet. Resolves at once: the API server shows when the node is ready. */
+  /**
+   * Starts the kubelet. The API server shows when the node is ready. Every kubelet replaces one socket at a fixed path, and exits
+   * if another does so at the same moment. So this resolves only when the socket has been replaced.
+   */
   async startKubelet(): Promise<void> {
     const { folder, name, zone, address } = this.#options;
     const credentials = this.#options.credentials();
@@ -73,7 +78,14 @@ export class KubeNode {
       "node-labels": `topology.kubernetes.io/zone=${zone},topology.kubernetes.io/region=test`,
     };
     const command = [programPath("kubelet"), ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
+    const socket = `/proc/${this.#tree.pid}/root${DEVICE_PLUGIN_SOCKET}`;
+    const readBirth = async () => (await stat(socket, { bigint: true }).catch(() => undefined))?.ctimeNs;
+    const before = await readBirth();
     await this.#run("kubelet", command);
+    const isReplaced = async () => ((await readBirth()) ?? before) !== before;
+    await waitFor(isReplaced, { timeoutMs: 120_000, what: `the kubelet of ${name}` }).catch((error: Error) => {
+      throw new Error(`${error.message}: ${this.lastWords}`, { cause: error });
+    });
   }
 
   async importImage(archive: string): Promise<void> {
