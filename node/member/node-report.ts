@@ -83,7 +83,9 @@ export class NodeReporter implements NodeReport {
       // A replica that is being dropped has no id any more, and the manager would refuse the whole report.
       if (replica === 0) continue;
       const isCurrent = role === "leader" || follower?.isCurrent(log);
-      const shown = isCurrent ? REPLICA_IN_SYNC : this.#stateOf(follower?.statusOf(log));
+      const shown = isCurrent
+        ? REPLICA_IN_SYNC
+        : this.#stateOf(follower?.statusOf(log) ?? consensus?.formerStatusOf(log));
       // A leader begins its log with an entry without commands (ReplicaLog.begin). While that is all, it reports an empty
       // log, so that the manager knows that a follower which never connected lacks nothing.
       const isUnwritten = last.index === 1 && shard.isServing && shard.recordCount === 0;

@@ -14,7 +14,7 @@ import type { SimulatedWorld } from "../world.ts";
 import { AppendHistory, type Write } from "./history.ts";
 
 export const BESIDE = "beside";
-const NOT_EXECUTED = /^-(EXECABORT .*: )?(TRYAGAIN|CLUSTERDOWN) /;
+const NOT_EXECUTED = /^-(EXECABORT .*: )?(TRYAGAIN|CLUSTERDOWN|NOREPLICAS) /;
 const UNKNOWN = /^-ERR outcome unknown/;
 
 export interface Exchange {
@@ -64,6 +64,9 @@ export class ConsistentClients {
   /** The hash tag of each slot. */
   readonly #tags: string[] = [];
   readonly #expiring: Expiring[] = [];
+  readonly #acknowledgedMs = new Map<Write, number>();
+  /** The value of each key, once `judge` has read it. */
+  readonly #last = new Map<string, string>();
 
   /** @param fail is told of what a table that keeps its promises never answers. */
   constructor(world: SimulatedWorld, shape: Shape, fail: (reason: string) => void) {
@@ -172,7 +175,7 @@ export class ConsistentClients {
   /** Reads all that was written, and judges the history. No other command may be in flight. */
   async judge(node: NodeProcess, limitMs: number): Promise<void> {
     const slots = [...this.#tags.keys()];
-    const last = new Map<string, string>();
+    const last = this.#last;
     const get = (key: string, take: (value: string) => void) =>
       this.#send(node, { commands: [["get", key]], onSuccess: (reply) => take(valuesIn(reply)[0] ?? "") });
     const reads = slots.flatMap((slot) => [
@@ -186,6 +189,12 @@ export class ConsistentClients {
     const failed = reads.find((read) => !isSuccess(read));
     if (failed) this.#world.fail(`late: a last read of the table ${failed.table} got ${failed.reply?.trim()}`);
     else this.#history.judge(last);
+  }
+
+  /** After `judge`: when the oldest acknowledged write that is lost was acknowledged. Infinity if none is lost. */
+  get firstLossMs(): number {
+    const isLost = ({ keys, token }: Write) => keys.some((key) => !this.#last.get(key)?.includes(token));
+    return Math.min(...[...this.#acknowledgedMs].filter(([write]) => isLost(write)).map(([, atMs]) => atMs));
   }
 
   #pickSlot(): number {
@@ -219,6 +228,7 @@ export class ConsistentClients {
       ...(ask && { ask }),
       onSuccess: (reply) => {
         this.#world.count(write.keys.length > 1 ? "transactions" : "writes");
+        this.#acknowledgedMs.set(write, this.#world.nowMs);
         this.#history.acknowledge(
           write,
           [...reply.matchAll(/:(\d+)/g)].map(([, length]) => Number(length)),

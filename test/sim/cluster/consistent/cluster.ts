@@ -63,9 +63,12 @@ export class ConsistentCluster extends Cluster {
   }
 
   override putTable(replicas: number): void {
-    const { slots, leaders } = this.shape;
+    const { slots, leaders, minInSyncReplicas } = this.shape;
     this.#replicas = replicas;
-    this.put("/v1/tables/default", tableSpec({ slots, replicas, leaders, consistency: this.#consistency }));
+    this.put(
+      "/v1/tables/default",
+      tableSpec({ slots, replicas, leaders, minInSyncReplicas, consistency: this.#consistency }),
+    );
   }
 
   changeMode(consistency: Consistency): void {

@@ -12,6 +12,7 @@ import type { SlotAssignment, Topology } from "../../../../node/meta/topology.ts
 import { votersOf } from "../../../../node/meta/voters.ts";
 import type { Promised } from "../../../../node/shard/replica-log.ts";
 import type { SlotReplica } from "../../../../node/shard/slot-replica.ts";
+import { TERM_LEAP } from "../../../../operator/manager/core/majorities.ts";
 import { History } from "../../../support/simulated-managers.ts";
 import type { TestDisk } from "../../../support/test-data-plane.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
@@ -122,6 +123,10 @@ export class ConsistentInvariants {
     if ((earlier.consensus === undefined) !== (slot.consensus === undefined)) this.#world.count("changes of mode");
     if (slot.consensus === undefined && leaderOf(earlier) !== leaderOf(slot) && !isHandedOver)
       this.excuse ??= "a failover while it was asynchronous";
+    // Joining leaps the term once, and a failover before the first election leaps it again.
+    const leapCount = Math.floor((slot.term - earlier.term) / TERM_LEAP);
+    if (slot.consensus === "joining" && !slot.acceptsLoss && leapCount > Number(earlier.consensus === undefined))
+      this.excuse ??= "a failover before its first election";
     if (earlier.consensus === undefined || slot.consensus === undefined || slot.acceptsLoss) return;
     const idsOf = (one: SlotAssignment) => new Set(votersOf(one).map(({ id }) => id));
     const changedCount = idsOf(earlier).symmetricDifference(idsOf(slot)).size;

@@ -2,6 +2,7 @@
 
 import { present } from "../../../../node/base/assert.ts";
 import { votersOf } from "../../../../node/meta/voters.ts";
+import { LOSS_WINDOW_MS } from "../../../../operator/manager/core/loss-window.ts";
 import { DETECTION_MS } from "../cluster.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
@@ -19,6 +20,8 @@ export const FAMILY = "consistent";
 const UNTIL_THE_END_MS = 36_000_000;
 /** Detection, the last lease vote, and an election that has to be repeated. */
 const ELECTED_MS = DETECTION_MS + 4000;
+/** The election of a manager, its wait for all nodes, a failover, and an election. */
+const FAILED_OVER_MS = 10_000 + ELECTED_MS;
 /** Detection, and a call's wait for a leader, which may begin again at the node that it is forwarded to. */
 const REFUSED_MS = 2 * DETECTION_MS + 10_000;
 
@@ -118,10 +121,14 @@ async function awaitReply(cluster: ConsistentCluster, exchange: Exchange | undef
 }
 
 /** Each of the nodes takes a write to each slot within the time of an election. */
-async function expectWrites(cluster: ConsistentCluster, nodes: readonly NodeProcess[]): Promise<void> {
+async function expectWrites(
+  cluster: ConsistentCluster,
+  nodes: readonly NodeProcess[],
+  limitMs = ELECTED_MS,
+): Promise<void> {
   const send = (node: NodeProcess, slot: number) => ({ node, slot, exchange: cluster.users.write(node, slot) });
   let open = nodes.flatMap((node) => cluster.slots.map((_, slot) => send(node, slot)));
-  await cluster.world.reach(ELECTED_MS, () => {
+  await cluster.world.reach(limitMs, () => {
     open = open
       .filter(({ exchange }) => !isSuccess(exchange))
       .map((one) => (one.exchange.reply ? send(one.node, one.slot) : one));
@@ -476,6 +483,63 @@ function changingModes(kinds: readonly FaultName[]): Story {
   };
 }
 
+/** Orders the other mode, and returns soon after the manager has taken so many steps of the change. */
+async function reachStepOfChange(cluster: ConsistentCluster, stepCount: number): Promise<void> {
+  const { world, managers } = cluster;
+  const isJoining = cluster.slots[0]?.consensus === undefined;
+  const markNow = () => managers.session?.state?.assignments.values().next().value?.[0]?.consensus;
+  const marks = isJoining ? ["joining", "on"] : ["leaving", undefined];
+  cluster.sendCommandsEvery(5);
+  cluster.changeMode(isJoining ? "Consistent" : "Asynchronous");
+  for (const mark of marks.slice(0, stepCount)) await world.pass(10_000, () => markNow() === mark);
+  await world.pass(world.random.nextFloat() * world.pick([2, 10, 30]));
+  cluster.sendCommandsEvery(200);
+}
+
+/** The table serves again without those that have just died, and loses at most what an asynchronous table may lose. */
+async function finishWithoutTheDead(cluster: ConsistentCluster, dead: Machine | undefined): Promise<void> {
+  const { world, users, shape } = cluster;
+  const keptUntilMs = shape.minInSyncReplicas > 0 ? Number.POSITIVE_INFINITY : world.nowMs - LOSS_WINDOW_MS;
+  await world.pass(100);
+  await expectWrites(
+    cluster,
+    cluster.serving.filter(({ machine }) => machine !== dead),
+    FAILED_OVER_MS,
+  );
+  await cluster.finish();
+  if (users.firstLossMs < keptUntilMs) world.fail(`lost write: one that was acknowledged at ${users.firstLossMs}`);
+}
+
+/** A leader dies before the first election of its table, which needs its promise. */
+async function joiningWithoutLeader(cluster: ConsistentCluster): Promise<void> {
+  const [leader] = votersOfFirst(cluster);
+  await reachStepOfChange(cluster, 1);
+  cluster.world.note(`FAULT ${leader.host} dies`);
+  FAULTS[cluster.world.pick(["kill", "powerCut", "isolate"] as const)](cluster, leader, UNTIL_THE_END_MS);
+  await finishWithoutTheDead(cluster, leader);
+}
+
+/** In any step of a change of mode, a leader, a follower, the leading manager, or a node and that manager die. */
+async function modesAmidDeaths(cluster: ConsistentCluster): Promise<void> {
+  const { world, managers } = cluster;
+  const [leader, follower] = votersOfFirst(cluster);
+  await reachStepOfChange(cluster, world.pick([0, 1, 1, 1, 2]));
+  const victims = world.pick([[leader], [leader], [follower], []]);
+  const host = managers.leadingHost;
+  if (host !== undefined && (victims.length === 0 || world.pick([true, false, false]))) {
+    world.note(`FAULT kill ${host}`);
+    managers.running.get(host)?.kill();
+    managers.running.delete(host);
+    cluster.repairAfter(UNTIL_THE_END_MS, () => managers.start(host));
+  }
+  for (const victim of victims) {
+    const name = world.pick(["kill", "powerCut"] as const);
+    world.note(`FAULT ${name} ${victim.host}`);
+    FAULTS[name](cluster, victim, world.pick([20, UNTIL_THE_END_MS, UNTIL_THE_END_MS]));
+  }
+  await finishWithoutTheDead(cluster, victims[0]);
+}
+
 /** Each storm has only some kinds of faults, so that these meet each other often. */
 async function storm(cluster: ConsistentCluster): Promise<void> {
   const { world } = cluster;
@@ -524,6 +588,8 @@ const STORIES: Readonly<Record<string, Story>> = {
   unawareVoters,
   movesAmidFaults,
   modesAmidFaults: changingModes([...NODE_FAULTS, ...LINK_FAULTS, ...MANAGER_FAULTS]),
+  joiningWithoutLeader,
+  modesAmidDeaths,
   storm,
 };
 
@@ -531,9 +597,12 @@ const STORIES: Readonly<Record<string, Story>> = {
 const NEEDED_SHAPES: Readonly<Record<string, Partial<ConsistentShape>>> = {
   tornTurns: { leaders: "Together", slots: 4 },
   tornCopy: { leaders: "Together", slots: 2 },
+  // With three clocks or more, a node whose clock is far off uses the median time.
+  expiry: { clocks: 2 },
   hiddenLeader: { nodes: 5 },
   // Each node then leads a slot of the asynchronous table.
   stalledLeader: { nodes: 3, slots: 4 },
+  joiningWithoutLeader: { consistency: "Asynchronous" },
   onlyLearner: { nodes: 4 },
   outdatedVoters: { nodes: 5, leaders: "Together" },
   unawareVoters: { nodes: 5, leaders: "Together" },
@@ -557,7 +626,7 @@ export function chooseConsistentScenario(
     shape: {
       nodes: world.pick(name.startsWith("move") ? [4, 4, 5] : [3, 3, 4, 5]),
       replicas: isAlone ? 1 : 3,
-      minInSyncReplicas: 0,
+      minInSyncReplicas: [joiningWithoutLeader, modesAmidDeaths].includes(play) ? world.pick([0, 1]) : 0,
       leaders: world.pick(["Spread", "Together"] as const),
       slots: world.pick([2, 2, 4]),
       fsync: world.pick(["always", "everysec", "no"] as const),
