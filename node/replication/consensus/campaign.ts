@@ -3,7 +3,8 @@
  * The trial binds nobody, so a voter that is cut off raises no term and disturbs no leader when it returns.
  */
 
-import type { NodeId } from "../../meta/ids.ts";
+import { assert } from "../../base/assert.ts";
+import type { NodeId, ReplicaId } from "../../meta/ids.ts";
 import type { ReplicaLog } from "../../shard/replica-log.ts";
 import type { VoteAnswer, VoterLog } from "../../wire/consensus.ts";
 import type { Channel } from "../channel.ts";
@@ -49,21 +50,25 @@ export class Campaign {
     this.candidacy = candidacy;
   }
 
-  /** @throws where the log cannot take the promise or cannot be read. */
-  async run(): Promise<CampaignResult> {
+  /**
+   * @param promise makes this node's own promise durable.
+   * @throws where the log cannot take the promise or cannot be read.
+   */
+  async run(promise: (term: number, vote: ReplicaId) => Promise<void>): Promise<CampaignResult> {
     const { self, counts, claims } = this.#world;
     const { name, logs, term, mayYield } = this.candidacy;
     const { signal } = this.#abort;
     const trial = await this.#canvass(TRIAL_MS);
-    if (trial === undefined) return "lost";
+    if (trial === undefined || logs.some((log) => log.term >= term)) return "lost";
     if (mayYield && needsSnapshot(trial, self)) return "yielded";
     this.isBinding = true;
     const first = logs[0] as ReplicaLog;
     if (claims.endedOf(name).successor !== first.replica) counts.electionCount++;
-    // One promise stands for all slots, since the group's term is the highest of theirs.
-    await first.promise(term, first.replica);
+    await promise(term, first.replica);
     const votes = await this.#canvass(PROMISES_MS);
     if (votes === undefined) return "lost";
+    const { voters } = this.candidacy.electorate;
+    assert(2 * voters.filter(({ node }) => votes.has(node)).length > voters.length, "a majority of the voters elects");
     return (await gatherLogs(this.#world, { logs, best: findBestLogs(votes), term, signal })) ? "won" : "lost";
   }
 

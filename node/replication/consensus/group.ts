@@ -1,14 +1,15 @@
 /**
  * This node's part in one group: it follows the leader that it hears, votes and campaigns while it hears none, or leads.
- * All changes of its role are steps of one loop, so only one thing works on its logs at a time.
+ * All changes of its role are steps of one loop, so only one thing works on its logs at a time. Only `#become` changes the role.
  *
- * Invariants
+ * Invariants, which are asserted
  * 1. It promises a term once, durably, and only while it follows nobody and no grant of it lasts.
  * 2. It follows no leader of a lower term than it has seen.
  * 3. It votes and leads by the topology on its disk, and refuses a candidate whose voters it knows to be outdated.
  * 4. A leader that steps down takes its data back to the commit index.
  */
 
+import { AssertionError, assert } from "../../base/assert.ts";
 import { nextTurn, type Timer } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { NodeId, ReplicaId } from "../../meta/ids.ts";
@@ -23,6 +24,7 @@ import type { ElectedLeader } from "./elected-topology.ts";
 import type { GroupWorld } from "./group-world.ts";
 import { drain, prepareHandOver } from "./hand-over.ts";
 import { LedGroup } from "./led-group.ts";
+import { LEADERLESS, type Role } from "./role.ts";
 
 /** After a step that has failed. */
 const RETRY_MS = 500;
@@ -51,15 +53,13 @@ interface Ending {
 export class Group {
   readonly name: GroupName;
   readonly logs: readonly ReplicaLog[];
-  led: LedGroup | undefined;
-  campaign: Campaign | undefined;
   readonly #world: GroupWorld;
   readonly #first: ReplicaLog;
   readonly #timing: CampaignTiming;
   readonly #startBoundMs: number;
   #wanted: readonly WantedReplica[] = [];
   #electorate: Electorate | undefined;
-  #followed: ElectedLeader | undefined;
+  #role = LEADERLESS;
   /** Its grants to the leader that it followed last. A majority has voted since those to earlier ones. */
   #bound = { term: 0, untilMs: Number.NEGATIVE_INFINITY };
   #campaigning: Promise<void> = Promise.resolve();
@@ -80,6 +80,14 @@ export class Group {
     this.#first = logs[0] as ReplicaLog;
     this.#timing = new CampaignTiming(world, name);
     this.#startBoundMs = boundUntilMs;
+  }
+
+  get led(): LedGroup | undefined {
+    return this.#role.kind === "leader" ? this.#role.led : undefined;
+  }
+
+  get campaign(): Campaign | undefined {
+    return this.#role.kind === "candidate" ? this.#role.campaign : undefined;
   }
 
   /** It votes, and knows no leader. */
@@ -156,9 +164,18 @@ export class Group {
     this.#world.claims.announce({ ...this.name, term: led.term, hasEnded: true, successor: 0 });
   }
 
-  /** The highest that it has promised, followed or logged, or that the manager has recorded. */
+  get #followed(): ElectedLeader | undefined {
+    return this.#role.kind === "follower" ? this.#role.leader : undefined;
+  }
+
+  /** The highest that it has promised, followed or logged. */
+  get #ownTerm(): number {
+    return this.logs.reduce((highest, { term }) => Math.max(highest, term), 0);
+  }
+
+  /** The same, or the one that the manager has recorded. */
   get #term(): number {
-    return this.logs.reduce((highest, { term }) => Math.max(highest, term), this.#electorate?.term ?? 0);
+    return Math.max(this.#ownTerm, this.#electorate?.term ?? 0);
   }
 
   get #abstains(): boolean {
@@ -177,6 +194,39 @@ export class Group {
     return isReleased ? this.#startBoundMs : Math.max(untilMs, this.#startBoundMs);
   }
 
+  #become(role: Role): void {
+    assert((role === LEADERLESS) !== (this.#role === LEADERLESS), "a role ends before the next one begins");
+    if (role.kind === "follower") {
+      assert(role.leader.node !== this.#world.self, "a node does not follow itself");
+      assert(role.leader.term >= this.#ownTerm, "a node follows no leader of a lower term than it has seen");
+    } else if (role.kind === "candidate") {
+      assert(this.#isVoter, "only a voter campaigns");
+      assert(role.campaign.candidacy.electorate === this.#electorate, "a campaign counts the voters on the disk");
+    } else if (role.kind === "leader") {
+      const { promised } = this.#first;
+      assert(this.#isVoter, "only a voter leads");
+      assert(
+        promised?.term === role.led.term && promised.vote === this.#first.replica,
+        "a node leads only in the term that it has promised to itself",
+      );
+    }
+    this.#role = role;
+  }
+
+  /** One promise stands for all slots, since the group's term is the highest of theirs. Resolves when it is durable. */
+  readonly #promise = async (term: number, vote: ReplicaId): Promise<void> => {
+    assert(this.#followed === undefined && this.led === undefined, "a node promises only while it has no leader");
+    assert(this.#world.clock.monotonicMs() >= this.#boundUntilMs, "a node promises only after its grants have run out");
+    assert(term > this.#ownTerm, "a node promises a term once");
+    await this.#first.promise(term, vote);
+  };
+
+  /** Logs an operating error. A broken invariant is thrown on and ends the process, since a retry could lose committed writes. */
+  #report(error: unknown, text: string): void {
+    if (error instanceof AssertionError) throw error;
+    this.#world.logger.error({ ...this.name, reason: messageOf(error) }, text);
+  }
+
   async #run(): Promise<void> {
     // Not within the caller, which may be in the middle of a change.
     await Promise.resolve();
@@ -186,10 +236,7 @@ export class Group {
       try {
         await this.#step();
       } catch (error) {
-        this.#world.logger.error(
-          { ...this.name, reason: messageOf(error) },
-          "a replica could not change its role; retrying",
-        );
+        this.#report(error, "a replica could not change its role; retrying");
         this.#lookIn(RETRY_MS);
       }
     }
@@ -207,7 +254,9 @@ export class Group {
     }
     if (leader?.node !== this.#followed?.node || leader?.term !== this.#followed?.term) {
       await this.#unfollow();
-      if (leader !== undefined) await this.#follow(leader);
+      // The end of the last stream may have raised the term.
+      if (leader !== undefined && leader.term < this.#ownTerm) this.#isDue = true;
+      else if (leader !== undefined) await this.#follow(leader);
     }
     for (let next = this.#asks.shift(); next !== undefined; next = this.#asks.shift()) await this.#answer(next);
     if (this.isLeaderless && this.campaign === undefined && !this.#isStopped) this.#campaignWhenDue();
@@ -229,7 +278,7 @@ export class Group {
   }
 
   async #follow(leader: ElectedLeader): Promise<void> {
-    this.#followed = leader;
+    this.#become({ kind: "follower", leader });
     this.#timing.noteLeader();
     for (const log of this.logs) log.becomeFollower(leader.term);
     const source = { node: leader.node, isFetch: false };
@@ -242,7 +291,7 @@ export class Group {
     if (followed === undefined) return;
     const stopped = this.logs.map(({ table, slot }) => follower.unfollow(table, slot));
     this.#bound = { term: followed.term, untilMs: grants.boundUntilMs(followed.node) };
-    this.#followed = undefined;
+    this.#become(LEADERLESS);
     await Promise.all(stopped);
   }
 
@@ -253,11 +302,8 @@ export class Group {
     let isGiven = this.campaign === undefined && this.#mayPromise(channel, ask);
     if (isGiven) this.#timing.noteVote(ask.isBinding);
     if (isGiven && ask.isBinding) {
-      await this.#first.promise(ask.term, ask.replica as ReplicaId).catch((error: unknown) => {
-        this.#world.logger.error(
-          { ...this.name, reason: messageOf(error) },
-          "could not persist the vote for a new term",
-        );
+      await this.#promise(ask.term, ask.replica as ReplicaId).catch((error: unknown) => {
+        this.#report(error, "could not persist the vote for a new term");
         isGiven = false;
       });
     }
@@ -306,9 +352,9 @@ export class Group {
     const { name, logs } = this;
     const term = Math.max(this.#term, this.#seenTerm) + 1;
     const campaign = new Campaign(this.#world, { name, logs, electorate, term, mayYield: this.#timing.mayYield });
-    this.campaign = campaign;
-    const run = campaign.run().catch((error: unknown): CampaignResult => {
-      this.#world.logger.error({ ...name, reason: messageOf(error) }, "a replica could not prepare to lead; retrying");
+    this.#become({ kind: "candidate", campaign });
+    const run = campaign.run(this.#promise).catch((error: unknown): CampaignResult => {
+      this.#report(error, "a replica could not prepare to lead; retrying");
       return "yielded";
     });
     this.#campaigning = run.then((result) => this.#afterCampaign(campaign, result));
@@ -316,7 +362,7 @@ export class Group {
 
   async #endCampaign(): Promise<void> {
     const { campaign } = this;
-    this.campaign = undefined;
+    if (campaign !== undefined) this.#become(LEADERLESS);
     campaign?.cancel();
     await this.#campaigning;
   }
@@ -324,7 +370,7 @@ export class Group {
   #afterCampaign(campaign: Campaign, result: CampaignResult): void {
     this.#seenTerm = Math.max(this.#seenTerm, campaign.seenTerm);
     if (this.campaign !== campaign) return;
-    this.campaign = undefined;
+    this.#become(LEADERLESS);
     const { term, electorate } = campaign.candidacy;
     const isValid = this.#isVoter && electorate.fingerprint === this.#electorate?.fingerprint && this.#term === term;
     if (result === "won" && isValid && !this.#isStopped) this.#lead(term);
@@ -340,11 +386,14 @@ export class Group {
       this.look();
     };
     const led: LedGroup = new LedGroup(this.#world, { term, logs: this.logs, electorate, onOver });
-    this.led = led;
+    this.#become({ kind: "leader", led });
     this.#timing.noteLeader();
     counts.wonCount++;
     logger.debug({ ...this.name, term }, "elected as the leader");
-    led.begin(this.#wanted).catch((error: unknown) => onOver(messageOf(error)));
+    led.begin(this.#wanted).catch((error: unknown) => {
+      this.#report(error, "a replica could not open its term; stepping down");
+      onOver(messageOf(error));
+    });
     claims.announce({ ...this.name, term, hasEnded: false, successor: 0 });
   }
 
@@ -392,10 +441,15 @@ export class Group {
       this.#timing.noteStepDown();
     }
     await Promise.all(this.logs.map((log) => log.forgetUncommitted()));
+    assert(
+      this.logs.every(({ applied, commitIndex }) => applied.index <= commitIndex),
+      "a former leader's data hold only committed entries",
+    );
   }
 
   #release(led: LedGroup, isKept: boolean): void {
-    this.led = undefined;
+    assert(this.led === led, "only the present term is ended");
+    this.#become(LEADERLESS);
     this.#ending = undefined;
     led.end(isKept);
   }

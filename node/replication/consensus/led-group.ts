@@ -1,17 +1,18 @@
 /**
  * One term of a group at its leader: commits its turns, and says when commands may run and replies may leave.
  *
- * Invariants
+ * Invariants, which are asserted
  * 1. A turn is committed when a majority of the voters has synced its end in every slot. Learners never count.
  * 2. The term opens with an entry in every slot. Older entries are committed only by that, and nothing is served before.
  * 3. A reply leaves only while a majority's grants last, so no other leader has been elected.
  */
 
+import { assert } from "../../base/assert.ts";
 import { nextTurn } from "../../base/clock.ts";
 import { DurationHistogram } from "../../base/durations.ts";
 import type { GroupLink } from "../../binlog/group-link.ts";
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
-import { RENEW_MS } from "../../meta/lease-rules.ts";
+import { GRANT_MS, RENEW_MS } from "../../meta/lease-rules.ts";
 import type { Leadership } from "../../shard/leaderships.ts";
 import type { ReplicaLog } from "../../shard/replica-log.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
@@ -65,6 +66,10 @@ export class LedGroup implements Leadership {
 
   constructor(world: GroupWorld, { term, logs, electorate, onOver }: LedTerm) {
     const first = logs[0] as ReplicaLog;
+    assert(
+      logs.every(({ slot, isConsistent }, i) => isConsistent && slot === first.slot + i),
+      "a leader has every slot of its group",
+    );
     this.#world = world;
     this.#commitDurations = world.commitDurations.get(first.table) ?? new DurationHistogram();
     world.commitDurations.set(first.table, this.#commitDurations);
@@ -102,6 +107,7 @@ export class LedGroup implements Leadership {
   }
 
   useElectorate(electorate: Electorate): void {
+    assert(electorate.term <= this.term, "a leader counts no voters of a later term");
     if (electorate.fingerprint !== this.#electorate.fingerprint) {
       this.#adopted = { epoch: electorate.epoch };
       this.isEstablished = false;
@@ -109,6 +115,8 @@ export class LedGroup implements Leadership {
     }
     this.#electorate = electorate;
     this.#others = electorate.voters.filter(({ node }) => node !== this.#world.self);
+    assert(this.#others.length < electorate.voters.length, "a leader is one of the voters");
+    assert(2 * electorate.majority > electorate.voters.length, "any two majorities overlap");
     this.advance();
   }
 
@@ -125,6 +133,7 @@ export class LedGroup implements Leadership {
   }
 
   lift(): void {
+    assert(this.#fenceCount > 0, "only a fence that was set is lifted");
     this.#fenceCount--;
     this.advance();
   }
@@ -144,6 +153,7 @@ export class LedGroup implements Leadership {
   }
 
   noteEntry(entry: GroupLink): void {
+    assert(entry.term === this.term && !this.#isEnded, "a leader makes entries only within its term");
     const at = entry.slot - this.#firstSlot;
     const { appendedBytes } = this.logs[at] as ReplicaLog;
     if (this.queue.isCommitted) this.#world.host.leaderships.unsettled.add(this);
@@ -165,9 +175,12 @@ export class LedGroup implements Leadership {
       const ends = queue.takeCommitted(this.#hasMajority);
       if (ends === undefined) break;
       this.#commitDurations.add(clock.monotonicMs() - sinceMs);
+      assert(this.isOpen || ends.size === this.logs.length, "a term opens with an entry in every slot");
       for (const [slot, index] of ends) {
-        this.#logOf(slot).commit(index);
-        notices.note(this.#logOf(slot));
+        const log = this.#logOf(slot);
+        assert(index <= log.last.index, "a leader commits only entries that its own log has");
+        log.commit(index);
+        notices.note(log);
       }
       if (!this.isOpen) manager.hurry();
       this.isOpen = true;
@@ -180,6 +193,11 @@ export class LedGroup implements Leadership {
       return;
     }
     ungranted.delete(this);
+    assert(
+      this.#others.length === 0 || this.#grantedUntilMs <= nowMs + GRANT_MS,
+      "no grant lasts longer than GRANT_MS",
+    );
+    assert(nowMs < this.#grantedUntilMs, "a reply leaves only while a majority's grants last");
     queue.releaseReady();
     if (queue.isEmpty) host.leaderships.unsettled.delete(this);
     if (this.#wasRefusing && this.mayServe(nowMs)) {

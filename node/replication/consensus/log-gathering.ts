@@ -1,5 +1,6 @@
 /** Gives a candidate that has a majority's promises the logs that it must lead on: the best of each slot, without broken links. */
 
+import { assert } from "../../base/assert.ts";
 import { delay, nextTurn } from "../../base/clock.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { EntryHeader, readHeader, viewOf } from "../../binlog/entry.ts";
@@ -57,6 +58,10 @@ async function cutBrokenLinks(logs: readonly ReplicaLog[]): Promise<void> {
   const tails: UncommittedTail[] = [];
   for (const log of logs) tails.push(await readTail(log));
   const ends = findLastWhole(tails);
+  assert(
+    tails.every(({ commitIndex }, i) => (ends[i] as number) >= commitIndex),
+    "no committed entry is cut",
+  );
   const cuts = await Promise.all(logs.map((log, i) => log.cutBehind({ index: ends[i] as number })));
   if (cuts.every(({ kind }) => kind === "cut")) return;
   throw new OperatingError("LogNotCut", "an incomplete transaction is in the database");

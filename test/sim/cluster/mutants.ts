@@ -21,6 +21,11 @@ interface Mutant extends Patch {
 const LOSS = /^(lost (write|commit)|changed commit|vanished read|stale read)/;
 const TORN = /^(half a transaction|broken pipeline|vanished read)/;
 
+/** The product's own assertion would stop the node first. Without it, the mutant still proves that the simulation's check works. */
+function withoutAssertion(statement: string): Patch["edits"][number] {
+  return [statement, ""];
+}
+
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "skip-failover-fence": {
     file: "operator/manager/core/failover.ts",
@@ -174,7 +179,10 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "promise-term-twice": {
     file: "node/replication/consensus/group.ts",
-    edits: [["return ask.term > this.#term;", "return ask.term >= this.#term;"]],
+    edits: [
+      ["return ask.term > this.#term;", "return ask.term >= this.#term;"],
+      withoutAssertion('assert(term > this.#ownTerm, "a node promises a term once");'),
+    ],
     foundBy: /^two promises/,
     story: "consistent/deathAtPromise",
   },
@@ -186,7 +194,10 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "read-by-node-lease": {
     file: "node/replication/consensus/led-group.ts",
-    edits: [["if (nowMs < this.#grantedUntilMs) return true;", "if (this.#world.host.lease.isHeld) return true;"]],
+    edits: [
+      ["if (nowMs < this.#grantedUntilMs) return true;", "if (this.#world.host.lease.isHeld) return true;"],
+      withoutAssertion('assert(nowMs < this.#grantedUntilMs, "a reply leaves only while a majority\'s grants last");'),
+    ],
     foundBy: /^stale read/,
     story: "consistent/hiddenLeader",
   },

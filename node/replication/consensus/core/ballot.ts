@@ -3,6 +3,7 @@
  * Unlike in Raft, a longer log refuses no vote. The candidate fetches the best log of each slot from those who voted.
  */
 
+import { assert } from "../../../base/assert.ts";
 import type { NodeId } from "../../../meta/ids.ts";
 import type { VoterLog } from "../../../wire/consensus.ts";
 import type { Electorate } from "./electorate.ts";
@@ -32,6 +33,7 @@ export function isWon(electorate: Electorate, votes: Votes, isSuspect = false): 
 export function findBestLogs(votes: Votes): BestLog[] {
   const best: BestLog[] = [];
   for (const [node, logs] of votes) {
+    assert(best.length === 0 || best.length === logs.length, "only votes with a log for every slot are counted");
     for (const [i, log] of logs.entries()) {
       const known = best[i]?.last;
       const isBetter =

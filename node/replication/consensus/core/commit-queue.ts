@@ -6,6 +6,8 @@
  * 2. Waiters are settled once, in the order of their arrival.
  */
 
+import { assert } from "../../../base/assert.ts";
+
 type Settle = (isKept: boolean) => void;
 
 /** The last index that a turn has written in each slot. */
@@ -49,7 +51,9 @@ export class CommitQueue {
       this.#batches.push(this.#open);
     }
     const open = this.#open;
-    if (!open.ends.has(entry.slot)) open.missing.push(entry.slot);
+    const end = open.ends.get(entry.slot);
+    assert(end === undefined || end <= entry.index, "a turn's entries of one slot come in the order of the log");
+    if (end === undefined) open.missing.push(entry.slot);
     open.ends.set(entry.slot, entry.index);
     open.entryCount++;
     open.sizeBytes += sizeBytes;
@@ -81,6 +85,7 @@ export class CommitQueue {
     this.#batches.shift();
     this.entryCount -= batch.entryCount;
     this.sizeBytes -= batch.sizeBytes;
+    assert(this.isCommitted === (this.entryCount === 0), "entries are counted until their turn is committed");
     for (const settle of batch.waiters) this.#ready.push(settle);
     return ends;
   }
