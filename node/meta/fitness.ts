@@ -9,9 +9,9 @@ import type { DiskReport } from "./disk-report.ts";
 
 export const FIT = 0;
 /** The node takes writes, and normally corrects its time (shard/node-time.ts). */
-export const WRONG_CLOCK = 1;
+const WRONG_CLOCK = 1;
 /** The node refuses its clients' writes, but can still follow and vote. */
-export const DISK_FULL = 2;
+const DISK_FULL = 2;
 /** The node cannot write its log either. */
 export const DISK_UNWRITABLE = 3;
 

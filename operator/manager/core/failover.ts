@@ -11,7 +11,7 @@ import { isBarred } from "../../../node/meta/lease-rules.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../node/meta/manager-api.ts";
 import { joiningOf } from "../../../node/meta/slot-moves.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
-import { type ClusterState, isRetired, memberIds } from "./cluster-state.ts";
+import { type ClusterState, isRetired, memberIds, unfitnessOf } from "./cluster-state.ts";
 import { hasElected } from "./elected.ts";
 import { canBeFenced, isFenced, isUnawareOfLeases, type NodeReports, promiseOf, withBar } from "./leases.ts";
 import { type LossView, LossWindow } from "./loss-window.ts";
@@ -237,7 +237,7 @@ class SuccessorChoice {
     );
   }
 
-  /** The one that has most, among those that have reported since the bar. It fetches what another has more before it leads. */
+  /** The one that has most, and then the fittest, among those that have reported since the bar. It fetches what another has more before it leads. */
   choose({ slot }: PlacedSlot): Replica | undefined {
     const group = this.#groups.get(slot);
     if (group !== undefined) group.chosen ??= this.#chooseNode(group.slots, group.nodes);
@@ -256,7 +256,13 @@ class SuccessorChoice {
     const countOf = (node: NodeId) => this.#chosenCounts.get(node) ?? 0;
     const [chosen] = nodes
       .filter(hasPromised)
-      .toSorted((a, b) => indexOf(b) - indexOf(a) || isRelieved(a) - isRelieved(b) || countOf(a) - countOf(b));
+      .toSorted(
+        (a, b) =>
+          indexOf(b) - indexOf(a) ||
+          unfitnessOf(a, view) - unfitnessOf(b, view) ||
+          isRelieved(a) - isRelieved(b) ||
+          countOf(a) - countOf(b),
+      );
     if (chosen !== undefined) this.#chosenCounts.set(chosen, countOf(chosen) + slots.length);
     return chosen;
   }

@@ -28,7 +28,7 @@ async function start(options: Partial<ConsoleOptions> = {}, spec: Partial<Cluste
   await managers.putTable("orders", putTableRequest({ slots: 16, replicas: 2, passwordHashes: [PASSWORD_HASH] }));
   await waitFor(async () => {
     const { isReady, moves, featureLevel } = await managers.status();
-    return isReady && moves !== undefined && featureLevel === 3;
+    return isReady && moves !== undefined && featureLevel >= 3;
   });
   const served = await serveConsole(managers, options);
   playground.defer(served.stop);

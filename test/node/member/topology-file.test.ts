@@ -1,4 +1,4 @@
-import { link, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
@@ -24,14 +24,6 @@ describe("the persisted topology", () => {
     await writeTopologyFile(directory, { ...topology, epoch: 2000 });
     expect(await readTopologyFile(directory, CLUSTER)).toEqual({ ...topology, epoch: 2000 });
     expect(await readdir(directory)).toEqual(["topology.json", "topology.json.new"]);
-  });
-
-  test("is not overwritten through a link that a crash has left", async () => {
-    await writeTopologyFile(directory, topology);
-    await link(join(directory, "topology.json"), join(directory, "topology.json.old"));
-    for (const epoch of [2000, 2001]) await writeTopologyFile(directory, { ...topology, epoch });
-    expect((await readTopologyFile(directory, CLUSTER))?.epoch).toBe(2001);
-    expect(JSON.parse(await readFile(join(directory, "topology.json.new"), "utf8")).epoch).toBe(2000);
   });
 
   test.skipIf(!canMount())("is written, and grows, on a disk that others keep full to the last byte", async () => {

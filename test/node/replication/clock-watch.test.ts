@@ -19,7 +19,7 @@ function setUp(offsets: readonly number[], machines: readonly string[] = []) {
   const nodes = offsets.map((offsetMs, number) => {
     const node = { id: nodeIdOf(number), offsetMs, isSilent: false, loggedCount: 0 };
     const clock = {
-      after: world.after,
+      after: world.after.bind(world),
       monotonicMs: () => world.monotonicMs() + 1000 * number,
       wallMs: () => trueMs() + node.offsetMs,
     };

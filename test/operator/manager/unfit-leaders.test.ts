@@ -35,6 +35,20 @@ describe.each<[string, FitnessReports]>([
     expect(play.leads.toSorted()).toEqual(before.toSorted());
   });
 
+  test.each([
+    ["as many writes as another", 0, false],
+    ["more writes than the other", 1, true],
+  ])("is chosen in a failover by its log first: with %s", async (_, more, isChosen) => {
+    const play = await ScriptedNodes.start(3, { replicas: 3 });
+    play.node(0).health = health;
+    await play.pass(1500);
+    for (const number of [0, 1]) play.node(number).index += more;
+    await play.pass(50);
+    play.node(1).pulse = "gone";
+    while (play.leads[1] !== 0) await play.pass(50);
+    expect(play.leads[0] !== 0).toBe(isChosen);
+  });
+
   test("leads no slot of a new table", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(0).health = health;

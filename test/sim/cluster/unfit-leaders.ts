@@ -18,7 +18,11 @@ const RELIEVED_MS = 4000;
 const REPLACED_MS = 6000;
 
 /** Sends a command whose key is the prefix with a suffix that puts it into the slot. */
-async function ask(cluster: Cluster, { node }: Machine, slot: number, [name, prefix, ...rest]: string[]) {
+async function ask(
+  { cluster, machine: { node } }: { cluster: Cluster; machine: Machine },
+  slot: number,
+  [name, prefix, ...rest]: string[],
+) {
   const key = present(
     [..."abcdefghijklmnopqrstuvwxyz"]
       .map((suffix) => Buffer.from(`${prefix}:${suffix}`))
@@ -54,10 +58,10 @@ export async function wrongClock(cluster: Cluster): Promise<void> {
   const lock = ["set", "lock", "1", "nx", "px", "300000"];
   const [leader, follower] = replicasOfFirst(cluster);
   const tryLock = async () => {
-    const reply = await ask(cluster, follower, 0, lock);
+    const reply = await ask({ cluster, machine: follower }, 0, lock);
     if (reply !== "$-1") world.fail(`early expiry: a second client got ${reply} for the lock`);
   };
-  await ask(cluster, leader, 0, lock);
+  await ask({ cluster, machine: leader }, 0, lock);
   await world.pass(WARM_UP_MS);
   const when = world.pick(["atLeader", "longBefore", "justBefore", "atStart"] as const);
   const wrong = when === "atLeader" ? leader : follower;
@@ -105,7 +109,7 @@ export async function fullDisk(cluster: Cluster): Promise<void> {
   const [full, follower] = replicasOfFirst(cluster);
   const writeAll = async () => {
     for (const slot of cluster.slots.keys()) {
-      const reply = await ask(cluster, full, slot, ["set", "probe", "1", "get"]);
+      const reply = await ask({ cluster, machine: full }, slot, ["set", "probe", "1", "get"]);
       if (reply?.startsWith("$") !== true) world.fail(`error reply: ${reply} beside a follower with room`);
     }
   };
