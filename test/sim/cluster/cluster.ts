@@ -275,10 +275,7 @@ export class Cluster {
     // A replica that was removed has passed the write on, to a disk that may have forgotten it later.
     const isPassedOn = !this.slots[slot]?.replicas.some(({ id }) => id === replica);
     if (isSetAside || forgotten.some((one) => isPassedOn || one.machine === machine)) return;
-    // A log lets go of what all followers have. Such a write is lost only if one of their disks forgets it.
-    const isOutOfLog = machine.droppedLogMs >= atMs || (machine.trimmedLogMs >= atMs && forgotten.length > 0);
-    if (isOutOfLog && machine.hasCountedLoss) this.world.count("writes lost and only counted");
-    else this.world.fail(`not set aside: ${text}`);
+    this.world.fail(`not set aside: ${text}`);
   }
 
   /** An automatic failover loses only the last writes of the old leader. The limits are those of the manual. */

@@ -87,12 +87,10 @@ export const FAULTS = {
     if (node?.process.isRunning) node.process.wallOffsetMs += world.pick([-60_000, -500, 500, 60_000]);
   },
   slowDisk: setting((_, machine, isOn) => Object.assign(machine, { maxDiskMs: isOn ? 1000 : 5 })),
-  dropLog: ({ world }, machine) =>
+  dropLog: (_, machine) =>
     machine.node?.process.soon(async () => {
       if (!machine.node?.takesClients || machine.node.isStopping) return;
-      machine.droppedLogMs = world.clock.monotonicMs();
       await machine.data.dropLog();
-      machine.droppedLogMs = world.clock.monotonicMs();
     }),
   isolate: (cluster, { host }, durationMs) => separate(cluster, [[host], hostsOf(cluster)], durationMs),
   cutFromPeers: (cluster, { host }, durationMs) =>

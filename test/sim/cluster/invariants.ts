@@ -38,11 +38,7 @@ export class Invariants {
     const { host, watch } = node.machine.data;
     const leading = new Set<SlotReplica>();
     let known = node.machine.kept;
-    const { keeper } = node.machine.data.plane;
-    let droppedCount = 0;
     node.process.afterEvent = () => {
-      if (keeper.droppedCount > droppedCount) node.machine.trimmedLogMs = this.#world.nowMs;
-      droppedCount = keeper.droppedCount;
       const topology = node.agent.current();
       if (topology !== undefined && topology !== known) {
         if (topology.epoch < (known?.epoch ?? 0)) this.#world.fail(`epoch: it goes back on ${node.machine.host}`);

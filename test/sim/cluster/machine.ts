@@ -46,16 +46,11 @@ export class Machine {
   kept: Topology | undefined;
   node: NodeProcess | undefined;
   maxDiskMs = 5;
-  /** When its log last went beyond the bound of what is kept for others. */
-  droppedLogMs = Number.NEGATIVE_INFINITY;
-  /** When its log last let go of a segment, which is usual once every follower has its entries. */
-  trimmedLogMs = Number.NEGATIVE_INFINITY;
   /** When its processes ended while most peers still reached them. */
   readonly suddenEndsMs: number[] = [];
   bootCount = 0;
   /** A person puts the file `restored` into its data directory before the next start. */
   isRestored = false;
-  #hadCountedLoss = false;
 
   constructor(around: Surroundings, host: string) {
     this.around = around;
@@ -74,10 +69,6 @@ export class Machine {
     return clocks === undefined ? undefined : `clock-${Number(this.host.slice(1)) % clocks}`;
   }
 
-  get hasCountedLoss(): boolean {
-    return this.#hadCountedLoss || (this.node?.plane?.lostEntryCount ?? 0) > 0;
-  }
-
   start(): void {
     this.around.network.dark.delete(this.host);
     this.node ??= new NodeProcess(this);
@@ -86,7 +77,6 @@ export class Machine {
   crash(crash: Crash): void {
     const { network, world } = this.around;
     world.note(`${this.host} ends`, { crash });
-    this.#hadCountedLoss = this.hasCountedLoss;
     const { session } = this.around.managers;
     if (session?.state && !session.leadership.viewOf(session.state).absences.has(this.id))
       this.suddenEndsMs.push(world.nowMs);
