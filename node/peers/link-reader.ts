@@ -91,6 +91,29 @@ export class LinkReader {
     }
   }
 
+  /** The socket has ended or failed. Hands on all that was read from it, in this turn: a few chunks and the waiting joins. */
+  readRest(): void {
+    if (this.#isReading) return;
+    this.#isReading = true;
+    // `read` would also emit each chunk.
+    this.#socket.removeAllListeners("data");
+    try {
+      while (this.#taker.isTaking()) {
+        const isChunkRead = this.#readFrames();
+        if (!this.#joins.isEmpty) this.#join();
+        else if (isChunkRead) {
+          const chunk: Buffer | null = this.#socket.readableLength > 0 ? this.#socket.read() : null;
+          if (chunk === null) return;
+          this.#frames.push(chunk);
+        }
+      }
+    } catch (error) {
+      this.#fail(error);
+    } finally {
+      this.#isReading = false;
+    }
+  }
+
   /** True where the chunk was read to its end. */
   #readFrames(): boolean {
     const frames = this.#frames;

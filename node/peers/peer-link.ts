@@ -11,9 +11,11 @@
  * 5. A link is alive while bytes come, while a full socket takes more, and while this side chooses not to read.
  *    An acceptor that does not read sends pongs unasked. A long message gives the peer more time to be silent in.
  * 6. Silence does not count while the peer reports that its main thread is blocked (busy-peers.ts).
+ * 7. When the connection breaks, a dialer first handles every whole message that has arrived: it may hold the only copy of
+ *    acknowledged writes. An acceptor does not, since nobody waits for the answers any more.
  */
 
-import type { Socket } from "node:net";
+import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
@@ -24,6 +26,7 @@ import type { Handshake, HandshakeStep } from "./core/handshake.ts";
 import type { InboundTable } from "./inbound-table.ts";
 import { LinkReader } from "./link-reader.ts";
 import { LinkWriter, type MessageRow } from "./link-writer.ts";
+import { ignoreWriteErrors } from "./write-errors.ts";
 
 export interface PeerLinkLimits {
   /** Waiting bytes of small messages above which this side takes no more work for the link. */
@@ -83,6 +86,7 @@ const BYTES_AN_INTERVAL = 16 * 1024 * 1024;
 /** From this many silent intervals on, the link asks once per interval whether the peer is busy. */
 const PROBE_FROM_INTERVALS = 2;
 const MARKS_FROM_VERSION = 4;
+const PEER_CLOSED = "the peer closed the connection";
 
 /** The messages that links handle themselves, at either side. */
 export type OwnMessage = keyof typeof PeerLink.handlers;
@@ -189,8 +193,12 @@ export class PeerLink {
     socket.setNoDelay(true);
     socket.on("data", (chunk: Buffer) => this.#received(chunk));
     socket.on("drain", () => this.#drained());
-    socket.on("error", (error) => this.close(messageOf(error)));
-    socket.on("close", () => this.close("the peer closed the connection"));
+    socket.on("error", (error) => this.#broke(messageOf(error)));
+    socket.on("close", () => this.#broke(PEER_CLOSED));
+    if (this.role === "dialer" && socket instanceof Socket) {
+      ignoreWriteErrors(socket);
+      socket.on("end", () => this.#broke(PEER_CLOSED));
+    }
     this.#handshakeTimer = clock.after(limits.handshakeMs, () => this.close("the handshake timed out"));
     this.#take(handshake.start());
   }
@@ -258,6 +266,11 @@ export class PeerLink {
     this.#socket.destroySoon();
     this.#options.clock.after(FAREWELL_MS, () => this.#socket.destroy());
     this.#options.events.onClose(this, reason);
+  }
+
+  #broke(reason: string): void {
+    if (this.role === "dialer" && this.#state === "open") this.#reader.readRest();
+    this.close(reason);
   }
 
   #sent(sizeBytes: number): void {

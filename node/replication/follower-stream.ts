@@ -163,6 +163,8 @@ export class FollowerStream {
 
   /** The link is gone, or belongs to a node that does not lead the slot any more. */
   disconnected(): void {
+    // The leader may have died, and a large entry that has arrived whole is then the only copy.
+    if (this.#preparing !== undefined && this.#channel?.isOpen === false) this.#append(this.#preparing);
     this.#leaveStream();
     this.#channel = undefined;
     this.#isBehindCopy = false;

@@ -4,6 +4,7 @@ import { Readable } from "node:stream";
 import { expect, it } from "vitest";
 import { LinkReader, TURN_READ_BYTES } from "../../../node/peers/link-reader.ts";
 import { MESSAGES } from "../../../node/wire/messages.ts";
+import { LANES_VERSION } from "../../../node/wire/protocol-version.ts";
 import { framesOf, payloadOf } from "../../support/link-ends.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -62,4 +63,33 @@ it.each([
 ])("spreads %s over turns", async (_what, sizeBytes, messageMs) => {
   const taken = await read(new Array(10).fill(framesOf(forward.type, 1, Buffer.alloc(sizeBytes))), messageMs);
   expect(taken.at(-1)?.turn).toBeGreaterThanOrEqual(3);
+});
+
+it("hands on all that was read from a socket before it failed, also what waits to be joined", async () => {
+  const socket = new Readable({ read() {} });
+  const taken: [id: number, sizeBytes: number][] = [];
+  const reader = new LinkReader(socket as Socket, new VirtualClock(), {
+    isTaking: () => true,
+    takesPieces: () => false,
+    take: (message) => taken.push([message.id, payloadOf(message).length]),
+    onFault: (reason) => expect.fail(reason),
+  });
+  reader.open(LANES_VERSION);
+  const failed = new Promise<typeof taken>((resolve) => {
+    socket.on("error", () => {
+      expect(taken).toEqual([]);
+      reader.readRest();
+      resolve([...taken]);
+    });
+  });
+  reader.push(framesOf(binlogSync.type, 1, LONG));
+  socket.push(framesOf(binlogSync.type, 2, SHORT));
+  socket.push(framesOf(binlogSync.type, 3, LONG));
+  socket.push(framesOf(binlogSync.type, 4, SHORT).subarray(0, -1));
+  socket.destroy(new Error("reset"));
+  expect(await failed).toEqual([
+    [1, LONG.length],
+    [2, SHORT.length],
+    [3, LONG.length],
+  ]);
 });

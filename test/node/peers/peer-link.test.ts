@@ -1,4 +1,4 @@
-import { type AddressInfo, connect, createServer } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
@@ -119,6 +119,40 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
       }),
       { numRuns: budget(60) },
     );
+  });
+
+  it("takes the answers that have arrived although a write finds the connection broken first", async () => {
+    const asker = new PeerNode({ tls, number: 1, clock: new VirtualClock() });
+    const answerer = new PeerNode({ tls, number: 2, handlers: answering((argv) => argv.view(1)) });
+    let kept: Buffer[] | undefined;
+    let toAsker: Socket | undefined;
+    const network = createServer((inner) => {
+      const outer = connect({ host: "127.0.0.1", port: answerer.server.port });
+      toAsker = inner.setNoDelay(true);
+      for (const socket of [inner, outer]) socket.on("error", () => {});
+      inner.pipe(outer);
+      inner.on("close", () => outer.destroy());
+      outer.on("data", (chunk: Buffer) => (kept === undefined ? inner.write(chunk) : kept.push(chunk)));
+    });
+    for (const node of [asker, answerer]) await node.start();
+    await new Promise<void>((resolve) => network.listen({ host: "127.0.0.1", port: 0 }, resolve));
+    cleanups.push(() => void network.close());
+    for (const node of [asker, answerer]) cleanups.push(() => node.stop());
+    asker.knows([{ number: 2, port: (network.address() as AddressInfo).port }]);
+    const link = await asker.linked(answerer);
+    const value = "v".repeat(20_000);
+    kept = [];
+    const answer = asker.ask(answerer.id, Argv.of("GET", value));
+    await waitFor(() => Buffer.concat(kept ?? []).length > value.length);
+    // Without a turn of the event loop in between, so the asker is too busy to read. The second write meets the reset.
+    toAsker?.write(Buffer.concat(kept));
+    toAsker?.destroy();
+    for (let i = 0; i < 3; i++) {
+      link.sendUrgent("ping", 0, {});
+      link.flush();
+    }
+    expect((await answer).slice(0, 10)).toBe(value.slice(0, 10));
+    await waitFor(() => !link.isOpen);
   });
 
   it("tells of room again whenever it said that there was none, and only then", async () => {

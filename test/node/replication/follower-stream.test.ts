@@ -209,3 +209,12 @@ it("forgets a large entry whose stream has ended", async () => {
   for (let turn = 0; turn < 10; turn++) await nextTurn();
   expect(replica.shard.log.index).toBe(0);
 });
+
+it("keeps a large entry that had arrived when its link broke", () => {
+  const { large, crc } = largeAndSmall();
+  sync(large);
+  channel.isOpen = false;
+  stream.disconnected();
+  machine.plane.executors.endTurn();
+  expect(replica.last).toMatchObject({ index: 1, crc });
+});
