@@ -23,6 +23,7 @@ import {
 import { Saves, type SaveTarget } from "./admin/saves.ts";
 import { SlowLog } from "./admin/slow-log.ts";
 import { Statistics } from "./admin/statistics.ts";
+import { closeClientsOfReplacedTables } from "./auth/replaced-tables.ts";
 import { ScriptDenials } from "./auth/script-denials.ts";
 import { UserDirectory } from "./auth/user-directory.ts";
 import { UserGate } from "./auth/user-gate.ts";
@@ -135,8 +136,9 @@ export class ClientServer implements Service {
     this.statistics.onExec = (exec, hasRun) => observers.noteExec(exec, hasRun);
     const { clients, statistics } = this;
     const users = new UserGate({ tables: calls.tables, clients, registry, trackers: observers.trackers });
+    closeClientsOfReplacedTables({ tables: calls.tables, clients, trackers: observers.trackers });
     const dispatcher = new Dispatcher({ registry, calls, pause, observers, users, statistics, clock, log });
-    this.pubsub = new PubSub(deps, options.dataDirectory);
+    this.pubsub = new PubSub(deps, { dataDirectory: options.dataDirectory, limitBytes: clientBytes / 2 });
     this.#switches = new MasterSwitches({ clock, calls, clients: this.clients, interests: this.pubsub.interests });
     const settings = settingsOf(options, this.statistics, slowLog);
     const memory = new ClientMemory(clientBytes, turn.atEnd);

@@ -94,6 +94,11 @@ export class Access implements SessionAccess {
     return [...this.#entered];
   }
 
+  /** The entered tables that it cannot work without: the one that it is in, and the one whose password it gave. */
+  get needed(): readonly TableView[] {
+    return this.entered.filter((table) => table === this.table || table === this.#proven);
+  }
+
   /** Whether SELECT would let it into a table. */
   couldEnter(table: TableView | undefined): boolean {
     return this.isAdmin || (table !== undefined && this.#mayEnter(table));

@@ -20,6 +20,8 @@ const MESSAGE_INTERESTS = 4096;
 export class Interests {
   /** Channels and patterns that have a listener at this node. */
   readonly localCounts: Record<SubscriptionKind, number> = { channel: 0, shard: 0, pattern: 0 };
+  /** What the subscriptions of all tables and nodes are counted as at this node. */
+  sizeBytes = 0;
   readonly #tables = new Map<TableId, TableChannels>();
   readonly #bus: Bus;
   readonly #turn: Turn;
@@ -74,7 +76,9 @@ export class Interests {
 
   #noteLocal(audience: Audience, change: 1 | -1): void {
     const channels = this.#tables.get(audience.table) as TableChannels;
-    channels.subscribedBytes += change * (audience.name.length + SUBSCRIPTION_BYTES);
+    const changeBytes = change * (audience.name.length + SUBSCRIPTION_BYTES);
+    channels.subscribedBytes += changeBytes;
+    this.sizeBytes += changeBytes;
     const isFirstOrLast = audience.localCount === (change === 1 ? 1 : 0);
     if (isFirstOrLast && !isOfVisitors(audience.table)) this.localCounts[audience.kind] += change;
     if (!this.#bus.hasPeers) return;
@@ -97,6 +101,10 @@ export class Interests {
   }
 
   #setRemote(audience: Audience, node: NodeId, count: number): void {
+    const change = Number(count > 0) - Number(audience.remote?.has(node) === true);
+    const changeBytes = change * (audience.name.length + SUBSCRIPTION_BYTES);
+    (this.#tables.get(audience.table) as TableChannels).remoteBytes += changeBytes;
+    this.sizeBytes += changeBytes;
     audience.setRemote(node, count);
     this.#dropIfUnheard(audience);
   }

@@ -12,16 +12,25 @@ import { Publisher } from "./publisher.ts";
 import { SettingsFile } from "./settings-file.ts";
 import { Subscriber, type SubscriberSession } from "./subscriber.ts";
 
+export interface PubSubOptions {
+  /** Where the tables' settings are kept; undefined: in memory only. */
+  readonly dataDirectory: string | undefined;
+  /** This node's memory for the subscriptions of all tables and nodes. */
+  readonly limitBytes: number;
+}
+
 export class PubSub implements Announcer {
   readonly interests: Interests;
   readonly publisher: Publisher;
   /** The connections that have subscriptions. */
   readonly active = new Set<Subscriber>();
   readonly settings: EventSettings;
+  readonly limitBytes: number;
   readonly #file: SettingsFile | undefined;
 
-  /** @param dataDirectory where the tables' settings are kept; undefined: in memory only. */
-  constructor(deps: { readonly calls: Calls; readonly clock: Clock; readonly log: Logger }, dataDirectory?: string) {
+  constructor(deps: { readonly calls: Calls; readonly clock: Clock; readonly log: Logger }, options: PubSubOptions) {
+    const { dataDirectory, limitBytes } = options;
+    this.limitBytes = limitBytes;
     const { calls, clock, log } = deps;
     const { bus, turn, backlog, tables } = calls;
     this.#file = dataDirectory === undefined ? undefined : new SettingsFile(dataDirectory, log);

@@ -20,16 +20,14 @@ import { findReach, visitorsOf } from "./event-channels.ts";
 import type { EventSettings } from "./event-settings.ts";
 import { type Interests, SUBSCRIPTION_BYTES } from "./interests.ts";
 import { MAX_MATCH_STEPS, type Published, type Publisher, TOO_DEAR } from "./publisher.ts";
+import { refuseSubscriptions } from "./subscription-room.ts";
 import { rangeOf } from "./table-channels.ts";
 
-/** What the subscriptions of one table may take at one node: about 160,000 with short names. */
-const MAX_SUBSCRIBED_BYTES = 64 * 1024 * 1024;
 /** Steps of PUBSUB CHANNELS in one turn, and what looking at a name is counted as. */
 const LIST_SLICE_STEPS = 1_000_000;
 const NAME_STEPS = 100;
 
 const LONG_NAME = `ERR channel name or pattern is too long: at most ${MAX_NAME_BYTES} bytes`;
-const TOO_MANY = "ERR this table has too many subscriptions at this node";
 const OTHER_TABLE = "ERR this connection has subscriptions in another table: unsubscribe first";
 const PREFIXES = { channel: "", shard: "s", pattern: "p" } as const;
 
@@ -49,6 +47,8 @@ export interface SubscriberDeps {
   readonly settings: EventSettings;
   /** Those that have subscriptions. */
   readonly active: Set<Subscriber>;
+  /** This node's memory for the subscriptions of all tables and nodes. */
+  readonly limitBytes: number;
 }
 
 /** The name, or none, and how many subscriptions the connection has after it. */
@@ -88,7 +88,12 @@ export class Subscriber implements SessionPubSub, Hearer {
     const held = this.#held[kind] ?? new Map<string, Audience>();
     const texts = names.map((name) => name.toString("latin1"));
     const wishes = this.#wishesOf(table, kind, texts);
-    if (wishes.size > 0 && !this.#session.visitor.hasRoomFor([...wishes.values()])) return reply.error(TOO_MANY_VISITS);
+    const noRoom = this.#refusalForRoom(
+      table,
+      texts.filter((name) => !held.has(name)),
+      [...wishes.values()],
+    );
+    if (noRoom !== undefined) return reply.error(noRoom);
     this.#held[kind] = held;
     const confirmations = texts.map((name): Confirmation => {
       if (!held.has(name)) held.set(name, this.#deps.interests.join(this, { table: table.id, kind, name }));
@@ -190,12 +195,20 @@ export class Subscriber implements SessionPubSub, Hearer {
   #refusal(table: TableView, names: readonly Buffer[]): string | undefined {
     if (!table.exists || this.#isReleased) return noTableText(table.name);
     if (this.#table !== undefined && this.#table !== table) return OTHER_TABLE;
-    let sizeBytes = this.#deps.interests.of(table.id)?.subscribedBytes ?? 0;
-    for (const { length } of names) {
-      if (length > MAX_NAME_BYTES) return LONG_NAME;
-      sizeBytes += length + SUBSCRIPTION_BYTES;
-    }
-    return sizeBytes > MAX_SUBSCRIBED_BYTES ? TOO_MANY : undefined;
+    return names.some(({ length }) => length > MAX_NAME_BYTES) ? LONG_NAME : undefined;
+  }
+
+  /** @param names are new to the connection. */
+  #refusalForRoom(table: TableView, names: readonly string[], wishes: readonly Wish[]): string | undefined {
+    if (names.length === 0) return undefined;
+    if (wishes.length > 0 && !this.#session.visitor.hasRoomFor(wishes)) return TOO_MANY_VISITS;
+    const { interests, limitBytes } = this.#deps;
+    const { subscribedBytes = 0, remoteBytes = 0 } = interests.of(table.id) ?? {};
+    const newBytes = names.reduce((sum, { length }) => sum + length + SUBSCRIPTION_BYTES, 0);
+    const visitBytes = wishes.length > 0 ? this.#session.visitor.sizeOf(wishes) : 0;
+    const localBytes = subscribedBytes + newBytes;
+    const totalBytes = interests.sizeBytes + newBytes + visitBytes;
+    return refuseSubscriptions({ localBytes, tableBytes: localBytes + remoteBytes, totalBytes }, limitBytes);
   }
 
   #leave(kind: SubscriptionKind, names = [...(this.#held[kind]?.keys() ?? [])]): Confirmation[] {

@@ -14,6 +14,8 @@ const MAX_PREFIX_BYTES = 64;
 export class TableChannels {
   /** What the subscriptions of this node's connections are counted as. */
   subscribedBytes = 0;
+  /** The same for those of other nodes. Each of these counts a name once. */
+  remoteBytes = 0;
   readonly audiences: Readonly<Record<SubscriptionKind, Map<string, Audience>>> = {
     channel: new Map(),
     shard: new Map(),

@@ -57,9 +57,13 @@ export class Visitor {
 
   /** Whether these wishes of one home may be added. */
   hasRoomFor(wishes: readonly Wish[]): boolean {
+    return wishes[0] === undefined || this.#usedBytes(wishes[0]) + this.sizeOf(wishes) <= MAX_VISIT_BYTES;
+  }
+
+  /** What the visits of these wishes would be counted as, in bytes. */
+  sizeOf(wishes: readonly Wish[]): number {
     const tablesOf = this.#lookUp();
-    const sizeBytes = wishes.reduce((sum, wish) => sum + tablesOf(wish).length * (wish.nameBytes + VISIT_BYTES), 0);
-    return wishes[0] === undefined || this.#usedBytes(wishes[0]) + sizeBytes <= MAX_VISIT_BYTES;
+    return wishes.reduce((sum, wish) => sum + tablesOf(wish).length * (wish.nameBytes + VISIT_BYTES), 0);
   }
 
   add(wishes: readonly Wish[]): void {

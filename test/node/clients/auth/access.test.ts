@@ -265,8 +265,10 @@ it("a table that was deleted and made again is another one: its password is want
   const { tables } = own.topology.value;
   const remade = [...tables.values()].map((table) => (table.name === "orders" ? { ...table, id: tableId(7) } : table));
   own.topology.replace({ tables: new Map(remade.map((table) => [table.id, table])) });
-  await client.send(command("GET", "a")).expect("-NOAUTH Authentication required.\r\n");
-  await client.send(command("AUTH", "orders", "secret") + command("PING")).expect("+OK\r\n+PONG\r\n");
+  await client.closed();
+  const again = await own.raw();
+  await again.send(command("SELECT", "orders")).expect("-NOPERM");
+  await (await own.raw()).send(command("AUTH", "orders", "secret") + command("PING")).expect("+OK\r\n+PONG\r\n");
 });
 
 it("whoever pauses clients of the table default keeps nobody from another table, nor the administrator", async () => {

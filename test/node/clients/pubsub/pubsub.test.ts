@@ -270,6 +270,31 @@ describe("limits", () => {
     expect([...seen]).toEqual(expect.arrayContaining([1, 2, 3, 4]));
   });
 
+  it("of all nodes and tables share a node's memory, and one table cannot take all of it", async () => {
+    const tables = ["default", "second", "third"].map((name) => ({ name, slots: 2 }));
+    // Room for 1,000 subscriptions with names of 8 bytes.
+    await start({ nodeCount: 2, tables, server: { memory: { clientBytes: 2 * 408_000, limitBytes: 2 ** 30 } } });
+    const subscribe = async (node: number, table: string, count: number) => {
+      const client = await harness.raw(node);
+      const names = Array.from({ length: count }, (_, i) => `${node}:${String(i).padStart(6, "0")}`);
+      client.send(command("select", table) + command("subscribe", ...names));
+      await waitFor(() => client.received.endsWith(`:${count}\r\n`) || /-OOM .*\r\n/.test(client.received));
+      return { client, error: /-(OOM .*)\r\n/.exec(client.received)?.[1] };
+    };
+    const first = await subscribe(0, "default", 750);
+    expect(first.error).toBeUndefined();
+    expect((await subscribe(1, "default", 1)).error).toMatch(/^OOM too many subscriptions: those of this table/);
+    expect((await subscribe(1, "second", 250)).error).toBeUndefined();
+    for (const node of [0, 1]) expect((await subscribe(node, "third", 1)).error).toMatch(/those of all tables/);
+    first.client.received = "";
+    await first.client.send(command("subscribe", "0:000000")).expect("*3\r\n");
+    first.client.socket.destroy();
+    await waitFor(() => [0, 1].every((node) => nodeAt(node).server.pubsub.interests.sizeBytes === 250 * 408));
+    expect((await subscribe(1, "third", 750)).error).toBeUndefined();
+    harness.links.disconnect();
+    await waitFor(() => nodeAt(0).server.pubsub.interests.sizeBytes === 0);
+  });
+
   it("refuse names that are too long, and more subscriptions than a table may have", async () => {
     await start({ nodeCount: 1 });
     const client = await harness.raw();

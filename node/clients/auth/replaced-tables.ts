@@ -1,0 +1,40 @@
+/**
+ * Closes the connections that cannot go on after their table was deleted and created again under its name. Client
+ * libraries log in, and turn on tracking or MONITOR, only when they connect.
+ *
+ * They are closed when the new table appears, so that their next login succeeds. Until then their commands get an error.
+ * Subscribers and users are closed earlier, when the table is deleted (pubsub/subscriber.ts, user-gate.ts).
+ */
+
+import type { Tables, TableView } from "../../calls/tables.ts";
+import type { ClientList } from "../admin/client-list.ts";
+import type { ClientSession } from "../state/session.ts";
+import type { Trackers } from "../tracking/trackers.ts";
+
+export interface ReplacedTablesDeps {
+  readonly tables: Tables;
+  readonly clients: ClientList;
+  readonly trackers: Trackers;
+}
+
+export function closeClientsOfReplacedTables(deps: ReplacedTablesDeps): void {
+  deps.tables.onEntryChange(() => {
+    for (const client of [...deps.clients.all()]) {
+      if (isStranded(client.session, deps)) client.close("its table was deleted and created again");
+    }
+  });
+}
+
+function isStranded(session: ClientSession, { tables, trackers }: ReplacedTablesDeps): boolean {
+  const { access } = session;
+  const successorOf = (table: TableView) => (table.exists ? undefined : tables.named(table.name));
+  const isLockedOut = (table: TableView) => {
+    const successor = successorOf(table);
+    return successor !== undefined && !access.couldEnter(successor);
+  };
+  if (access.needed.some(isLockedOut)) return true;
+  // A connection moves to the new table with its next command, which one that only listens never sends.
+  const tracked = trackers.of(session)?.table;
+  if (tracked !== undefined && successorOf(tracked) !== undefined) return true;
+  return session.isMonitor && !access.isAdmin && access.entered.some((table) => successorOf(table) !== undefined);
+}

@@ -1,0 +1,34 @@
+/**
+ * Whether a node has room for more subscriptions. Pure.
+ * Every node keeps the subscriptions of all nodes, and cannot refuse those of its peers. So each node counts them all, and
+ * refuses its own clients in time.
+ */
+
+const MIB = 1024 * 1024;
+/** What the subscriptions of one table's clients may take at one node: about 160,000 with short names. */
+const MAX_TABLE_BYTES = 64 * MIB;
+/** One table leaves the rest of the limit to the others. */
+const TABLE_SHARE = 3 / 4;
+const REMEDY = "unsubscribe from others, or raise the nodes' memory limit";
+
+/** Bytes as they would be with the new subscriptions. */
+export interface SubscriptionUse {
+  /** Of the table's clients at this node. */
+  readonly localBytes: number;
+  /** Of the table's clients at all nodes. */
+  readonly tableBytes: number;
+  /** Of all tables at all nodes. */
+  readonly totalBytes: number;
+}
+
+/** The error for the new subscriptions, if they get one. @param limitBytes is this node's memory for subscriptions. */
+export function refuseSubscriptions(use: SubscriptionUse, limitBytes: number): string | undefined {
+  if (use.localBytes > MAX_TABLE_BYTES) return "ERR this table has too many subscriptions at this node";
+  if (use.tableBytes > TABLE_SHARE * limitBytes) return noRoomText("this table", TABLE_SHARE * limitBytes);
+  return use.totalBytes > limitBytes ? noRoomText("all tables", limitBytes) : undefined;
+}
+
+function noRoomText(owner: string, limitBytes: number): string {
+  const limit = `${(limitBytes / MIB).toFixed(1)} MiB`;
+  return `OOM too many subscriptions: those of ${owner} would take more than ${limit} of this node's memory; ${REMEDY}`;
+}
