@@ -28,10 +28,13 @@ export class Asker implements PeerLinkEvents {
   readonly #peers = new Map<NodeId | undefined, AskedPeer>();
   readonly #waiters: Waiters;
   readonly #turn: Turn;
+  readonly #onBroken: () => void;
   #laneNumber = 0;
   #leases: LeaseRules | undefined;
 
-  constructor(clock: Clock, turn: Turn) {
+  /** @param onBroken is called when a link has ended without the peer's Goodbye. */
+  constructor(clock: Clock, turn: Turn, onBroken: () => void) {
+    this.#onBroken = onBroken;
     this.#turn = turn;
     this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
   }
@@ -119,6 +122,7 @@ export class Asker implements PeerLinkEvents {
     const peer = this.#peerOf(link);
     if (peer === undefined) return;
     this.#peers.delete(link.peer);
+    if (!peer.isLeaving) this.#onBroken();
     peer.onClose(reason);
   }
 

@@ -4,7 +4,8 @@
  * 1. Waiters of a key are served in the order of their arrival, after the command (or EXEC) that touched the key has
  *    ended, never within it.
  * 2. A waiter is served at most once, and is forgotten at once when it is served, times out, is unblocked or leaves.
- * 3. A waiter whose slot is no longer served here is given back (`onMoved`): nothing was executed for it.
+ * 3. A waiter whose slot is no longer served here is given back (`onMoved`): nothing was executed for it. That holds at
+ *    its timeout too, because another leader may have its data by then.
  * 4. A key that now holds another type than a pop works on does not wake it. A read of streams decides that itself.
  * 5. Once a waiter has found nothing in a key, those of the same queue behind it are not tried. All pops of a type are one
  *    queue. So are the readers of one group, and those that read behind the same id.
@@ -33,8 +34,16 @@ export interface LocalOwner {
 }
 
 export interface BlockedOwner extends LocalOwner {
-  /** Its time is over. */
-  unblock(how: "timeout"): void;
+  /** Its time is over, and its keys have nothing for it. */
+  onTimeout(): void;
+}
+
+/** A waiter, as its owner sees it. */
+export interface BlockedWait {
+  /** Ends the wait without telling the owner. */
+  forget(): void;
+  /** Ends the wait as its timeout does. */
+  expire(): void;
 }
 
 export interface BlockedCommand {
@@ -100,8 +109,8 @@ export class BlockedCalls {
     return this.#touched.size > 0;
   }
 
-  /** Begins to wait. The command has just found nothing. Returns how to forget the waiter. */
-  add(blocked: BlockedCommand, owner: BlockedOwner): () => void {
+  /** Begins to wait. The command has just found nothing. */
+  add(blocked: BlockedCommand, owner: BlockedOwner): BlockedWait {
     const waiter: Waiter = { blocked, owner, watched: [], timer: undefined };
     this.#waiters.add(waiter);
     for (const key of awaitedKeys(blocked.call)) {
@@ -110,10 +119,9 @@ export class BlockedCalls {
       waiter.watched.push(watched);
       if (needsKey(waiter) && watched.expiry === undefined) this.#awaitExpiry(watched);
     }
-    if (blocked.timeoutMs > 0) {
-      waiter.timer = this.#clock.after(blocked.timeoutMs, () => owner.unblock("timeout"));
-    }
-    return () => this.#forget(waiter);
+    const expire = () => this.#expire(waiter);
+    if (blocked.timeoutMs > 0) waiter.timer = this.#clock.after(blocked.timeoutMs, expire);
+    return { forget: () => this.#forget(waiter), expire };
   }
 
   /** Serves those whose keys were touched, and those who wait for what this changes in turn. */
@@ -132,6 +140,12 @@ export class BlockedCalls {
       this.#forget(waiter);
       waiter.owner.onMoved();
     }
+  }
+
+  #expire(waiter: Waiter): void {
+    this.#forget(waiter);
+    if (waiter.watched.every(({ executor }) => executor.isServing)) waiter.owner.onTimeout();
+    else waiter.owner.onMoved();
   }
 
   #serveKey(watched: WatchedKey): void {
@@ -285,7 +299,7 @@ export function tellRefusal({ refusal }: SlotExecutor, owner: LocalOwner): void 
   else owner.onMoved();
 }
 
-/** Why a blocked command is let go. */
+/** Why a blocked command is let go. Only a leader that serves its keys may reply to `timeout`. */
 export type Release = "timeout" | "error" | "restoring" | { readonly error: string };
 
 /** The reply of a blocked command that is let go without being served. */

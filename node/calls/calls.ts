@@ -106,7 +106,7 @@ export class Calls implements Service {
       ...ofScripts,
     });
     const longRuns = new LongRuns({ clock, backlog, blocked, rests: new Rests(clock, deps.coreWaitMs) });
-    const asker = new Asker(clock, turn);
+    const asker = new Asker(clock, turn, () => routes.brokenLinkCount++);
     const world = { clock, log, turn, backlog, routes, local, blocked, longRuns, scripting, asker, held, writeDelayMs };
     this.#deps = deps;
     this.#world = world;

@@ -15,15 +15,15 @@ const MAX_FOLLOWER_MISSES = 8;
 
 /** One connection's part in it. */
 export interface FollowerReader {
-  /** `missCount` is how often its present command has missed. */
-  readonly session: { missCount: number };
+  /** `missCount` is how often its present command has missed. `hasWaited`: it has sent WAIT or WAITAOF. */
+  readonly session: { missCount: number; readonly hasWaited?: boolean };
   /** The command is to be made again. */
   wake(): void;
 }
 
 export class FollowerReads {
   /** Set by who replicates. */
-  freshness: { isFresh(table: TableId, slot: number): boolean } | undefined;
+  freshness: Record<"isFresh" | "hasExecutedAll", (table: TableId, slot: number) => boolean> | undefined;
   readonly #world: CallWorld;
   readonly #executors: Executors;
 
@@ -43,8 +43,11 @@ export class FollowerReads {
     const isOfOneSlot = !call.isAcross && !command.isProgram;
     const isPlainRead = isOfOneSlot && command.flags.includes("readonly") && !isBlocking(call);
     if (!isPlainRead || call.weightBytes > LARGE_BYTES || missCount >= MAX_FOLLOWER_MISSES) return undefined;
+    if (table.isRedis74 && command.traits.includes("showsPolls")) return undefined;
     const executor = this.#executors.find(table.id, slot);
     if (executor === undefined || !this.#isFresh(table, slot)) return undefined;
+    // WAIT counts the writes that a follower has logged, also before it has executed them.
+    if (session.hasWaited && !this.freshness?.hasExecutedAll(table.id, slot)) return undefined;
     if (!command.isQuick && !backlog.admits(false)) {
       session.missCount = missCount;
       backlog.add(() => reader.wake());

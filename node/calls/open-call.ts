@@ -11,12 +11,13 @@
  * 2. A write is sent again only where the peer has said that it did not execute it. The exception is a blocking pop
  *    whose leader has ended, in a table where a failover may lose the last writes anyway.
  * 3. It waits for a leader or a link until a deadline. For room it waits without one, as a client of Redis does.
- *    A blocking command that a leader has given back waits as long as its own timeout says.
+ *    For a blocking command that a leader has given back, that deadline starts when its own timeout is over.
  * 4. A read waits only with ids that the node of its client knows. A leader tells a peer what `$` stands for instead of
  *    waiting, and is asked again with those ids. So the read misses nothing wherever it goes on.
+ * 5. Only a leader that serves the keys replies to a timeout. The command takes the rest of its time to each new leader.
  */
 
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { replyLimit } from "../resp/limits.ts";
@@ -26,6 +27,7 @@ import type { AskedCall } from "./asked-runs.ts";
 import type { Asker } from "./asker.ts";
 import type { Backlog } from "./backlog.ts";
 import { type BlockedCalls, type Release, releaseReply } from "./blocked.ts";
+import { BlockingWait, UNBLOCK_WAIT_MS } from "./blocking-wait.ts";
 import { claimOf, NO_CLAIM } from "./claims.ts";
 import type { HeldReplies } from "./held-replies.ts";
 import type { Attempt, LocalSlots, Pace } from "./local-slots.ts";
@@ -102,17 +104,6 @@ export interface CallLane extends Pace {
   onState(open: OpenCall, before: CallState): void;
 }
 
-/** What a blocking command keeps from one leader to the next. */
-interface BlockingWait {
-  readonly sinceMs: number;
-  /** Runs once it has come back, since the next leader counts the whole timeout anew. */
-  timer?: Timer;
-  /** The node that it was sent to last. */
-  sentTo?: NodeId;
-  /** The reply that it gets if the peer hands it back: it was unblocked. */
-  released?: Reply;
-}
-
 /** `due`: the attempt is to be made when the call is begun. */
 type FirstAttempt = Attempt | "due" | undefined;
 
@@ -141,7 +132,7 @@ export class OpenCall implements AskedCall {
 
   constructor(call: SlotCall, lane: CallLane, firstAttempt: FirstAttempt) {
     // A blocked command may wait for hours, and must not keep the whole buffer that it came in.
-    if (isBlocking(call)) this.#blocking = { sinceMs: lane.world.clock.monotonicMs() };
+    if (isBlocking(call)) this.#blocking = new BlockingWait(call as CommandCall, lane.world.clock.monotonicMs());
     if (call.kind === "command") call.argv = this.#blocking === undefined ? call.argv.shared() : call.argv.own();
     this.call = call;
     this.epoch = lane.world.routes.epoch;
@@ -179,6 +170,7 @@ export class OpenCall implements AskedCall {
 
   /** Its turn in the lane has come. */
   attempt(): void {
+    if (this.hasComeBack) this.#blocking?.shorten(this.#lane.world.clock.monotonicMs());
     let attempt = "done" as Attempt;
     const bytes = render(this.call.protocol, (reply) => {
       attempt = this.#lane.world.local.attempt(this.call, this.#lane, reply);
@@ -203,18 +195,35 @@ export class OpenCall implements AskedCall {
   unblock(how: Release | "silently"): void {
     const blocking = this.#blocking;
     if (blocking === undefined || !this.isBlocked || blocking.released !== undefined) return;
+    if (how === "timeout") {
+      this.#endTime(blocking);
+      return;
+    }
     blocking.released = how === "silently" ? HANDED_BACK : [releaseReply(this.call as CommandCall, how)];
     this.recall?.();
-    if (this.state === "parked" && how === "timeout" && this.call.table.isConsistent) this.#timeOut(blocking.released);
-    else if (this.state !== "sent") this.#answer(blocking.released);
+    if (this.state !== "sent") this.#answer(blocking.released);
   }
 
-  /** In a consistent table a timeout is a read: it says that the keys are empty. */
-  #timeOut(reply: Reply): void {
+  /** A peer that hands a call back does not say whether it has read the keys, so it is asked again. */
+  #endTime(blocking: BlockingWait): void {
+    const nowMs = this.#lane.world.clock.monotonicMs();
+    blocking.endMs = Math.min(blocking.endMs, nowMs);
+    this.#deadlineMs = nowMs + UNBLOCK_WAIT_MS;
+    if (this.state === "parked") blocking.parked?.expire();
+    else if (this.state === "sent") {
+      blocking.isRecalled = true;
+      this.recall?.();
+    }
+  }
+
+  /** A timeout is a read: it says that the keys are empty. */
+  onTimeout(): void {
     const { world, mayForward } = this.#lane;
+    const call = this.call as CommandCall;
+    this.#noteServed();
     this.#become("done");
-    const claim = claimOf({ table: this.call.table, slot: this.call.slot, isWrite: false });
-    world.turn.whenSafe(claim, settlerOf(this.#taker as ReplyTaker, reply, mayForward));
+    const claim = claimOf({ table: call.table, slot: call.slot, isWrite: false });
+    world.turn.whenSafe(claim, settlerOf(this.#taker as ReplyTaker, [releaseReply(call, "timeout")], mayForward));
   }
 
   fail(text: string): void {
@@ -286,6 +295,7 @@ export class OpenCall implements AskedCall {
     if (this.state !== "sent") return;
     if (this.call.kind === "task") this.#answer(HANDED_BACK);
     else if (this.#blocking?.released !== undefined) this.#answer(this.#blocking.released);
+    else if (this.#blocking?.isRecalled) this.#comeBack();
     else {
       const { routes } = this.#lane.world;
       this.#comeBack();
@@ -296,10 +306,10 @@ export class OpenCall implements AskedCall {
   onLost(why: string): void {
     if (this.state !== "sent") return;
     const blocking = this.#blocking;
-    if (blocking !== undefined && !this.call.isWrite) this.#waitOn();
+    if (blocking !== undefined && !this.call.isWrite && !this.#isOverdue()) this.#waitOn();
+    else if (blocking !== undefined && !this.call.isWrite) this.#answer(blocking.released ?? [errorReply(UNREACHABLE)]);
     else if (blocking !== undefined && this.#lane.world.routes.hasFailover && mayPopAgain(this.call as CommandCall)) {
       this.recall = undefined;
-      this.#keepTimeout(blocking);
       this.#awaitTakeover(why, this.#lane.world.clock.monotonicMs());
     } else if (this.call.isWrite) {
       this.#mayHaveRun = true;
@@ -365,9 +375,10 @@ export class OpenCall implements AskedCall {
     if (this.state !== "sent") return;
     const { routes, asker, clock } = this.#lane.world;
     const { table, slot } = this.call;
-    const { sentTo, released } = this.#blocking as Required<BlockingWait>;
-    const hasLived = routes.table?.peerOf(table.id, slot) !== sentTo || asker.find(sentTo) !== undefined;
-    const isLate = released !== undefined && clock.monotonicMs() >= sinceMs + routes.waitMs;
+    const { sentTo, released, endMs } = this.#blocking as BlockingWait;
+    const nowMs = clock.monotonicMs();
+    const hasLived = routes.table?.peerOf(table.id, slot) !== sentTo || asker.find(sentTo as NodeId) !== undefined;
+    const isLate = (released !== undefined || nowMs >= endMs) && nowMs >= sinceMs + routes.waitMs;
     if (released === HANDED_BACK || routes.takeoverEpoch(table.id, slot) > this.epoch) this.onRefused();
     else if (hasLived || isLate) this.#failInDoubt(why);
     else asker.lookAgain(() => this.#awaitTakeover(why, sinceMs));
@@ -395,8 +406,8 @@ export class OpenCall implements AskedCall {
   }
 
   #isOverdue(): boolean {
-    if (this.isBlocked) return false;
     const nowMs = this.#lane.world.clock.monotonicMs();
+    if (this.isBlocked && nowMs < (this.#blocking as BlockingWait).endMs) return false;
     if (this.#deadlineMs === 0) this.#deadlineMs = this.#lane.waitEndMs(nowMs);
     this.#stalls ??= new StallTime(nowMs);
     return this.#stalls.discount(nowMs) >= this.#deadlineMs;
@@ -413,7 +424,8 @@ export class OpenCall implements AskedCall {
   }
 
   #block(call: CommandCall): void {
-    const { blocked, local } = this.#lane.world;
+    const { blocked, local, clock } = this.#lane.world;
+    const blocking = this.#blocking as BlockingWait;
     const timeoutMs = call.command.timeoutMs?.(call.argv) ?? 0;
     const resolved = call.command.reading?.start?.resolved();
     if (typeof timeoutMs === "string") this.fail(timeoutMs);
@@ -422,8 +434,10 @@ export class OpenCall implements AskedCall {
       if (resolved !== undefined) fixStart(call, resolved);
       this.#become("parked");
       const notes = call.command.reading?.takeNotes?.() ?? [];
-      this.recall = blocked.add({ executor: local.executorOf(call), call, timeoutMs }, this);
+      blocking.parked = blocked.add({ executor: local.executorOf(call), call, timeoutMs }, this);
+      this.recall = blocking.parked.forget;
       for (const note of notes) this.#lane.callBeside(noteCall(call, note));
+      if (this.hasComeBack && clock.monotonicMs() >= blocking.endMs) blocking.parked.expire();
     }
   }
 
@@ -466,16 +480,11 @@ export class OpenCall implements AskedCall {
     this.hasComeBack = true;
     this.#lane.window.narrow();
     this.#become("waiting");
-    if (this.#blocking !== undefined) this.#keepTimeout(this.#blocking);
-  }
-
-  #keepTimeout(blocking: BlockingWait): void {
-    const { clock } = this.#lane.world;
-    const { command, argv } = this.call as CommandCall;
-    const timeoutMs = command.timeoutMs?.(argv);
-    if (typeof timeoutMs !== "number" || timeoutMs === 0) return;
-    const restMs = Math.max(0, blocking.sinceMs + timeoutMs - clock.monotonicMs());
-    blocking.timer ??= clock.after(restMs, () => this.unblock("timeout"));
+    const blocking = this.#blocking;
+    if (blocking === undefined) return;
+    blocking.isRecalled = false;
+    // An earlier wait for a leader does not shorten the one that starts at its timeout.
+    if (this.#lane.world.clock.monotonicMs() < blocking.endMs) this.#deadlineMs = 0;
   }
 
   #noteReply(sizeBytes: number): void {
@@ -499,7 +508,6 @@ export class OpenCall implements AskedCall {
     const before = this.state;
     this.state = state;
     this.recall = undefined;
-    if (state === "done") this.#blocking?.timer?.cancel();
     this.#lane.onState(this, before);
   }
 }

@@ -87,6 +87,8 @@ export class ReplicaWaits {
   async #askLeaders(table: TableView, question: Omit<WaitQuestion, "table">): Promise<WaitCounts> {
     const { self, table: routes } = this.#world.routes;
     const { slots, signal, timeoutMs } = question;
+    // The leaders of the other slots say nothing of a slot that has none.
+    if (slots === undefined && routes?.hasLeaderless(table.id)) return NOBODY;
     const targets =
       slots === undefined
         ? (routes?.leaders(table.id) ?? []).map((node) => ({ slot: LED_SLOTS, node }))

@@ -32,6 +32,8 @@ export class Routes {
   epoch = 0;
   /** How long a call waits for a leader of its slot before it is refused. */
   waitMs = RESTART_WAIT_MS;
+  /** Links to peers that ended without a Goodbye. Such a peer may have restarted and lost writes, whatever the epochs show. */
+  brokenLinkCount = 0;
   readonly #patience: Patience;
   readonly #takeoverEpochs = new Map<TableId, Map<number, number>>();
   readonly #waiters: Waiters;

@@ -6,7 +6,8 @@
  * Invariants
  * 1. A pop has at most one command in flight that takes something, and that is never given up without its answer.
  * 2. A timeout or CLIENT UNBLOCK ends the wait only once that command has found nothing. It never cuts the first look short.
- * 3. What a pop has taken for a client that left meanwhile is put back.
+ * 3. It replies to a timeout only after the leaders of all keys have said once more that they have nothing.
+ * 4. What a pop has taken for a client that left meanwhile is put back.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -20,6 +21,7 @@ import { AFTER_REDIS_7_0_LEVEL } from "../commands/table/levels.ts";
 import { slotOf } from "../meta/slot.ts";
 import { isErrorReply, isNilReply, lineEnd } from "../resp/reply-scan.ts";
 import { releaseReply } from "./blocked.ts";
+import { UNBLOCK_WAIT_MS } from "./blocking-wait.ts";
 import {
   beginAlone,
   isUnserved,
@@ -32,7 +34,7 @@ import {
 import { noteCall } from "./note-call.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
 import { Parts } from "./parts.ts";
-import { errorReply } from "./refusals.ts";
+import { errorReply, NOT_SERVED } from "./refusals.ts";
 import { render } from "./replies.ts";
 import { type CommandCall, commandCall, LED_SLOTS, type RunningTask, type TaskCall, taskCall } from "./slot-call.ts";
 import type { TableCommand } from "./split.ts";
@@ -72,6 +74,10 @@ export class SpreadWait {
   /** The command on its way that takes something. */
   #taking: OpenCall | undefined;
   #timer: Timer | undefined;
+  /** Asks the leaders for the last time. Set once it waits. */
+  #lookLast: (() => Promise<Buffer | undefined>) | undefined;
+  /** How long that waits for a leader. */
+  #lastWaitMs = UNBLOCK_WAIT_MS;
 
   /** @param what its `argv` is kept for as long as the client waits. */
   constructor(what: TableCommand, deps: SpreadWaitDeps) {
@@ -93,10 +99,44 @@ export class SpreadWait {
   unblock(how: Release): void {
     if (!this.isBlocked) return;
     if (this.#released === undefined || how === "silently") this.#released = how;
-    if (this.#state === "waiting") this.#end(this.#emptyReply());
+    if (this.#state === "waiting") this.#release();
     if (this.#state !== "woken") return;
     if (this.#taking?.state === "waiting") this.#taking.cancel();
-    else this.#taking?.unblock("timeout");
+    else this.#taking?.unblock({ error: NOT_SERVED });
+  }
+
+  #timeOut(): void {
+    this.#lastWaitMs = this.#deps.world.routes.waitMs;
+    this.unblock("timeout");
+  }
+
+  /** Its wait is over. A lookout that has no leader is as silent as one whose key is empty. */
+  #release(): void {
+    if (this.#released !== "timeout" || this.#lookLast === undefined) {
+      this.#end(this.#emptyReply());
+      return;
+    }
+    this.#state = "woken";
+    this.#lookLast().then(
+      (reply) => this.#end(reply ?? this.#emptyReply()),
+      (error: unknown) => this.#fail(error),
+    );
+  }
+
+  /** Takes from the first key that has something. Undefined if all leaders have found nothing. */
+  async #takeAny(split: KeyByKey, keys: readonly SlotKey[]): Promise<Buffer | undefined> {
+    const parts = new Parts(this.#deps.world, this.#lastWaitMs);
+    const answers = await parts.ask(keys.map((key) => this.#askOf(split, key, "NOW")));
+    let error: Buffer | undefined;
+    for (const [i, answer] of answers.entries()) {
+      if (this.#released === "silently") return undefined;
+      const hasData = !isErrorReply(answer) && parseReadiness(answer).count > 0;
+      const reply = hasData ? await this.#take(split, keys[i] as SlotKey) : answer;
+      if (isErrorReply(reply)) error ??= hasKeyChanged(reply) ? undefined : reply;
+      else if (reply.length === 0) error ??= errorReply(NOT_SERVED);
+      else if (hasData && !isNilReply(reply)) return reply;
+    }
+    return this.#released === "silently" ? undefined : error;
   }
 
   #run(): RunningTask {
@@ -107,16 +147,13 @@ export class SpreadWait {
     if (typeof timeoutMs === "string") this.#end(errorReply(timeoutMs));
     else if (positions.length > MAX_SPREAD_KEYS) this.#end(errorReply(TOO_MANY_KEYS));
     else {
-      if (timeoutMs > 0) this.#timer = this.#deps.world.clock.after(timeoutMs, () => this.unblock("timeout"));
+      if (timeoutMs > 0) this.#timer = this.#deps.world.clock.after(timeoutMs, () => this.#timeOut());
       const { table } = this.#what;
       const keys = positions.map((at) => ({
         position: at,
         slot: slotOf(argv.buf, argv.start(at), argv.end(at), table),
       }));
-      this.#look(splitKeyByKey(command, argv), keys).catch((error: unknown) => {
-        this.#outcome.reject(error);
-        this.#end(NO_REPLY);
-      });
+      this.#look(splitKeyByKey(command, argv), keys).catch((error: unknown) => this.#fail(error));
     }
     const hurry = () => {
       this.#isGone = true;
@@ -180,6 +217,7 @@ export class SpreadWait {
   }
 
   #join(split: KeyByKey, keys: readonly SlotKey[]): void {
+    this.#lookLast = () => this.#takeAny(split, keys);
     const isBusy = () => this.#state !== "waiting";
     for (const key of keys) {
       const waiter: KeyWaiter = {
@@ -209,9 +247,8 @@ export class SpreadWait {
     this.#state = "woken";
     const reply = await this.#take(split, key);
     // The key may have changed since its lookout saw it. Whether that ends the wait is for the lookout to say.
-    const hasChanged = /^-(WRONGTYPE|NOGROUP) /.test(reply.toString("latin1", 0, 16));
-    if (!isUnserved(reply) && !isNilReply(reply) && !hasChanged) this.#end(reply);
-    else if (this.#released !== undefined) this.#end(this.#emptyReply());
+    if (!isUnserved(reply) && !isNilReply(reply) && !hasKeyChanged(reply)) this.#end(reply);
+    else if (this.#released !== undefined) this.#release();
     else this.#wait();
   }
 
@@ -259,10 +296,20 @@ export class SpreadWait {
     return how === "silently" ? NO_REPLY : releaseReply(this.#callOf({ slot: LED_SLOTS }, this.#what.argv), how);
   }
 
+  #fail(error: unknown): void {
+    this.#outcome.reject(error);
+    this.#end(NO_REPLY);
+  }
+
   #end(reply: Buffer): void {
     this.#state = "done";
     this.#timer?.cancel();
     for (const { lookout, waiter } of this.#places.splice(0)) lookout.leave(waiter);
     this.#outcome.resolve(reply);
   }
+}
+
+/** Whether the error says that the key has another type, or has lost its group. */
+function hasKeyChanged(reply: Buffer): boolean {
+  return /^-(WRONGTYPE|NOGROUP) /.test(reply.toString("latin1", 0, 16));
 }

@@ -6,6 +6,7 @@
  * A watch counts as touched, so that EXEC answers nil, where its versions are lost and
  * - a WATCH has no mark, as with keys of several slots, or the present leader speaks a protocol without marks;
  * - the slot may have lost writes since, by a failover or a restart. The client may have read one of them.
+ *   A restart can look like a hand-over, so a new term counts as one if a link of the client's node has broken as well.
  */
 
 import { type DatabaseKey, nameOf } from "../meta/databases.ts";
@@ -23,12 +24,13 @@ const KEY_BYTES = 64;
 /** What the topologies so far say of the slots' leaders (routes.ts). */
 interface SlotTerms {
   readonly epoch: number;
+  readonly brokenLinkCount: number;
   takeoverEpoch(table: TableId, slot: number): number;
   termOf(table: TableId, slot: number): number | undefined;
 }
 
 interface WatchTarget {
-  readonly table: SlotLayout & { readonly id: TableId };
+  readonly table: SlotLayout & { readonly id: TableId; readonly isConsistent?: boolean };
   readonly slot: number;
 }
 
@@ -47,6 +49,9 @@ export class Watch {
   readonly #target: WatchTarget;
   /** It began at this epoch or a later one. */
   readonly #epoch: number;
+  /** These two as they were when it began. */
+  readonly #brokenLinkCount: number;
+  readonly #term: number | undefined;
   /** One for each WATCH; undefined once one of them had no mark. */
   #marked: MarkedKeys[] | undefined = [];
   #isBroken = false;
@@ -59,6 +64,8 @@ export class Watch {
     this.#routes = routes;
     this.#target = target;
     this.#epoch = since?.epoch ?? routes.epoch;
+    this.#brokenLinkCount = routes.brokenLinkCount;
+    this.#term = routes.termOf(target.table.id, target.slot);
     for (const { keys, mark } of since?.watched ?? []) this.#note(keys, mark);
   }
 
@@ -161,7 +168,10 @@ export class Watch {
   /** Undefined where no log can show that the watch is intact. */
   #since(): WatchSince | undefined {
     const { table, slot } = this.#target;
-    const mayLackWrites = this.#routes.takeoverEpoch(table.id, slot) > this.#epoch;
+    const hasLinkBroken = this.#routes.brokenLinkCount > this.#brokenLinkCount;
+    // A consistent table shows no write that a restart could lose.
+    const mayHaveRestarted = hasLinkBroken && !table.isConsistent && this.#routes.termOf(table.id, slot) !== this.#term;
+    const mayLackWrites = mayHaveRestarted || this.#routes.takeoverEpoch(table.id, slot) > this.#epoch;
     if (this.#isBroken || this.#marked === undefined || this.#isEmpty || mayLackWrites) return undefined;
     return { epoch: this.#epoch, watched: this.#marked };
   }

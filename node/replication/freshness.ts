@@ -33,6 +33,11 @@ export class Freshness {
     this.#deps = deps;
   }
 
+  /** Whether it has executed every entry that its leader has told of. */
+  hasExecutedAll(table: TableId, slot: number): boolean {
+    return this.#deps.follower.streamOf(table, slot)?.lagEntries === 0;
+  }
+
   isFresh(table: TableId, slot: number): boolean {
     const { clock, follower, heardMs } = this.#deps;
     const stream = follower.streamOf(table, slot);

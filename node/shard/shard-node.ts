@@ -11,6 +11,7 @@ import type { Binlog } from "../binlog/binlog.ts";
 import { EntryHeader } from "../binlog/entry.ts";
 import type { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import { ReplyPart, WHOLE_REPLY } from "../commands/steps/reply-part.ts";
+import { EmptyPolls } from "../commands/stream/empty-polls.ts";
 import type { Command, DataContext, ScriptHost } from "../commands/table/command.ts";
 import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
@@ -89,12 +90,14 @@ export class ShardNode {
   readonly events = new KeyspaceEvents(this);
   readonly sampler = new KeySampler((table, slot) => this.findSlot(table, slot)?.data);
   readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
+  readonly #emptyPolls = new EmptyPolls();
   /** `tx` is set before each use. */
   readonly context: MutableContext = {
     argv: new Argv(),
     reply: new ReplyWriter(),
     tx: undefined as never,
     table: 0 as TableId,
+    emptyPolls: this.#emptyPolls,
     part: WHOLE_REPLY,
     stamp: this.stamp,
     frequencyOf: (position) => this.sampler.frequencyOf(this.context.table, this.context.argv, position),
@@ -105,6 +108,7 @@ export class ShardNode {
     reply: this.context.reply,
     tx: undefined as never,
     table: 0 as TableId,
+    emptyPolls: this.#emptyPolls,
     part: new ReplyPart("short"),
     stamp: this.stamp,
     frequencyOf: (position) => this.sampler.frequencyOf(this.shortContext.table, this.shortContext.argv, position),

@@ -40,8 +40,7 @@ export function createClusterView(
     keysInRedisSlot: (redisSlot, limit) => {
       const table = tableOf();
       const isWanted = (key: Buffer) => redisSlotOf(key, 0, key.length) === redisSlot;
-      const select = (reply: Buffer) =>
-        isErrorReply(reply) ? [] : readKeys(reply, 0).filter(isWanted).slice(0, limit);
+      const select = (reply: Buffer) => readKeys(requireSuccess(reply), 0).filter(isWanted).slice(0, limit);
       if (table.ranges !== undefined) return listKeys?.().then(select) ?? scanFor(calls, table, { isWanted, limit });
       const slot = Math.floor((redisSlot * table.slots) / REDIS_SLOT_COUNT);
       if (routes.table?.find(table.id, slot).kind !== "local") return Promise.resolve([]);
@@ -62,14 +61,19 @@ async function scanFor(
   let cursor = "0";
   do {
     const argv = Argv.of("SCAN", cursor, "COUNT", PAGE_KEYS);
-    const reply = await calls.ask(calls.split.callOf({ table, protocol: 2, command: SCAN, argv }));
-    if (isErrorReply(reply)) throw refusal(reply.toString("latin1", 1, reply.length - 2));
+    const reply = requireSuccess(await calls.ask(calls.split.callOf({ table, protocol: 2, command: SCAN, argv })));
     const cursorStart = lineEnd(reply, lineEnd(reply, 0));
     const keysStart = lineEnd(reply, cursorStart);
     cursor = reply.toString("latin1", cursorStart, keysStart - 2);
     for (const key of readKeys(reply, keysStart).filter(isWanted)) found.set(key.toString("latin1"), key);
   } while (cursor !== "0" && found.size < limit);
   return [...found.values()].slice(0, limit);
+}
+
+/** @throws the reply's error, which the client then gets. */
+function requireSuccess(reply: Buffer): Buffer {
+  if (isErrorReply(reply)) throw refusal(reply.toString("latin1", 1, reply.length - 2));
+  return reply;
 }
 
 /** The bulk strings of the array that begins at `arrayStart` of a reply. */

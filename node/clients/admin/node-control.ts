@@ -39,6 +39,7 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
   const wait = (limits: WaitLimits) => {
     const { table } = session.access;
     const { leaving, written, lane } = session;
+    session.hasWaited = true;
     const writeEpoch = lane.takeWriteEpoch();
     return deps.calls.waits.wait(table, { ...limits, slots: written.of(table.id), signal: leaving, writeEpoch });
   };

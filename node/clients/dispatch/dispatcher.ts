@@ -228,8 +228,7 @@ export class Dispatcher {
     const call = isAcross
       ? acrossCall({ table, slot, protocol }, command, argv)
       : commandCall({ table, slot, protocol }, command, argv);
-    // A follower may still have a value whose invalidation the leader has sent already.
-    if (session.isReadOnly && queue.isEmpty && lane.origin === undefined) {
+    if (session.isReadOnly && queue.isEmpty && this.#mayBeStale(session, call)) {
       const verdict = this.#deps.calls.followerReads.attempt(call, client, this.#turn.reply);
       if (verdict !== undefined) return verdict;
     }
@@ -238,6 +237,14 @@ export class Dispatcher {
     if (command.isWrite) session.written.note(table.id, slot);
     if (call.isAcross && command.isWrite && table.isTogether) session.written.noteAll(table.id);
     return this.#call(client, call);
+  }
+
+  /**
+   * Whether a read after READONLY may lag behind the leader. EXEC would not notice a change from before its WATCH, and a
+   * cache would keep a value whose invalidation has come already. With BCAST, another connection may fill that cache.
+   */
+  #mayBeStale(session: Client["session"], call: CommandCall): boolean {
+    return !session.transaction.isWatching && session.lane.origin === undefined && !this.#observers.isBroadcast(call);
   }
 
   #runSplit(client: Client, command: DataCommand, argv: Argv): Verdict {

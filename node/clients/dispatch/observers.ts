@@ -7,6 +7,8 @@ import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { CallOrigin } from "../../calls/call-origin.ts";
 import type { Calls } from "../../calls/calls.ts";
+import type { CommandCall } from "../../calls/slot-call.ts";
+import { findKeyPositions } from "../../commands/table/keys.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Parameter } from "../admin/config.ts";
@@ -70,6 +72,14 @@ export class Observers {
       this.#tracking.checkLimits();
     };
     return [{ name: "tracking-table-max-keys", value: String(DEFAULT_MAX_KEYS), kind: "number", apply }];
+  }
+
+  /** Whether a client of any node tracks one of the call's keys with BCAST. */
+  isBroadcast({ table, command, argv }: CommandCall): boolean {
+    if (!this.#tracking.listensTo(table.id)) return false;
+    return (
+      findKeyPositions(command.keys, argv)?.some((at) => this.#tracking.hasPrefixOf(table.id, argv.text(at))) ?? false
+    );
   }
 
   infoLines(section: string): Readonly<Record<string, number>> {

@@ -84,6 +84,8 @@ export class ClientSession implements Session {
   isReadOnly = false;
   /** How often its present read has missed on a follower. */
   missCount = 0;
+  /** It has sent WAIT or WAITAOF. */
+  hasWaited = false;
   isSubscribed = false;
   isNoEvict = false;
   isNoTouch = false;

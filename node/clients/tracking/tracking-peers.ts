@@ -46,6 +46,11 @@ export class TrackingPeers {
     return this.#tables.has(table);
   }
 
+  hasPrefixOf(table: TableId, name: string): boolean {
+    for (const { prefixes } of this.#tables.get(table)?.values() ?? []) if (prefixes.covers(name)) return true;
+    return false;
+  }
+
   take(peer: NodeId, { kind, table, names }: TrackingMessage): void {
     if (kind === "end") this.#remove(peer, table);
     else if (kind === "read") this.#add(this.#interestOf(peer, table), names);

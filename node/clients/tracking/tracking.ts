@@ -173,6 +173,11 @@ export class Tracking implements KeyListener {
     return this.#tables.has(table) || this.#peers.has(table);
   }
 
+  /** Whether a client of any node listens to a prefix of the name. */
+  hasPrefixOf(table: TableId, name: string): boolean {
+    return this.#tables.get(table)?.prefixes.covers(name) === true || this.#peers.hasPrefixOf(table, name);
+  }
+
   onChanged(id: TableId, name: string): void {
     const { origin } = this.#deps.calls.local;
     if (this.#commits.mustWait(id)) this.#commits.add(id, () => this.#tellChanged(id, name, origin));

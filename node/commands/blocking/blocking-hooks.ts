@@ -6,11 +6,12 @@
 import type { Argv } from "../../base/argv.ts";
 import { readClampedInteger } from "../argument-reader.ts";
 import type { CommandExtras } from "../table/command-rows.ts";
-import { readTimeoutMs } from "./blocking-timeout.ts";
+import { readTimeoutMs, replaceTimeout } from "./blocking-timeout.ts";
 
 /** BLMOVE and BRPOPLPUSH wait for their first key. */
 export const BLOCKING_MOVE: CommandExtras = {
   timeoutMs: (argv) => readTimeoutMs(argv, argv.count - 1),
+  withTimeout: (argv, timeoutMs) => replaceTimeout(argv, argv.count - 1, timeoutMs / 1000),
   replyTimeout: (reply) => reply.nilArray(),
 };
 
@@ -20,6 +21,7 @@ export const BLOCKING_POP: CommandExtras = { ...BLOCKING_MOVE, overKey: popOverK
 /** BLMPOP and BZMPOP take their timeout first, and then the number of their keys. */
 export const BLOCKING_MULTI_POP: CommandExtras = {
   timeoutMs: (argv) => readTimeoutMs(argv, 1),
+  withTimeout: (argv, timeoutMs) => replaceTimeout(argv, 1, timeoutMs / 1000),
   replyTimeout: (reply) => reply.nilArray(),
   overKey: numberedPopOverKey,
 };

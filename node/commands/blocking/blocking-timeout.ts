@@ -1,6 +1,6 @@
 /** The timeout of blocking commands: seconds with fractions, 0 for ever. */
 
-import type { Argv } from "../../base/argv.ts";
+import { Argv } from "../../base/argv.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readDouble } from "../argument-reader.ts";
 
@@ -14,4 +14,12 @@ export function readTimeoutMs(argv: Argv, index: number, isRedis74 = false): num
   const timeoutMs = Math.ceil(seconds * 1000);
   if (timeoutMs >= MAX_TIMEOUT_MS && isRedis74) return "ERR timeout is out of range";
   return seconds < 0 || timeoutMs >= MAX_TIMEOUT_MS ? ERRORS.timeoutNegative : timeoutMs;
+}
+
+/** A copy of the command that has `timeout` as its argument `index`. */
+export function replaceTimeout(argv: Argv, index: number, timeout: number): Argv {
+  const parts = Array.from({ length: argv.count }, (_, i) => (i === index ? Buffer.from(`${timeout}`) : argv.view(i)));
+  const replaced = Argv.join(parts);
+  replaced.database = argv.database;
+  return replaced;
 }

@@ -83,7 +83,8 @@ class Claims {
   finish(group: StreamGroup): void {
     const context = this.#context;
     if (this.#owner === undefined && levelOf(context) >= VISIT_LEVEL) {
-      const isIdle = !stream.hasEditedGroups && !showsEmptyVisit(context, group, CONSUMER_INDEX);
+      const isIdle =
+        !stream.hasEditedGroups && !showsEmptyVisit(context, group, { keyIndex: 1, nameIndex: CONSUMER_INDEX });
       if (!(isIdle && leaveUnlogged(context))) visit(context, group, { nameIndex: CONSUMER_INDEX, outcome: "empty" });
     }
     stream.saveGroups();

@@ -17,6 +17,7 @@ import { defineCommands } from "../table/command-rows.ts";
 import { READ } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
 import { noGroupText, withErrorText } from "./stream-arguments.ts";
+import { lastAttemptMs } from "./stream-consumers.ts";
 import { replyEntries, replyEntryAt, replyId } from "./stream-reply.ts";
 
 const stream = new Stream();
@@ -81,15 +82,19 @@ function describePending(reply: ReplyWriter, group: StreamGroup, shown: { maxCou
   return { "pel-count": count, pending };
 }
 
-function replyFullGroup(reply: ReplyWriter, group: StreamGroup, maxCount: number): void {
+function replyFullGroup(context: DataContext, group: StreamGroup, maxCount: number): void {
+  const { reply } = context;
   replyFacts(reply, {
     name: group.name,
     ...describeProgress(group),
     ...describePending(reply, group, { maxCount }),
     consumers: () => {
       reply.array(group.countConsumers());
-      for (const { name, number: owner, seenMs, triedMs, activeMs } of group.consumers()) {
-        const times = reply.isRedis74 ? { "seen-time": triedMs, "active-time": activeMs } : { "seen-time": seenMs };
+      for (const consumer of group.consumers()) {
+        const { name, number: owner, seenMs, activeMs } = consumer;
+        const times = reply.isRedis74
+          ? { "seen-time": lastAttemptMs(context, group, consumer), "active-time": activeMs }
+          : { "seen-time": seenMs };
         replyFacts(reply, { name, ...times, ...describePending(reply, group, { maxCount, owner }) });
       }
     },
@@ -105,7 +110,8 @@ function readFullCount(argv: Argv): number | string {
   return count < 0 ? DEFAULT_FULL_COUNT : count || Number.POSITIVE_INFINITY;
 }
 
-function executeStream({ argv, reply }: DataContext): string | void {
+function executeStream(context: DataContext): string | void {
+  const { argv, reply } = context;
   if (argv.count === 3) {
     return replyFacts(reply, {
       ...describeStream(),
@@ -121,7 +127,7 @@ function executeStream({ argv, reply }: DataContext): string | void {
     entries: () => replyEntries(reply, stream.entries, { from: 0, to: Math.min(stream.length, maxCount) }),
     groups: () => {
       reply.array(stream.countGroups());
-      for (const group of stream.groups()) replyFullGroup(reply, group, maxCount);
+      for (const group of stream.groups()) replyFullGroup(context, group, maxCount);
     },
   });
 }
@@ -134,13 +140,17 @@ function executeGroups({ reply }: DataContext): void {
   }
 }
 
-function executeConsumers({ argv, reply, tx }: DataContext): string | void {
+function executeConsumers(context: DataContext): string | void {
+  const { argv, reply, tx } = context;
   const group = stream.findGroup(argv.view(3));
   if (group === undefined) return noGroupText(argv);
   reply.array(group.countConsumers());
   const ageOf = (timeMs: number) => (timeMs === NEVER_ACTIVE ? NEVER_ACTIVE : Math.max(0, tx.nowMs - timeMs));
-  for (const { name, number, seenMs, triedMs, activeMs } of group.consumers()) {
-    const ages = reply.isRedis74 ? { idle: ageOf(triedMs), inactive: ageOf(activeMs) } : { idle: ageOf(seenMs) };
+  for (const consumer of group.consumers()) {
+    const { name, number, seenMs, activeMs } = consumer;
+    const ages = reply.isRedis74
+      ? { idle: ageOf(lastAttemptMs(context, group, consumer)), inactive: ageOf(activeMs) }
+      : { idle: ageOf(seenMs) };
     replyFacts(reply, { name, pending: group.countPending(number), ...ages });
   }
 }
@@ -162,6 +172,7 @@ export const streamInfoCommands = defineCommands(
       flags: ["readonly"],
       keys: oneKey(READ, 2),
       execute: overStream(executeStream),
+      traits: ["showsPolls"],
       docs: "5.0.0 | O(log(N)) where N is the length of the stream; with FULL for each element of the reply | Describes a stream.",
     },
     {
@@ -178,6 +189,7 @@ export const streamInfoCommands = defineCommands(
       flags: ["readonly"],
       keys: oneKey(READ, 2),
       execute: overStream(executeConsumers),
+      traits: ["showsPolls"],
       docs: "5.0.0 | O(log(N)) for each consumer, where N is the number of pending entries | Lists the consumers of a group.",
     },
   ],

@@ -18,6 +18,8 @@ const STREAMS = optionWord("streams");
 export interface ReadRequest {
   /** Undefined without BLOCK, and 0 for ever. */
   timeoutMs: number | undefined;
+  /** Where that timeout is. 0 without BLOCK. */
+  timeoutIndex: number;
   /** Of each stream. 0 for all. */
   maxCount: number;
   /** Where the group's name is, with the consumer's behind it. 0 without GROUP. */
@@ -33,6 +35,7 @@ export interface ReadRequest {
 export function readRequest(argv: Argv, isOfGroup: boolean, isRedis74 = false): ReadRequest | string {
   const request = {
     timeoutMs: undefined,
+    timeoutIndex: 0,
     maxCount: 0,
     groupIndex: 0,
     isAcknowledged: false,
@@ -60,6 +63,7 @@ function readOption(argv: Argv, at: number, into: { request: ReadRequest; isOfGr
   const width = widthOfOption(argv, at);
   if (width === 0 || at + width > argv.count) return ERRORS.syntax;
   if (isWord(argv, at, BLOCK)) {
+    request.timeoutIndex = at + 1;
     request.timeoutMs = readClampedInteger(argv, at + 1);
     if (request.timeoutMs === undefined) return ERRORS.timeoutNotInteger;
     return request.timeoutMs < 0 ? ERRORS.timeoutNegative : undefined;

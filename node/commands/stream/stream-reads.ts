@@ -12,6 +12,7 @@ import { formatId, MAX_ID, type StreamId } from "../../datatypes/stream-id.ts";
 import { VISIT_LEVEL } from "../../datatypes/stream-visits.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
+import { replaceTimeout } from "../blocking/blocking-timeout.ts";
 import { missesAllKeys } from "../events/event-rules.ts";
 import { viewsOf } from "../multi-slot/slot-effects.ts";
 import { BLOCK, type DataContext, type EffectRule, type LaterOption } from "../table/command.ts";
@@ -132,7 +133,10 @@ function reopenGroup({ argv, tx }: DataContext, { groupIndex }: ReadRequest, key
 }
 
 function showsAttempt(context: DataContext, request: ReadRequest, keyIndex: number): boolean {
-  return showsEmptyVisit(context, reopenGroup(context, request, keyIndex), request.groupIndex + 1);
+  return showsEmptyVisit(context, reopenGroup(context, request, keyIndex), {
+    keyIndex,
+    nameIndex: request.groupIndex + 1,
+  });
 }
 
 function noteAttempt(context: DataContext, request: ReadRequest, emptyKeys: readonly number[]): void {
@@ -246,6 +250,7 @@ function waitOf(isOfGroup: boolean): CommandExtras {
       const request = readRequest(argv, isOfGroup);
       return typeof request === "string" ? request : (request.timeoutMs ?? 0);
     },
+    withTimeout: (argv, timeoutMs) => replaceTimeout(argv, requestOf(argv, isOfGroup).timeoutIndex, timeoutMs),
     replyTimeout: (reply) => reply.nilArray(),
     overKey: (argv, key) => overKey(argv, key, isOfGroup),
     reading: {

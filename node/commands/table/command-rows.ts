@@ -21,6 +21,7 @@ export type CommandExtras = Pick<
   | "slicing"
   | "laterOption"
   | "timeoutMs"
+  | "withTimeout"
   | "overKey"
   | "replyTimeout"
   | "reading"
@@ -99,6 +100,7 @@ export function createRecord<const Scope extends "data" | "session", Execute>(
     slicing: row.slicing,
     laterOption: row.laterOption,
     timeoutMs: row.timeoutMs,
+    withTimeout: row.withTimeout,
     overKey: row.overKey,
     replyTimeout: row.replyTimeout,
     reading: row.reading,

@@ -11,6 +11,7 @@ import type { SlotLayout } from "../../meta/slot.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { EventRule, MissRule } from "../events/key-events.ts";
 import type { ReplyPart } from "../steps/reply-part.ts";
+import type { EmptyPolls } from "../stream/empty-polls.ts";
 import type { Category } from "./categories.ts";
 import type { CommandFlag, CommandGroup, CommandTrait } from "./flags.ts";
 import type { KeySpec } from "./keys.ts";
@@ -40,6 +41,9 @@ export interface DataContext {
   readonly stamp?: { readonly level: number };
   /** How often the key at that argument was used lately, from 0 to 255. Absent where no commands are sampled. */
   readonly frequencyOf?: (position: number) => number;
+  /** The table of `tx`, and the node's unlogged polls of stream consumers. Absent where every poll is logged. */
+  readonly table?: number;
+  readonly emptyPolls?: EmptyPolls;
 }
 
 /** The node's scripts and functions: the programs of the commands in scripts.ts, by their names. */
@@ -197,6 +201,8 @@ export interface DataCommand extends CommandBase {
   readonly laterOption?: LaterOption | undefined;
   /** Of a blocking command: its timeout in ms (0 for ever), or the error to reply. */
   readonly timeoutMs?: ((argv: Argv) => number | string) | undefined;
+  /** Of a blocking command whose arguments make sense: the same with another timeout, in whole ms above 0. */
+  readonly withTimeout?: ((argv: Argv, timeoutMs: number) => Argv) | undefined;
   /**
    * Of a blocking command that waits for any of several keys: the same over the one that has something now. A command
    * without this waits for its first key.

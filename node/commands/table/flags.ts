@@ -33,6 +33,8 @@ export type CommandTrait =
   | "noTouch"
   /** A read that no follower answers, even after READONLY. */
   | "leaderOnly"
+  /** In a table of Redis 7.4 it shows when consumers last polled, which only the leader knows exactly. */
+  | "showsPolls"
   /** It may write a key in another database than its own. */
   | "acrossDatabases"
   /** It empties databases, which tracking clients are told. */

@@ -168,8 +168,8 @@ describe.each([
     executor.loaded = () => promise;
     executor.onTouched({ database: 0, key: Buffer.from("s") }, () => execute.mockReturnValueOnce("miss"));
     await write("XADD s 1 f v");
-    await (await own.raw(via)).send(commands(`CLIENT UNBLOCK ${own.clientId(via, 2)}`)).expect(":1\r\n");
-    await first.expect("*-1\r\n");
+    await (await own.raw(via)).send(commands(`CLIENT UNBLOCK ${own.clientId(via, 2)} ERROR`)).expect(":1\r\n");
+    await first.expect("-UNBLOCKED");
     resolve();
     await second.expect(served("s", 1));
   });
@@ -221,7 +221,7 @@ describe("through a link", () => {
     await reader.expect(served("s", 1));
   });
 
-  it.each(["the start", "a broken link"])("a read that was unblocked is not asked again after %s", async (what) => {
+  it.each(["the start", "a broken link"])("an unblocked read gets its nil from the leader after %s", async (what) => {
     const { own } = await start(1);
     const release = own.links.hold("answers");
     const reader = (await own.raw(1)).send(commands("XREAD BLOCK 0 STREAMS s $"));
@@ -230,7 +230,18 @@ describe("through a link", () => {
     if (what === "the start") release();
     else own.links.cut();
     await reader.expect("*-1\r\n");
-    expect(own.links.arrived).toEqual(["XREAD"]);
+    expect(own.links.arrived.length).toBeGreaterThan(1);
+  });
+
+  it("CLIENT UNBLOCK gives no nil for an entry whose reply was lost", async () => {
+    const { own, write } = await start(1);
+    await write("XADD s 1 f v");
+    own.links.hold("answers");
+    const reader = (await own.raw(1)).send(commands("XREAD BLOCK 0 STREAMS s 0"));
+    await waitFor(() => own.links.arrived.length === 1);
+    await (await own.raw(1)).send(commands(`CLIENT UNBLOCK ${own.clientId(1, 2)}`)).expect(":1\r\n");
+    own.links.disconnect();
+    await reader.expect("-CLUSTERDOWN", 30_000);
   });
 
   it("reads without BLOCK travel together, and nobody counts as blocked", async () => {

@@ -166,7 +166,7 @@ it("a client that waits for data goes on waiting while its slot has no leader, a
   for (const executor of executors.leading(1 as never)) executor.isServing = false;
   own.topology.replace({ assignments: new Map() });
   await (await own.raw()).send(command("CLIENT", "UNBLOCK", 1)).expect(":1\r\n");
-  await client.expect("*-1\r\n");
+  await client.expect("-CLUSTERDOWN Hash slot not served\r\n", 30_000);
 });
 
 it("CLIENT UNBLOCK takes nothing away that a peer has served already", async () => {

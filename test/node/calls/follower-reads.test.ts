@@ -127,6 +127,64 @@ it("a follower forwards while its leader is silent, and while it is far behind",
   expect(await client.get("k")).toBe("new");
 });
 
+/** The follower logs what the leader sends and executes none of it. It stays fresh, because the clock stands still. */
+function stopReplay(): void {
+  for (const shard of nodes.node(1).plane.executors.all()) {
+    vi.spyOn(shard, "replayRest").mockReturnValue(new Promise(() => {}));
+  }
+}
+
+it("a connection that watches reads from the leader, so no deposit is lost", async () => {
+  const client = await connect(1, true);
+  stopReplay();
+  for (let i = 0; i < 30; i++) {
+    const replies = await client.pipeline().watch("k").get("k").exec();
+    const balance = Number(i % 2 === 0 ? replies?.[1]?.[1] : await client.mget("k"));
+    expect(
+      await client
+        .multi()
+        .set("k", balance + 1)
+        .exec(),
+    ).toEqual([[null, "OK"]]);
+  }
+  expect(await (await connect(0)).get("k")).toBe("30");
+  expect(await answererOf(client)).toBe(1);
+  await client.watch("other");
+  expect(await answererOf(client)).toBe(0);
+  await client.unwatch();
+  expect(await answererOf(client)).toBe(1);
+});
+
+it.each([0, 1, 2])("keys that a client of node %i tracks with BCAST are read from the leader", async (node) => {
+  const [writer, listener, client] = [await connect(0), await connect(node), await connect(1, true)];
+  await listener.call("client", "tracking", "on", "bcast", "prefix", "cached:");
+  stopReplay();
+  await writer.set("cached:1", "new");
+  expect(await client.get("cached:1")).toBe("new");
+  expect(await answererOf(client)).toBe(1);
+});
+
+it("a connection that tracks reads from the leader", async () => {
+  const client = await connect(1, true);
+  await client.call("client", "tracking", "on");
+  expect(await answererOf(client)).toBe(0);
+});
+
+it("a connection reads the write that WAIT has confirmed", async () => {
+  const client = await connect(1, true);
+  expect(await answererOf(client)).toBe(1);
+  stopReplay();
+  await client.set("k", "new");
+  await waitFor(() =>
+    nodes
+      .node(1)
+      .peering.following()
+      .some(({ lagEntries }) => lagEntries > 0),
+  );
+  await client.wait(0, 0);
+  expect(await client.get("k")).toBe("new");
+});
+
 it("reads what is not cached while entries are replayed, and leaves long replies to the leader", async () => {
   const [writer, client] = [await connect(0), await connect(1, true)];
   const keys = Array.from({ length: 200 }, (_, i) => `key:${i}`);

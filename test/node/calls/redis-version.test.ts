@@ -144,24 +144,19 @@ describe("the log", () => {
     "xreadgroup group g c block 1 streams a >",
     "xautoclaim a g c 0 -",
   ];
-  const seenTimeAt = async (ask: Ask) =>
-    JSON.stringify(await ask("xinfo stream a full")).match(/"seen-time",(\d+)/)?.[1];
 
   beforeEach(() => other("xgroup create a g $ mkstream", "xgroup create b g $ mkstream", POLLS[1] as string));
 
-  it("gets the empty polls of a known consumer only in a table of 7.4", async () => {
+  it("does not get the empty polls of a known consumer", async () => {
     const before = countEntries();
     await other(...POLLS, "multi", ...POLLS, "exec");
     expect(countEntries()).toBe(before);
-    await use(REDIS_74);
-    await other(POLLS[2] as string);
-    await expect.poll(countEntries).toBeGreaterThan(before);
   });
 
   it("does not get a poll that the leader has ignored, also beside other writes", async () => {
     await other("xread block 2 streams none $", "multi", "set {a}x 1", POLLS[0] as string, "exec");
     await use(REDIS_74);
-    expect(await seenTimeAt(follower)).toBe(await seenTimeAt(leader));
+    expect(await follower("dump a")).toEqual(await leader("dump a"));
   });
 
   it("does not get a write that only 7.4 refuses, also beside other writes", async () => {
@@ -171,7 +166,7 @@ describe("the log", () => {
     expect(replies).toMatchObject({ 3: { error: expect.any(String) }, 4: { error: expect.any(String) } });
     await nodes.caughtUp();
     expect(await follower("llen {a}l")).toBe(1);
-    expect(await follower("xinfo stream a")).toEqual(await leader("xinfo stream a"));
+    expect(await follower("dump a")).toEqual(await leader("dump a"));
   });
 
   it("keeps a consumer's times when its stream moves to another slot", async () => {
@@ -179,6 +174,7 @@ describe("the log", () => {
     await other("rename a b");
     await nodes.caughtUp();
     expect(await follower("xinfo consumers b g")).toMatchObject([{ 6: "inactive", 7: -1 }]);
+    expect(await follower("dump b")).toEqual(await leader("dump b"));
   });
 
   it("gets nothing new below feature level 3, also from scripts", async () => {

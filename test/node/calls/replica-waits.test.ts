@@ -54,6 +54,17 @@ test("a connection that wrote nothing waits for the whole table, and one that le
   await waitFor(() => waiting.every(({ signal }) => signal.aborted));
 });
 
+test("a write to several slots has no follower while one of them has no leader", async () => {
+  const { client } = await start([2, 1]);
+  await client.send(command("MSET", "b", 1, "c", 1) + command("WAIT", 1, 20)).expect("+OK\r\n:1\r\n");
+  const { topology } = harness as Harness;
+  const assignments = [...topology.value.assignments].map(
+    ([id, slots]) => [id, slots.map((slot, i) => (i === 1 ? { ...slot, leader: -1 } : slot))] as const,
+  );
+  topology.replace({ assignments: new Map(assignments) });
+  await client.send(command("WAIT", 1, 20)).expect(":0\r\n");
+});
+
 test("others go on while one waits; a client that sends no more is answered", async () => {
   const { client } = await start([0, 0]);
   client.send(command("SET", "a", 1) + command("WAIT", 1, 0));

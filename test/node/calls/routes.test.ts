@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { MovingSlots, SLOT_KEYS } from "../../support/moving-slots.ts";
 import { budget, hangLimitMs } from "../../support/random-budget.ts";
-import { command } from "../../support/server-harness.ts";
+import { command, type RawClient } from "../../support/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 let cluster: MovingSlots;
@@ -229,6 +229,78 @@ describe("a failover", () => {
     cluster.move(0, 2);
     await later.expect(":2\r\n:1\r\n");
     await client.send("WAIT 1 0\r\nWAIT 1 0\r\nINCR b\r\nWAIT 1 0\r\n").expect(":0\r\n:0\r\n:3\r\n:1\r\n");
+  });
+});
+
+describe("a blocking command whose time runs out between two leaders", () => {
+  const ENTRY = "*1\r\n*2\r\n$1\r\nb\r\n*1\r\n*2\r\n$3\r\n1-0\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n";
+  const CASES = [
+    ["XREAD BLOCK 100 STREAMS b 0", "XADD b 1 f v", ENTRY],
+    ["XREAD BLOCK 0 BLOCK 100 STREAMS b {b}1 0 0", "XADD b 1 f v", ENTRY],
+    ["BLPOP b 0.1", "RPUSH b x", POPPED],
+    ["BLMPOP 0.1 1 b LEFT", "RPUSH b x", "*2\r\n$1\r\nb\r\n*1\r\n$1\r\nx\r\n"],
+    ["BZPOPMIN b 0.1", "ZADD b 1 x", "*3\r\n$1\r\nb\r\n$1\r\nx\r\n$1\r\n1\r\n"],
+  ];
+
+  /** A client of node 1 whose command never reached node 0, which has died. Its timeout has passed. */
+  async function loseLeader(asked: string, write = "PING") {
+    const client = await start(1);
+    const { links } = cluster.harness;
+    const writer = (await cluster.harness.raw(0)).send(`${write}\r\n`);
+    await waitFor(() => writer.received.endsWith("\r\n"));
+    links.hold("requests");
+    client.send(`${asked}\r\n`);
+    await waitFor(() => cluster.node(1).calls.asker.inFlightCount === 1);
+    cluster.serve(0, undefined);
+    links.disconnect();
+    await waitFor(() => cluster.node(1).calls.asker.inFlightCount === 0);
+    await cluster.clock.advanceAsync(500);
+    return client;
+  }
+
+  /** Moves the clock until the client has a reply or is closed. */
+  const outcomeOf = (client: RawClient) =>
+    waitFor(async () => {
+      await cluster.clock.advanceAsync(500);
+      return client.received !== "" || client.isClosed;
+    });
+
+  test.each(CASES)("%s gets what was acknowledged before", async (asked, write, served) => {
+    const client = await loseLeader(asked, write);
+    cluster.bar(0);
+    cluster.move(0, 1);
+    await outcomeOf(client);
+    await client.expect(served);
+  });
+
+  test.each(CASES)("%s gets nil from a new leader that has nothing", async (asked) => {
+    const client = await loseLeader(asked);
+    await cluster.settle();
+    expect(client.received).toBe("");
+    cluster.bar(0);
+    cluster.move(0, 2);
+    await cluster.harness.links.connect();
+    await outcomeOf(client);
+    await client.expect("*-1\r\n");
+  });
+
+  test("a read gets an error if no leader comes", async () => {
+    const client = await loseLeader("XREAD BLOCK 100 STREAMS b 0", "XADD b 1 f v");
+    await outcomeOf(client);
+    await client.expect("-CLUSTERDOWN");
+  });
+
+  test.each([0, 1])("gets no nil from a leader that was replaced without knowing it, at node %i", async (node) => {
+    const client = (await start(node)).send("BLPOP b 1\r\n");
+    await cluster.settle();
+    cluster.harness.topology.lag(0);
+    cluster.move(0, 2);
+    await (await cluster.harness.raw(2)).send("RPUSH b x\r\n").expect(":1\r\n");
+    await cluster.clock.advanceAsync(1000);
+    await cluster.settle();
+    cluster.harness.topology.catchUp(0);
+    await outcomeOf(client);
+    await client.expect(POPPED);
   });
 });
 

@@ -109,6 +109,38 @@ describe("a pop that waits", () => {
     await waitFor(() => slots.node(0).calls.asker.inFlightCount === 0);
   });
 
+  it.each([
+    ["blpop b c 1", "rpush c x", texts("c", "x")],
+    ["xread block 1000 streams b c $ $", "xadd c 1 f v", `*1\r\n*2\r\n$1\r\nc\r\n*1\r\n*2\r\n$3\r\n1-0\r\n`],
+  ])("%s gets what came while a leader was unreachable and its time ran out", async (line, write, served) => {
+    const writer = await start();
+    const waiter = await wait(line);
+    slots.harness.links.disconnect();
+    await run(writer, write);
+    await slots.clock.advanceAsync(1000);
+    await slots.harness.links.connect();
+    await waiter.expect(served);
+  });
+
+  it("gets an error at its timeout if a leader stays unreachable", async () => {
+    await start();
+    const waiter = await wait("blpop b c 1");
+    slots.harness.links.disconnect();
+    await waitFor(async () => {
+      await slots.clock.advanceAsync(1000);
+      return waiter.received !== "";
+    });
+    await waiter.expect("-CLUSTERDOWN");
+  });
+
+  it("gets nil at its timeout although a key has got another type", async () => {
+    const writer = await start();
+    const waiter = await wait("blpop b c 1");
+    await run(writer, "set c text");
+    slots.clock.advance(1000);
+    await waiter.expect(NIL);
+  });
+
   it("is not woken by another type, and follows its keys through a hand-over and a broken link", async () => {
     const writer = await start();
     const waiter = await wait("brpop b c d 0");

@@ -149,6 +149,30 @@ test("a node that has not heard of a failover yet gets no EXEC through", async (
   await client.expect(NIL);
 });
 
+test.each([1, 2])("a restart that looks like a hand-over to node %i makes EXEC answer nil", async (to) => {
+  const { client } = await start(1);
+  const { links } = cluster.harness;
+  await client.send("WATCH b\r\nGET b\r\n").expect(`${OK}$-1\r\n`);
+  links.disconnect();
+  cluster.move(0, to);
+  await links.connect();
+  await client.send(EXEC).expect(NIL);
+  await client.send("WATCH b\r\n").expect(OK);
+  cluster.move(0, 3 - to);
+  await expectOneRun(client.send(EXEC));
+});
+
+test("EXEC runs after the old leader has handed over and stopped in order", async () => {
+  const { client } = await start(1);
+  const { links } = cluster.harness;
+  await client.send("WATCH b\r\n").expect(OK);
+  cluster.move(0, 2);
+  await cluster.node(0).calls.answerer.stop();
+  await links.peers[0]?.stop();
+  await waitFor(() => [...(links.peers[1]?.links ?? [])].every(({ peer }) => peer !== cluster.node(0).id));
+  await expectOneRun(client.send(EXEC));
+});
+
 const anyKey = fc.constantFrom("{b}1", "{b}2", "{b}3", "{b}4");
 const anyStep = fc.oneof(
   fc.record({ kind: fc.constant("watch" as const), key: anyKey }),

@@ -1,10 +1,10 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { Cluster } from "ioredis";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { type ReplicaId, tableId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment, TopologyNode } from "../../../../node/meta/topology.ts";
-import { Harness } from "../../../support/server-harness.ts";
+import { Harness, type HarnessNode } from "../../../support/server-harness.ts";
 
 /** Leader, then followers, of each of eight slots: node 2 follows only, node 3 is a learner. */
 const HOLDERS = [
@@ -139,4 +139,12 @@ it("a table that is to lead together shows one master while its slots still have
   };
   expect(await rangesWith("Forward")).toEqual([[0, 16_383, name(0)]]);
   expect(new Set((await rangesWith("Redirect")).map((range) => range[2]))).toEqual(new Set([name(0), name(1)]));
+});
+
+it("a leader that cannot read its slot does not call it empty", async () => {
+  const error = "-CLUSTERDOWN Hash slot not served\r\n";
+  const ask = vi.spyOn((harness.nodes[0] as HarnessNode).calls, "ask").mockResolvedValue(Buffer.from(error));
+  const raw = await harness.raw(0);
+  await raw.send("CLUSTER GETKEYSINSLOT 0 10\r\nCLUSTER COUNTKEYSINSLOT 0\r\n").expect(error + error);
+  ask.mockRestore();
 });

@@ -1,0 +1,107 @@
+/** Empty polls of consumers in a table of Redis 7.4. Node 0 leads, and node 1 follows. */
+
+import { Redis } from "ioredis";
+import { afterEach, describe, expect, it } from "vitest";
+import { type Clock, SystemClock } from "../../../../node/base/clock.ts";
+import { EmptyPolls, MAX_POLL_BYTES, UNLOGGED_MS } from "../../../../node/commands/stream/empty-polls.ts";
+import { LinkedNodes } from "../../../support/linked-nodes.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const START_MS = 1_800_000_000_000;
+const system = new SystemClock();
+
+describe("in a table", () => {
+  let nodes: LinkedNodes;
+  let nowMs = 0;
+  const clock: Clock = {
+    wallMs: () => START_MS + nowMs,
+    monotonicMs: () => nowMs,
+    after: (delayMs, run) => system.after(delayMs, run),
+  };
+  const clients: Redis[] = [];
+  afterEach(async () => {
+    for (const client of clients.splice(0)) client.disconnect();
+    await nodes.stop();
+    expect(nodes.complaints).toEqual([]);
+  });
+
+  const run = (client: Redis, line: string) => client.callBuffer(...(line.split(" ") as [string]));
+  const entryCount = () => [...nodes.node(0).plane.executors.all()].reduce((sum, { state }) => sum + state.index, 0);
+  const fieldOf = (name: string, reply: unknown) => {
+    const words = [reply].flat(Number.POSITIVE_INFINITY).map(String);
+    return Number(words[words.indexOf(name) + 1]);
+  };
+
+  /** The consumer `c` of the group `g` has polled the streams `a` and `b`, which are in different slots. */
+  async function start(): Promise<[leader: Redis, follower: Redis]> {
+    nowMs = 0;
+    nodes = await new LinkedNodes({ slots: 4, cacheBytes: 1 << 20, clock, table: { redisVersion: "7.4" } }).start();
+    clients.push(...[0, 1].map((node) => new Redis({ port: nodes.node(node).server.port })));
+    const [leader, follower] = clients as [Redis, Redis];
+    await follower.readonly();
+    for (const key of ["a", "b"]) await run(leader, `XGROUP CREATE ${key} g $ MKSTREAM`);
+    await run(leader, "XREADGROUP GROUP g c STREAMS a b > >");
+    return [leader, follower];
+  }
+
+  /** DUMP has the stored times of the consumers. */
+  async function expectEqualReplicas(leader: Redis, follower: Redis): Promise<void> {
+    await nodes.caughtUp();
+    for (const key of ["a", "b"]) expect(await run(follower, `DUMP ${key}`)).toEqual(await run(leader, `DUMP ${key}`));
+  }
+
+  it.each([
+    "XREADGROUP GROUP g c STREAMS a >",
+    "XREADGROUP GROUP g c STREAMS b a > >",
+    "XREADGROUP GROUP g c BLOCK 1 STREAMS a >",
+    "XAUTOCLAIM a g c 0 0",
+  ])("%s is logged only now and then, and XINFO shows each", async (poll) => {
+    const [leader, follower] = await start();
+    const before = entryCount();
+    for (let i = 0; i < 20; i++) {
+      nowMs += 100;
+      await run(leader, poll);
+      nowMs += 7;
+      for (const client of [leader, follower]) {
+        expect(fieldOf("idle", await run(client, "XINFO CONSUMERS a g"))).toBe(7);
+        expect(fieldOf("seen-time", await run(client, "XINFO STREAM a FULL"))).toBe(START_MS + nowMs - 7);
+      }
+    }
+    expect(entryCount()).toBe(before);
+    nowMs = UNLOGGED_MS;
+    await run(leader, poll);
+    await waitFor(() => entryCount() > before);
+    await expectEqualReplicas(leader, follower);
+  });
+
+  it("replicas stay equal when a command has logged and unlogged polls", async () => {
+    const [leader, follower] = await start();
+    nowMs = 100;
+    await run(leader, "XADD a 1 f v");
+    await run(leader, "XREADGROUP GROUP g c STREAMS a b > >");
+    await expectEqualReplicas(leader, follower);
+    nowMs = UNLOGGED_MS + 50;
+    await run(leader, "XREADGROUP GROUP g c STREAMS a b > >");
+    await expectEqualReplicas(leader, follower);
+    nowMs += 20;
+    await leader.multi().set("a1", 1).call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "a", ">").exec();
+    await expectEqualReplicas(leader, follower);
+    expect(fieldOf("idle", await run(leader, "XINFO CONSUMERS a g"))).toBe(0);
+    expect(fieldOf("idle", await run(leader, "XINFO CONSUMERS b g"))).toBe(20);
+  });
+});
+
+it("a poll counts only for the stored time that it was made at", () => {
+  const polls = new EmptyPolls();
+  expect(polls.note("c", { storedMs: 5, polledMs: 9 })).toBe(true);
+  expect([polls.lastAttemptMs("c", 5), polls.lastAttemptMs("c", 3), polls.lastAttemptMs("d", 5)]).toEqual([9, 3, 5]);
+});
+
+it("without room a poll is logged, until other consumers have stopped polling", () => {
+  const polls = new EmptyPolls();
+  const [first, second] = ["a", "b"].map((letter) => letter.repeat(MAX_POLL_BYTES / 2)) as [string, string];
+  expect(polls.note(first, { storedMs: 0, polledMs: 1 })).toBe(true);
+  expect(polls.note(second, { storedMs: 0, polledMs: 2 })).toBe(false);
+  expect(polls.note(second, { storedMs: UNLOGGED_MS, polledMs: UNLOGGED_MS + 1 })).toBe(true);
+  expect(polls.lastAttemptMs(first, 0)).toBe(0);
+});
