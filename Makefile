@@ -106,10 +106,6 @@ sim: install ## simulate whole clusters under faults: SEEDS=1000 FIRST=1 JOBS=co
 sim-named: install ## simulate each story that no seed draws: SEEDS=6 of each
 	$(NODE) test/sim/cluster/run.ts named
 
-.PHONY: sim-named
-sim-named: install ## simulate each story that no seed draws: SEEDS=6 of each
-	$(NODE) test/sim/cluster/run.ts named
-
 .PHONY: sim-ladder
 sim-ladder: install ## simulate consistent tables, from no faults to all at once: SEEDS=6 of each story
 	$(NODE) test/sim/cluster/run.ts ladder
@@ -136,6 +132,7 @@ chaos-ordered: install ## compare ordered keys with their model on four real nod
 
 .PHONY: apps
 apps: install ## run real clients and frameworks against three nodes and kill the leader: APPS="celery rq" CONSISTENT=1 (needs their languages)
+	@test/support/install-tools.sh sidekiq:ruby-sidekiq
 	$(NODE) test/apps/run.ts $(if $(CONSISTENT),--consistent) $(APPS)
 
 .PHONY: build
@@ -180,6 +177,7 @@ demo-kube: test-tools build ## show the product on a whole Kubernetes: what clie
 
 .PHONY: image-check
 image-check: install build ## build the Dockerfile without a registry (buildah, mmdebstrap) and compare it with the test cluster's image
+	@test/support/install-tools.sh buildah mmdebstrap
 	$(VITEST) run --project image
 
 .PHONY: clean
