@@ -4,7 +4,7 @@
  *   mark = state, padded with spaces to 127 bytes, "\n"
  *   state = "synced"              every acknowledged entry is on disk: a clean stop, or `fsync: always`
  *         | "unsynced " boot id   entries may be only in the page cache of that boot
- *         | "suspect"             entries may be lost, and the replicas have not caught up since
+ *         | "suspect"             entries may be lost or missing, and the replicas have not caught up since
  *
  * Example: `unsynced 0e9c2f4e-6b1d-4c57-9a55-0c1f6f1f7a42/2049`.
  * The mark is overwritten in place, so a full disk can take it. An unreadable mark means "suspect". Without a file nothing is
@@ -35,6 +35,7 @@ export class SyncMark {
   #stored: string | undefined;
   #isSuspect: boolean;
   #isSynced = false;
+  #isIncomplete = false;
 
   /** Reads the mark. Nothing is written before `setSynced`. */
   constructor(options: SyncMarkOptions, deps: { readonly files: FileSystem; readonly logger: Logger }) {
@@ -54,6 +55,19 @@ export class SyncMark {
   /** @param isSynced every acknowledged entry is on disk, and that stays so until the next call. */
   setSynced(isSynced: boolean): void {
     this.#isSynced = isSynced;
+    this.#store();
+  }
+
+  /** The log has gone back, as on a restored volume. */
+  raiseSuspicion(): void {
+    this.#isSuspect = true;
+    this.#store();
+  }
+
+  /** While replicas lack entries for a reason that only this process knows, the next process must find the log suspect. */
+  setIncomplete(isIncomplete: boolean): void {
+    if (isIncomplete === this.#isIncomplete) return;
+    this.#isIncomplete = isIncomplete;
     this.#store();
   }
 
@@ -78,7 +92,7 @@ export class SyncMark {
 
   #store(): void {
     const trusted = this.#isSynced ? "synced" : this.#unsynced;
-    const state = this.#isSuspect ? "suspect" : trusted;
+    const state = this.#isSuspect || this.#isIncomplete ? "suspect" : trusted;
     if (state === this.#stored) return;
     const path = join(this.#directory, NAME);
     const isNew = this.#stored === undefined;

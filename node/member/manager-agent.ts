@@ -63,6 +63,8 @@ export interface NodeReport {
   moves?(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies">;
   /** See HeartbeatRequest. */
   blockedReplicas?(): Pick<HeartbeatRequest, "suspectReplicas" | "usedTerms">;
+  /** See HeartbeatRequest. */
+  completeReplicas?(): Pick<HeartbeatRequest, "stopRecords" | "intactReplicas">;
   /** Whether clients are served. */
   isReady(): boolean;
 }
@@ -259,6 +261,7 @@ export class ManagerAgent implements Service, TopologySource {
       load: report.load(),
       ...report.moves?.(isFull),
       ...report.blockedReplicas?.(),
+      ...report.completeReplicas?.(),
       peers: [...report.peers()],
       keptEpoch: kept?.epoch ?? 0,
       promises: report.promises(kept),

@@ -11,6 +11,7 @@ import { InnerTls } from "../base/inner-tls.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { Metrics } from "../base/metrics.ts";
+import { NodeFileSystem } from "../binlog/file-system.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
@@ -165,6 +166,7 @@ export class Member {
         routes,
         host: plane.replicas,
         syncMark: plane.syncMark,
+        stopRecords: { files: new NodeFileSystem(), directory: this.#options.dataDir, startId: agent.caller.startId },
         time: plane.time,
         disk: plane.room.health,
         machine: this.#options.machine,
@@ -204,7 +206,11 @@ export class Member {
     await this.#node.run(this.#createInsight(agent, { plane, calls, server }));
     await this.#node.run({
       start: async () => {},
-      stop: async () => (this.#node.hasFailed() ? undefined : manager.relieve()),
+      stop: async () => {
+        if (this.#node.hasFailed()) return;
+        peering.replication.cleanStop.announce();
+        await manager.relieve();
+      },
     });
     const { signal } = this.#node;
     await this.#node.wait.until(() => held.missing() ?? "no more", held.back(REPLICAS_WAIT_MS, signal));

@@ -122,6 +122,13 @@ export class NodeReporter implements NodeReport {
     return { ...(suspectReplicas.length > 0 && { suspectReplicas }), ...(usedTerms.length > 0 && { usedTerms }) };
   }
 
+  completeReplicas(): Pick<HeartbeatRequest, "stopRecords" | "intactReplicas"> {
+    const replication = this.#sources.peering()?.replication;
+    const stopRecords = replication?.cleanStop.listRecords() ?? [];
+    const intactReplicas = replication?.intact.list() ?? [];
+    return { ...(stopRecords.length > 0 && { stopRecords }), ...(intactReplicas.length > 0 && { intactReplicas }) };
+  }
+
   moves(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies"> {
     const { plane, peering, clock, featureLevel } = this.#sources;
     if (featureLevel() < FAILOVER_LEVEL) return {};

@@ -128,8 +128,9 @@ export class Peering implements Service {
     this.#unsubscribe = undefined;
     this.#rounds?.cancel();
     await this.#deps.calls.answerer.stop();
-    await this.replication.flush();
+    await this.replication.cleanStop.drain();
     await this.replication.stop();
+    await this.replication.cleanStop.finish();
     await this.#pool.stop();
     await this.#server.stop();
   }

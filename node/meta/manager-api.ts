@@ -161,6 +161,14 @@ const secretIdsSchema = z.array(z.string().regex(/^[0-9a-f]{16}$/)).max(2);
 const usedTermSchema = z.tuple([replicaIdSchema, countSchema, countSchema]);
 export type UsedTerm = z.infer<typeof usedTermSchema>;
 
+/** A peer's process that has stopped cleanly, and the replicas whose logs end where the peer's did. */
+const stopRecordReportSchema = z.object({
+  node: nodeIdSchema,
+  startId: startIdSchema,
+  replicas: z.array(replicaIdSchema).max(MAX_POSITIONS),
+});
+export type StopRecordReport = z.infer<typeof stopRecordReportSchema>;
+
 export const heartbeatRequestSchema = z.object({
   nodeId: nodeIdSchema,
   startId: startIdSchema,
@@ -189,6 +197,10 @@ export const heartbeatRequestSchema = z.object({
     .optional(),
   /** Replicas that may have lost acknowledged entries when the machine went down, and have not caught up since. */
   suspectReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
+  /** From feature level 4 on. */
+  stopRecords: z.array(stopRecordReportSchema).max(MAX_NODES).optional(),
+  /** Followers of tables with `minInSyncReplicas` that have no link to their leader, and lack nothing that they were counted for. */
+  intactReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
   /** Replicas that cannot lead, because the term that a manager gave them is already in use. */
   usedTerms: z.array(usedTermSchema).max(MAX_POSITIONS).optional(),
   /** Of all slots that it leads and that have data or load. Sent with every full report, and every few seconds. */

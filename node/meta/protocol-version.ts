@@ -12,6 +12,9 @@ export const FAILOVER_LEVEL = 2;
 /** The level that brought the data commands which 0.1.0 lacks. An older node could neither run nor replay them. */
 export const NEW_COMMANDS_LEVEL = 2;
 
+/** The level that brought stop records. */
+export const STOP_RECORD_LEVEL = 4;
+
 /** The release that first knew each level. */
 const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = { 1: "0.1.0", 2: "0.2.0", 3: "0.3.0", 4: "0.4.0" };
 

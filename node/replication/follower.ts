@@ -39,6 +39,10 @@ export interface ReplicationFollowerDeps {
   readonly isLearner?: (log: ReplicaLog) => boolean;
   /** A learner has caught up. */
   readonly onLearned?: () => void;
+  /** The replica is about to take a snapshot. */
+  readonly onCopy?: (log: ReplicaLog) => void;
+  /** See GroupGateDeps. */
+  readonly onTear?: (log: ReplicaLog) => void;
 }
 
 /** How far one following replica is. */
@@ -135,8 +139,11 @@ export class ReplicationFollower {
       this.#stream(channel, id)?.onProbe(message),
     binlogSyncRefused: (channel: Channel, id: number, message: BinlogSyncRefused): void =>
       this.#stream(channel, id)?.onRefused(message),
-    snapshotBegin: (channel: Channel, id: number, message: SnapshotBegin): void =>
-      this.#stream(channel, id)?.onSnapshotBegin(message),
+    snapshotBegin: (channel: Channel, id: number, message: SnapshotBegin): void => {
+      const stream = this.#stream(channel, id);
+      if (stream !== undefined) this.#deps.onCopy?.(stream.log);
+      stream?.onSnapshotBegin(message);
+    },
     snapshotChunk: (channel: Channel, id: number, message: SnapshotChunk): void =>
       this.#stream(channel, id)?.onSnapshotChunk(message),
     snapshotOffer: (channel: Channel, id: number, message: SnapshotOffer): void =>

@@ -45,6 +45,8 @@ export interface GroupGateDeps {
   readonly wantsTogether: (table: TableId) => boolean;
   /** When the node that the replica follows last answered, monotonic ms. */
   readonly leaderHeardMs: (log: ReplicaLog) => number;
+  /** Slots of the replica's table become torn. */
+  readonly onTear?: ((log: ReplicaLog) => void) | undefined;
 }
 
 /** `next`: it is at the head of its stream. `owed`: the group is appended without it. `dead`: no log will ever have it. */
@@ -98,8 +100,10 @@ export class GroupGate {
   }
 
   /** A snapshot or a cut takes the slot to another moment than the others are at. */
-  noteJump({ table }: ReplicaLog): void {
+  noteJump(log: ReplicaLog): void {
+    const { table } = log;
     if (!this.#deps.wantsTogether(table)) return;
+    this.#deps.onTear?.(log);
     this.#jumpCounts.set(table, (this.#jumpCounts.get(table) ?? 0) + 1);
     this.#lookLater();
   }
@@ -140,6 +144,7 @@ export class GroupGate {
       return undefined;
     }
     const key = slotKey(first.log.table, link.slot);
+    if (end === "owed") this.#deps.onTear?.(first.log);
     if (end === "owed" && link.index > (this.#owed.get(key)?.index ?? 0)) this.#owed.set(key, link);
     return group;
   }

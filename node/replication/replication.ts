@@ -5,6 +5,8 @@
 
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
+import type { FileSystem } from "../binlog/file-system.ts";
+import type { SyncMark } from "../binlog/sync-mark.ts";
 import { FIT, judgeFitness } from "../meta/fitness.ts";
 import type { NodeId, ReplicaId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
@@ -23,17 +25,19 @@ import type { ElectedTopology } from "./consensus/elected-topology.ts";
 import { isLearnerIn } from "./core/learners.ts";
 import type { WantedReplica } from "./core/replica-roles.ts";
 import { ReplicationFollower } from "./follower.ts";
-import { waitForProgress } from "./follower-waits.ts";
 import { GrantAsker } from "./grant-asker.ts";
 import { Granter } from "./granter.ts";
 import { HandOvers } from "./hand-overs.ts";
+import { IntactReplicas } from "./intact-replicas.ts";
 import { ReplicationLeader } from "./leader.ts";
 import type { ManagerPort } from "./manager-port.ts";
 import { PositionAnswerer } from "./position-answerer.ts";
 import { PositionAsker } from "./position-asker.ts";
 import { ReplicaRoles } from "./replica-roles.ts";
 import { ShownReplicas } from "./shown-replicas.ts";
-import { SuspectReplicas, type SuspectReplicasDeps } from "./suspect-replicas.ts";
+import { CleanStop } from "./stop/clean-stop.ts";
+import { StopRecords } from "./stop/stop-records.ts";
+import { SuspectReplicas } from "./suspect-replicas.ts";
 
 export interface ReplicationDeps extends Pick<ClockWatchDeps, "machine" | "time"> {
   readonly self: NodeId;
@@ -48,7 +52,9 @@ export interface ReplicationDeps extends Pick<ClockWatchDeps, "machine" | "time"
   readonly manager: ManagerPort;
   /** Absent: the disk counts as healthy. */
   readonly disk?: Pick<DiskHealth, "report">;
-  readonly syncMark?: SuspectReplicasDeps["syncMark"];
+  readonly syncMark?: SyncMark | undefined;
+  /** The data directory, and the id under which this process registers. Absent: a stop leaves no records. */
+  readonly stopRecords?: { readonly files: FileSystem; readonly directory: string; readonly startId: string };
   /** Entries were set aside because the new leader does not have them; `path` is their file. */
   readonly onLostWrites: (log: ReplicaLog, count: number, path: string | undefined) => void;
   /** Replicas here may have other roles than before. */
@@ -59,8 +65,6 @@ export interface ReplicationDeps extends Pick<ClockWatchDeps, "machine" | "time"
 const REPORT_ROLES_MS = 60;
 /** Learners that catch up within this time share a heartbeat. */
 const REPORT_LEARNERS_MS = 20;
-/** How long a node that stops waits for its followers to acknowledge its last entries. */
-const LAST_ENTRIES_MS = 1000;
 
 export class Replication {
   readonly leader: ReplicationLeader;
@@ -70,6 +74,8 @@ export class Replication {
   readonly granter: Granter;
   readonly clocks: ClockWatch;
   readonly suspects: SuspectReplicas;
+  readonly intact: IntactReplicas;
+  readonly cleanStop: CleanStop;
   readonly candidacies: Candidacies;
   readonly consensus: Consensus;
   readonly #deps: ReplicationDeps;
@@ -103,6 +109,8 @@ export class Replication {
       heardMs: (node) => this.grants.heardMs(node),
       isLearner: (log) => isLearnerIn(source.current(), log),
       onLearned: () => this.#reportLearners(),
+      onCopy: (log) => this.intact.noteCopy(log),
+      onTear: (log) => this.intact.noteTear(log),
     });
     const clocks = new ClockWatch(deps);
     const grants = new GrantAsker({ ...deps, clocks, lease: host.lease });
@@ -118,6 +126,12 @@ export class Replication {
     this.granter = new Granter(source, clock, clocks);
     this.clocks = clocks;
     this.suspects = new SuspectReplicas({ ...deps, follower });
+    this.intact = new IntactReplicas({ ...deps, follower });
+    const own = deps.stopRecords && {
+      startId: deps.stopRecords.startId,
+      records: new StopRecords({ ...deps.stopRecords, host: shown, logger }),
+    };
+    this.cleanStop = new CleanStop({ ...deps, leader, follower, own });
     this.#asker = asker;
     this.#answerer = new PositionAnswerer({ host: shown, follower, source, logger, isSuspect, onPromised: recheck });
     this.#archive = new ArchiveSource(shown, () => source.current());
@@ -161,12 +175,13 @@ export class Replication {
         ...grants.handlers,
         ...this.#asker.handlers,
         ...this.#applies.askerHandlers,
+        ...this.cleanStop.dialled.handlers,
         ...consensus.handlers,
         archiveEntries: (): void => {
           throw protocolError("entries for an archiver");
         },
       },
-      listeners: [follower, grants, this.#asker, this.#applies, consensus],
+      listeners: [follower, grants, this.#asker, this.#applies, consensus, this.cleanStop.dialled],
     };
   }
 
@@ -182,6 +197,7 @@ export class Replication {
         ...granter.handlers,
         ...this.#answerer.handlers,
         ...this.#applies.answererHandlers,
+        ...this.cleanStop.accepted.handlers,
         ...consensus.handlers,
         ...archive.handlers,
         snapshotAck: (channel: Channel, id: number, ack: SnapshotAck) =>
@@ -189,7 +205,7 @@ export class Replication {
         snapshotAbort: (channel: Channel, id: number, abort: SnapshotAbort) =>
           senderOn(channel).snapshotAbort(channel, id, abort),
       },
-      listeners: [leader, consensus, archive],
+      listeners: [leader, consensus, archive, this.cleanStop.accepted],
     };
   }
 
@@ -205,15 +221,12 @@ export class Replication {
       host.lease.onRegained(() => this.#beginLogs()),
     ];
     apply();
+    if (host.history.isRestored) this.#deps.syncMark?.raiseSuspicion();
+    this.cleanStop.start(host.history.isRestored);
     this.suspects.start();
+    this.intact.start();
     this.roles.start();
     this.grants.start();
-  }
-
-  /** Waits a while for followers to have all that was written, since one of them may take over when this node is gone. */
-  async flush(): Promise<void> {
-    const isOver = () => this.leader.lags().every(({ isInSync, lagEntries }) => !isInSync || lagEntries === 0);
-    await waitForProgress(isOver, { timeoutMs: LAST_ENTRIES_MS }, { source: this.leader, clock: this.#deps.clock });
   }
 
   async stop(): Promise<void> {
@@ -221,6 +234,7 @@ export class Replication {
     this.#handOvers.stop();
     this.grants.stop();
     this.suspects.stop();
+    this.intact.stop();
     await this.roles.stop();
     await this.consensus.stop();
     this.#report?.cancel();

@@ -15,6 +15,7 @@ export class Lease {
   readonly #listeners = new Set<() => void>();
   #skewMs = Number.POSITIVE_INFINITY;
   #sleptMs = 0;
+  #isSurrendered = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -37,9 +38,16 @@ export class Lease {
   }
 
   set(untilMs: number): void {
+    if (this.#isSurrendered) return;
     const wasHeld = this.isHeld;
     this.untilMs = untilMs;
     if (!wasHeld && this.isHeld) for (const listener of [...this.#listeners]) listener();
+  }
+
+  /** The node stops: its lease ends now, and no vote renews it. */
+  surrender(): void {
+    this.set(Number.NEGATIVE_INFINITY);
+    this.#isSurrendered = true;
   }
 
   /** Calls `listener` whenever the lease is held again after a lapse. Returns how to stop that. */

@@ -1,7 +1,7 @@
 /**
  * The protocol between nodes as one table: number, sender and codec of each message (docs/formats/peer-wire.md).
  * Handlers are records keyed by the table's names, so a message without a handler does not compile.
- * Numbers are never reused. Reserved: 0x34–0x3f hand-overs, 0x49–0x4f consensus, 0x52–0x57 migration, 0x5c–0x5f archive, 0x60–0x6f topology.
+ * Numbers are never reused. Reserved: 0x37–0x3f hand-overs, 0x49–0x4f consensus, 0x52–0x57 migration, 0x5c–0x5f archive, 0x60–0x6f topology.
  */
 
 import { applyAskCodec } from "./apply.ts";
@@ -41,6 +41,7 @@ import {
   snapshotOfferCodec,
   snapshotWantsCodec,
 } from "./snapshot.ts";
+import { finalPositionsCodec, stoppingCodec } from "./stop-notice.ts";
 import { laneWatchCodec, unwatchCodec, watchCodec, watchMadeCodec, watchReplyCodec } from "./watch.ts";
 
 /** Messages of the handshake: the only ones before a link is open, and never after. */
@@ -91,6 +92,9 @@ export const MESSAGES = {
   applied: { type: 0x31, sentBy: "acceptor", codec: emptyCodec },
   goodbye: { type: 0x32, sentBy: "acceptor", codec: emptyCodec },
   goodbyeReply: { type: 0x33, sentBy: "dialer", codec: emptyCodec },
+  stopping: { type: 0x34, sentBy: "dialer", codec: stoppingCodec },
+  finalPositions: { type: 0x35, sentBy: "dialer", codec: finalPositionsCodec },
+  finalPositionsKept: { type: 0x36, sentBy: "acceptor", codec: emptyCodec },
   voteAsk: { type: 0x40, sentBy: "dialer", codec: voteAskCodec },
   voteAnswer: { type: 0x41, sentBy: "acceptor", codec: voteAnswerCodec },
   leading: { type: 0x42, sentBy: "acceptor", codec: leadingCodec },

@@ -23,7 +23,7 @@ const HISTORY = [
     change:
       "PositionsAnswer may call a replica suspect; OutputLimit; the messages of consistent tables and of archivers; a forwarded script may name its user",
   },
-  { version: 8, change: "HeartbeatReply has the sender's clock" },
+  { version: 8, change: "HeartbeatReply has the sender's clock; Stopping, FinalPositions, FinalPositionsKept" },
 ] as const;
 
 /** From this version on forwarded commands name their lanes. */
@@ -48,6 +48,9 @@ export const ARCHIVE_VERSION: number = HISTORY[6].version;
 
 /** From this version on a node tells its clock in the reply to each heartbeat. */
 export const CLOCK_VERSION: number = HISTORY[7].version;
+
+/** From this version on a node tells its peers that it stops, and where its logs end. */
+export const STOP_NOTICE_VERSION: number = HISTORY[7].version;
 
 /** The oldest version that this program still speaks. */
 export const OLDEST_PROTOCOL_VERSION: number = HISTORY[2].version;

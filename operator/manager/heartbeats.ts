@@ -107,6 +107,12 @@ export class HeartbeatBook {
       keptEpoch: request.keptEpoch ?? 0,
       promises: new Map(request.promises?.map(([node, ms]) => [node, nowMs + ms * (1 + DRIFT_BOUND)])),
       suspectReplicas: request.suspectReplicas && new Set(request.suspectReplicas),
+      intactReplicas: request.intactReplicas && new Set(request.intactReplicas),
+      stopRecords:
+        request.stopRecords &&
+        new Map(
+          request.stopRecords.map(({ node, startId, replicas }) => [node, { startId, replicas: new Set(replicas) }]),
+        ),
       secretIds: request.secretIds,
       displacedTables: request.displacedTables ?? [],
       // A full report tells of long ago, too.

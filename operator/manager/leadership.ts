@@ -101,6 +101,7 @@ export class Leadership {
     return {
       ...reports,
       absences,
+      isSettled: this.#isSettled && !this.#deps.isOutdated(state),
       isAbsent: (node) => (absences.get(node) ?? "quiet") !== "quiet",
       goneSinceMs: (node) => this.#detector.goneSinceMs(node),
       historyOf: ({ node, id }) => heartbeats.histories.of(node, id),

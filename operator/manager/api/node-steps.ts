@@ -3,6 +3,7 @@
 import type { ErrorReply } from "../../../node/base/error-reply.ts";
 import type { DrainRequest, NodeStepReply, RetireRequest } from "../../../node/meta/manager-api.ts";
 import { findNode } from "../core/cluster-state.ts";
+import { judgeCover } from "../core/complete-followers.ts";
 import { drainNode, retireNode } from "../core/node-steps.ts";
 import { describeOneNode, type Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
@@ -20,13 +21,25 @@ export async function answerRetire(question: Question, idOrName: string, request
     request.isForced ? session.mayBeAlive(node) : session.wasHeardLately(node);
   const node = findNode(question.state, idOrName)?.node;
   const reply = await step(question, idOrName, (state) =>
-    retireNode(state, idOrName, { request, observed, copies, mayBeAlive }),
+    retireNode(state, idOrName, {
+      request,
+      observed,
+      copies,
+      isCovered: judgeCover(state, { view: session.leadership.viewOf(state), isPresent: copies.isAlive }),
+      mayBeAlive,
+    }),
   );
   if (damage !== undefined && node !== undefined) {
-    const refusal = reply.status === 200 ? {} : { refusal: (reply.body as ErrorReply).error.message };
+    const refusal = reply.status === 200 ? {} : { refusal: explainRefusal(reply.body as ErrorReply) };
     session.setbacks.noteDamage(node, { damage, ...refusal, nowMs: question.nowMs });
   }
   return reply;
+}
+
+/** A damaged node asks again by itself, so a refusal that passes must not send a person to do anything. */
+function explainRefusal({ error }: ErrorReply): string {
+  const isPassing = error.code === "NodeAlive" || error.code === "EpochChanged";
+  return isPassing ? "the manager decides within a few seconds" : error.message;
 }
 
 async function step(

@@ -69,7 +69,7 @@ export function isUnknownEpoch({ epoch, gaps }: Pick<ClusterState, "epoch" | "ga
 export function adoptTopology(before: ClusterState, found: Topology, input: AdoptionInput): ClusterState {
   if (!isUnknownEpoch(before, found.epoch)) return before;
   let state = riseAboveKnown(before, highestNumbers(found), input.nowMs);
-  state = adoptNodes(state, found, input);
+  state = forgetStarts(adoptNodes(state, found, input), found, input);
   state = freeIds(dropDeleted(state, found), found);
   for (const table of listFormerTables(found)) state = adoptTable(state, table, { found, input });
   return closeGaps(markStale(adoptSettings(state, found, input), found, input.wasWished), found);
@@ -108,6 +108,19 @@ function adoptNodes(state: ClusterState, found: Topology, { isHeard }: AdoptionI
     const isReplaced = node.state !== "retired" && namesake !== undefined && isHeard(namesake.node.id);
     if (node.state !== "retired" && namesake !== undefined && !isReplaced) retire(namesake);
     nodes.set(node.id, recordOf(isReplaced ? { ...node, state: "retired" } : node));
+  }
+  return { ...state, nodes };
+}
+
+/** A node that has led in a term which the copy lacks may have restarted since. Its stop records must not count then. */
+function forgetStarts(state: ClusterState, found: Topology, { isHeard }: AdoptionInput): ClusterState {
+  const nodes = new Map(state.nodes);
+  for (const [table, slots] of found.assignments) {
+    for (const [index, slot] of slots.entries()) {
+      const record = nodes.get(leaderNodeOf(slot) as NodeId);
+      const isLater = slot.consensus === undefined && slot.term > (state.assignments.get(table)?.[index]?.term ?? 0);
+      if (isLater && record && !isHeard(record.node.id)) nodes.set(record.node.id, { ...record, startId: NO_START });
+    }
   }
   return { ...state, nodes };
 }

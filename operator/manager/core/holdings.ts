@@ -6,6 +6,7 @@ import type { SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, isRetired, type Observations } from "./cluster-state.ts";
 import { canSpare } from "./majorities.ts";
 import { chooseSuccessor, isAhead } from "./plan.ts";
+import { findSlots, type PlacedSlot } from "./slot-changes.ts";
 
 /** Each table of which the node holds something, the largest first. */
 export function holdingsOf(state: ClusterState, node: NodeId): TableHolding[] {
@@ -24,10 +25,10 @@ export function holdingsOf(state: ClusterState, node: NodeId): TableHolding[] {
 }
 
 /**
- * Slots of the node, by table, that no other living member has in sync, or as far as the node itself was heard to be:
+ * Slots of the node that no other living member has in sync, or as far as the node itself was heard to be:
  * followers of a leader that is gone are in sync with nobody.
  */
-export function unsafeHoldings(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
+export function findUnsafeSlots(state: ClusterState, node: NodeId, observed: Observations): PlacedSlot[] {
   const isSafe = (slot: SlotAssignment) => {
     const own = slot.replicas.find((replica) => replica.node === node);
     const lost = own && observed.positionOf(own.id);
@@ -38,7 +39,7 @@ export function unsafeHoldings(state: ClusterState, node: NodeId, observed: Obse
       return position.state !== REPLICA_COPYING && lost !== undefined && !isAhead(lost, position);
     });
   };
-  return countSlots(state, (slot) => slot.consensus === undefined && holds(slot, node) && !isSafe(slot));
+  return findSlots(state, (slot) => slot.consensus === undefined && holds(slot, node) && !isSafe(slot));
 }
 
 /** Slots of consistent tables, by table, that would have no majority in sync without the node. */
@@ -60,10 +61,14 @@ interface SlotsOfTable {
 }
 
 function countSlots(state: ClusterState, isCounted: (slot: SlotAssignment) => boolean): SlotsOfTable[] {
-  return [...state.assignments].flatMap(([id, slots]) => {
-    const count = slots.filter(isCounted).length;
-    return count === 0 ? [] : [{ table: state.tables.get(id)?.table.name ?? String(id), slots: count }];
-  });
+  return countByTable(state, findSlots(state, isCounted));
+}
+
+export function countByTable(state: ClusterState, slots: readonly PlacedSlot[]): SlotsOfTable[] {
+  return [...Map.groupBy(slots, ({ table }) => table)].map(([id, { length }]) => ({
+    table: state.tables.get(id)?.table.name ?? String(id),
+    slots: length,
+  }));
 }
 
 function holds(slot: SlotAssignment, node: NodeId): boolean {

@@ -38,6 +38,12 @@ export interface NodeReport {
   readonly promises: ReadonlyMap<NodeId, number>;
   /** See HeartbeatRequest. */
   readonly suspectReplicas?: ReadonlySet<ReplicaId> | undefined;
+  /** See HeartbeatRequest. */
+  readonly intactReplicas?: ReadonlySet<ReplicaId> | undefined;
+  /** By the peer that has stopped. See HeartbeatRequest. */
+  readonly stopRecords?:
+    | ReadonlyMap<NodeId, { readonly startId: string; readonly replicas: ReadonlySet<ReplicaId> }>
+    | undefined;
 }
 
 /** Brings the granters one step nearer to the members, and the time of detection to what is wished. */

@@ -8,7 +8,7 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import { isBarred, RENEW_MS } from "../../../node/meta/lease-rules.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, memberIds } from "./cluster-state.ts";
-import type { NodeReports } from "./leases.ts";
+import type { CompletenessView } from "./complete-followers.ts";
 import { heardByMs } from "./witnesses.ts";
 
 /** A follower may lack the writes that its leader made in this time before it went down. */
@@ -31,7 +31,7 @@ export interface ReplicaHistory {
   indexAt(timeMs: number): number | undefined;
 }
 
-export interface LossView extends NodeReports {
+export interface LossView extends CompletenessView {
   /** Whether most nodes have lost contact with the node. */
   isAbsent(node: NodeId): boolean;
   /** Since when the liveness probe finds no process. Undefined if it finds one, or gets no answer. */

@@ -16,8 +16,10 @@ import {
   resumeMoves,
   withEntry,
 } from "./cluster-state.ts";
-import { holdingsOf, slotsNeedingVote, slotsWithoutSuccessor, unsafeHoldings } from "./holdings.ts";
+import { suggestDamageRemedy } from "./damage-remedy.ts";
+import { countByTable, findUnsafeSlots, holdingsOf, slotsNeedingVote, slotsWithoutSuccessor } from "./holdings.ts";
 import { cancelMoves } from "./move-marks.ts";
+import { leaderNodeOf, type PlacedSlot } from "./slot-changes.ts";
 import { confirmWish } from "./stale-wishes.ts";
 
 export interface StepFault {
@@ -76,11 +78,13 @@ export function retireNode(
     readonly observed: Observations;
     /** The same, but for nodes whose copies do not count. */
     readonly copies?: Observations;
+    /** Whether the followers of a slot that the node leads have all its acknowledged writes. Absent: not known. */
+    readonly isCovered?: (placed: PlacedSlot) => boolean;
     /** Alive, or the manager has not led for long enough to know. */
     readonly mayBeAlive: (node: NodeId) => boolean;
   },
 ): StepResult {
-  const { request, observed, copies = observed, mayBeAlive } = input;
+  const { request, observed, copies = observed, isCovered = () => false, mayBeAlive } = input;
   const record = findNode(state, idOrName);
   if (record === undefined) return notFound(idOrName);
   const { node } = record;
@@ -91,9 +95,10 @@ export function retireNode(
     const message = `node ${node.name} is still running: stop it first, or it would rejoin at once`;
     return refuse("NodeAlive", message);
   }
-  const fault = request.isForced ? lossFault(state, node, copies) : drainFault(state, node);
+  const isDamaged = request.damage !== undefined;
+  const fault = request.isForced ? lossFault(state, node, { copies, isCovered, isDamaged }) : drainFault(state, node);
   // Who asks for itself may go on with what can be read, which is more than nobody.
-  const stuck = fault === undefined && request.damage !== undefined ? stuckFault(state, node, observed) : undefined;
+  const stuck = fault === undefined && isDamaged ? stuckFault(state, node, observed) : undefined;
   if (stuck) return stuck;
   return fault ?? change(state, record, { state: "retired", drainedBy: record.drainedBy });
 }
@@ -109,14 +114,28 @@ function drainFault(state: ClusterState, node: TopologyNode): StepResult | undef
   return refuse("HoldsReplicas", `node ${node.name} still holds replicas (${tables})`);
 }
 
-function lossFault(state: ClusterState, node: TopologyNode, observed: Observations): StepResult | undefined {
-  const unsafe = unsafeHoldings(state, node.id, observed);
-  if (unsafe.length === 0) return majorityFault(state, node, observed);
-  const tables = listTables(unsafe.map(({ table, slots }) => `${table}: ${slots} slots`));
-  const message =
-    `node ${node.name} holds replicas that are in sync nowhere else (${tables}): ` +
-    "bring it back, wait for its followers, or delete those tables";
-  return refuse("HoldsReplicas", message);
+function lossFault(
+  state: ClusterState,
+  node: TopologyNode,
+  known: {
+    readonly copies: Observations;
+    readonly isCovered: (placed: PlacedSlot) => boolean;
+    readonly isDamaged: boolean;
+  },
+): StepResult | undefined {
+  const { copies, isCovered, isDamaged } = known;
+  const unsafe = findUnsafeSlots(state, node.id, copies).filter(
+    (placed) => leaderNodeOf(placed.slot) !== node.id || !isCovered(placed),
+  );
+  if (unsafe.length === 0) return majorityFault(state, node, copies);
+  const tables = listTables(countByTable(state, unsafe).map(({ table, slots }) => `${table}: ${slots} slots`));
+  const remedy = isDamaged
+    ? suggestDamageRemedy(state, { node, unsafe }, copies)
+    : "bring it back, wait for its followers, or delete those tables";
+  return refuse(
+    "HoldsReplicas",
+    `node ${node.name} holds replicas that are in sync nowhere else (${tables}): ${remedy}`,
+  );
 }
 
 function majorityFault(state: ClusterState, node: TopologyNode, observed: Observations): StepResult | undefined {

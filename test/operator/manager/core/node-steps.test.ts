@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type ClusterState, findTable } from "../../../../operator/manager/core/cluster-state.ts";
-import { holdingsOf, unsafeHoldings } from "../../../../operator/manager/core/holdings.ts";
+import { findUnsafeSlots, holdingsOf } from "../../../../operator/manager/core/holdings.ts";
 import { drainNode, retireNode, type StepResult } from "../../../../operator/manager/core/node-steps.ts";
 import { placementObstacle, planState } from "../../../../operator/manager/core/plan.ts";
 import { judgeRegistration, recordStart } from "../../../../operator/manager/core/registration.ts";
@@ -180,10 +180,8 @@ describe("holdings", () => {
   test("say what no other member has; retired ones do not count", () => {
     const single = planState(withTable(clusterWith(["", ""]), "one", { slots: 4, replicas: 1 }), planContext());
     expect(holdingsOf(single, nodeIdOf(0))).toEqual([{ table: "one", leads: 2, replicas: 2, only: 2 }]);
-    expect(unsafeHoldings(placed, nodeIdOf(0), planContext())).toEqual([]);
-    expect(unsafeHoldings(placed, nodeIdOf(0), planContext({ dead: [nodeIdOf(1)] }))).toEqual([
-      { table: "t", slots: 8 },
-    ]);
+    expect(findUnsafeSlots(placed, nodeIdOf(0), planContext())).toEqual([]);
+    expect(findUnsafeSlots(placed, nodeIdOf(0), planContext({ dead: [nodeIdOf(1)] }))).toHaveLength(8);
     const renewed = recordStart(placed, registerRequest(9, { name: "demo-nodes-1" }));
     expect(holdingsOf(renewed, nodeIdOf(0))).toMatchObject([{ table: "t", replicas: 8, only: 8 }]);
   });

@@ -1,0 +1,257 @@
+/**
+ * Both sides of a clean stop, which leaves a stop record on each peer that shares slots with the node (stop-records.ts).
+ *
+ *   announce   tells the peers that this node stops, before it hands its slots over
+ *   drain      ends the lease, sends the last entries, and follows the peers that stop too until they have done the same
+ *   finish     sends the final positions, and waits for those of the peers that stop too
+ *
+ * Invariants
+ * 1. Final positions are sent only when this process neither makes nor takes entries any more.
+ * 2. Every wait has a limit. A peer that misses the positions has no record, and the slots wait for this node.
+ * 3. Nothing is sent below feature level 4.
+ */
+
+import { assert } from "../../base/assert.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import { MAX_POSITIONS, type StopRecordReport } from "../../meta/manager-api.ts";
+import { STOP_RECORD_LEVEL } from "../../meta/protocol-version.ts";
+import type { TopologySource } from "../../meta/topology-source.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
+import { protocolError } from "../../wire/protocol-error.ts";
+import { STOP_NOTICE_VERSION } from "../../wire/protocol-version.ts";
+import { type FinalPosition, type FinalPositions, MAX_FINAL_POSITIONS, type Stopping } from "../../wire/stop-notice.ts";
+import type { Channel } from "../channel.ts";
+import { type WantedReplica, wantedReplicas } from "../core/replica-roles.ts";
+import type { ReplicationFollower } from "../follower.ts";
+import { waitForProgress } from "../follower-waits.ts";
+import type { ReplicationLeader } from "../leader.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import type { ReplicaFinder } from "../shown-replicas.ts";
+import type { StopRecords } from "./stop-records.ts";
+
+/** Pods that are deleted together get their signals within about this time. */
+const SIGNAL_SKEW_MS = 1000;
+/** How long a node waits for its followers to acknowledge its last entries. */
+const LAST_ENTRIES_MS = 1000;
+/** How long it waits for peers that stop too. They may wait 5 s for a manager, and 5 s for clients and followers. */
+const PEERS_LIMIT_MS = 10_000;
+/** How long it waits for the peers to store its final positions. */
+const KEPT_LIMIT_MS = 2000;
+
+export interface CleanStopDeps {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly source: TopologySource;
+  readonly host: ReplicaFinder & Pick<ReplicaHost, "lease">;
+  readonly leader: Pick<ReplicationLeader, "lags" | "onProgress">;
+  readonly follower: Pick<ReplicationFollower, "gate">;
+  readonly manager: Pick<ManagerPort, "hurry">;
+  /** Absent: this node neither sends nor keeps final positions. */
+  readonly own?: { readonly startId: string; readonly records: StopRecords } | undefined;
+}
+
+/** A peer that has said that it stops. It is forgotten with its link. */
+interface StoppingPeer {
+  stage: "announced" | "drained" | "finished";
+  readonly positions: FinalPosition[];
+}
+
+export class CleanStop {
+  readonly #deps: CleanStopDeps;
+  /** The links that this node has dialled. */
+  readonly #channels = new Map<NodeId, Channel>();
+  /** By the link that the peer has dialled. */
+  readonly #stopping = new Map<Channel, StoppingPeer>();
+  /** The links on which the final positions are not confirmed yet. */
+  readonly #unconfirmed = new Set<Channel>();
+  readonly #listeners = new Set<() => void>();
+  /** Monotonic ms. Undefined while the node runs, and if it stops after a failure. */
+  #announcedMs: number | undefined;
+  #peersUntilMs = 0;
+  #notice: Stopping | undefined;
+  /** The replicas that agree with the rest of their table, as of the end of `drain`. */
+  #whole: readonly WantedReplica[] = [];
+
+  constructor(deps: CleanStopDeps) {
+    this.#deps = deps;
+  }
+
+  /** For the links that this node dialled. */
+  readonly dialled = {
+    handlers: {
+      finalPositionsKept: (channel: Channel): void => {
+        this.#unconfirmed.delete(channel);
+        this.#notify();
+      },
+    },
+    onOpen: (channel: Channel): void => {
+      if (!knowsNotices(channel)) return;
+      this.#channels.set(channel.peer as NodeId, channel);
+      if (this.#notice !== undefined) channel.send("stopping", 0, this.#notice);
+    },
+    onClose: (channel: Channel): void => {
+      if (this.#channels.get(channel.peer as NodeId) === channel) this.#channels.delete(channel.peer as NodeId);
+      this.#unconfirmed.delete(channel);
+      this.#notify();
+    },
+    onDrain(): void {},
+  };
+
+  /** For the links that this node accepted. */
+  readonly accepted = {
+    handlers: {
+      stopping: (channel: Channel, _id: number, { isDrained }: Stopping): void => {
+        this.#peerOn(channel).stage = isDrained ? "drained" : "announced";
+        this.#notify();
+      },
+      finalPositions: (channel: Channel, id: number, message: FinalPositions): void => {
+        const peer = this.#peerOn(channel);
+        if (peer.positions.length > MAX_POSITIONS) throw protocolError("more final positions than a node has replicas");
+        for (const position of message.slots) peer.positions.push(position);
+        if (message.isLast) void this.#keep(channel, id, message.startId);
+      },
+    },
+    onOpen: (channel: Channel): void => this.#deps.own?.records.forget(channel.peer as NodeId),
+    onClose: (channel: Channel): void => {
+      if (this.#stopping.delete(channel)) this.#notify();
+    },
+    onDrain(): void {},
+  };
+
+  /** Reads the stop records. A restored volume has forgotten promises, so its records prove nothing. */
+  start(isRestored: boolean): void {
+    const nodes = this.#deps.source.current()?.nodes;
+    this.#deps.own?.records.load((node) => !isRestored && (nodes?.get(node)?.state ?? "retired") !== "retired");
+  }
+
+  /** See HeartbeatRequest. */
+  listRecords(): StopRecordReport[] {
+    return this.#deps.own?.records.report() ?? [];
+  }
+
+  announce(): void {
+    this.#announcedMs ??= this.#deps.clock.monotonicMs();
+    this.#send({ isDrained: false });
+  }
+
+  /** No client and no peer may have a call open. */
+  async drain(): Promise<void> {
+    const { clock, host, leader, follower } = this.#deps;
+    // Otherwise an expiry could still make an entry that no follower gets.
+    host.lease.surrender();
+    // A follower that stops too may be reopening its streams after a cancelled hand-over.
+    const isSent = () =>
+      leader.lags().every((lag) => lag.lagEntries === 0 || !(lag.isInSync || this.#isStopping(lag.node)));
+    await waitForProgress(isSent, { timeoutMs: LAST_ENTRIES_MS }, { source: leader, clock });
+    if (!this.#isEnabled) return;
+    this.#send({ isDrained: true });
+    if (this.#announcedMs !== undefined) {
+      this.#peersUntilMs = clock.monotonicMs() + PEERS_LIMIT_MS;
+      const partners = new Set(this.#listReplicas().flatMap(({ others }) => others.map(({ node }) => node)));
+      const runs = (node: NodeId) => this.#channels.has(node) && !this.#isStopping(node);
+      await this.#waitUntil(this.#announcedMs + SIGNAL_SKEW_MS, () => !partners.values().some(runs));
+      await this.#waitUntil(this.#peersUntilMs, () => !this.#hasPeerAt("announced"));
+    }
+    this.#whole = this.#listReplicas().filter(({ table, slot }) => {
+      const log = host.find(table, slot);
+      return log !== undefined && !follower.gate.isTorn(log);
+    });
+  }
+
+  /** Every replica must have stopped following. */
+  async finish(): Promise<void> {
+    const { clock, host, own } = this.#deps;
+    if (own === undefined || !this.#isEnabled) return;
+    assert(!host.lease.isHeld, "a node that sends its final positions serves no slot");
+    for (const [node, positions] of this.#groupPositions()) {
+      const channel = this.#channels.get(node);
+      if (channel === undefined) continue;
+      this.#unconfirmed.add(channel);
+      for (let at = 0; at < positions.length; at += MAX_FINAL_POSITIONS) {
+        const slots = positions.slice(at, at + MAX_FINAL_POSITIONS);
+        const isLast = at + slots.length === positions.length;
+        channel.send("finalPositions", 0, { startId: own.startId, isLast, slots });
+      }
+    }
+    // A peer that shares no slot gets an empty list, since it may be waiting for this message.
+    for (const channel of this.#channels.values()) {
+      if (!this.#unconfirmed.has(channel))
+        channel.send("finalPositions", 0, { startId: own.startId, isLast: true, slots: [] });
+    }
+    await this.#waitUntil(clock.monotonicMs() + KEPT_LIMIT_MS, () => this.#unconfirmed.size === 0);
+    await this.#waitUntil(this.#peersUntilMs + KEPT_LIMIT_MS, () => !this.#hasPeerAt("drained"));
+  }
+
+  get #isEnabled(): boolean {
+    return this.#deps.own !== undefined && (this.#deps.source.current()?.featureLevel ?? 1) >= STOP_RECORD_LEVEL;
+  }
+
+  /** The replicas of asynchronous tables. */
+  #listReplicas(): WantedReplica[] {
+    const topology = this.#deps.source.current();
+    return topology === undefined ? [] : wantedReplicas(topology, this.#deps.self).filter((one) => !one.isConsistent);
+  }
+
+  /** By the nodes that hold the slots' other replicas. */
+  #groupPositions(): Map<NodeId, FinalPosition[]> {
+    const byNode = new Map<NodeId, FinalPosition[]>();
+    for (const { table, slot, replica, others } of this.#whole) {
+      const log = this.#deps.host.find(table, slot);
+      if (log?.replica !== replica) continue;
+      for (const { node } of others) {
+        const positions = byNode.get(node) ?? [];
+        positions.push({ table, slot, term: log.term, last: log.last });
+        byNode.set(node, positions);
+      }
+    }
+    return byNode;
+  }
+
+  #send(notice: Stopping): void {
+    if (!this.#isEnabled) return;
+    this.#notice = notice;
+    for (const channel of this.#channels.values()) channel.send("stopping", 0, notice);
+  }
+
+  async #keep(channel: Channel, id: number, startId: string): Promise<void> {
+    const peer = this.#peerOn(channel);
+    await this.#deps.own?.records.keep(channel.peer as NodeId, startId, peer.positions.splice(0));
+    peer.stage = "finished";
+    channel.send("finalPositionsKept", id, {});
+    this.#deps.manager.hurry();
+    this.#notify();
+  }
+
+  #peerOn(channel: Channel): StoppingPeer {
+    const peer = this.#stopping.get(channel) ?? { stage: "announced", positions: [] };
+    this.#stopping.set(channel, peer);
+    return peer;
+  }
+
+  #isStopping(node: NodeId): boolean {
+    return this.#stopping.keys().some(({ peer }) => peer === node);
+  }
+
+  #hasPeerAt(stage: StoppingPeer["stage"]): boolean {
+    return this.#stopping.values().some((peer) => peer.stage === stage);
+  }
+
+  async #waitUntil(untilMs: number, isOver: () => boolean): Promise<void> {
+    const { clock } = this.#deps;
+    const timeoutMs = untilMs - clock.monotonicMs();
+    const onProgress = (changed: () => void) => {
+      this.#listeners.add(changed);
+      return () => this.#listeners.delete(changed);
+    };
+    if (timeoutMs > 0) await waitForProgress(isOver, { timeoutMs }, { source: { onProgress }, clock });
+  }
+
+  #notify(): void {
+    for (const changed of [...this.#listeners]) changed();
+  }
+}
+
+function knowsNotices({ version = STOP_NOTICE_VERSION }: Channel): boolean {
+  return version >= STOP_NOTICE_VERSION;
+}

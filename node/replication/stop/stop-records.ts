@@ -1,0 +1,152 @@
+/**
+ * The stop records on this node: for each peer that stopped cleanly, where the logs of its replicas ended. A replica here whose
+ * log ends at the same entry has all that the peer had, and may replace it (docs/decisions/0049-stop-records.md).
+ *
+ * A record is the file `stop-record.<node id>` in the data directory. Example:
+ *   {"startId":"5f0c…","slots":[[1,3,17,0,4,250,305419896]]}
+ * A slot is [table, slot, the replica here, the term that it had promised, and term, index and CRC of the peer's last entry].
+ *
+ * Invariants
+ * 1. A record names one process of the peer. The manager ignores it once another process has registered.
+ * 2. Without a manager, a peer leads only after this replica has promised it a term. Any new promise voids the record's slot.
+ * 3. Both are checked when the record is used, so a file that could not be removed does no harm. Neither does a lost one.
+ */
+
+import { join } from "node:path";
+import { z } from "zod";
+import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import type { FileSystem } from "../../binlog/file-system.ts";
+import { type NodeId, parseNodeId, type ReplicaId } from "../../meta/ids.ts";
+import type { StopRecordReport } from "../../meta/manager-api.ts";
+import { countSchema, replicaIdSchema, startIdSchema, tableIdSchema } from "../../meta/schemas.ts";
+import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { FinalPosition } from "../../wire/stop-notice.ts";
+import type { ReplicaFinder } from "../shown-replicas.ts";
+
+const PREFIX = "stop-record.";
+
+const slotSchema = z.tuple([
+  tableIdSchema,
+  countSchema,
+  replicaIdSchema,
+  countSchema,
+  countSchema,
+  countSchema,
+  countSchema,
+]);
+type RecordedSlot = z.infer<typeof slotSchema>;
+
+const recordSchema = z.object({ startId: startIdSchema, slots: z.array(slotSchema) });
+type StopRecord = z.infer<typeof recordSchema>;
+
+export interface StopRecordsDeps {
+  readonly files: FileSystem;
+  /** The data directory. */
+  readonly directory: string;
+  readonly host: ReplicaFinder;
+  readonly logger: Logger;
+}
+
+export class StopRecords {
+  readonly #deps: StopRecordsDeps;
+  readonly #records = new Map<NodeId, StopRecord>();
+
+  constructor(deps: StopRecordsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Reads the files, and removes those that are unreadable or not wanted. */
+  load(isWanted: (node: NodeId) => boolean): void {
+    const { files, directory } = this.#deps;
+    for (const name of files.list(directory)) {
+      const node = name.startsWith(PREFIX) ? parseNodeId(name.slice(PREFIX.length)) : undefined;
+      if (node === undefined) continue;
+      const record = isWanted(node) ? this.#read(node) : undefined;
+      if (record === undefined) this.#remove(node);
+      else this.#records.set(node, record);
+    }
+  }
+
+  /** Replaces the peer's record. Resolves when it is on disk, or could not be written. */
+  async keep(node: NodeId, startId: string, positions: readonly FinalPosition[]): Promise<void> {
+    const slots = positions.flatMap(({ table, slot, term, last }): RecordedSlot[] => {
+      const log = this.#deps.host.find(table, slot);
+      // The peer's next process could lead in a higher term that is promised already.
+      if (log === undefined || log.replica === 0 || promisedTermOf(log) > term) return [];
+      return [[table, slot, log.replica, promisedTermOf(log), last.term, last.index, last.crc]];
+    });
+    this.forget(node);
+    if (slots.length === 0) return;
+    this.#records.set(node, { startId, slots });
+    try {
+      await this.#write(node, { startId, slots });
+    } catch (error) {
+      this.#deps.logger.warn({ node, reason: messageOf(error) }, "could not store the stop record of a peer");
+    }
+  }
+
+  /** The peer runs again. */
+  forget(node: NodeId): void {
+    if (this.#records.delete(node)) this.#remove(node);
+  }
+
+  /** For each stopped peer, the replicas here that have all that it had. */
+  report(): StopRecordReport[] {
+    return [...this.#records].flatMap(([node, { startId, slots }]) => {
+      const replicas = slots.flatMap((slot) => this.#findMatch(slot) ?? []);
+      return replicas.length === 0 ? [] : [{ node, startId, replicas }];
+    });
+  }
+
+  #findMatch([table, slot, replica, promisedTerm, term, index, crc]: RecordedSlot): ReplicaId | undefined {
+    const log = this.#deps.host.find(table, slot);
+    if (log?.replica !== replica || promisedTermOf(log) !== promisedTerm) return undefined;
+    const { last } = log;
+    return last.term === term && last.index === index && last.crc === crc ? replica : undefined;
+  }
+
+  #pathOf(node: NodeId): string {
+    return join(this.#deps.directory, PREFIX + node);
+  }
+
+  #read(node: NodeId): StopRecord | undefined {
+    try {
+      const file = this.#deps.files.open(this.#pathOf(node), "read");
+      try {
+        const bytes = Buffer.alloc(file.sizeBytes());
+        return recordSchema.parse(JSON.parse(bytes.toString("utf8", 0, file.read(bytes, 0))));
+      } finally {
+        file.close();
+      }
+    } catch (error) {
+      this.#deps.logger.warn({ node, reason: messageOf(error) }, "ignoring an unreadable stop record");
+      return undefined;
+    }
+  }
+
+  async #write(node: NodeId, record: StopRecord): Promise<void> {
+    const { files, directory } = this.#deps;
+    const bytes = Buffer.from(`${JSON.stringify(record)}\n`);
+    const file = files.open(this.#pathOf(node), "create");
+    try {
+      file.write(bytes, { start: 0, end: bytes.length }, 0);
+      await file.sync();
+    } finally {
+      file.close();
+    }
+    await files.syncDirectoryInBackground(directory);
+  }
+
+  #remove(node: NodeId): void {
+    try {
+      this.#deps.files.remove(this.#pathOf(node));
+    } catch (error) {
+      this.#deps.logger.debug({ node, reason: messageOf(error) }, "could not remove a stop record");
+    }
+  }
+}
+
+function promisedTermOf(log: ReplicaLog): number {
+  return log.promised?.term ?? 0;
+}
