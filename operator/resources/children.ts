@@ -19,7 +19,7 @@ export interface ChildChoices {
   /** The nodes that have a Service of their own. Absent: none. */
   readonly announced?: readonly NodePlace[];
   readonly memberCounts: Readonly<Record<Role, number>>;
-  /** Whether every slot has another replica in sync. */
+  /** Whether every slot has another replica that can take over. */
   readonly mayLoseNode: boolean;
 }
 

@@ -49,6 +49,20 @@ describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () 
     expect(report.errorReplies).toEqual({});
   }, 480_000);
 
+  test("is drained right after another one: the eviction waits until the peers reach the new pod", async () => {
+    const machines = (await shop.namespace.pods("node")).map(({ spec }) => spec.nodeName ?? "");
+    const others = new Set(machines.filter((name) => name !== shop.operator.spec.nodeName));
+    expect(others.size).toBe(2);
+    const report = await shop.underLoad("drained-in-a-row", async () => {
+      for (const node of others) {
+        await shop.stage.kubectl(["drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=200s"]);
+        await shop.stage.kubectl(["uncordon", node]);
+      }
+      await healed();
+    });
+    expect(report.errorReplies).toEqual({});
+  }, 600_000);
+
   test("is cut off: the status says so, and all is well when it is back", async () => {
     const node = await shop.victim();
     const pods = (await podsOn(node)).map(({ metadata }) => metadata.uid);

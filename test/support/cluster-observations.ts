@@ -98,7 +98,7 @@ export function readyPods(component: "node" | "manager" | "etcd", count: number)
 
 /** A node as a manager that leads has it. */
 export function memberReply(name: string, over: Partial<NodeReply> = {}): NodeReply {
-  const held = { replicas: 0, leads: 0, drainedBy: null, lastPause: null };
+  const held = { replicas: 0, leads: 0, drainedBy: null, lastPause: null, unreachablePeers: [] };
   return { id: `id of ${name}`, name, state: "active", zone: "", isAlive: true, ...held, ...over } as NodeReply;
 }
 

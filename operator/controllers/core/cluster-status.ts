@@ -19,7 +19,7 @@ import { judgeRebuild } from "./metadata-rebuild.ts";
 import { type MonitoringFacts, monitoringConditions, monitoringPartOf } from "./monitoring-status.ts";
 import { listNames } from "./name-list.ts";
 import { memberNamed } from "./node-places.ts";
-import { isReady, podsOf } from "./node-sets.ts";
+import { becameReadyMs, isReady, podsOf } from "./node-sets.ts";
 import { judgeOrphans } from "./orphaned-tables.ts";
 import { doubtOfCluster } from "./password-doubts.ts";
 import { judgeClaims } from "./plan-claims.ts";
@@ -221,11 +221,6 @@ export function progressOf({ observation, unfinished }: StatusInput): ProgressIn
     failures: spec.etcd?.external ? ["EtcdUnavailable"] : [],
     isUnstarted: live.status?.epoch === undefined,
   };
-}
-
-function becameReadyMs(pod: Pod): number {
-  const ready = pod.status?.conditions?.find(({ type, status }) => type === "Ready" && status === "True");
-  return ready?.lastTransitionTime === undefined ? 0 : Date.parse(ready.lastTransitionTime);
 }
 
 function aspects({ observation, plan, settings }: StatusInput): Condition[] {

@@ -32,6 +32,12 @@ export function isReady(pod: Pod): boolean {
   return pod.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True") ?? false;
 }
 
+/** Milliseconds since 1970; 0 for a pod that is not ready. */
+export function becameReadyMs(pod: Pod): number {
+  const ready = pod.status?.conditions?.find(({ type, status }) => type === "Ready" && status === "True");
+  return ready?.lastTransitionTime === undefined ? 0 : Date.parse(ready.lastTransitionTime);
+}
+
 /** What each zone's StatefulSet shall be; none is made while nobody says which nodes there are, and what they hold. */
 export function nodeChoices(
   observation: ClusterObservation,

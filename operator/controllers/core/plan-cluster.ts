@@ -25,7 +25,7 @@ import { readAdminPasswords } from "./admin-passwords.ts";
 import { BLOCKED_RETRY_MS } from "./balance.ts";
 import { joinNames } from "./certificate-facts.ts";
 import { findClientTlsFault, planClientCertificate, tlsConfigOf } from "./client-tls.ts";
-import { type Claim, type ClusterObservation, weakSlots } from "./cluster-observation.ts";
+import type { Claim, ClusterObservation } from "./cluster-observation.ts";
 import { diagnosePods } from "./diagnose-pods.ts";
 import { findEngineWait } from "./engine-status.ts";
 import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
@@ -33,6 +33,7 @@ import { isServiceExternal, listAnnounced, planExternalAccess } from "./external
 import { judgeExternalAccess } from "./external-status.ts";
 import { identify, isBootstrapped } from "./identity.ts";
 import { judgeRebuild } from "./metadata-rebuild.ts";
+import { mayLoseNode } from "./node-budget.ts";
 import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "./node-sets.ts";
 import { type CertificatePlan, planCertificates } from "./plan-certificates.ts";
 import { type ClaimChange, hasSmallEtcdVolume, judgeClaims, planClaimRemovals, planClaims } from "./plan-claims.ts";
@@ -262,12 +263,6 @@ function planChildren(
     memberCounts,
     mayLoseNode: mayLoseNode(observation),
   });
-}
-
-/** Whether every slot has another replica in sync, by what managers that are away for some seconds only said last. */
-function mayLoseNode({ live, manager }: ClusterObservation): boolean {
-  if (manager.kind === "Leads") return weakSlots(manager.status.slots).behind === 0;
-  return !manager.isBrief || (live.status?.slots?.underReplicated ?? 0) === 0;
 }
 
 /** Nothing that is wrong elsewhere delays a new administrator password, because the old one may have leaked. */

@@ -9,6 +9,7 @@ import {
   hashPassword,
   leads,
   memberReply,
+  NOW_MS,
   observe,
   readyPods,
   settings,
@@ -102,7 +103,7 @@ describe("a new cluster", () => {
 
   test("may lose a node to an eviction while every slot has another replica in sync, and none else", () => {
     const budget = (over: Partial<ClusterObservation>) => {
-      const children = plan(observe({}, { pods: pods(3), ...over })).children;
+      const children = plan(observe({}, { pods: pods(3), nowMs: NOW_MS + 60_000, ...over })).children;
       const found = children.filter(({ resource }) => resource.kind === "PodDisruptionBudget");
       return Object.fromEntries(
         found.map(({ object }) => [object.metadata.name, (object.spec as { maxUnavailable?: number }).maxUnavailable]),
