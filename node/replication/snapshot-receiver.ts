@@ -9,6 +9,7 @@ import { messageOf, OperatingError } from "../base/errors.ts";
 import { sizeOfEntries } from "../shard/copy-ranges.ts";
 import type { RangeComparison, ReplicaLog, SnapshotSink } from "../shard/replica-log.ts";
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotEntry, SnapshotOffer } from "../wire/snapshot.ts";
+import { estimateCompressedShare } from "./compressed-share.ts";
 
 /** Chunks and offers that may wait here: the sender's windows and some to spare; more is a broken sender. */
 const MAX_WAITING = 64;
@@ -91,7 +92,8 @@ export class SnapshotReceiver {
     let failure: string | undefined;
     try {
       // How much a resumed copy lacks is not known yet.
-      if (!this.#log.hasPartialCopy) this.#checkRoom(this.#begin.sizeBytes);
+      const isDoubtful = !this.#log.hasPartialCopy && this.#deps.refuse(this.#begin.sizeBytes) !== undefined;
+      if (isDoubtful) await this.#checkCompressedRoom(signal);
       sink = await this.#log.installSnapshot(this.#begin, signal);
       await this.#takeAll(sink);
       signal.throwIfAborted();
@@ -153,6 +155,15 @@ export class SnapshotReceiver {
     this.#writtenCount += chunkCount;
     this.#deps.onCopied(sizeBytes);
     if (!this.#isOver) this.#deps.onTaken(this.#writtenCount);
+  }
+
+  /** The announced size is uncompressed. The first chunk shows how much of it the disk needs. */
+  async #checkCompressedRoom(signal: AbortSignal): Promise<void> {
+    while (this.#waiting.length === 0 && this.#end === undefined && !this.#isOver) await this.#untilWoken();
+    signal.throwIfAborted();
+    const [first] = this.#waiting;
+    const share = first && "entries" in first ? estimateCompressedShare(first.entries) : 1;
+    this.#checkRoom(share * this.#begin.sizeBytes);
   }
 
   #checkRoom(sizeBytes: number): void {

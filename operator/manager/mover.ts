@@ -20,7 +20,7 @@ import { beginMoves } from "./core/move-marks.ts";
 import { chooseStarts, explainWaits } from "./core/move-starts.ts";
 import { PLACEMENT_WAIT_MS } from "./core/plan.ts";
 import { type MovePlan, planMoves } from "./core/plan-moves.ts";
-import type { DiskView } from "./core/room-ledger.ts";
+import { type DiskView, diskBytesOf } from "./core/room-ledger.ts";
 import type { PlannedMove } from "./core/table-balance.ts";
 import type { VoterGate } from "./core/voter-gate.ts";
 import { FailedMoves } from "./failed-moves.ts";
@@ -133,7 +133,10 @@ export class Mover {
         const { roomBytes = Number.POSITIVE_INFINITY, diskBytes = 0 } = this.#deps.heartbeats.of(node)?.load ?? {};
         return (1 - SPARE_SHARE) * roomBytes - SPARE_SHARE * diskBytes;
       },
-      missingBytesOf: (placed, replica) => this.progress.missingBytesOf(placed, replica),
+      missingBytesOf: (placed, replica) => {
+        const share = diskBytesOf(this.#loads.of(placed.table), placed.index) / (this.progress.bytesOf(placed) || 1);
+        return share * this.progress.missingBytesOf(placed, replica);
+      },
     });
   }
 

@@ -49,6 +49,7 @@ class ScriptedNode {
   /** Its learners stay in the middle of their copies, and may report that these fail. */
   copying: Omit<CopyReport, "replica"> | undefined;
   roomBytes: number | undefined;
+  diskBytes?: number;
   /** What it reports of its disk and its clock. */
   health: FitnessReports = {};
   machine: string | undefined;
@@ -287,7 +288,7 @@ export class ScriptedNodes {
         opsPerSecond: 0,
         connectedClients: 0,
         memoryBytes: 0,
-        diskBytes: 0,
+        diskBytes: node.diskBytes ?? 0,
         tables: this.#tableLoads(node),
         roomBytes: node.roomBytes,
         ...node.health,

@@ -8,12 +8,12 @@ import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology.ts";
 import { type ClusterState, type TableRecord, usableNodes } from "./cluster-state.ts";
 import { Domains, type Location, locate } from "./locations.ts";
+import { diskBytesOf, type SlotSizes } from "./room-ledger.ts";
 import { chooseHome, isAllowed } from "./table-nodes.ts";
 import { haveSameNodes } from "./together.ts";
 
 /** By slot number. */
-export interface SlotLoads {
-  readonly bytes: Float64Array;
+export interface SlotLoads extends SlotSizes {
   readonly opsPerSecond: Float64Array;
 }
 
@@ -131,6 +131,10 @@ export class TableLayout {
 
   bytesOf(unit: number): number {
     return this.unitCount === 1 ? this.#meanBytes : (this.#loads?.bytes[unit] ?? 0);
+  }
+
+  diskBytesOf(unit: number): number {
+    return diskBytesOf(this.#loads, unit, this.slotsPerUnit);
   }
 
   /** Whether its units are ranges of keys. Unlike hashed slots these differ widely, so their mean says nothing of one. */

@@ -3,11 +3,26 @@
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../node/meta/topology.ts";
 
+/** By slot number. */
+export interface SlotSizes {
+  /** Uncompressed. */
+  readonly bytes: Float64Array;
+  /** What a replica is expected to take on a disk. Absent: `bytes`. */
+  readonly diskBytes?: Float64Array;
+}
+
+/** What `count` slots from `first` on need on a disk. */
+export function diskBytesOf(sizes: SlotSizes | undefined, first: number, count = 1): number {
+  const bytes = sizes?.diskBytes ?? sizes?.bytes;
+  let sum = 0;
+  for (let slot = first; slot < first + count; slot++) sum += bytes?.[slot] ?? 0;
+  return sum;
+}
+
 export interface DiskView {
   /** What may still be copied to the node, beside the copies that are on their way; Infinity where that is not known. */
   roomOf(node: NodeId): number;
-  /** By slot number. */
-  loadsOf(table: TableId): { readonly bytes: Float64Array } | undefined;
+  loadsOf(table: TableId): SlotSizes | undefined;
 }
 
 export class RoomLedger {
@@ -20,7 +35,7 @@ export class RoomLedger {
 
   /** A table whose slots lead together fits a node only with all the slots that the node lacks. */
   forTable(table: TableId, together: readonly SlotAssignment[] | undefined): TableRoom {
-    const bytesOf = (slot: number) => this.#view.loadsOf(table)?.bytes[slot] ?? 0;
+    const bytesOf = (slot: number) => diskBytesOf(this.#view.loadsOf(table), slot);
     const verdicts = new Map<NodeId, boolean>();
     return {
       fits: (slot, node) => {

@@ -130,7 +130,7 @@ export class TableBalance {
       const to = this.#findTarget(cell, ANY_COST);
       if (to !== NO_NODE) this.#move(cell, to, "need");
       else {
-        this.shortfall.full.set(from, this.#layout.bytesOf(unit));
+        this.shortfall.full.set(from, this.#layout.diskBytesOf(unit));
         left.add(unit);
       }
     }
@@ -316,8 +316,8 @@ export class TableBalance {
     const layout = this.#layout;
     if (layout.holds(unit, node) || fleet.view.isShunned(layout.record.table.id, unit, fleet.node(node).id))
       return false;
-    if (layout.bytesOf(unit) < at(fleet.rooms, node)) return true;
-    this.shortfall.full.set(node, layout.bytesOf(unit));
+    if (layout.diskBytesOf(unit) < at(fleet.rooms, node)) return true;
+    this.shortfall.full.set(node, layout.diskBytesOf(unit));
     return false;
   }
 
@@ -352,7 +352,7 @@ export class TableBalance {
     layout.moved[cell] = 1;
     if (to === NO_NODE) return;
     this.#count(cell, 1);
-    fleet.rooms[to] = at(fleet.rooms, to) - bytes;
+    fleet.rooms[to] = at(fleet.rooms, to) - layout.diskBytesOf(slot);
   }
 
   #count(cell: number, sign: 1 | -1): void {

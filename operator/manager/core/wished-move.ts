@@ -9,6 +9,7 @@ import { beginMoves, slotsOf } from "./move-marks.ts";
 import { mayBegin } from "./move-starts.ts";
 import { epochFault, refuse, type StepResult } from "./node-steps.ts";
 import { explainRoom } from "./plan-moves.ts";
+import { diskBytesOf } from "./room-ledger.ts";
 import type { PlannedMove } from "./table-balance.ts";
 import { isAllowed } from "./table-nodes.ts";
 import { nodeOf, replicaOn } from "./together.ts";
@@ -29,6 +30,7 @@ export function beginWishedMove(
       ?.bytes.subarray(wish.slot, wish.slot + wish.slotCount)
       .reduce((a, b) => a + b, 0) ?? 0;
   const move = { ...wish, bytes, isNeeded: false };
+  const diskBytes = diskBytesOf(view.loadsOf(wish.table), wish.slot, wish.slotCount);
   const slots = slotsOf(state, move).map(({ slot }) => slot);
   // The caller may not have had its answer.
   if (slots.every((slot) => nodeOf(slot, slot.move?.from) === from.id && nodeOf(slot, slot.move?.to) === to.id))
@@ -51,8 +53,8 @@ export function beginWishedMove(
     [!view.isUp(to.id), `${to.name} is down: start it, or choose another node`],
     [after > before, `${kind} ${name} has a replica already: move that one, or choose another ${kind}`],
     [
-      bytes >= view.roomOf(to.id),
-      `${explainRoom(to.name, view.roomOf(to.id), bytes)}: enlarge its volume, or choose another node`,
+      diskBytes >= view.roomOf(to.id),
+      `${explainRoom(to.name, view.roomOf(to.id), diskBytes)}: enlarge its volume, or choose another node`,
     ],
     [
       slots.some((slot) => !mayBegin(slot, move, view)),

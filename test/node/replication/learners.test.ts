@@ -1,5 +1,6 @@
 /** Copies to learners in virtual time: their limits, and what they report. */
 
+import { randomBytes } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { CopyProgress, CopyTotals } from "../../../node/replication/core/copy-progress.ts";
 import { shareOfBandwidth } from "../../../node/replication/core/learners.ts";
@@ -64,6 +65,25 @@ describe.each(["snapshot", "log"])("a copy by %s", (way) => {
     expect(await cluster.agrees(0)).toBe(true);
     expect(cluster.target.copies()[0]?.failure).toBeUndefined();
   });
+});
+
+test.each([
+  ["begins if its data compress", () => "x".repeat(8192), true],
+  ["is refused at once if they do not", () => randomBytes(6144).toString("base64"), false],
+])("a copy that is larger than the target's room %s", async (_, makeValue, fits) => {
+  const cluster = await LearnerCluster.start();
+  await cluster.crashNode(TARGET, "kill");
+  for (let i = 0; i < 768; i++) await cluster.run(0, "SET", `key-${i}`, makeValue());
+  await cluster.dropLogs();
+  cluster.addReplica(0);
+  await cluster.startNode(TARGET);
+  const { disk, plane } = cluster.machine(TARGET);
+  disk.files.freeBytes = 0;
+  // The least free space at which a copy may write 3 MiB, which is half of this one.
+  while (plane.room.refuseCopy(3 * MIB) !== undefined) disk.files.freeBytes += MIB / 4;
+  cluster.connect();
+  await cluster.passUntil(() => cluster.copiedBytes > 0 || cluster.target.copies()[0]?.failure !== undefined);
+  expect(cluster.copiedBytes > 0).toBe(fits);
 });
 
 test.each([

@@ -350,6 +350,23 @@ describe("replicas that are added", () => {
     expect(play.holds).toEqual([16, 0, 16]);
   });
 
+  test("need room only for their compressed size, and so do moves", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1, leaders: "Together" }, MANUAL);
+    play.node(0).diskBytes = 160 * MiB;
+    await withRoom(play, { 1: 1, 2: 2 });
+    await play.pass(45_000);
+    await declare(play, { replicas: 2, leaders: "Together" });
+    await play.pass(1000);
+    expect([play.holds, summaryOf(play)?.obstacles]).toEqual([[16, 0, 16], []]);
+    play.node(2).copying = undefined;
+    await drain(play, 2);
+    await play.pass(5000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([{ text: expect.stringContaining("a move needs 190 MiB") }]);
+    await withRoom(play, { 1: 2 });
+    await play.pass(1000);
+    expect(play.holds[1]).toBe(16);
+  });
+
   test("for a lost disk are there at once without room, and move on when another node has some", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, MANUAL);
     await withRoom(play, {});
