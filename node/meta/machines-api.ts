@@ -34,11 +34,33 @@ export const replicaSpreadSchema = z.object({
   zones: countSchema,
   /** A machine that runs more than half of the nodes, while there are others. If it fails, the rest cannot fail over. */
   majorityMachine: machineSchema.optional(),
+  /** The same for a zone. Absent from managers before 0.4.0. */
+  majorityZone: zoneSchema.optional(),
   /** At most 20 tables, the most serious first. */
   colocations: z.array(colocationSchema),
 });
 export type ReplicaSpread = z.infer<typeof replicaSpreadSchema>;
 
-export function describeMajority(machine: string): string {
-  return `the machine ${machine} runs more than half of the nodes, so there is no automatic failover if it fails: spread the nodes over three or more machines`;
+export interface Majority {
+  readonly kind: "machine" | "zone";
+  /** Such as `on m1` or `in zone a`. */
+  readonly place: string;
+  /** The risk and the remedy. */
+  readonly text: string;
+}
+
+/** The machine and the zone whose loss would stop automatic failover. */
+export function listMajorities({ majorityMachine, majorityZone }: Partial<ReplicaSpread> = {}): Majority[] {
+  const describe = (kind: string, name: string) =>
+    `the ${kind} ${name} runs more than half of the nodes, so there is no automatic failover if it fails: spread the nodes over three or more ${kind}s`;
+  const majorities: Majority[] = [];
+  if (majorityMachine !== undefined) {
+    const text = describe("machine", majorityMachine);
+    majorities.push({ kind: "machine", place: `on ${majorityMachine}`, text });
+  }
+  if (majorityZone !== undefined) {
+    const text = describe("zone", majorityZone);
+    majorities.push({ kind: "zone", place: `in zone ${majorityZone}`, text });
+  }
+  return majorities;
 }

@@ -4,7 +4,7 @@ import { formatBytes } from "../../node/base/format-bytes.ts";
 import { hostPort } from "../../node/base/host-port.ts";
 import type { NamedBackupsReply } from "../../node/meta/backup-api.ts";
 import { engineOf } from "../../node/meta/engine-report.ts";
-import { describeMajority } from "../../node/meta/machines-api.ts";
+import { listMajorities } from "../../node/meta/machines-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../node/meta/protocol-version.ts";
 import { type ClockFault, findClockFaults } from "../api/v1alpha1/clock-faults.ts";
@@ -107,7 +107,7 @@ function printFindings(
   }
   for (const { text, slots: count } of status.spread?.colocations ?? [])
     output.line(`risk: ${text} (${formatCount(count, "slot")})`);
-  if (status.spread?.majorityMachine) output.line(`risk: ${describeMajority(status.spread.majorityMachine)}`);
+  for (const { text } of listMajorities(status.spread)) output.line(`risk: ${text}`);
   for (const { text } of status.incidents ?? []) output.line(`event: ${text}`);
 }
 

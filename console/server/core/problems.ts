@@ -3,7 +3,7 @@
  * Invariant: each note of the managers appears, so a fault that only a later version knows is still shown.
  */
 
-import { describeMajority } from "../../../node/meta/machines-api.ts";
+import { listMajorities } from "../../../node/meta/machines-api.ts";
 import type { StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
 import { DISK_REASONS } from "../../../operator/api/v1alpha1/disk-faults.ts";
 import { formatCount } from "../../../operator/cli/output.ts";
@@ -153,10 +153,8 @@ function findPlacementProblems({ moves, spread }: StatusReply): Finding[] {
     const title = `One failure can take all replicas of ${formatCount(slots, "slot")} of table ${table}`;
     findings.push({ severity: "info", title, remedy: toSentence(text), tables: [table] });
   }
-  if (spread?.majorityMachine !== undefined) {
-    const remedy = toSentence(describeMajority(spread.majorityMachine));
-    findings.push({ severity: "info", title: `Most nodes run on ${spread.majorityMachine}`, remedy });
-  }
+  for (const { place, text } of listMajorities(spread))
+    findings.push({ severity: "info", title: `Most nodes run ${place}`, remedy: toSentence(text) });
   return findings;
 }
 

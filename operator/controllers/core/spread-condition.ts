@@ -1,6 +1,6 @@
 /** The condition `ReplicasSpread` of a PikaCluster: whether the replicas of each slot are on different machines and in several zones. Pure. */
 
-import { describeMajority, type ReplicaSpread } from "../../../node/meta/machines-api.ts";
+import { listMajorities, type ReplicaSpread } from "../../../node/meta/machines-api.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";
 import { makeCondition } from "./conditions.ts";
@@ -21,13 +21,15 @@ export function spreadConditions({ live, manager }: ClusterObservation): Conditi
   const { spread } = manager.status;
   if (spread === undefined) return [];
   const [worst] = spread.colocations;
-  if (worst === undefined && spread.majorityMachine !== undefined) {
-    const message = describeMajority(spread.majorityMachine);
-    return [makeCondition("ReplicasSpread", false, { reason: "MajorityOnOneMachine", message })];
+  const [majority] = listMajorities(spread);
+  if (worst === undefined && majority) {
+    const reason = majority.kind === "machine" ? "MajorityOnOneMachine" : "MajorityInOneZone";
+    return [makeCondition("ReplicasSpread", false, { reason, message: majority.text })];
   }
   if (worst === undefined) return [makeCondition("ReplicasSpread", true, describeSuccess(spread))];
   const texts = spread.colocations.slice(0, MAX_TABLES_SHOWN).map(({ text }) => text);
   if (spread.colocations.length > MAX_TABLES_SHOWN) texts.push("`pika status` lists more tables");
+  if (majority) texts.push(majority.text);
   const risks = RISKS.filter(({ reason }) => reason === worst.reason).map(({ risk }) => risk);
   return [makeCondition("ReplicasSpread", false, { reason: worst.reason, message: [...risks, ...texts].join("; ") })];
 }

@@ -12,24 +12,34 @@ const MAX_COLOCATIONS = 20;
 const BY_SEVERITY = ["TooFewMachines", "WaitingForFeatureLevel", "SharedMachine", "SharedZone"];
 const PENDING = "the managers move them apart once pods have stopped restarting, unless a move is blocked";
 
-/** Undefined if no active node reports a machine, as under `pika up`. */
+/** Undefined if no active node reports a machine, as under `pika up`, unless one zone has most nodes. */
 export function describeSpread(state: ClusterState): ReplicaSpread | undefined {
   const active = usableNodes(state).map((node) => locate(state, node));
-  if (active.every(({ machine }) => machine === undefined)) return undefined;
   const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");
   const locations = new Map(members.map(({ node }) => [node.id, locate(state, node)]));
+  const all = [...locations.values()];
+  const majorityMachine = findMajority(all.map(({ machine }) => machine));
+  // A node whose zone is not known may be in the same one.
+  const majorityZone = countZones(all) > 1 ? findMajority(all.map(({ zone }) => zone || undefined)) : undefined;
+  const counts = { machines: countMachines(active), zones: countZones(active) };
+  if (active.every(({ machine }) => machine === undefined)) {
+    return majorityZone === undefined ? undefined : { majorityZone, ...counts, colocations: [] };
+  }
   const colocations = [...state.tables.values()]
     .flatMap((record) => findColocation(state, record, locations) ?? [])
     .sort((a, b) => BY_SEVERITY.indexOf(a.reason) - BY_SEVERITY.indexOf(b.reason) || a.table.localeCompare(b.table));
-  const [majorityMachine] = [...Map.groupBy(locations.values(), ({ machine }) => machine)]
-    .filter(([, nodes]) => 2 * nodes.length > locations.size && nodes.length < locations.size)
-    .map(([machine]) => machine);
   return {
     ...(majorityMachine !== undefined && { majorityMachine }),
-    machines: countMachines(active),
-    zones: countZones(active),
+    ...(majorityZone !== undefined && { majorityZone }),
+    ...counts,
     colocations: colocations.slice(0, MAX_COLOCATIONS),
   };
+}
+
+/** The place of more than half of the nodes, but not of all. */
+function findMajority(places: readonly (string | undefined)[]): string | undefined {
+  const groups = Map.groupBy(places, (place) => place);
+  return [...groups].find(([, { length }]) => 2 * length > places.length && length < places.length)?.[0];
 }
 
 function findColocation(

@@ -150,6 +150,7 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
       TooFewMachines: "False. A table has more replicas than its nodes have machines.",
       MajorityOnOneMachine:
         "False. One machine runs more than half of the nodes, so its loss prevents automatic failover.",
+      MajorityInOneZone: "False. One zone runs more than half of the nodes, so its loss prevents automatic failover.",
       SharedMachine: "False. Replicas share a machine, and are about to move apart.",
       SharedZone: "False. All replicas of a slot are in one zone, and are about to move apart.",
       WaitingForFeatureLevel: "False. Replicas will move apart at feature level 3.",

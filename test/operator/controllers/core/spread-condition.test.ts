@@ -32,6 +32,16 @@ test("a machine with a majority of the nodes is named, although the replicas are
   ]);
 });
 
+test("so is such a zone", () => {
+  expect(conditionsOf({ machines: 3, zones: 2, majorityZone: "a", colocations: [] })).toMatchObject([
+    {
+      status: "False",
+      reason: "MajorityInOneZone",
+      message: expect.stringMatching(/^the zone a .*three or more zones/),
+    },
+  ]);
+});
+
 test("there is no condition while no node reports a machine", () => {
   expect(conditionsOf()).toEqual([]);
 });

@@ -189,7 +189,7 @@ test.each([
 });
 
 test("nothing is reported without machines, or for a cluster in one zone", () => {
-  expect(describeSpread(declare(withLevel(clusterWith(["a", "a", "b"]), 3), [{}]))).toBeUndefined();
+  expect(describeSpread(declare(withLevel(clusterWith(["a", "b", "c"]), 3), [{}]))).toBeUndefined();
   expect(describeSpread(placed(["a1", "a2"], [{}]))).toEqual({ machines: 2, zones: 1, colocations: [] });
 });
 
@@ -199,4 +199,16 @@ test.each([
   [["a1", "a1", "a2", "a2", "a3"], undefined],
 ])("of %j, the machine with a majority of the nodes is %s", (machines, majority) => {
   expect(describeSpread(placed(machines, [{}]))?.majorityMachine).toBe(majority);
+});
+
+test.each([
+  [["a1", "a2", "b1"], "a"],
+  [["a1", "a2", "b1", "b2"], undefined],
+  [["a1", "a2", "unlabelled"], undefined],
+])("of %j, the zone with a majority of the nodes is %s", (machines, majority) => {
+  expect(describeSpread(placed(machines, [{}]))?.majorityZone).toBe(majority);
+});
+
+test("a zone with a majority is reported without machines, too", () => {
+  expect(describeSpread(clusterWith(["a", "a", "b"]))).toMatchObject({ majorityZone: "a", colocations: [] });
 });
