@@ -12,9 +12,10 @@ import { ManagerClient } from "./manager/api/client.ts";
 
 /** A client of the managers' API for people's commands. */
 export function connectManagers(access: ManagerAccess, clock: Clock): ManagerClient {
-  const [secret = ""] = readSecrets(access.secretFile);
+  const read = () => readSecrets(access.secretFile)[0] ?? "";
+  const secrets = { secret: read(), rereadSecret: async () => read() };
   const tls = readTls(access);
-  return new ManagerClient({ managers: access.urls, secret, caller: "cli", ...(tls && { tls }) }, clock);
+  return new ManagerClient({ managers: access.urls, ...secrets, caller: "cli", ...(tls && { tls }) }, clock);
 }
 
 function readTls({ innerTlsDir, caFile }: ManagerAccess): TlsMaterial | undefined {

@@ -30,5 +30,12 @@ export const orderedKeysStatusSchema = z.object({
   replicas: countSchema,
   /** Names of the nodes that have replicas and report nothing about them, at most 10; absent: none. */
   silentNodes: z.array(z.string()).optional(),
+  /** Names of the nodes whose build waits for disk space, at most 10; absent: none. */
+  fullNodes: z.array(z.string()).optional(),
 });
 export type OrderedKeysStatus = z.infer<typeof orderedKeysStatusSchema>;
+
+/** Why the build stands still, with the remedy; undefined if it does not. */
+export function describeIndexWait({ fullNodes }: Pick<OrderedKeysStatus, "fullNodes">): string | undefined {
+  return fullNodes && `the build waits for disk space on ${fullNodes.join(", ")}: enlarge the volumes or delete data`;
+}

@@ -58,6 +58,7 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly consistency?: "Consistent";
   readonly clientRouting: ClientRouting;
   readonly connectionSecret?: string;
+  readonly connectionSecretOmitsSsl?: true;
   readonly restore?: LocalRestore;
 }
 
@@ -317,6 +318,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       ...passwords,
       ...features,
       ...(connectionSecret ? { connectionSecret } : {}),
+      ...(spec.connectionSecretOmitsSsl && { connectionSecretOmitsSsl: true }),
       ...(isConsistent && { consistency: "Consistent" }),
       ...minInSyncOf(spec),
       ...placed,

@@ -34,13 +34,15 @@ export function writeBindings({ host, tables, nodes, tls }: LocalPlan, state: St
   const caFile = join(state.tlsDirectory, "ca.crt");
   const secure = tls && { ca: existsSync(caFile) ? readFileSync(caFile, "utf8") : "" };
   const place = { host, port: nodes[0]?.clientPort ?? 0, tls: secure };
-  const logins = tables.flatMap((table) => [table, ...(table.logins ?? [])]);
-  for (const { name, password, connectionSecret } of logins) {
+  const logins = tables.flatMap((table) =>
+    [table, ...(table.logins ?? [])].map((login) => ({ ...login, omitsSsl: table.connectionSecretOmitsSsl })),
+  );
+  for (const { name, password, connectionSecret, omitsSsl } of logins) {
     if (connectionSecret === undefined) continue;
     writeFiles(
       state,
       join(state.bindingsDirectory, connectionSecret),
-      bindingEntries({ ...place, table: name, password }),
+      bindingEntries({ ...place, table: name, password, omitsSsl }),
     );
   }
   removeOthers(

@@ -1,6 +1,7 @@
 /** The part of `pika status` about ordered keys. A cluster without such a table prints nothing here. */
 
 import type { TableReply } from "../../node/meta/manager-api.ts";
+import { describeIndexWait } from "../../node/meta/ordered-keys-report.ts";
 import { distributionOf } from "../api/v1alpha1/distribution.ts";
 import { formatCount, type Output } from "./output.ts";
 
@@ -25,5 +26,6 @@ function describeIndex({ orderedKeys, isSettling }: TableReply): string {
   const { isReady, percent, readyReplicas, replicas, silentNodes } = orderedKeys;
   if (isReady) return "ready";
   const silence = silentNodes ? `, no report from ${silentNodes.join(", ")}` : "";
-  return `building: ${percent}%, ${readyReplicas} of ${formatCount(replicas, "replica")} complete${silence}`;
+  const wait = describeIndexWait(orderedKeys);
+  return `building: ${percent}%, ${readyReplicas} of ${formatCount(replicas, "replica")} complete${silence}${wait ? `; ${wait}` : ""}`;
 }

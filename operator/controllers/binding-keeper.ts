@@ -3,7 +3,7 @@
  * PikaTable owns them, so they go with it. A Secret that is somebody else's is never touched, and at rest nothing is written.
  */
 
-import { CA_KEYS } from "../api/v1alpha1/binding.ts";
+import { OPTIONAL_KEYS } from "../api/v1alpha1/binding.ts";
 import { inheritedMetadata } from "../api/v1alpha1/inherited-metadata.ts";
 import { statusOf } from "../kube/api-error.ts";
 import type { ChildCall } from "../kube/child-writer.ts";
@@ -111,15 +111,16 @@ class BindingKeeper {
     }
     if (!("object" in result)) return retry("Terminating", `${field}: Secret ${name} is being deleted`);
     this.names.add(name);
-    if (!Object.hasOwn(object.data as object, "ca.crt")) await this.#dropAuthority(result.object);
+    const unwanted = OPTIONAL_KEYS.filter((key) => !Object.hasOwn(object.data as object, key));
+    await this.#dropKeys(result.object, unwanted);
     return undefined;
   }
 
   /** A Secret is created and not applied at first, and a later apply does not take away the keys that it was created with. */
-  async #dropAuthority({ metadata, data }: Secret): Promise<void> {
-    if (CA_KEYS.every((key) => data?.[key] === undefined)) return;
+  async #dropKeys({ metadata, data }: Secret, keys: readonly string[]): Promise<void> {
+    if (keys.every((key) => data?.[key] === undefined)) return;
     const { name = "", uid, resourceVersion } = metadata;
-    const body = { metadata: { uid, resourceVersion }, data: Object.fromEntries(CA_KEYS.map((key) => [key, null])) };
+    const body = { metadata: { uid, resourceVersion }, data: Object.fromEntries(keys.map((key) => [key, null])) };
     const call = { ...this.#call, scope: { namespace: this.#namespace, name }, body };
     this.#call.store.put(await this.#runtime.client.merge<Secret>(SECRETS, call));
   }

@@ -360,7 +360,14 @@ export class TableReconciler implements Reconciler {
   }
 }
 
-const CREDENTIAL_FIELDS = ["clusterRef", "tableName", "passwordSecretRef", "users", "connectionSecret"];
+const CREDENTIAL_FIELDS = [
+  "clusterRef",
+  "tableName",
+  "passwordSecretRef",
+  "users",
+  "connectionSecret",
+  "connectionSecretOmitsSsl",
+];
 
 const RESTING: TablesView = { kind: "Away", reason: SUSPENDED, message: "its PikaCluster is suspended" };
 

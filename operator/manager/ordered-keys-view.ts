@@ -15,5 +15,6 @@ export function viewOrderedKeys(heartbeats: Pick<HeartbeatBook, "of" | "position
     },
     knownEpochOf: (node) => heartbeats.of(node)?.knownEpoch ?? 0,
     isHeld: (replica) => heartbeats.positionOf(replica) !== undefined,
+    isFull: (node) => heartbeats.of(node)?.load?.disk?.state === "Full",
   };
 }

@@ -48,8 +48,10 @@ export class KubernetesCluster implements FoundCluster {
 
   async connectManagers(): Promise<ManagerClient> {
     const { link } = this;
-    const [{ secret = "" }, { "ca.crt": ca = "" }, pods] = await inOrder([
-      link.readOwnSecret(secretNames.cluster(link.name)),
+    const rereadSecret = async () =>
+      splitSecrets((await link.readOwnSecret(secretNames.cluster(link.name))).secret ?? "")[0] ?? "";
+    const [secret, { "ca.crt": ca = "" }, pods] = await inOrder([
+      rereadSecret(),
       link.readOwnSecret(secretNames.certificate(link.name, "operator")),
       link.listPods("manager"),
     ]);
@@ -70,7 +72,7 @@ export class KubernetesCluster implements FoundCluster {
       const managers = [...relays.slice(index), ...relays.slice(0, index)].map(
         ({ port }) => `https://${LOOPBACK}:${port}`,
       );
-      const options = { managers, secret: splitSecrets(secret)[0] ?? "", tls: { ca }, timeoutMs: MANAGER_TIMEOUT_MS };
+      const options = { managers, secret, rereadSecret, tls: { ca }, timeoutMs: MANAGER_TIMEOUT_MS };
       return new ManagerClient({ ...options, caller: "cli" }, link.clock);
     }
     const why = failures.length > 0 ? failures.join("; ") : "none of their pods is running";

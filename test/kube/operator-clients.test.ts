@@ -118,6 +118,9 @@ describe.runIf(hasControlPlane())("for applications", () => {
     await has("app", "ssl", "false");
     await editTls({ mode: "Preferred", secretRef: { name: "cert" } });
     await has("app", "ssl", "true");
+    await place.edit("pikatables", "orders", { spec: { connectionSecretOmitsSsl: true } });
+    await has("app", "ssl", undefined);
+    await has("app", "password", "next");
     const node = (await place.list("v1", "pods")).find(({ metadata }) => metadata.name === "demo-nodes-0");
     expect(node?.metadata.annotations).toHaveProperty(["pika.io/client-tls"]);
   }, 240_000);

@@ -3,7 +3,9 @@
 export const BINDING_TYPE = "redis";
 
 /** The keys that hold the CA: Kubernetes' customary name, and the specification's. */
-export const CA_KEYS: readonly string[] = ["ca.crt", "certificates"];
+const CA_KEYS: readonly string[] = ["ca.crt", "certificates"];
+/** The keys that a Secret can lose. */
+export const OPTIONAL_KEYS: readonly string[] = [...CA_KEYS, "ssl"];
 
 export interface BindingInput {
   readonly host: string;
@@ -13,6 +15,8 @@ export interface BindingInput {
   readonly password: string;
   /** Undefined where clients connect in plain text. `ca` is PEM, and "" where they have to know the authority themselves. */
   readonly tls: { readonly ca: string } | undefined;
+  /** Leaves out the key `ssl`. */
+  readonly omitsSsl?: boolean | undefined;
 }
 
 /** A table without a password takes any. Without one, clients would not log in, and would be in the table `default`. */
@@ -29,7 +33,7 @@ export function bindingEntries({ host, port, table, tls, ...input }: BindingInpu
     port: String(port),
     username: table,
     password,
-    ssl: String(tls !== undefined),
+    ...(!input.omitsSsl && { ssl: String(tls !== undefined) }),
     uri,
     // Spring Cloud Bindings reads neither `uri` nor `username`. Without `url` it would log in to the table `default`.
     url: uri,

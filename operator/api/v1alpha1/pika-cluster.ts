@@ -292,7 +292,7 @@ export const clusterSpec = z
     inheritedMetadata: inheritedMetadata
       .optional()
       .describe(
-        "Labels and annotations for every object of the cluster, including pods and volume claims. A change restarts no pod. Keys that the operator sets itself are ignored.",
+        "Labels and annotations for every object of the cluster, including pods and volume claims. A change restarts only the archiver. Keys that the operator sets itself are ignored.",
       ),
     nodes,
     manager: manager.prefault({}),

@@ -177,6 +177,12 @@ export const tableSpec = z
     connectionSecret: connectionSecret.describe(
       "Name of a Secret that the operator maintains for applications, with host, port, username, password, uri, url and ca.crt. If unset or empty, there is no such Secret.",
     ),
+    connectionSecretOmitsSsl: z
+      .boolean()
+      .optional()
+      .describe(
+        "Leaves the key ssl out of the connection Secrets of the table and its users. Spring Boot 3.1 and later needs this with Spring Cloud Bindings. Defaults to false.",
+      ),
     users: users.optional(),
     clientRouting: z
       .enum(["Forward", "Redirect", "Standalone"])

@@ -1,6 +1,7 @@
 /** What a PikaTable's status says about its ordered index. The index has no effect on Ready. Pure. */
 
 import type { TableReply } from "../../../node/meta/manager-api.ts";
+import { describeIndexWait } from "../../../node/meta/ordered-keys-report.ts";
 import { distributionOf } from "../../api/v1alpha1/distribution.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { makeCondition } from "./conditions.ts";
@@ -38,5 +39,6 @@ export function judgeOrderedKeys({ live, manager }: TableObservation, known: Tab
     before === undefined || before.reason === INDEX_BUILDING
       ? { reason: INDEX_BUILDING, message: `the ordered index is being built, and commands work without it${silence}` }
       : { reason: "IndexUnconfirmed", message: `a new or restarted replica has not confirmed its index yet${silence}` };
-  return [makeCondition(ORDERED_KEYS_READY, false, why)];
+  const wait = describeIndexWait(known.orderedKeys);
+  return [makeCondition(ORDERED_KEYS_READY, false, wait ? { ...why, message: `${why.message}; ${wait}` } : why)];
 }

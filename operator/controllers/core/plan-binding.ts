@@ -121,6 +121,7 @@ export function planBinding(
     table: binding.login,
     password: choosePassword(binding, before),
     tls: ca === undefined ? undefined : { ca },
+    omitsSsl: spec.connectionSecretOmitsSsl,
   });
   return bindingSecret({ namespace, name: clusterRef.name }, binding.name, entries);
 }

@@ -52,7 +52,7 @@ function isStill(before: Condition, { type, status, reason, observedGeneration }
   return before.status === status && !isOfAnother;
 }
 
-/** Whether both say the same: absent is null, and the order of conditions means nothing. */
+/** Whether both say the same: absent is null, and the order of conditions and the ids in quoted errors mean nothing. */
 export function isSameStatus(a: ConditionedStatus | undefined, b: ConditionedStatus | undefined): boolean {
   return canonicalJson(comparable(a ?? {})) === canonicalJson(comparable(b ?? {}));
 }
@@ -63,8 +63,19 @@ export function isWritten(previous: ConditionedStatus | undefined, next: Conditi
 }
 
 function comparable(status: ConditionedStatus): unknown {
-  const conditions = [...(status.conditions ?? [])].sort((a, b) => (a.type < b.type ? -1 : 1));
+  const conditions = (status.conditions ?? []).map(withoutIds).sort((a, b) => (a.type < b.type ? -1 : 1));
   return dropAbsent({ ...status, conditions });
+}
+
+/** The messages of these reasons quote errors of the API server and its webhooks. */
+const QUOTING_REASONS = new Set(["EvictionBlocked", "Failed", "Forbidden", "InvalidSpec", "PodsRefused"]);
+/** A UUID, a time of day, or a word of five or more characters with a digit, such as a request id or a port. */
+const PASSING_WORDS = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|\d\d:\d\d:\d\d(\.\d+)?|\b(?=[a-z]*\d)[a-z\d]{5,}/gi;
+
+/** An error that differs only in such words is the same one, or each attempt would write the status. */
+function withoutIds(condition: Condition): Condition {
+  if (!QUOTING_REASONS.has(condition.reason)) return condition;
+  return { ...condition, message: condition.message.replaceAll(PASSING_WORDS, "#") };
 }
 
 function dropAbsent(value: unknown): unknown {

@@ -86,6 +86,7 @@ import type { Topology } from "../../../node/meta/topology.ts";
 import { decodeTopology } from "../../../node/meta/topology-codec.ts";
 import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/verify-api.ts";
 import { describeLevelRefusal } from "../core/field-levels.ts";
+import { RereadSecret } from "./reread-secret.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
   /** Base URLs; the first that answers is used until it fails. */
@@ -93,6 +94,8 @@ export interface ManagerClientOptions extends CallerOptions {
   readonly timeoutMs?: number;
   /** PEM texts, for managers with TLS: their authority, and what they are shown. Absent: plain HTTP. */
   readonly tls?: TlsMaterial;
+  /** Reads the cluster's secret again. It is called when a manager does not know the present one, as after a rotation. */
+  readonly rereadSecret?: () => Promise<string>;
 }
 
 interface ApiCall {
@@ -112,6 +115,7 @@ const tablePath = (name: string) => `/v1/tables/${encodeURIComponent(name)}`;
 export class ManagerClient {
   readonly #options: ManagerClientOptions;
   readonly #caller: ProvenCaller;
+  readonly #secret: RereadSecret;
   #preferred = 0;
 
   /**
@@ -120,7 +124,12 @@ export class ManagerClient {
    */
   constructor(options: ManagerClientOptions, clock: Clock, tls?: TlsSource) {
     this.#options = { ...options, managers: options.managers.map((url) => url.replace(/\/+$/, "")) };
-    this.#caller = new ProvenCaller(options, clock, tls ?? (options.tls && fixedTls(options.tls)));
+    this.#secret = new RereadSecret(options.secret, options.rereadSecret, clock);
+    this.#caller = new ProvenCaller(
+      { ...options, secret: this.#secret },
+      clock,
+      tls ?? (options.tls && fixedTls(options.tls)),
+    );
   }
 
   status(): Promise<StatusReply> {
@@ -325,7 +334,20 @@ export class ManagerClient {
     }
   }
 
-  async #ask<T>({ method, path, body, signal }: ApiCall, schema: z.ZodType<T>): Promise<T> {
+  async #ask<T>(call: ApiCall, schema: z.ZodType<T>): Promise<T> {
+    const [used] = this.#secret.secrets;
+    try {
+      return await this.#askInTurn(call, schema);
+    } catch (error) {
+      if (!(error instanceof OperatingError && error.code === "ManagerUnproven")) throw error;
+      await this.#secret.reread();
+      // A reply without proof does not show that a change was not made.
+      if (this.#secret.secrets[0] === used || call.method !== "GET") throw error;
+      return this.#askInTurn(call, schema);
+    }
+  }
+
+  async #askInTurn<T>({ method, path, body, signal }: ApiCall, schema: z.ZodType<T>): Promise<T> {
     const { managers } = this.#options;
     let failure: unknown;
     let refusal: HttpReply | undefined;

@@ -16,6 +16,8 @@ export interface OrderedKeysView {
   knownEpochOf(node: NodeId): number;
   /** Whether its node has reported a position of the replica. */
   isHeld(replica: ReplicaId): boolean;
+  /** Whether its disk is below the watermark, where it builds no index. */
+  isFull(node: NodeId): boolean;
 }
 
 /** Undefined for a table without ordered keys. */
@@ -30,14 +32,17 @@ export function describeOrderedKeys(
   );
   const sum = { ready: 0, reported: 0, indexedKeys: 0, keys: 0 };
   const silent: string[] = [];
+  const full: string[] = [];
+  const nameOf = (node: NodeId) => state.nodes.get(node)?.node.name ?? node;
   for (const [node, replicas] of Map.groupBy(members, (replica) => replica.node)) {
     const report = view.knownEpochOf(node) >= orderedKeysEpoch ? view.reportOf(node, table.id) : undefined;
     if (report === undefined) {
-      silent.push(state.nodes.get(node)?.node.name ?? node);
+      silent.push(nameOf(node));
       continue;
     }
     const isConfirmed = (id: ReplicaId) => id <= report.knownUpTo && !report.unready?.includes(id) && view.isHeld(id);
     const isComplete = replicas.every(({ id }) => isConfirmed(id));
+    if (!isComplete && view.isFull(node)) full.push(nameOf(node));
     sum.ready += isComplete ? replicas.length : Math.min(report.readyReplicas, replicas.length - 1);
     sum.reported += replicas.length;
     sum.indexedKeys += report.indexedKeys;
@@ -51,5 +56,6 @@ export function describeOrderedKeys(
     readyReplicas: sum.ready,
     replicas: members.length,
     ...(silent.length > 0 && { silentNodes: silent.sort().slice(0, MAX_NAMED_NODES) }),
+    ...(full.length > 0 && { fullNodes: full.sort().slice(0, MAX_NAMED_NODES) }),
   };
 }

@@ -49,6 +49,11 @@ test("a user gets a connection Secret and a login to copy, unless it waits for t
     "redis://app_reader:trial-reader@127.0.0.1:9221",
   );
   expect(describeReady(plan(EXAMPLE), state).join("\n")).toContain("redis-cli -p 9221 --user app_reader --pass …");
+  const keys = () => readdirSync(join(state.bindingsDirectory, "app-reader-connection"));
+  expect(keys()).toContain("ssl");
+  const field = "  connectionSecret: app-connection";
+  writeBindings(plan(EXAMPLE.replace(field, `  connectionSecretOmitsSsl: true\n${field}`)), state);
+  expect(keys()).not.toContain("ssl");
   const deferred = [{ table: "app", field: "users", level: 3, rest: "applied" }] as const;
   writeBindings(withoutDeferredTables(plan(EXAMPLE), deferred), state);
   expect(readdirSync(state.bindingsDirectory)).toEqual(["app-connection", "cache-connection"]);

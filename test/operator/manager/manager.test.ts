@@ -1,9 +1,11 @@
 import { afterEach, describe, expect, test } from "vitest";
+import { SystemClock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { replicaId } from "../../../node/meta/ids.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/manager-api.ts";
+import { ManagerClient } from "../../../operator/manager/api/client.ts";
 import type { MetadataStore, MetadataWatchListener } from "../../../operator/manager/store/metadata-store.ts";
-import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../support/managers.ts";
+import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../../support/managers.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const play = new Playground();
@@ -203,6 +205,15 @@ describe("one manager on the embedded store", () => {
     await expect(play.manager(store, { clusterId: other, prefix: "/pika/x/y" })).rejects.toMatchObject({
       code: "MetadataLost",
     });
+  });
+
+  test("answers a client that has outlived a rotation, once that has read the secret again", async () => {
+    const { manager } = await play.manager(await play.embedded());
+    await waitForLeader([manager]);
+    const options = { managers: [manager.url], secret: "old", caller: "cli", rereadSecret: async () => SECRET };
+    const client = new ManagerClient(options, new SystemClock());
+    play.defer(async () => client.close());
+    expect(await Promise.all([client.nodes(), client.tables()])).toEqual([[], []]);
   });
 
   test("refuses nodes with the wrong secret or of another cluster", async () => {

@@ -142,7 +142,7 @@ spec:
                   default: ""
                 inheritedMetadata:
                   type: object
-                  description: Labels and annotations for every object of the cluster, including pods and volume claims. A change restarts no pod. Keys that the operator sets itself are ignored.
+                  description: Labels and annotations for every object of the cluster, including pods and volume claims. A change restarts only the archiver. Keys that the operator sets itself are ignored.
                   properties:
                     labels:
                       type: object

@@ -240,6 +240,9 @@ spec:
                   description: Name of a Secret that the operator maintains for applications, with host, port, username, password, uri, url and ca.crt. If unset or empty, there is no such Secret.
                   maxLength: 253
                   pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
+                connectionSecretOmitsSsl:
+                  type: boolean
+                  description: Leaves the key ssl out of the connection Secrets of the table and its users. Spring Boot 3.1 and later needs this with Spring Cloud Bindings. Defaults to false.
                 users:
                   type: array
                   description: Users with limited rights in this table. Needs feature level 3.

@@ -16,7 +16,7 @@ test("what is left out, or said as it is anyway, is no fault", () => {
 
 test.each([
   [{ featureLevel: "0.1" }, "featureLevel"],
-  [{ featureLevel: "4" }, "featureLevel"],
+  [{ featureLevel: "99" }, "featureLevel"],
   [{ featureLevel: "1", placement: { rebalance: "Manual" } }, "placement"],
   [{ featureLevel: "1", placement: { maxConcurrentMoves: 3 } }, "placement"],
   [{ featureLevel: "1", placement: { bandwidthMiBps: 100 } }, "placement"],

@@ -113,3 +113,9 @@ test("while no manager answers, the last report stays", () => {
   expect(away).toMatchObject({ distribution: "Range", orderedKeys: { percent: 40 } });
   expect(conditionOf(away, "OrderedKeysReady")).toEqual(conditionOf(status, "OrderedKeysReady"));
 });
+
+test("a build that waits for disk space says so", () => {
+  const orderedKeys = { isReady: false, percent: 5, readyReplicas: 0, replicas: 2, fullNodes: ["demo-nodes-1"] };
+  const status = statusOf(see(ORDERED, { known: { ...store(ORDERED), orderedKeys } }));
+  expect(conditionOf(status, "OrderedKeysReady")?.message).toContain("waits for disk space on demo-nodes-1");
+});

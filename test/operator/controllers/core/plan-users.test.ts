@@ -253,3 +253,16 @@ test("the status shows the use of the quota, and a condition while it holds clie
   };
   expect([statusOf(away).quota?.usedPercent, conditionOf(away, "QuotaReached")?.reason]).toEqual([75, "TableFull"]);
 });
+
+test("the Secrets of the table and of its users leave out the key ssl on request", () => {
+  const hasSsl = (over: object) => {
+    const spec = { ...SPEC, connectionSecret: "app", users: [user("ann", { connectionSecret: "ann-app" })], ...over };
+    const now = see(spec, { known: store(see(spec)) });
+    const secrets = listBindings(now, plan(now)).map((binding) => planBinding(now, binding, { ca: undefined }));
+    return secrets.map(({ object }) => Object.hasOwn(object.data as object, "ssl"));
+  };
+  expect([hasSsl({}), hasSsl({ connectionSecretOmitsSsl: true })]).toEqual([
+    [true, true],
+    [false, false],
+  ]);
+});

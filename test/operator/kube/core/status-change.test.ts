@@ -68,3 +68,13 @@ describe("a status says the same", () => {
     expect(isSameStatus(status, { ...status, conditions: [] })).toBe(false);
   });
 });
+
+test.each([
+  ["request id 7f3a91c2e4", "request id 0b44d1e9aa", true],
+  ["uid 123e4567-e89b-12d3-a456-426614174000", "uid deadbeef-cafe-4abc-8def-aaaaaaaaaaaa", true],
+  ["at 10:11:12.5 from 10.0.0.1:51234", "at 10:11:13.75 from 10.0.0.1:40022", true],
+  ["cannot evict demo-nodes-1", "cannot evict demo-nodes-2", false],
+])("the errors %j and %j are the same: %s", (one, other, isSame) => {
+  const failed = (message: string) => ({ conditions: [ready({ status: "False", reason: "Failed", message })] });
+  expect(isSameStatus(failed(one), failed(other))).toBe(isSame);
+});

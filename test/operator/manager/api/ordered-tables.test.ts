@@ -120,9 +120,16 @@ describe("a Range table", () => {
 
 describe("the ordered index", () => {
   /** The node reports these shares of its replicas, in the order of the slots. */
-  function report(cluster: ScriptedBackup, from: number | { number: number; knownEpoch: number }, shares: number[]) {
-    const { number, knownEpoch } =
-      typeof from === "number" ? { number: from, knownEpoch: cluster.play.state.epoch } : from;
+  function report(
+    cluster: ScriptedBackup,
+    from: number | { number: number; knownEpoch?: number; state?: string },
+    shares: number[],
+  ) {
+    const {
+      number,
+      knownEpoch = cluster.play.state.epoch,
+      state = "Ok",
+    } = typeof from === "number" ? { number: from } : from;
     const { nodeId, startId } = cluster.play.node(number);
     const own = cluster.play.slots.flatMap(({ replicas }) => replicas.filter(({ node }) => node === nodeId));
     const table = cluster.sent().id;
@@ -133,8 +140,9 @@ describe("the ordered index", () => {
       }),
     );
     const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [], orderedKeys };
+    const disk = { state, sizeBytes: 1, availableBytes: 1 };
     const rest = { isReady: true, isFull: false, positions: [], peers: [] };
-    cluster.play.session.heartbeat({ nodeId, startId, knownEpoch, load, ...rest });
+    cluster.play.session.heartbeat({ nodeId, startId, knownEpoch, load: { ...load, disk }, ...rest });
     return cluster.table().orderedKeys;
   }
 
@@ -167,6 +175,13 @@ describe("the ordered index", () => {
       readyReplicas: 2,
     });
     expect(report(cluster, 1, [1, 1])).toMatchObject({ isReady: true });
+  });
+
+  test("names the nodes whose build waits for disk space", async () => {
+    const cluster = await ScriptedBackup.start(undefined, { orderedKeys: true, slots: 1 });
+    report(cluster, { number: 0, state: "Full" }, [1]);
+    expect(report(cluster, { number: 1, state: "Low" }, [0.5])?.fullNodes).toBeUndefined();
+    expect(report(cluster, { number: 1, state: "Full" }, [0.5])?.fullNodes).toEqual(["demo-nodes-1"]);
   });
 
   test("of a learner counts from its promotion on", async () => {

@@ -1,0 +1,40 @@
+/** The cluster's secret of a client that runs for long, such as the console, and so can outlive a rotation. */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { type SecretSource, secretsOf } from "../../../node/base/cluster-secret.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+
+/** A read can be a call of kubectl. */
+const MIN_INTERVAL_MS = 5000;
+
+export class RereadSecret implements SecretSource {
+  readonly #read: (() => Promise<string>) | undefined;
+  readonly #clock: Clock;
+  #secret: string | SecretSource;
+  #last: { readonly atMs: number; readonly done: Promise<void> } | undefined;
+
+  constructor(secret: string | SecretSource, read: (() => Promise<string>) | undefined, clock: Clock) {
+    this.#secret = secret;
+    this.#read = read;
+    this.#clock = clock;
+  }
+
+  get secrets(): readonly string[] {
+    return secretsOf(this.#secret);
+  }
+
+  /** Keeps the present secret if none can be read. */
+  reread(): Promise<void> {
+    const atMs = this.#clock.monotonicMs();
+    if (!this.#last || atMs - this.#last.atMs >= MIN_INTERVAL_MS) this.#last = { atMs, done: this.#readNow() };
+    return this.#last.done;
+  }
+
+  async #readNow(): Promise<void> {
+    try {
+      this.#secret = (await this.#read?.()) || this.#secret;
+    } catch (error) {
+      if (!(error instanceof OperatingError)) throw error;
+    }
+  }
+}
