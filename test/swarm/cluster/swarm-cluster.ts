@@ -122,7 +122,7 @@ export class SwarmCluster {
 
   /** Switches the machines off, sends all processes the signal at once, and waits until they have ended. */
   async end(processes: readonly string[], signal: "SIGKILL" | "SIGTERM"): Promise<void> {
-    for (const name of processes) this.machine(name).set({ isOff: true });
+    for (const name of processes) this.#machines.get(name)?.set({ isOff: true });
     const children = this.#signal(processes, signal);
     await waitFor(() => !children.some(isRunning), { what: `${processes} to end`, timeoutMs: 60_000 });
   }
@@ -134,6 +134,11 @@ export class SwarmCluster {
   pause(process: string): void {
     this.#paused.add(process);
     this.#signal([process], "SIGSTOP");
+  }
+
+  wipeDisk(node: string): void {
+    const { path } = this.disk(node);
+    for (const name of readdirSync(path)) rmSync(join(path, name), { recursive: true });
   }
 
   /** Ends every fault. Damaged files stay damaged. */
@@ -216,9 +221,8 @@ export class SwarmCluster {
   /** Writes the manifests, and gives an empty disk to each node that has no directory. @returns the file. */
   #write(setup: Setup): string {
     for (const node of this.nodes.filter((name) => !existsSync(this.#state.dataOf(name)))) {
-      const { path } = this.disk(node);
-      for (const name of readdirSync(path)) rmSync(join(path, name), { recursive: true });
-      symlinkSync(path, this.#state.dataOf(node));
+      this.wipeDisk(node);
+      symlinkSync(this.disk(node).path, this.#state.dataOf(node));
     }
     mkdirSync(join(this.directory, "manifests"), { recursive: true });
     const file = join(this.directory, "manifests", `${readdirSync(join(this.directory, "manifests")).length}.yaml`);

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { waitFor } from "../../support/wait-for.ts";
-import { hasSpareReplica, INTERRUPTED, UNDISTURBED, whenDiskIsLost } from "../checks/promises.ts";
+import { hasSpareReplica, INTERRUPTED, UNDISTURBED, whenDiskIsLost, whenNodeFails } from "../checks/promises.ts";
 import { allTableSettings, clusterSettings, type Setup } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 import { kill, memberOf } from "./process-faults.ts";
@@ -90,6 +90,27 @@ export const DISK_FAULTS = {
       note(`${victim} has ${leftBytes} bytes left`);
       cluster.disk(victim).fillTo(leftBytes);
     },
+  },
+  /** A node with a full disk must not keep the others from replacing a dead one. */
+  "full-disk-and-kill": {
+    errors: ["OOM", "MISCONF"],
+    promise(situation) {
+      const { isConsistent, replicas, minInSyncReplicas } = situation.table;
+      const failed = whenNodeFails({ ...situation, isOnVictim: true });
+      return { ...failed, mustServe: failed.mustServe && !isConsistent && replicas - 2 > minInSyncReplicas };
+    },
+    async begin(scene) {
+      const [full = ""] = scene.others;
+      scene.note(`the disk of ${full} is full`);
+      scene.cluster.disk(full).fillTo(0);
+      await scene.wait(2000 + scene.step.delayMs);
+      await kill(scene, scene.victim);
+    },
+  },
+  "empty-disk": {
+    isPossible: canReplaceNode,
+    promise: whenDiskIsLost,
+    begin: (scene) => kill(scene, scene.victim).then(() => scene.cluster.wipeDisk(scene.victim)),
   },
   "missing-file": {
     isPossible: canReplaceNode,

@@ -1,6 +1,7 @@
 /** Faults of processes, machines and the network. */
 
 import { join } from "node:path";
+import { ARCHIVER } from "../../../operator/cli/backup/backup-processes.ts";
 import {
   hasSpareReplica,
   INTERRUPTED,
@@ -45,6 +46,17 @@ async function allowLeaders({ cluster, victim }: Scene): Promise<void> {
   await cluster.manager.handOver(memberOf(victim), { isRelieved: false });
 }
 
+async function setDraining({ cluster: { manager }, victim, expect }: Scene, isDraining: boolean): Promise<void> {
+  await expect("drain", async () => {
+    await manager.drain(memberOf(victim), {
+      expectedEpoch: (await manager.status()).epoch,
+      isDraining,
+      owner: "swarm",
+    });
+    return [];
+  });
+}
+
 export const PROCESS_FAULTS = {
   kill: { overlapsEdits: true, promise: whenNodeFails, begin: (scene) => kill(scene, scene.victim) },
   crash: {
@@ -86,6 +98,23 @@ export const PROCESS_FAULTS = {
     },
   },
   "hand-over": { overlapsEdits: true, promise: () => UNDISTURBED, begin: evictLeaders, end: allowLeaders },
+  /** Replicas move off the node for a while, as far as there is room for them. */
+  drain: {
+    overlapsEdits: true,
+    promise: () => UNDISTURBED,
+    begin: (scene) => setDraining(scene, true),
+    end: (scene) => setDraining(scene, false),
+  },
+  "kill-two": {
+    promise: (situation) => ({ ...whenNodeFails({ ...situation, isOnVictim: true }), mustServe: false }),
+    async begin(scene) {
+      await kill(scene, scene.victim);
+      await scene.wait(scene.step.delayMs);
+      await kill(scene, ...scene.others.slice(0, 1));
+    },
+  },
+  /** Nodes keep serving without the manager and the archiver. */
+  "kill-control": { promise: () => UNDISTURBED, begin: (scene) => kill(scene, MANAGER, ARCHIVER) },
   "kill-with-manager": {
     promise: (situation) => ({
       ...whenNodeFails(situation),
