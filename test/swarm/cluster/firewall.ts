@@ -5,7 +5,7 @@
 
 import { execFileSync } from "node:child_process";
 import { groupOf } from "./machine-state.ts";
-import { clientPortOf, MANAGER_PORT } from "./ports.ts";
+import { clientPortOf, MANAGER_PORT, numberOf } from "./ports.ts";
 
 function nft(lines: readonly string[]): void {
   execFileSync("nft", ["-f", "-"], { input: lines.join("\n") });
@@ -13,7 +13,7 @@ function nft(lines: readonly string[]): void {
 
 function portsOf(process: string): string {
   if (!process.startsWith("node-")) return `${MANAGER_PORT}`;
-  const port = clientPortOf(Number(process.slice("node-".length)));
+  const port = clientPortOf(numberOf(process));
   return `{ ${port + 1}, ${port + 2} }`;
 }
 

@@ -4,6 +4,11 @@ export const MANAGER_PORT = 9200;
 const FIRST_CLIENT_PORT = 9221;
 const PORTS_PER_NODE = 10;
 
+/** @param process such as `node-2`. */
+export function numberOf(process: string): number {
+  return Number(process.slice("node-".length));
+}
+
 /** The node's peer port and HTTP port follow it. */
 export function clientPortOf(node: number): number {
   return FIRST_CLIENT_PORT + PORTS_PER_NODE * node;

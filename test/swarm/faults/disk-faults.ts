@@ -2,9 +2,19 @@
 
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { messageOf } from "../../../node/base/errors.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { hasSpareReplica, INTERRUPTED, UNDISTURBED, whenDiskIsLost, whenNodeFails } from "../checks/promises.ts";
-import { allTableSettings, clusterSettings, type Setup } from "../plan/setup.ts";
+import {
+  hasSpareReplica,
+  INTERRUPTED,
+  UNDISTURBED,
+  weakest,
+  whenDiskIsLost,
+  whenNodeFails,
+} from "../checks/promises.ts";
+import { logIn } from "../clients/connection-kinds.ts";
+import { clientPortOf, numberOf } from "../cluster/ports.ts";
+import { allTableSettings, clusterSettings, type Setup, tableSettings } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 import { kill, memberOf } from "./process-faults.ts";
 
@@ -79,6 +89,20 @@ function removeFile(scene: Scene): void {
   for (const one of paths) rmSync(one);
 }
 
+/** Asks the victim for all keys of the step's table. The error for damaged data is an answer too. */
+async function listKeysProblems({ cluster, step, victim }: Scene): Promise<string[]> {
+  const table = tableSettings(cluster.setup, step.table);
+  const connection = await logIn(clientPortOf(numberOf(victim)), { table, database: 0, kinds: [] });
+  try {
+    await connection.call("KEYS", "*");
+    return [];
+  } catch (error) {
+    return messageOf(error).startsWith("ERR the database") ? [] : [messageOf(error)];
+  } finally {
+    connection.close();
+  }
+}
+
 export const DISK_FAULTS = {
   "full-disk": {
     overlapsEdits: true,
@@ -137,6 +161,27 @@ export const DISK_FAULTS = {
         scene.note("the node has not been replaced");
         if (existsSync(path)) flipBit(path, offset);
       });
+    },
+  },
+  /** A bit flips in a node that cannot be replaced. Every walk over the keys must end, if only with the error. */
+  "flipped-only-copy": {
+    isPossible: (setup, table) => tableSettings(setup, table).replicas === 1,
+    errors: DAMAGE_ERRORS,
+    promise: (situation) => weakest(whenNodeFails(situation), situation.isOnVictim ? INTERRUPTED : UNDISTURBED),
+    async begin(scene) {
+      const { cluster, victim, dice } = scene;
+      await endWithFiles(scene);
+      const path = listFiles(join(cluster.disk(victim).path, "database"), /\.(sst|ldb)$/).at(0) ?? "";
+      // The data blocks come first. A node may not start without the file's index.
+      const offset = dice.nextBelow(statSync(path).size / 2);
+      scene.note(`a bit flips in ${basename(path)} of ${victim}, at ${offset} of ${statSync(path).size}`);
+      flipBit(path, offset);
+      cluster.switchOn([victim]);
+      await scene.expect("answer to KEYS", () => listKeysProblems(scene));
+      await scene.wait(scene.step.lengthMs);
+      // The manual has no repair for this, so the disk is repaired.
+      await cluster.end([victim], "SIGTERM");
+      if (existsSync(path)) flipBit(path, offset);
     },
   },
   /** One node is down, two others crash, a bit flips in the last write of one of them, and that one starts with the first. */

@@ -34,8 +34,8 @@ export interface Scene {
 }
 
 export interface Fault {
-  /** Whether the manual promises anything about this fault in that setup. Default: yes. */
-  isPossible?(setup: Setup): boolean;
+  /** Whether the manual promises anything about this fault in that setup, for the step's table. Default: yes. */
+  isPossible?(setup: Setup, table: string): boolean;
   /** It may begin while a table is being edited. */
   readonly overlapsEdits?: true;
   /** The beginnings of the error replies that it may cause, beside those of an unavailable slot. */

@@ -12,13 +12,14 @@ import {
   whenNodeStops,
 } from "../checks/promises.ts";
 import { EXPIRY_MS } from "../clients/workloads.ts";
+import { numberOf } from "../cluster/ports.ts";
 import { MANAGER } from "../cluster/swarm-cluster.ts";
 import { allTableSettings, clusterSettings, nodeName } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 
 /** The name that the managers know a process by. */
 export function memberOf(node: string): string {
-  return nodeName(Number(node.slice("node-".length)));
+  return nodeName(numberOf(node));
 }
 
 export async function kill({ cluster, hit }: Scene, ...processes: readonly string[]): Promise<void> {

@@ -6,14 +6,14 @@ import { FAULTS } from "../faults/faults.ts";
 import { parseForced } from "./forced.ts";
 import { describePlan, drawPlan, setupsOf } from "./plan.ts";
 
-const PLANS = Array.from({ length: 60 }, (_, seed) => drawPlan(seed));
+const PLANS = Array.from({ length: 100 }, (_, seed) => drawPlan(seed));
 
 test("a seed repeats its plan, also after JSON, and other seeds have other plans", () => {
   expect(JSON.parse(JSON.stringify(drawPlan(7)))).toStrictEqual(PLANS[7]);
   expect(new Set(PLANS.map((plan) => describePlan({ ...plan, seed: 0 }))).size).toBe(PLANS.length);
 });
 
-test("a few dozen seeds have every fault, workload and kind of connection", () => {
+test("a hundred seeds have every fault, workload and kind of connection", () => {
   const drawn = new Set<string>(
     PLANS.flatMap(({ steps, sequences, clients }) => [
       ...steps.map(({ fault }) => fault),
@@ -30,7 +30,7 @@ test("each fault has a setup in which it is possible, and overlaps an edit only 
   for (const plan of PLANS) {
     for (const [index, step] of plan.steps.entries()) {
       const fault: Fault = FAULTS[step.fault];
-      expect(fault.isPossible?.(setupsOf(plan)[index + 1] ?? plan.setup) ?? true).toBe(true);
+      expect(fault.isPossible?.(setupsOf(plan)[index + 1] ?? plan.setup, step.table) ?? true).toBe(true);
       if (step.edit && step.fault !== "edit")
         expect([fault.overlapsEdits, step.edit.table]).toEqual([true, step.table]);
     }

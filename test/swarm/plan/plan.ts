@@ -81,7 +81,7 @@ const STEP_COUNT = 4;
 const SEQUENCES_PER_TABLE = 3;
 /** The share of steps that are only an edit, and of the other steps that have one. */
 const EDIT_SHARE = 0.25;
-const ATTEMPTS = 300;
+const ATTEMPTS = 1000;
 
 /** @throws Error if the forced choices exclude each other. */
 export function drawPlan(seed: number, forced: Forced = NOTHING_FORCED): Plan {
@@ -170,7 +170,7 @@ function drawSteps(dice: Dice, first: Setup, forced: Forced): Step[] | undefined
     const edit = hasEdit ? drawEdit(dice, setup, { table: isOfCluster ? undefined : table, path }) : undefined;
     if (hasEdit && edit === undefined) return undefined;
     setup = applyEdit(setup, edit);
-    if (fault.isPossible?.(setup) === false) return undefined;
+    if (fault.isPossible?.(setup, table) === false) return undefined;
     steps.push({
       fault: name,
       ...(edit && { edit }),
