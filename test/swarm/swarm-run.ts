@@ -159,7 +159,10 @@ export class SwarmRun {
       fail: (what, problem) => this.#fail(what, problem),
       note: (text) => this.#print(`  ${text}`),
     };
-    return { scene, onVictim: this.#tables.filter((table) => holdersOf(table).all.includes(victim)) };
+    return {
+      scene,
+      onVictim: this.#tables.filter((table) => holdersOf(table).mayMove || holdersOf(table).all.includes(victim)),
+    };
   }
 
   /** `pika apply` and `pika up` report a blocker, or give up, while a node is down. A user then applies the manifests again. */
@@ -237,8 +240,14 @@ export class SwarmRun {
   async #compareReplicas(): Promise<void> {
     this.#stage = "end";
     for (const table of this.#tables) {
-      const { code, stdout, stderr } = await this.cluster.pika("verify", tableSettings(this.cluster.setup, table).name);
-      if (code !== 0) this.#fail("replicas", `pika verify exits with ${code}: ${stdout}${stderr}`);
+      // A replica that a late move is copying cannot be compared yet.
+      await this.#expect("equal replicas", async () => {
+        const { code, stdout, stderr } = await this.cluster.pika(
+          "verify",
+          tableSettings(this.cluster.setup, table).name,
+        );
+        return code === 0 ? [] : [`pika verify exits with ${code}: ${stdout}${stderr}`];
+      });
     }
   }
 

@@ -40,6 +40,8 @@ export interface Holders {
   /** Processes, such as `node-0`. */
   readonly leaders: readonly string[];
   readonly all: readonly string[];
+  /** Moves are planned, so other nodes may get a replica at any time. */
+  readonly mayMove: boolean;
 }
 
 export class SwarmCluster {
@@ -150,7 +152,7 @@ export class SwarmCluster {
     this.#paused.clear();
   }
 
-  /** What keeps the cluster from being ready and at rest; nothing if it is. */
+  /** What keeps the cluster from being ready and at rest; nothing if it is. Moves that only balance it may wait for minutes. */
   async listUnrest(): Promise<string[]> {
     if (this.#up?.isRunning === false) return [`pika up has ended: ${this.#up.lastWords}`];
     const { manager } = this;
@@ -161,7 +163,7 @@ export class SwarmCluster {
       ...(status.isReady && !status.isSettling
         ? []
         : [`not ready: ${JSON.stringify({ nodes: status.nodes, slots, notes })}`]),
-      ...(moves?.running === 0 && moves.pending === 0 ? [] : [`moves: ${JSON.stringify(moves)}`]),
+      ...(moves?.running === 0 ? [] : [`moves: ${JSON.stringify(moves)}`]),
       ...members
         .filter(({ unreachablePeers }) => unreachablePeers.length > 0)
         .map(({ name }) => `${name} misses a peer`),
@@ -173,6 +175,7 @@ export class SwarmCluster {
 
   /** The nodes of each table, by its name in the cluster. */
   async findHolders(): Promise<Map<string, Holders>> {
+    const { moves } = await this.manager.status();
     const { nodes, tables, assignments } = await this.manager.topology();
     return new Map(
       [...tables.values()].map(({ id, name }) => {
@@ -181,7 +184,10 @@ export class SwarmCluster {
           return { leader: all[leader] ?? [], all };
         });
         const leaders = [...new Set(slots.flatMap(({ leader }) => leader))];
-        return [name, { leaders, all: [...new Set(slots.flatMap(({ all }) => all))] }];
+        return [
+          name,
+          { leaders, all: [...new Set(slots.flatMap(({ all }) => all))], mayMove: moves?.isBalanced !== true },
+        ];
       }),
     );
   }

@@ -147,8 +147,9 @@ export const PROCESS_FAULTS = {
       scene.note(`the clock of ${victim} steps by ${clockOffsetMs / 60_000} minutes`);
       cluster.machine(victim).set({ clockOffsetMs });
       await scene.expect("diagnosis", async () => {
-        const { notes } = await cluster.manager.status();
-        const isNamed = notes.some((note) => note.includes(memberOf(victim)) && note.includes("clock"));
+        await scene.wait(2000);
+        const lines = (await cluster.pika("status")).stdout.split("\n");
+        const isNamed = lines.some((line) => line.includes(memberOf(victim)) && line.includes("clock"));
         return isNamed ? [] : [`the status does not name the clock of ${victim}`];
       });
       await allowLeaders(scene);

@@ -82,13 +82,16 @@ const SEQUENCES_PER_TABLE = 3;
 /** The share of steps that are only an edit, and of the other steps that have one. */
 const EDIT_SHARE = 0.25;
 const ATTEMPTS = 1000;
+const ATTEMPTS_FOR_FAULTS = 50;
 
 /** @throws Error if the forced choices exclude each other. */
 export function drawPlan(seed: number, forced: Forced = NOTHING_FORCED): Plan {
   const dice = new Dice(seed);
   // The faults come first, so that those which need a special setup are not rarer than the others.
-  const faults = forced.faults.length > 0 ? forced.faults : drawFaults(dice);
-  return untilDrawn(`a setup for ${faults.join(", ")}`, () => {
+  let faults = forced.faults;
+  return untilDrawn("a plan", (attempt) => {
+    // Some faults exclude each other.
+    if (forced.faults.length === 0 && attempt % ATTEMPTS_FOR_FAULTS === 0) faults = drawFaults(dice);
     const setup = drawSetup(dice, forced);
     const steps = setup && drawSteps(dice, setup, { ...forced, faults });
     if (!setup || !steps) return undefined;
@@ -112,9 +115,9 @@ export function setupsOf({ setup, steps }: Pick<Plan, "setup" | "steps">): Setup
   return setups;
 }
 
-function untilDrawn<T>(what: string, draw: () => T | undefined): T {
+function untilDrawn<T>(what: string, draw: (attempt: number) => T | undefined): T {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const drawn = draw();
+    const drawn = draw(attempt);
     if (drawn !== undefined) return drawn;
   }
   throw new Error(`cannot draw ${what}: the forced choices exclude each other`);
