@@ -410,7 +410,9 @@ export class OpenCall implements AskedCall {
     if (this.isBlocked && nowMs < (this.#blocking as BlockingWait).endMs) return false;
     if (this.#deadlineMs === 0) this.#deadlineMs = this.#lane.waitEndMs(nowMs);
     this.#stalls ??= new StallTime(nowMs);
-    return this.#stalls.discount(nowMs) >= this.#deadlineMs;
+    if (this.#stalls.discount(nowMs) < this.#deadlineMs) return false;
+    // The leader of a consistent table cannot serve while its voters are blocked.
+    return !(this.call.table.isConsistent && this.#lane.world.held.hasBusyReplica(this.call));
   }
 
   #load(): void {
