@@ -49,6 +49,16 @@ test(`a wrong clock frees no lock, and a full disk stops no slot, from seed ${fi
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toContain("hand-overs");
 });
 
+test(`after a stop of everything, followers replace a leader only if they have all its writes, from seed ${first} on`, {
+  timeout: hangLimitMs(),
+}, async () => {
+  const results = await Array.fromAsync(runJob({ first, count: Math.max(6, budget(12)), story: "stopOfEverything" }));
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+  expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
+    expect.arrayContaining(["slots taken over after stopped", "slots that waited after servedWithManager"]),
+  );
+});
+
 test(`nobody sees a part of a transaction, from seed ${first} on`, { timeout: hangLimitMs() }, async () => {
   const results = [
     ...(await Array.fromAsync(runJob({ first, count: budget(10), story: "transactions" }))),

@@ -9,9 +9,9 @@
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../node/meta/manager-api.ts";
-import { joiningOf } from "../../../node/meta/slot-moves.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
 import { type ClusterState, isRetired, memberIds, unfitnessOf } from "./cluster-state.ts";
+import { findCompleteFollowers, hearsEnough } from "./complete-followers.ts";
 import { hasElected } from "./elected.ts";
 import { canBeFenced, isFenced, isUnawareOfLeases, type NodeReports, promiseOf, withBar } from "./leases.ts";
 import { type LossView, LossWindow } from "./loss-window.ts";
@@ -20,7 +20,6 @@ import { canVote, isMajority } from "./majorities.ts";
 import { isReplicaInSync } from "./plan.ts";
 import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsAssignedTo } from "./slot-changes.ts";
 import { commonNodes, type Group, groupSlots, replicaOn, wantsTogether } from "./together.ts";
-import { isSuspect } from "./waiting-leaders.ts";
 
 /** A node that is to be replaced. */
 export interface Replacement {
@@ -227,13 +226,14 @@ class SuccessorChoice {
     if (acceptsLoss) return wanted;
     // A slot with one replica waits for its leader and loses nothing. A move must not change that.
     if (slot.move !== undefined && this.#state.tables.get(table)?.table.replicas === 1) return [];
-    // The leader and minInSync followers have each acknowledged write, and one of them must be heard.
     const minInSync = this.#state.tables.get(table)?.table.minInSyncReplicas ?? 0;
-    const counted = slot.replicas.filter(({ id }) => id !== joiningOf(slot));
-    const trusted = heard.filter((replica) => !replica.isLearner && !isSuspect(replica, this.#view));
-    if (minInSync > 0 && counted.length - trusted.length > minInSync) return [];
+    if (!hearsEnough(slot, { heard, minInSync }, this.#view)) return [];
+    const isPresent = (node: NodeId) => this.#present.has(node);
+    const complete = findCompleteFollowers(this.#state, { table, slot }, { view: this.#view, isPresent });
     return wanted.filter(
-      (replica) => this.#isReady(slot, replica) && this.#window.admits(slot, replica, minInSync > 0),
+      (replica) =>
+        complete.includes(replica) ||
+        (this.#isReady(slot, replica) && this.#window.admits(slot, replica, minInSync > 0)),
     );
   }
 

@@ -23,6 +23,8 @@ import { Process, type SimulatedWorld } from "./world.ts";
 
 const SECRET = "simulated";
 const ROLES_WAIT_MS = 10_000;
+/** How long a node that stops waits for the replies to its clients (node/clients/connection/listener.ts). */
+const DRAIN_MS = 2000;
 
 interface Surroundings {
   readonly world: SimulatedWorld;
@@ -118,9 +120,10 @@ export class NodeProcess {
 
   async stop(): Promise<void> {
     this.isStopping = true;
+    this.peering?.replication.cleanStop.announce();
     await this.#leadership.relieve();
     this.takesClients = false;
-    while (this.openCount > 0) await delay(this.process, 20);
+    for (let ms = 0; this.openCount > 0 && ms < DRAIN_MS; ms += 20) await delay(this.process, 20);
     for (const part of [this.peering, this.calls, this.agent, this.plane]) await part?.stop();
     this.machine.crash("kill");
   }
@@ -213,6 +216,7 @@ export class NodeProcess {
         routes,
         host: plane.replicas,
         syncMark: plane.syncMark,
+        stopRecords: { files: machine.data.disk.files, directory: "/data", startId: agent.caller.startId },
         time: plane.time,
         disk: plane.room.health,
         machine: machine.clockName,

@@ -72,6 +72,24 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^two (leaders|entries)/,
     story: "restartAfterHandOver",
   },
+  "keep-stop-record-after-start": {
+    file: "operator/manager/core/complete-followers.ts",
+    edits: [["record?.startId === state.nodes.get(leader)?.startId", "true"]],
+    foundBy: /^(lost write|two entries)/,
+    story: "stopOfEverything",
+  },
+  "keep-stop-record-after-promise": {
+    file: "node/replication/stop/stop-records.ts",
+    edits: [[" || promisedTermOf(log) !== promisedTerm", ""]],
+    foundBy: /^(lost write|two entries)/,
+    story: "stopOfEverything",
+  },
+  "trust-follower-from-before-min-in-sync": {
+    file: "node/replication/intact-replicas.ts",
+    edits: [["if (isDurable) this.#deps.syncMark?.setIncomplete(true);", ""]],
+    foundBy: /^lost write/,
+    story: "stopOfEverything",
+  },
   "count-only-followers-grants": {
     file: "node/replication/grant-asker.ts",
     edits: [

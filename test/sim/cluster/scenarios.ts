@@ -10,11 +10,13 @@ import { hasSucceeded } from "./clients.ts";
 import { type Cluster, DETECTION_MS, type Shape } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
+import { shapeOfStop, stopOfEverything } from "./stop-of-everything.ts";
 import { Transactions } from "./transactions.ts";
 import { fullDisk, wrongClock } from "./unfit-leaders.ts";
 import type { SimulatedWorld } from "./world.ts";
 
 type FaultName = keyof typeof FAULTS;
+type Story = (cluster: Cluster, seed: number) => Promise<void>;
 
 /** Detection, the last grant, and two heartbeats to the manager. */
 const REPLACED_MS = DETECTION_MS + GRANT_MS + 1000;
@@ -375,7 +377,7 @@ const STORIES = [
 ];
 
 /** These take longer, and run only where they are named. */
-const TRANSACTION_STORIES = [transactions, deathAmidSnapshots, deathAmidSpreading];
+const TRANSACTION_STORIES: readonly Story[] = [transactions, deathAmidSnapshots, deathAmidSpreading];
 export const OTHER_STORIES = [
   wrongClock,
   fullDisk,
@@ -384,11 +386,13 @@ export const OTHER_STORIES = [
   cutThenDeath,
   powerCutBesideDeath,
   restartAfterHandOver,
+  stopOfEverything,
   ...TRANSACTION_STORIES,
 ];
 
 /** What a story needs of its cluster. The seed chooses the rest. */
-const NEEDED_SHAPES = new Map<unknown, (nodes: number) => Partial<Shape>>([
+const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<Shape>>([
+  [stopOfEverything, shapeOfStop],
   [wrongClock, (nodes) => ({ nodes: Math.max(3, nodes) })],
   [fullDisk, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3 })],
   [cutThenDeath, () => ({ replicas: 2, minInSyncReplicas: 0 })],
@@ -400,7 +404,7 @@ export function chooseScenario(
   world: SimulatedWorld,
   seed: number,
   story?: string,
-): { readonly shape: Shape; readonly play: (cluster: Cluster) => Promise<void> } {
+): { readonly shape: Shape; readonly play: Story } {
   const play = present(
     story ? [...STORIES, ...OTHER_STORIES].find(({ name }) => name === story) : STORIES[seed % STORIES.length],
     "a story of scenarios.ts",
@@ -419,7 +423,7 @@ export function chooseScenario(
       leaders: TRANSACTION_STORIES.includes(play) ? "Together" : world.pick(["Spread", "Spread", "Together"] as const),
       slots: world.pick([2, 4]),
       fsync: world.pick(["always", "no"] as const),
-      ...NEEDED_SHAPES.get(play)?.(nodes),
+      ...NEEDED_SHAPES.get(play)?.(nodes, seed),
     },
   };
 }

@@ -46,7 +46,7 @@ async function setStage(
   }
   const { shape, play } = chooseScenario(world, seed, story);
   const cluster = new Cluster(world, shape);
-  return { cluster, name: play.name, play: () => play(cluster) };
+  return { cluster, name: play.name, play: () => play(cluster, seed) };
 }
 
 export async function runSeed(seed: number, story?: string, print?: (line: string) => void): Promise<SeedResult> {

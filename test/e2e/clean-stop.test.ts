@@ -1,0 +1,55 @@
+/** After `pika down`, the node that leads most slots finds its database damaged. The cluster starts without a person. */
+
+import { readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { present } from "../../node/base/assert.ts";
+import { readTopologyFile } from "../../node/member/topology-file.ts";
+import { LocalClusterProcess, ROOT } from "../support/local-cluster.ts";
+
+const QUICKSTART = join(ROOT, "examples/quickstart.yaml");
+const KEYS = Array.from({ length: 500 }, (_, i) => `key-${i}`);
+const LOGINS = [{}, { username: "orders", password: "quick-start-only" }];
+
+let cluster: LocalClusterProcess;
+beforeEach(async () => {
+  cluster = await LocalClusterProcess.create("demo", 3);
+});
+afterEach(() => cluster.remove(), 60_000);
+
+async function inEachTable<T>(ask: (redis: Redis, key: string) => Promise<T>): Promise<T[][]> {
+  const clients = LOGINS.map((login) => new Redis({ host: "127.0.0.1", port: cluster.clientPort(0), ...login }));
+  try {
+    return await Promise.all(clients.map((redis) => Promise.all(KEYS.map((key) => ask(redis, key)))));
+  } finally {
+    for (const redis of clients) redis.disconnect();
+  }
+}
+
+/** The process name of the node that leads most slots by the stopped cluster's newest topology. */
+async function findBusiestLeader(): Promise<string> {
+  const stored = await Promise.all(
+    [0, 1, 2].map((node) => readTopologyFile(cluster.dataOf(`node-${node}`), undefined)),
+  );
+  const [newest] = stored.flatMap((topology) => topology ?? []).toSorted((a, b) => b.epoch - a.epoch);
+  const { assignments, nodes } = present(newest, "a topology");
+  const leaders = [...assignments.values()].flat().flatMap(({ replicas, leader }) => replicas[leader]?.node ?? []);
+  const [busiest] = [...Map.groupBy(leaders, (node) => node)].toSorted(([, a], [, b]) => b.length - a.length);
+  return `node-${nodes.get(present(busiest, "a leader")[0])?.name.at(-1)}`;
+}
+
+test("a leader that is damaged after a clean stop is replaced, and no write is lost", {
+  timeout: 240_000,
+}, async () => {
+  expect(await cluster.up(QUICKSTART)).toMatchObject({ code: 0 });
+  await inEachTable((redis, key) => redis.set(key, key));
+  expect(await cluster.down()).toMatchObject({ code: 0 });
+  const directory = cluster.dataOf(await findBusiestLeader());
+  rmSync(join(directory, "database"), { recursive: true });
+
+  expect(await cluster.up(QUICKSTART)).toMatchObject({ code: 0 });
+  await cluster.ready();
+  expect(await inEachTable((redis, key) => redis.get(key))).toEqual([KEYS, KEYS]);
+  expect(readdirSync(directory).filter((name) => name.startsWith("retired-"))).toHaveLength(1);
+});
