@@ -111,6 +111,7 @@ export const TABLE_FIELDS: readonly Field[] = [
   { path: "orderedKeys", share: 0.4, edits: 2, draw: oneOf(true, true, false) },
   { path: "passwordSecretRef", share: 0.6, draw: password },
   { path: "connectionSecret", share: 0.3, draw: (dice, { name }) => `${name}-${dice.pick(["a", "b"])}` },
+  { path: "connectionSecretOmitsSsl", share: 0.2, since: "0.4.0", draw: oneOf(true, false) },
   {
     path: "users",
     share: 0.6,
