@@ -6,6 +6,7 @@
  * 2. It leaves alone a table that a long script holds, and keys that a command in steps has locked.
  */
 
+import { assert } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import { countEvictable } from "../engine/record-sampler.ts";
@@ -172,6 +173,7 @@ export class Evictor {
   /** Answers how many keys it has evicted. */
   async #evictBatch(): Promise<number> {
     const { ledger, counts } = this.#owner;
+    assert(ledger.isSurelyOver, "keys are evicted only while verified sizes exceed the limit");
     const victims = this.#pool.take(ledger.excessBytes, BATCH_KEYS, (victim) => !this.ranking.wasUsed(victim));
     const before = counts.evictedKeys;
     for (const group of Map.groupBy(victims, ({ slot, database }) => `${slot} ${database}`).values()) {
@@ -191,6 +193,7 @@ export class Evictor {
     );
     const keys = keysOfEntry(free);
     if (shard === undefined || keys.length === 0) return [];
+    assert(!this.#isPaused, "nothing is evicted after a stop, or while a script holds the table");
     const { outcome, count, spared } = this.#command.run(shard, database, keys);
     if (outcome === "miss") {
       await shard.loaded();
@@ -198,6 +201,7 @@ export class Evictor {
     }
     if (outcome !== "done") return [];
     if (spared.length > 0) return free.filter(({ key }) => !spared.includes(key));
+    assert(count <= keys.length, "an eviction deletes only its victims");
     counts.evictedKeys += count;
     if (calls.blocked.hasTouched) calls.blocked.serve();
     calls.turn.schedule();

@@ -117,7 +117,10 @@ export class SizeLimit {
   tick(nowMs: number): void {
     const { ledger, isFull } = this;
     const isRepeat = nowMs - this.#repeatedMs >= REPEAT_MS;
-    if (isRepeat) this.#repeatedMs = nowMs;
+    if (isRepeat) {
+      this.#repeatedMs = nowMs;
+      ledger.audit();
+    }
     this.ledKeyCount = 0;
     for (const shard of this.#world.shards.ofTable(this.#owner.view.id)) {
       const { slot } = shard;

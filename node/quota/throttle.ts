@@ -6,6 +6,7 @@
  * 2. A connection waits for one command at a time, so the number of clients bounds the queue.
  */
 
+import { assert } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { ThrottledClient } from "../calls/table-limits.ts";
 import type { NodeId } from "../meta/ids.ts";
@@ -102,6 +103,7 @@ export class Throttle {
   }
 
   tick(nowMs: number): void {
+    assert(this.#waiting.size === 0 || this.#timer !== undefined, "a round is due while a connection waits");
     const budget = this.#budget;
     budget.advance(nowMs);
     for (const client of this.#grants.keys()) this.#revoke(client);
@@ -177,12 +179,17 @@ export class Throttle {
   #grant(count: number): number {
     const tokens = Math.floor(this.#budget.available / count);
     const clients = this.#waiting.values().take(count).toArray();
+    assert(
+      tokens >= 1 && !this.#isGranting,
+      "a round gives each of its connections a token, and has no round inside it",
+    );
     for (const client of clients) {
       this.#waiting.delete(client);
       this.#revoke(client);
       this.#grants.set(client, tokens);
       this.#budget.take(tokens);
     }
+    assert(this.#budget.available >= 0, "grants take no more tokens than the budget has");
     this.#isGranting = true;
     for (const client of clients) {
       client.wake();

@@ -8,6 +8,7 @@
  * 3. The entries and the position after them are one synced batch, so a build goes on after a crash or in a snapshot's receiver.
  */
 
+import { assert } from "../../base/assert.ts";
 import { INTERNAL_DATABASE } from "../../meta/databases.ts";
 import { BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
 import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "../garbage.ts";
@@ -39,6 +40,8 @@ interface Step {
   readonly space: SlotSpace;
   readonly index: SlotIndex;
   readonly read: RangeRead;
+  /** The slot's `settleCount` when the turn began. */
+  readonly settleCount: number;
 }
 
 interface StepEnd {
@@ -110,6 +113,10 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
     });
     for (const [i, step] of steps.entries()) {
       const { runs, next } = ends[i] as StepEnd;
+      assert(
+        step.space.index !== step.index || step.space.settleCount === step.settleCount,
+        "no flush ends during a turn",
+      );
       if (step.index.isMaintained) [step.index.runs, step.index.buildFrom] = [runs, next];
       else emptied.push(...this.#noteRemoved(step, slices[i] as RangeSlice, next));
     }
@@ -136,7 +143,13 @@ function planSteps(spaces: readonly SlotSpace[]): Step[] {
     const index = space.index as SlotIndex;
     const { generation, buildFrom, removeFrom } = index;
     const { gte, lt } = buildFrom ? buildRange(generation, buildFrom) : wholeIndexRange(generation);
-    return { space, index, read: { gte: removeFrom ?? gte, lt, limit: TURN.entryCount, maxBytes, isReverse: false } };
+    assert(index.isStored, "work on an index begins after a flush has stored its state");
+    return {
+      space,
+      index,
+      settleCount: space.settleCount,
+      read: { gte: removeFrom ?? gte, lt, limit: TURN.entryCount, maxBytes, isReverse: false },
+    };
   });
 }
 

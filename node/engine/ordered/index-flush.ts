@@ -1,5 +1,6 @@
 /** What a flush writes of a slot's ordered index, in the batch of its records: a run of the changed keys, and the index's state. */
 
+import { assert } from "../../base/assert.ts";
 import { indexStateKey } from "../key-codec.ts";
 import type { Pace } from "../pace.ts";
 import type { SlotRecord } from "../slot-record.ts";
@@ -30,6 +31,10 @@ export async function writeRun({ index, blocks }: NewRun, batch: StoreBatch, pac
   }
   writer.endBlock();
   if (writer.entryCount === 0) return runs;
+  assert(
+    index.isMaintained && index.runs === runs,
+    "a run is added to a maintained index, while nothing else changes it",
+  );
   return { list: [...runs.list, { id: runs.nextId, entryCount: writer.entryCount }], nextId: runs.nextId + 1 };
 }
 

@@ -5,6 +5,7 @@
  *   entry count u64 of each run; if it is `building`: where the build goes on
  */
 
+import { assert } from "../../base/assert.ts";
 import { readU32, readU64, writeU32, writeU64 } from "../../base/bytes.ts";
 import type { SlotRecord } from "../slot-record.ts";
 
@@ -45,6 +46,7 @@ export const REMOVING: IndexState = { isMaintained: false, buildFrom: undefined,
 /** @param record the slot record that the database has together with this state. */
 export function encodeIndexState({ isMaintained, buildFrom, runs }: IndexState, record: SlotRecord): Buffer {
   if (!isMaintained) return Buffer.of(PHASE_REMOVING);
+  assert(areValid(runs), "each run has entries, and an id that no other run has or will get");
   const value = Buffer.allocUnsafe(HEAD_BYTES + RUN_BYTES * runs.list.length + (buildFrom?.length ?? 0));
   value[0] = buildFrom === undefined ? PHASE_COMPLETE : PHASE_BUILDING;
   let at = writeU64(value, writeU64(value, 1, record.applied.index), record.keyCount);
@@ -66,5 +68,11 @@ export function decodeIndexState(value: Buffer, record: SlotRecord): IndexState 
     entryCount: readU64(value, HEAD_BYTES + RUN_BYTES * i + 8),
   }));
   const buildFrom = value[0] === PHASE_BUILDING ? Buffer.from(value.subarray(end)) : undefined;
-  return { isMaintained: true, buildFrom, runs: { list, nextId: readU64(value, 17) } };
+  const runs = { list, nextId: readU64(value, 17) };
+  return areValid(runs) ? { isMaintained: true, buildFrom, runs } : REMOVING;
+}
+
+function areValid({ list, nextId }: StoredRuns): boolean {
+  const isEachValid = list.every(({ id, entryCount }) => id < nextId && entryCount > 0);
+  return isEachValid && new Set(list.map(({ id }) => id)).size === list.length;
 }

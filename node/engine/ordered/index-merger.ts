@@ -6,12 +6,13 @@
  * 2. The newest merge of a slot goes first. So the runs of later flushes do not pile up behind a long merge.
  */
 
+import { assert } from "../../base/assert.ts";
 import { type BackgroundDeps, BackgroundRounds, SlotTurns } from "../background-rounds.ts";
 import { indexStateKey } from "../key-codec.ts";
 import { Pace } from "../pace.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import type { StoreBatch } from "../store.ts";
-import { encodeIndexState } from "./index-format.ts";
+import { encodeIndexState, type StoredRuns } from "./index-format.ts";
 import type { IndexSwitch } from "./index-switch.ts";
 import { chooseMerge } from "./merge-choice.ts";
 import { type MergeStep, planReads, type RunMerge, type StepResult, takeStep } from "./merge-step.ts";
@@ -37,6 +38,8 @@ interface SlotStep extends MergeStep {
   readonly index: SlotIndex;
   /** Of the inputs. */
   readonly entryCount: number;
+  /** What the index had when the step was chosen. */
+  readonly runs: StoredRuns;
 }
 
 export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
@@ -64,7 +67,13 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
     const merge = nextMerge(index, space);
     if (merge === undefined) return undefined;
     const inputs = index.runs.list.filter(({ id }) => merge.inputs.includes(id));
-    return { space, index, merge, entryCount: inputs.reduce((sum, { entryCount }) => sum + entryCount, 0) };
+    return {
+      space,
+      index,
+      merge,
+      runs: index.runs,
+      entryCount: inputs.reduce((sum, { entryCount }) => sum + entryCount, 0),
+    };
   }
 
   /** Small merges share a turn, and with it a sync. */
@@ -105,7 +114,10 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
     }
     const written = write(out.batch).then(
       () => {
-        for (const [i, { index, merge }] of steps.entries()) index.endMove(merge, results[i] as StepResult);
+        for (const [i, { index, merge, runs }] of steps.entries()) {
+          assert(index.runs === runs, "no flush or build adds a run during a turn");
+          index.endMove(merge, results[i] as StepResult);
+        }
       },
       (error: unknown) => {
         for (const { space } of steps) indexes.distrust(space);

@@ -4,6 +4,7 @@
  * `gte` and `lt`. So a flush during the read, or soon after it, does not make a scan read again.
  */
 
+import { assert } from "../../base/assert.ts";
 import { compareRanges } from "../../base/bytes.ts";
 import type { Keyspace } from "../../meta/databases.ts";
 import { INDEX_KEY_OFFSET } from "../key-codec.ts";
@@ -43,6 +44,7 @@ export class IndexPiece {
 
   /** @param end the index key at which the slice ends short of the piece's bound. */
   fill(slice: RangeSlice, end: Buffer | undefined, tick: number): void {
+    assert(this.slice === undefined, "a piece is read once");
     this.slice = slice;
     this.tick = tick;
     if (end !== undefined) this[this.isReverse ? "gte" : "lt"] = Buffer.from(end.subarray(INDEX_KEY_OFFSET));

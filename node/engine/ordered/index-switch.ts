@@ -9,6 +9,7 @@
  * 3. A new state takes effect in memory at once, and reaches the database with the slot's next flush.
  */
 
+import { assert } from "../../base/assert.ts";
 import { OperatingError } from "../../base/errors.ts";
 import type { DirtyTracker } from "../dirty-tracker.ts";
 import { indexStateKey } from "../key-codec.ts";
@@ -68,6 +69,7 @@ export class IndexSwitch {
 
   /** The database has nothing left of the slot's index. */
   endRemoval(space: SlotSpace): void {
+    assert(space.index?.isMaintained === false && space.index.isStored, "only a stored removal ends");
     this.#replace(space, undefined);
     this.#follow(space);
   }
@@ -102,6 +104,7 @@ export class IndexSwitch {
 
   /** To a state whose work waits for a flush. */
   #change(space: SlotSpace, state: IndexState): void {
+    assert(!state.isMaintained || space.index === undefined, "a build begins only where no entry is left");
     this.#replace(space, state);
     this.#deps.dirty.hurry(space);
   }

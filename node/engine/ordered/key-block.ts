@@ -8,6 +8,7 @@
  * An entry is known by its offset, which never changes. Its key space and key together are its index key.
  */
 
+import { assert } from "../../base/assert.ts";
 import { compareRanges, copyRange } from "../../base/bytes.ts";
 import type { Keyspace } from "../../meta/databases.ts";
 
@@ -41,6 +42,8 @@ export interface HashedKey {
 }
 
 export class KeyBlock {
+  /** Set while a flush writes it, and afterwards. */
+  isFrozen = false;
   count = 0;
   buf = Buffer.allocUnsafeSlow(FIRST.sizeBytes);
   #view = new DataView(this.buf.buffer);
@@ -93,6 +96,7 @@ export class KeyBlock {
   }
 
   set(at: number, type: number, number: number): void {
+    assert(!this.isFrozen, "a frozen block does not change");
     this.buf[at + TYPE_AT] = type;
     this.#view.setFloat64(at + NUMBER_AT, number, true);
   }

@@ -4,6 +4,7 @@
  * Invariant: nothing between the span's start and the rest that is returned is left out or visited twice.
  */
 
+import { assert } from "../../base/assert.ts";
 import type { Keyspace } from "../../meta/databases.ts";
 import { type KeySpan, spanAfter } from "../key-span.ts";
 import type { Misses } from "../misses.ts";
@@ -36,6 +37,7 @@ export function scanOrdered(target: KeyScanTarget, span: KeySpan, visit: KeyVisi
   if (compareBounds(span.gte, span.lt) >= 0) return undefined;
   if (changed?.catchUp() === false) return span;
   const piece = index && hasStoredKeys(space, keyspace) ? misses.indexPiece({ index, keyspace, span }) : undefined;
+  assert(piece?.serves(keyspace, span) !== false, "a scan begins within its piece, so it leaves out no key");
   const { covered, rest } = cutAtPieceEnd(span, piece);
   const cursors: KeyCursor[] = piece?.slice ? [sliceCursor(piece.slice, covered)] : [];
   const query = { keyspace, span: covered };
@@ -44,7 +46,10 @@ export function scanOrdered(target: KeyScanTarget, span: KeySpan, visit: KeyVisi
   for (const block of changed?.blocks ?? []) addRunCursors(cursors, block, { ...query, overlay: changed?.overlay });
   const skipCount = Math.min(SKIPPED.mostCount, Math.max(SKIPPED.leastCount, SKIPPED.perExpected * span.expectedCount));
   const last = visitMerged(new SourceMerge(cursors, span.isReverse), visit, skipCount);
-  return last === undefined ? rest : spanAfter(span, last);
+  if (last === undefined) return rest;
+  const isCovered = compareBounds(covered.gte, last) <= 0 && compareBounds(last, covered.lt) < 0;
+  assert(isCovered, "a scan stops within its span, so it visits no key twice");
+  return spanAfter(span, last);
 }
 
 /** As of the last flush. */

@@ -4,6 +4,7 @@
  * that is given up needs no cleaning.
  */
 
+import { assert } from "../../base/assert.ts";
 import { BLOCK_KEY_OFFSET, type Generation, indexRunRange } from "../key-codec.ts";
 import type { Pace } from "../pace.ts";
 import { sliceKey } from "../range-slice.ts";
@@ -50,6 +51,8 @@ export async function takeStep(
   { batch, pace }: { readonly batch: StoreBatch; readonly pace: Pace },
 ): Promise<StepResult> {
   const { generation, runs } = index;
+  assert(slices.length === merge.inputs.length, "a step reads from all inputs");
+  assert(areNeighbours(runs.list, merge), "a merge takes neighbouring runs, and its output stands right before them");
   const output = merge.output ?? runs.nextId;
   const oldest = runs.list[0]?.id;
   const keepsDeleted = oldest !== output && oldest !== merge.inputs[0];
@@ -83,6 +86,12 @@ export async function takeStep(
       ...(movedTo && { movedTo: Buffer.from(movedTo) }),
     },
   };
+}
+
+function areNeighbours(list: readonly Run[], { output, inputs }: RunMerge): boolean {
+  const ids = output === undefined ? inputs : [output, ...inputs];
+  const first = list.findIndex(({ id }) => id === ids[0]);
+  return ids.every((id, i) => list[first + i]?.id === id);
 }
 
 /** The index key up to which the slices have all entries. Undefined where they have the whole runs. */

@@ -5,6 +5,7 @@
  * Invariant: the kept pieces of the node stay within a number of bytes. Those that their scan has not seen yet go last.
  */
 
+import { assert } from "../../base/assert.ts";
 import { type Clock, nextTurn } from "../../base/clock.ts";
 import type { Keyspace } from "../../meta/databases.ts";
 import type { KeySpan } from "../key-span.ts";
@@ -115,6 +116,7 @@ export class PieceLoader {
     this.#owners.delete(piece);
     this.#used.delete(piece);
     this.sizeBytes -= sizeOf(piece);
+    assert(this.#owners.size > 0 || this.sizeBytes === 0, "only kept pieces are counted");
   }
 
   dropOld(): void {
@@ -136,6 +138,7 @@ export class PieceLoader {
       for (const piece of asked) if (!isRead(piece)) this.drop(piece);
     }
     this.#trim();
+    assert(this.sizeBytes <= KEPT_BYTES.all, "the kept pieces stay within their limit");
   }
 
   /** Returns the pieces that must be read again, because a merge has moved entries between their runs meanwhile. */

@@ -8,7 +8,8 @@
  * Example: the strings `ab` and `ac` of key space 0 → 01 00 06 00 00 00 00 61 62, 01 05 01 63.
  */
 
-import { copyRange, readU32, readU64, writeU64 } from "../../base/bytes.ts";
+import { assert } from "../../base/assert.ts";
+import { compareRanges, copyRange, readU32, readU64, writeU64 } from "../../base/bytes.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { indexBlockKey, MAX_INDEX_KEY_BYTES, type RunPlace } from "../key-codec.ts";
 import type { RangeSlice, StoreBatch } from "../store.ts";
@@ -46,6 +47,10 @@ export class RunWriter {
     let shared = 0;
     for (const most = Math.min(last.end, end - start); shared < most && lastBuf[shared] === buf[start + shared]; )
       shared++;
+    assert(
+      shared === last.end || (start + shared < end && (lastBuf[shared] as number) < (buf[start + shared] as number)),
+      "the keys of a run ascend",
+    );
     this.#block = withRoom(this.#block, this.#length, this.#length + MAX_HEAD_BYTES + end - start - shared);
     const block = this.#block;
     let at = this.#length;
@@ -99,10 +104,11 @@ export class RunCursor implements KeySource {
       const next = this.waiting.shift();
       if (next === undefined) return false;
       this.#block = next;
-      this.#at = key.end = 0;
+      this.#at = 0;
       this.blockCount++;
     }
     const block = this.#block;
+    const isFirst = this.#at === 0;
     const head = block[this.#at++] as number;
     this.type = head & ~TIMED;
     this.endMs = 0;
@@ -114,7 +120,10 @@ export class RunCursor implements KeySource {
     const shared = this.#readLength();
     const restBytes = this.#readLength();
     const end = this.#at + restBytes;
-    if (shared > key.end || end > block.length || shared + restBytes > MAX_INDEX_KEY_BYTES) throw damagedBlock();
+    if (shared > (isFirst ? 0 : key.end) || end > block.length || shared + restBytes > MAX_INDEX_KEY_BYTES)
+      throw damagedBlock();
+    // Merges and scans assert the order, so it is checked where the bytes come in.
+    if (compareRanges(block, this.#at, end, key.buf, shared, key.end) < 0) throw damagedBlock();
     key.buf = withRoom(key.buf, shared, shared + restBytes);
     key.end = copyRange(block, this.#at, end, key.buf, shared);
     this.#at = end;

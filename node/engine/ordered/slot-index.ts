@@ -8,6 +8,7 @@
  * 2. Frozen blocks do not change. So the index needs no early writes, as cached records do.
  */
 
+import { assert } from "../../base/assert.ts";
 import { INTERNAL_DATABASE } from "../../meta/databases.ts";
 import type { Generation } from "../key-codec.ts";
 import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "../overlay-entry.ts";
@@ -91,12 +92,15 @@ export class SlotIndex implements IndexState {
   }
 
   freeze(): FrozenIndex {
+    assert(this.isMaintained || this.blocks.length === 0, "an index that is being removed takes no keys");
+    for (const block of this.blocks) block.isFrozen = true;
     this.#frozenCount = this.blocks.length;
     return { index: this, blocks: [...this.blocks], runs: this.runs };
   }
 
   /** What was frozen could not be written. */
   thaw(): void {
+    for (const block of this.blocks) block.isFrozen = false;
     this.#frozenCount = 0;
   }
 
@@ -105,6 +109,10 @@ export class SlotIndex implements IndexState {
     this.runs = runs;
     this.isStored = true;
     const flushed = this.#release(this.#frozenCount);
+    assert(
+      this.blocks[0]?.isFrozen !== true && flushed.every(({ isFrozen }) => isFrozen),
+      "a flush releases exactly the blocks that it has written",
+    );
     if (flushed.length === 0) return;
     for (const piece of this.pieces) {
       if (piece.slice !== undefined && ++piece.flushCount > PIECE_FLUSHES) this.#deps.dropPiece(piece);
@@ -114,6 +122,7 @@ export class SlotIndex implements IndexState {
 
   /** A step of a merge is being written. `written` settles after `endMove`, or after this index was closed. */
   beginMove(written: Promise<void>): void {
+    assert(this.moving === undefined, "one step of a merge is written at a time");
     this.moveCount++;
     const end = () => {
       this.moving = undefined;
@@ -128,6 +137,7 @@ export class SlotIndex implements IndexState {
     this.waste.seekCount = 0;
     this.runs = runs;
     if (this.merges.at(-1) === before) this.merges.pop();
+    assert(!this.merges.includes(before), "the newest merge goes first");
     if (merge.inputs.length > 0) this.merges.push(merge);
   }
 

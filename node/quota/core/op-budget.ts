@@ -6,6 +6,8 @@
  * cluster's rate equals the limit, wherever the load is.
  */
 
+import { assert } from "../../base/assert.ts";
+
 /** At rest the balance holds the commands of so long. Reports must take much less, or the rate would swing. */
 const SETTLE_SECONDS = 0.25;
 /** Small limits need a balance of a few commands. */
@@ -79,6 +81,7 @@ export class OpBudget {
     const weight = Math.max(1, this.ownWaiting);
     const rate = ((Math.max(0, this.#balance) / this.#settleSeconds) * weight) / (weight + this.otherWaiting);
     this.#tokens = Math.min(this.#maxTokens, this.#tokens + rate * seconds);
+    assert(rate <= (1 + 1e-9) * HEADROOM * this.limit, "no node gets tokens faster than the limit and its headroom");
   }
 
   /** Takes tokens, or gives unused ones back with a negative count. */

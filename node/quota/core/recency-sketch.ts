@@ -5,6 +5,7 @@
  * Invariant: epoch numbers come round, so a sweep clears each cell before its number is used again.
  */
 
+import { assert } from "../../base/assert.ts";
 import { SketchCells, type UseSketch } from "./use-sketch.ts";
 
 /** Epochs are numbered from 1 to this. A cell of 0 knows of no use. */
@@ -87,7 +88,10 @@ export class RecencySketch implements UseSketch {
     const { bytes } = this.#cells;
     for (let i = 0; i < count; i++) {
       const epoch = bytes[this.#sweepAt] as number;
-      if (epoch !== 0 && this.#ageOf(epoch) >= HORIZON_EPOCHS) bytes[this.#sweepAt] = 0;
+      if (epoch !== 0 && this.#ageOf(epoch) >= HORIZON_EPOCHS) {
+        assert(this.#ageOf(epoch) < EPOCHS - FORMER_EPOCHS, "a cell is cleared before its epoch comes round");
+        bytes[this.#sweepAt] = 0;
+      }
       this.#sweepAt = (this.#sweepAt + 1) & (bytes.length - 1);
     }
   }

@@ -9,6 +9,8 @@
  * 5. A size that is not verified may be too high. It can make writes be refused, but never causes an eviction.
  */
 
+import { assert } from "../../base/assert.ts";
+
 const UNCONFIRMED_SHARE = 0.03;
 const EVICTION_BAND = 0.02;
 const SLOWDOWN_SHARE = 1.04;
@@ -36,6 +38,8 @@ export class SizeLedger {
   /** By slot: 1 where the size is not verified. */
   readonly #isUnverified: Uint8Array;
   #verifiedBytes = 0;
+  /** A peer has reported so much that the sums were rounded. */
+  #isRounded = false;
   readonly #changed = new Set<number>();
   #unreportedBytes = 0;
   #creditBytes = 0;
@@ -77,6 +81,11 @@ export class SizeLedger {
     return this.#verifiedBytes - this.maxBytes * (1 + EVICTION_BAND * this.#deference);
   }
 
+  /** Whether the verified sizes alone exceed the limit. Nothing is evicted otherwise. */
+  get isSurelyOver(): boolean {
+    return this.#verifiedBytes > this.maxBytes;
+  }
+
   get #windowBytes(): number {
     return (UNCONFIRMED_SHARE * this.maxBytes) / this.otherLeaderCount;
   }
@@ -98,21 +107,42 @@ export class SizeLedger {
 
   /** The size of a slot that another node leads, or none. */
   setHeard(slot: number, sizeBytes: number, isVerified = true): void {
+    assert(slot < this.#sizes.length && sizeBytes >= 0, "a size is that of a slot of the table, and is not negative");
     const growthBytes = sizeBytes - (this.#sizes[slot] as number);
     this.#verifiedBytes += (isVerified ? sizeBytes : 0) - (this.#isUnverified[slot] ? 0 : sizeBytes - growthBytes);
+    const creditBefore = this.#creditBytes;
     this.#isUnverified[slot] = Number(!isVerified);
     this.#sizes[slot] = sizeBytes;
     this.usedBytes += growthBytes;
+    this.#isRounded ||= this.usedBytes > Number.MAX_SAFE_INTEGER;
     if (!this.#isFarOver) this.#creditBytes = 0;
     else if (growthBytes < 0) {
       const shareBytes = -growthBytes / (2 * (1 + this.otherLeaderCount));
       this.#creditBytes = Math.min(STEP_SHARE * this.maxBytes, this.#creditBytes + shareBytes);
     }
+    assert(
+      this.#creditBytes - creditBefore <= Math.max(0, -growthBytes) / 2 + 1 || !this.#isFarOver,
+      "slowed writers earn at most half of what is freed",
+    );
+  }
+
+  /** Adds up all slots again, and asserts that the running sums agree. */
+  audit(): void {
+    let [usedBytes, verifiedBytes] = [0, 0];
+    for (let slot = 0; slot < this.#sizes.length; slot++) {
+      usedBytes += this.#sizes[slot] as number;
+      if (this.#isUnverified[slot] === 0) verifiedBytes += this.#sizes[slot] as number;
+    }
+    const isSame = usedBytes === this.usedBytes && verifiedBytes === this.#verifiedBytes;
+    assert(isSame || this.#isRounded, "each slot counts once, with its last size");
+    [this.usedBytes, this.#verifiedBytes] = [usedBytes, verifiedBytes];
+    this.#isRounded = usedBytes > Number.MAX_SAFE_INTEGER;
   }
 
   /** Both as `coldnessStep` gives them, or 0 where they are not known. `coldest` is that of the other nodes. */
   compareColdness(own: number, coldest: number): void {
     this.#deference = 1 - 2 ** (Math.min(0, own - coldest) / HALF_BAND_STEPS);
+    assert(this.#deference >= 0 && this.#deference <= 1, "every node evicts within the band above the limit");
   }
 
   /** The slot is part of the next report, even if it has not changed. */
@@ -134,6 +164,7 @@ export class SizeLedger {
 
   /** The other leaders have a report that was made when `unconfirmedBytes` was this. */
   confirm(sizeBytes: number): void {
+    assert(sizeBytes >= 0, "a confirmation never adds to the unconfirmed growth");
     this.unconfirmedBytes = Math.max(0, this.unconfirmedBytes - sizeBytes);
   }
 }

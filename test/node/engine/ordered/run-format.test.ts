@@ -66,3 +66,9 @@ test("any bytes give entries, or the error for damaged data", () => {
   });
   fc.assert(property, { numRuns: budget(2000) });
 });
+
+test("keys that descend are damage in stored blocks, and a broken invariant in a writer", () => {
+  const [high, low] = ["pppp2", "pppp1"].map((name) => ({ name, type: 1, endMs: 0 })) as [Entry, Entry];
+  expect(() => read([...write([high]), ...write([low])])).toThrow("a block of an ordered index is damaged");
+  expect(() => write([high, low])).toThrow("the keys of a run ascend");
+});

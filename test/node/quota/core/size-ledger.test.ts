@@ -47,3 +47,13 @@ test("a node with warmer keys evicts later, and at most 2 % later", () => {
   };
   expect([200, 100, 84, 1].map(excessAt)).toEqual([30, 30, 20, 10]);
 });
+
+test("an audit finds a sum that has drifted, but not one that a peer's absurd sizes have rounded", () => {
+  const ledger = new SizeLedger(3, 1000);
+  ledger.setLed(0, 101);
+  for (const sizeBytes of [Number.MAX_SAFE_INTEGER, 7]) for (const slot of [1, 2]) ledger.setHeard(slot, sizeBytes);
+  ledger.audit();
+  expect(ledger.usedBytes).toBe(115);
+  ledger.usedBytes++;
+  expect(() => ledger.audit()).toThrow("each slot counts once");
+});
