@@ -307,6 +307,11 @@ export function indexStateKey(generation: Generation): Buffer {
   return newKey(generation, KIND_INDEX_STATE, 0);
 }
 
+/** The keys of a generation without its ordered index, which sorts last. */
+export function generationDataRange(generation: Generation): StoreRange {
+  return { gte: newKey(generation, 0, 0), lt: newKey(generation, KIND_INDEX_BLOCK, 0) };
+}
+
 /** All keys of a generation. */
 export function generationRange(generation: Generation, limit?: number): StoreRange {
   const range = { gte: newKey(generation, 0, 0), lt: newKey(generation + 1, 0, 0) };

@@ -7,7 +7,6 @@
 
 import { assert } from "../base/assert.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
-import { isIndexKind } from "../engine/key-codec.ts";
 import { cutIntoRanges, describeRange, sizeOfEntries } from "../shard/copy-ranges.ts";
 import type { ReplicaLog, SnapshotSource } from "../shard/replica-log.ts";
 import type { SnapshotCause, SnapshotEntry, SnapshotWants } from "../wire/snapshot.ts";
@@ -42,7 +41,7 @@ export interface SnapshotTarget {
   readonly lastIndex?: number;
   /** Given for a learner. */
   readonly throttle: CopyThrottle | undefined;
-  /** Leaves out the ordered index and its state. They are the last entries of a slot, so they are not even read. */
+  /** Leaves out the ordered index and its state. */
   readonly skipsIndex?: boolean;
 }
 
@@ -54,7 +53,6 @@ export class SnapshotSender {
   readonly #untaken: number[] = [];
   readonly #offers: Offer[] = [];
   #entryCount = 0;
-  #hasReachedIndex = false;
   #isCancelled = false;
   #wake: (() => void) | undefined;
 
@@ -102,7 +100,7 @@ export class SnapshotSender {
     const { channel, stream } = this.#target;
     let source: SnapshotSource | undefined;
     try {
-      source = await this.#log.openSnapshot(this.#target.lastIndex);
+      source = await this.#log.openSnapshot(this.#target.lastIndex, this.#target.skipsIndex);
       onPosition(source.position.index);
       const isSent = await this.#send(source);
       return isSent ? source.position.index : undefined;
@@ -145,9 +143,7 @@ export class SnapshotSender {
 
   /** The entries of about one chunk; none at the end, or when the snapshot is not wanted any more. */
   async #read(source: SnapshotSource): Promise<readonly SnapshotEntry[]> {
-    const read = this.#isWanted() && !this.#hasReachedIndex ? await source.next(CHUNK_BYTES) : [];
-    const entries = this.#target.skipsIndex ? read.filter(({ key }) => !isIndexKind(key[0] as number)) : read;
-    this.#hasReachedIndex ||= entries.length < read.length;
+    const entries = this.#isWanted() ? await source.next(CHUNK_BYTES) : [];
     this.#entryCount += entries.length;
     return entries;
   }

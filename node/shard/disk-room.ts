@@ -10,6 +10,7 @@ import type { Logger } from "../base/log.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
 import { DiskHealth } from "./disk-health.ts";
 import { DiskReserve, probeDisk } from "./disk-reserve.ts";
+import { SourceRoom, type SourceSpace } from "./source-room.ts";
 
 const CHECK_EVERY_MS = 1000;
 const MIB = 1024 * 1024;
@@ -46,6 +47,8 @@ export interface DiskRoomDeps {
 
 export class DiskRoom {
   readonly health: DiskHealth;
+  /** Guards the copies that this node sends. */
+  readonly sources = new SourceRoom(() => this.#measureSpace());
   availableBytes = 0;
   sizeBytes = 0;
   /** What the database says that its largest compaction needs. It raises the default watermark. */
@@ -112,8 +115,7 @@ export class DiskRoom {
 
   /** Why a copy may not write so much more; undefined if it may. It measures anew, since a copy fills a disk quickly. */
   refuseCopy(sizeBytes: number): string | undefined {
-    this.#measure();
-    const marginBytes = Math.min(COPY_MARGIN_BYTES, this.sizeBytes * RESERVE_SHARE);
+    const { marginBytes } = this.#measureSpace();
     if (this.roomBytes >= sizeBytes + marginBytes) return undefined;
     return `the target's disk has room for ${toMib(this.roomBytes)} MiB, but the copy needs ${Math.ceil(sizeBytes / MIB)} MiB and must leave ${toMib(marginBytes)} MiB to clients: enlarge the disk`;
   }
@@ -149,6 +151,16 @@ export class DiskRoom {
     return this.#hasRoom || this.availableBytes >= openBytes;
   }
 
+  #measureSpace(): SourceSpace {
+    this.#measure();
+    return this.#space;
+  }
+
+  get #space(): SourceSpace {
+    const { availableBytes, roomBytes, sizeBytes } = this;
+    return { availableBytes, roomBytes, marginBytes: Math.min(COPY_MARGIN_BYTES, sizeBytes * RESERVE_SHARE) };
+  }
+
   #measure(): void {
     try {
       const { availableBytes, sizeBytes } = this.#files.room(this.#options.directory);
@@ -174,6 +186,7 @@ export class DiskRoom {
       const reserve = lackingBytes > 0 ? ` and ${toMib(lackingBytes)} MiB for the reserve` : "";
       this.#setFull(`${toMib(availableBytes)} MiB are left on the disk, less than ${toMib(wantedBytes)} MiB${reserve}`);
     }
+    this.sources.check(this.#space);
     const { roomBytes } = this;
     this.health.update({ availableBytes, sizeBytes, roomBytes, floorBytes: this.#floorBytes, isFull: !this.#hasRoom });
   }

@@ -228,8 +228,9 @@ export interface ReplicaLog extends ConsistentLog {
   /**
    * @param receiverIndex the index that the snapshot must pass. If a consistent table's database has more, it is sent as it is.
    * A flush would wait for a commit, and that may need the receiver.
+   * @param skipsIndex leaves out the ordered index and its state.
    */
-  openSnapshot(receiverIndex?: number): Promise<SnapshotSource>;
+  openSnapshot(receiverIndex?: number, skipsIndex?: boolean): Promise<SnapshotSource>;
   /** @param signal makes long calls of the sink reject with its reason. The sink may be suspended then. */
   installSnapshot(state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink>;
   /** Whether an interrupted copy has left something that the next one can resume from. */

@@ -12,7 +12,7 @@ import { assert } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { Engine } from "../engine/engine.ts";
-import { generationRange, slotKey } from "../engine/key-codec.ts";
+import { generationDataRange, generationRange, slotKey } from "../engine/key-codec.ts";
 import { decodeSlotRecord, type SlotRecord } from "../engine/slot-record.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import type { Store, StoreSnapshot } from "../engine/store.ts";
@@ -54,13 +54,15 @@ export class EngineSlotCopies implements SlotCopies {
     return this.#deps.room.refuseCopy(sizeBytes);
   }
 
-  /** @throws OperatingError StoreFull, when what is dirty cannot be flushed. */
-  async open(shard: SlotShard, receiverIndex: number): Promise<SnapshotSource> {
-    const { engine } = this.#deps;
+  /** @throws OperatingError StoreFull, when what is dirty cannot be flushed, and SourceDiskShort (source-room.ts). */
+  async open(shard: SlotShard, receiverIndex: number, skipsIndex: boolean): Promise<SnapshotSource> {
+    const { engine, store, room } = this.#deps;
     const space = spaceOf(engine, shard);
     if (!shard.isConsistent || engine.durableIndex(space) <= receiverIndex) await engine.flusher.flush(space);
+    // LevelDB reports a damaged block only at the end of a range, so a copy must read its range to the end.
+    const rangeOf = skipsIndex ? generationDataRange : generationRange;
     return await this.#freeze(shard, (snapshot, record) => {
-      const iterator = record && this.#deps.store.iterate(generationRange(record.generation), snapshot);
+      const iterator = record && room.sources.guard(() => store.iterate(rangeOf(record.generation), snapshot));
       return new OutgoingCopy(iterator, record);
     });
   }

@@ -46,7 +46,7 @@ import { findFirstLost, readHistory, type TermHistory } from "./term-history.ts"
 /** Reads and replaces the data of a slot as a whole. */
 export interface SlotCopies {
   refuse(sizeBytes: number): string | undefined;
-  open(shard: SlotShard, receiverIndex: number): Promise<SnapshotSource>;
+  open(shard: SlotShard, receiverIndex: number, skipsIndex: boolean): Promise<SnapshotSource>;
   install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink>;
   hasPartial(shard: SlotShard): boolean;
   dropPartial(shard: SlotShard): void;
@@ -361,8 +361,8 @@ export class SlotReplica implements ReplicaLog {
     return this.#deps.copies.refuse(sizeBytes);
   }
 
-  openSnapshot(receiverIndex = Number.POSITIVE_INFINITY): Promise<SnapshotSource> {
-    return this.#deps.copies.open(this.shard, receiverIndex);
+  openSnapshot(receiverIndex = Number.POSITIVE_INFINITY, skipsIndex = false): Promise<SnapshotSource> {
+    return this.#deps.copies.open(this.shard, receiverIndex, skipsIndex);
   }
 
   get hasPartialCopy(): boolean {
