@@ -12,7 +12,7 @@ import type { RedisVersion } from "../support/random-commands/family.ts";
 import { findRedisServer } from "../support/redis-releases.ts";
 import { RedisServer, ReplySocket } from "../support/redis-server.ts";
 import { BEGINNING, CONNECTION_COUNT, DATABASES, Round, type Step, type Words } from "./round.ts";
-import { elementsOf, findDifference } from "./same-reply.ts";
+import { elementsOf, findDifference, movesKeys } from "./same-reply.ts";
 import { SharedClock } from "./shared-clock.ts";
 
 /** Room for a few dozen small records. */
@@ -35,6 +35,8 @@ interface Pair {
   readonly ours: ReplySocket;
   readonly theirs: ReplySocket;
   readonly version: RedisVersion;
+  /** Shared by all pairs of a comparison. */
+  readonly round: { hasMovedKeys: boolean };
 }
 
 export class Difference extends Error {}
@@ -51,6 +53,7 @@ export class Comparison {
   readonly #nodes: LinkedNodes;
   readonly #redis: RedisServer;
   readonly #version: RedisVersion;
+  readonly #round = { hasMovedKeys: false };
   #isSliced = false;
 
   private constructor(
@@ -119,6 +122,7 @@ export class Comparison {
   /** Runs the round of a seed on empty databases. @throws Difference at the first one. */
   async run(seed: number): Promise<void> {
     const round = new Round(seed, this.#version);
+    this.#round.hasMovedKeys = false;
     const nodes = [...Array.from({ length: CONNECTION_COUNT }, (_, node) => node), 0, 1];
     const pairs = await Promise.all(nodes.map((node) => this.#connect(node, round.protocol)));
     const [atLeader, atFollower] = pairs.slice(CONNECTION_COUNT) as [Pair, Pair];
@@ -154,7 +158,7 @@ export class Comparison {
     const ours = await ReplySocket.connect(this.#nodes.node(node).server.port);
     const theirs = await this.#redis.connect();
     await Promise.all([ours, theirs].map((socket) => socket.pipeline([["hello", `${protocol}`]])));
-    return { ours, theirs, version: this.#version };
+    return { ours, theirs, version: this.#version, round: this.#round };
   }
 
   async #compareKeys(pair: Pair): Promise<void> {
@@ -189,7 +193,8 @@ async function send(
     const [ours, theirs] = replies.map((all) => (all[i] as Buffer).toString("latin1")) as [string, string];
     tell?.(step.command, theirs);
     if (ours.includes("internal error")) throw new Difference(explain(step, [step, ours, theirs]));
-    const difference = findDifference(step, { ours, theirs, version: pair.version });
+    pair.round.hasMovedKeys ||= movesKeys(step);
+    const difference = findDifference(step, { ours, theirs, version: pair.version, ...pair.round });
     if (difference === undefined) return theirs;
     throw new Difference(explain(step, difference));
   });

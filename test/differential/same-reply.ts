@@ -3,6 +3,7 @@
  * docs/reference/redis-compatibility.md names a difference. All such cases are in this file.
  */
 
+import { UNLOGGED_MS } from "../../node/commands/stream/empty-polls.ts";
 import { lineEnd, replyEnd } from "../../node/resp/reply-scan.ts";
 import type { RedisVersion } from "../support/random-commands/family.ts";
 import type { Step, Words } from "./round.ts";
@@ -128,6 +129,24 @@ export interface Replies {
   readonly theirs: string;
   /** Of the Redis that gave `theirs`. */
   readonly version: RedisVersion;
+  /** An earlier step of the round `movesKeys`. */
+  readonly hasMovedKeys?: boolean;
+}
+
+/** Whether the step may give a stream another key or database, where the leader's unlogged polls do not follow it. */
+export function movesKeys({ command: [name = ""], inner = [] }: Step): boolean {
+  return /^(rename|renamenx|copy|move|swapdb)$/.test(name) || inner.some(movesKeys);
+}
+
+/** Our XINFO with Redis's time of each last attempt that ours precedes by less than UNLOGGED_MS. */
+function withUnloggedPolls(ours: string, theirs: string): string {
+  const attempts = /\n(seen-time|idle)\r\n:(\d+)/g;
+  const known = [...theirs.matchAll(attempts)];
+  return ours.replaceAll(attempts, (own, field, value) => {
+    const other = known.shift();
+    const earlierMs = (Number(other?.[2]) - Number(value)) * (field === "idle" ? -1 : 1);
+    return other !== undefined && earlierMs > 0 && earlierMs < UNLOGGED_MS ? other[0] : own;
+  });
 }
 
 /** A WATCH here goes by whether the value has changed. With these commands Redis does not. */
@@ -141,13 +160,16 @@ function isWatchedOtherwise([name = "", ...words]: Words): boolean {
 }
 
 /** The innermost step whose replies differ, with these. Undefined where all is the same. */
-export function findDifference(step: Step, { ours, theirs, version }: Replies): [Step, string, string] | undefined {
+export function findDifference(step: Step, replies: Replies): [Step, string, string] | undefined {
+  const { theirs, version, hasMovedKeys } = replies;
+  const mayLackPolls = hasMovedKeys && version !== "7.0" && step.command[0] === "xinfo";
+  const ours = mayLackPolls ? withUnloggedPolls(replies.ours, theirs) : replies.ours;
   if (ours === theirs || isWatchedOtherwise(step.after ?? [])) return undefined;
   const { command, inner } = step;
   const [own, other] = inner === undefined ? [] : [elementsOf(ours), elementsOf(theirs)];
   if (inner !== undefined && own?.length === inner.length && other?.length === inner.length) {
     return inner
-      .map((one, i) => findDifference(one, { ours: own[i] as string, theirs: other[i] as string, version }))
+      .map((one, i) => findDifference(one, { ...replies, ours: own[i] as string, theirs: other[i] as string }))
       .find(Boolean);
   }
   return normalize(ours, command, version) === normalize(theirs, command, version) ? undefined : [step, ours, theirs];
