@@ -85,6 +85,7 @@ export class Calls implements Service {
     const routes = new Routes(self, clock);
     const held = new HeldReplies(clock, routes, executors.lease);
     const turn = new Turn(() => this.#append(), deps.fatal, new ReplyGate(held, executors, this.tables));
+    executors.endTurnsBy?.(() => turn.schedule());
     const backlog = new Backlog(clock, turn);
     const blocked = new BlockedCalls(clock, executors);
     const scripting = new Scripting({

@@ -141,4 +141,9 @@ export interface Executors {
    * Answers undefined, or the error text that every reply of the turn must become: its effects are undone.
    */
   endTurn(): string | undefined;
+  /**
+   * From now on, replication and background work call `schedule` when they have appended, and end no turn themselves.
+   * So the replies of a turn depend on exactly one write of the log, and learn its result.
+   */
+  endTurnsBy?(schedule: () => void): void;
 }

@@ -28,8 +28,7 @@ export class Shards implements Executors {
   /** Called with the system error code when the log could not be written. */
   onLogFailed: (errorCode: string) => void = () => undefined;
   #isEndRequested = false;
-  /** Of a turn that ended without its clients: what they are told. */
-  #carriedError: string | undefined;
+  #scheduleEnd: (() => void) | undefined;
 
   constructor(node: ShardNode) {
     this.#node = node;
@@ -153,29 +152,23 @@ export class Shards implements Executors {
     for (const shard of this.all()) await shard.idle();
   }
 
+  endTurnsBy(schedule: () => void): void {
+    this.#scheduleEnd = schedule;
+  }
+
   /** Something other than a client has appended: the turn is ended soon, whether or not a client takes part in it. */
   requestEnd(): void {
-    if (this.#isEndRequested) return;
-    this.#isEndRequested = true;
-    setImmediate(() => {
-      this.#isEndRequested = false;
-      const error = this.#end();
-      if (error === undefined) return;
-      this.#carriedError = error;
-      // Clients of the failed turn end it in this round of the event loop; those of the next had no part in it.
+    if (this.#scheduleEnd !== undefined) this.#scheduleEnd();
+    else if (!this.#isEndRequested) {
+      this.#isEndRequested = true;
       setImmediate(() => {
-        this.#carriedError = undefined;
+        this.#isEndRequested = false;
+        this.endTurn();
       });
-    });
+    }
   }
 
   endTurn(): string | undefined {
-    const carried = this.#carriedError;
-    this.#carriedError = undefined;
-    return this.#end() ?? carried;
-  }
-
-  #end(): string | undefined {
     const { log, leaderships } = this.#node;
     try {
       if (leaderships.replicaCount > 0) leaderships.logExpiries();
