@@ -13,6 +13,7 @@
  * 3. What is acknowledged is in the log's file.
  */
 
+import { assert } from "../base/assert.ts";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, nextTurn, type Timer } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
@@ -277,6 +278,7 @@ export class FollowerStream {
   #append(entries: readonly Buffer[], last?: PreparedCommands): void {
     this.#preparing = undefined;
     if (this.#state !== "streaming") return;
+    assert(this.#busy === undefined, "no entry is appended during a cut or a snapshot");
     this.#sentIndex += entries.length;
     const result = this.log.appendFromLeader(entries, last);
     if (result.kind === "appended") {
@@ -400,6 +402,7 @@ export class FollowerStream {
       });
       return;
     }
+    assert(this.id === 0, "a replica has one stream at a time");
     this.#state = "opening";
     this.#bounds = UNPROBED;
     this.leaderLastIndex = -1;
@@ -481,6 +484,7 @@ export class FollowerStream {
 
   /** Runs work on the log; nothing else opens a stream before it is done. */
   #occupy(work: () => Promise<void>): void {
+    assert(this.#busy === undefined, "one cut or snapshot works on the log at a time");
     const done = work().finally(() => {
       if (this.#busy === done) this.#busy = undefined;
     });
