@@ -6,7 +6,9 @@
  * 2. A replica stops following before it leads or is dropped, and stops leading before it follows.
  *    It leads once the others were asked (candidacies.ts), but for those that lead already or are new like their slot.
  * 3. What failed is tried again with the next topology, and after a while with the same one.
- * 4. A dropped replica ends at once. Its data go beside later topologies, since each takes a synced write, and clients
+ * 4. A removed replica ends at once, and is kept until its lost writes are saved (removed-replicas.ts). A new replica of
+ *    its slot is created after that.
+ * 5. A dropped replica's data go beside later topologies, since each takes a synced write, and clients
  *    of a slot that is handed over would wait for all of them. Only a new replica of the same slot waits for that.
  */
 
@@ -34,6 +36,7 @@ import {
 } from "./core/replica-roles.ts";
 import type { ReplicationFollower } from "./follower.ts";
 import type { ReplicationLeader } from "./leader.ts";
+import type { RemovedReplicas } from "./removed-replicas.ts";
 
 export interface ReplicaRolesDeps {
   readonly self: NodeId;
@@ -44,6 +47,8 @@ export interface ReplicaRolesDeps {
   readonly candidacies: Candidacies;
   /** Absent where no table can be consistent. */
   readonly consensus?: Pick<Consensus, "isInUse" | "release" | "adopt">;
+  /** Absent where no replica can have lost writes. */
+  readonly removed?: Pick<RemovedReplicas, "isKept" | "needsComparison" | "compare">;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly random: () => number;
@@ -131,12 +136,14 @@ export class ReplicaRoles {
     host.openKnown();
     host.switchIndexes(topology.tables);
     const displaced = displacedIds(topology);
-    const wanted = wantedReplicas(topology, self).map((replica) => {
+    const placed = wantedReplicas(topology, self).map((replica) => {
       const log = host.find(replica.table, replica.slot);
       // Whatever was promised for it: its id is another table's.
       if (displaced.has(replica.table)) return replica;
       return log?.replica === replica.replica ? heedPromise(replica, self, log.promised) : replica;
     });
+    const unsaved = this.#findUnsaved(placed);
+    const wanted = placed.filter(({ table, slot }) => !unsaved.has(host.find(table, slot) as ReplicaLog));
     const electing = wanted.filter(({ isConsistent, table }) => isConsistent && !displaced.has(table));
     if (consensus?.isInUse) await consensus.release(electing, topology);
     const inTheWay = this.#findRemoval(wanted);
@@ -146,7 +153,7 @@ export class ReplicaRoles {
       return;
     }
     const plan = planRoles(wanted, (table, slot) => host.find(table, slot), {
-      all: host.all(),
+      all: unsaved.size === 0 ? host.all() : [...host.all()].filter((log) => !unsaved.has(log)),
       isConfirmed: source.isConfirmed,
       raisedTerm: (replica) => candidacies.termOf(replica),
     });
@@ -157,6 +164,7 @@ export class ReplicaRoles {
       this.#deps.leader.unlead(log.table, log.slot);
       log.becomeFollower(log.term);
     }
+    await this.#compare(unsaved);
     await this.#drop(plan);
     if (plan.create.length > 0) await host.create(plan.create);
     if (electing.length > 0) await consensus?.adopt(electing, topology);
@@ -175,6 +183,29 @@ export class ReplicaRoles {
     }
     this.#deps.onCarriedOut(led, topology.epoch);
     if (source.isConfirmed) await this.#dropUnknown(topology);
+  }
+
+  /** The replicas that the topology has removed, and that may be the only copies of acknowledged writes. */
+  #findUnsaved(placed: readonly WantedReplica[]): ReadonlySet<ReplicaLog> {
+    const { host, source, removed } = this.#deps;
+    const unsaved = new Set<ReplicaLog>();
+    if (removed === undefined || !source.isConfirmed) return unsaved;
+    const ids = new Set(placed.map(({ replica }) => replica));
+    for (const log of host.all()) {
+      const isRemoved = !ids.has(log.replica) && !this.#dropping.has(log);
+      if (removed.isKept(log) || (isRemoved && removed.needsComparison(log))) unsaved.add(log);
+    }
+    return unsaved;
+  }
+
+  async #compare(unsaved: ReadonlySet<ReplicaLog>): Promise<void> {
+    const { leader, follower, removed } = this.#deps;
+    for (const log of unsaved) {
+      if (removed?.isKept(log)) continue;
+      leader.unlead(log.table, log.slot);
+      await follower.unfollow(log.table, log.slot);
+      removed?.compare(log);
+    }
   }
 
   /** A removal that is under way in the slot of a wanted replica. */

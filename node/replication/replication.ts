@@ -28,11 +28,13 @@ import { ReplicationFollower } from "./follower.ts";
 import { GrantAsker } from "./grant-asker.ts";
 import { Granter } from "./granter.ts";
 import { HandOvers } from "./hand-overs.ts";
+import { Histories } from "./histories.ts";
 import { IntactReplicas } from "./intact-replicas.ts";
 import { ReplicationLeader } from "./leader.ts";
 import type { ManagerPort } from "./manager-port.ts";
 import { PositionAnswerer } from "./position-answerer.ts";
 import { PositionAsker } from "./position-asker.ts";
+import { RemovedReplicas } from "./removed-replicas.ts";
 import { ReplicaRoles } from "./replica-roles.ts";
 import { ShownReplicas } from "./shown-replicas.ts";
 import { CleanStop } from "./stop/clean-stop.ts";
@@ -84,6 +86,8 @@ export class Replication {
   readonly #applies: ApplyCalls;
   readonly #handOvers: HandOvers;
   readonly #archive: ArchiveSource;
+  readonly #histories: Histories;
+  readonly #removed: RemovedReplicas;
   #led: readonly WantedReplica[] = [];
   #subscriptions: (() => void)[] = [];
   #report: Timer | undefined;
@@ -146,12 +150,15 @@ export class Replication {
       isMissed: (node) => grants.isMissed(node),
     });
     this.consensus = consensus;
+    this.#histories = new Histories(shown);
+    this.#removed = new RemovedReplicas({ ...deps, histories: this.#histories, onCompared: recheck });
     this.roles = new ReplicaRoles({
       ...deps,
       leader,
       follower,
       candidacies,
       consensus,
+      removed: this.#removed,
       onCarriedOut: this.#carriedOut,
     });
   }
@@ -175,13 +182,14 @@ export class Replication {
         ...grants.handlers,
         ...this.#asker.handlers,
         ...this.#applies.askerHandlers,
+        ...this.#histories.askerHandlers,
         ...this.cleanStop.dialled.handlers,
         ...consensus.handlers,
         archiveEntries: (): void => {
           throw protocolError("entries for an archiver");
         },
       },
-      listeners: [follower, grants, this.#asker, this.#applies, consensus, this.cleanStop.dialled],
+      listeners: [follower, grants, this.#asker, this.#applies, this.#histories, consensus, this.cleanStop.dialled],
     };
   }
 
@@ -197,6 +205,7 @@ export class Replication {
         ...granter.handlers,
         ...this.#answerer.handlers,
         ...this.#applies.answererHandlers,
+        ...this.#histories.answererHandlers,
         ...this.cleanStop.accepted.handlers,
         ...consensus.handlers,
         ...archive.handlers,
@@ -236,6 +245,7 @@ export class Replication {
     this.suspects.stop();
     this.intact.stop();
     await this.roles.stop();
+    await this.#removed.stop();
     await this.consensus.stop();
     this.#report?.cancel();
     await this.#answerer.stop();

@@ -29,6 +29,7 @@ import { forwardReplyCodec } from "./forward-reply.ts";
 import { forwardRunCodec, forwardRunReplyCodec } from "./forward-run.ts";
 import { challengeCodec, handshakeRefusedCodec, helloCodec, proofCodec } from "./handshake-messages.ts";
 import { grantSetCodec, heartbeatCodec, heartbeatReplyCodec } from "./heartbeat.ts";
+import { historyAnswerCodec, historyAskCodec } from "./history.ts";
 import { emptyCodec, type MessageCodec } from "./message-codec.ts";
 import { outputLimitCodec } from "./output-limit.ts";
 import { positionsAnswerCodec, positionsAskCodec } from "./positions.ts";
@@ -81,6 +82,7 @@ export const MESSAGES = {
   binlogSyncClose: { type: 0x24, sentBy: "dialer", codec: emptyCodec },
   binlogSyncProbe: { type: 0x25, sentBy: "acceptor", codec: binlogSyncProbeCodec },
   binlogSyncProbeAsk: { type: 0x26, sentBy: "dialer", codec: binlogSyncProbeAskCodec },
+  historyAsk: { type: 0x27, sentBy: "dialer", codec: historyAskCodec },
   snapshotBegin: { type: 0x28, sentBy: "acceptor", codec: snapshotBeginCodec },
   snapshotChunk: { type: 0x29, sentBy: "acceptor", codec: snapshotChunkCodec },
   snapshotEnd: { type: 0x2a, sentBy: "acceptor", codec: snapshotEndCodec },
@@ -88,6 +90,7 @@ export const MESSAGES = {
   snapshotAck: { type: 0x2c, sentBy: "dialer", codec: snapshotAckCodec },
   positionsAsk: { type: 0x2d, sentBy: "dialer", codec: positionsAskCodec },
   positionsAnswer: { type: 0x2e, sentBy: "acceptor", codec: positionsAnswerCodec },
+  historyAnswer: { type: 0x2f, sentBy: "acceptor", codec: historyAnswerCodec },
   applyAsk: { type: 0x30, sentBy: "dialer", codec: applyAskCodec },
   applied: { type: 0x31, sentBy: "acceptor", codec: emptyCodec },
   goodbye: { type: 0x32, sentBy: "acceptor", codec: emptyCodec },

@@ -23,7 +23,11 @@ const HISTORY = [
     change:
       "PositionsAnswer may call a replica suspect; OutputLimit; the messages of consistent tables and of archivers; a forwarded script may name its user",
   },
-  { version: 8, change: "HeartbeatReply has the sender's clock; Stopping, FinalPositions, FinalPositionsKept" },
+  {
+    version: 8,
+    change:
+      "HeartbeatReply has the sender's clock; Stopping, FinalPositions, FinalPositionsKept; HistoryAsk, HistoryAnswer",
+  },
 ] as const;
 
 /** From this version on forwarded commands name their lanes. */
@@ -51,6 +55,9 @@ export const CLOCK_VERSION: number = HISTORY[7].version;
 
 /** From this version on a node tells its peers that it stops, and where its logs end. */
 export const STOP_NOTICE_VERSION: number = HISTORY[7].version;
+
+/** From this version on a leader tells the history of its slot. */
+export const HISTORY_VERSION: number = HISTORY[7].version;
 
 /** The oldest version that this program still speaks. */
 export const OLDEST_PROTOCOL_VERSION: number = HISTORY[2].version;

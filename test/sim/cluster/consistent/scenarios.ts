@@ -8,6 +8,7 @@ import { FAULTS } from "../faults.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
 import { MANAGER_HOSTS } from "../managers.ts";
 import type { SimulatedWorld } from "../world.ts";
+import { acceptedLoss } from "./accepted-loss.ts";
 import { BESIDE, type Exchange, isSuccess } from "./clients.ts";
 import type { ConsistentCluster, ConsistentShape } from "./cluster.ts";
 import { CONSISTENT_FAULTS } from "./faults.ts";
@@ -582,6 +583,7 @@ const STORIES: Readonly<Record<string, Story>> = {
   restore: only("restore"),
   restoreUndeclared: only("restoreUndeclared"),
   lostMajority,
+  acceptedLoss: (cluster) => acceptedLoss(cluster, votersOfFirst(cluster)),
   modes: changingModes([]),
   onlyLearner,
   outdatedVoters,
