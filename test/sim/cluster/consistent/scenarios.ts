@@ -165,7 +165,7 @@ async function longCommand(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
   const [leader, ...followers] = votersOfFirst(cluster);
   const { elections } = world.counts;
-  const durationMs = world.pick([2400, 6000]);
+  const durationMs = world.pick([2400, 6000, 28_000]);
   cluster.sendCommandsEvery(durationMs / 20);
   users.write(nodeOn(world.pick(cluster.machines)), 0);
   await inflict(cluster, "block", { machine: leader, durationMs });
