@@ -15,6 +15,7 @@ import type { EntryBytes } from "../binlog/reader.ts";
 import { findKeyPositions } from "../commands/table/keys.ts";
 import { Hash } from "../datatypes/hash.ts";
 import { hasFieldExpiries, isRecordExpired, recordEndMs } from "../engine/record-format.ts";
+import { ignoreDamage } from "../engine/store.ts";
 import { MISS } from "../engine/transaction.ts";
 import { type DatabaseKey, nameOf, nameOfKey } from "../meta/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
@@ -38,8 +39,20 @@ interface WatchedSlot {
 
 const hash = new Hash();
 
-/** Undefined where the key has no record. @throws MISS while the database is closed. */
+/**
+ * Undefined where the key has no record. A damaged key counts as one without an expiry: its writes are still noticed, and the
+ * commands that need its value get the error.
+ * @throws MISS while the database is closed.
+ */
 export function readExpiry(slot: WatchedSlot, key: DatabaseKey): KeyExpiry | undefined {
+  try {
+    return readIntactExpiry(slot, key);
+  } catch (thrown) {
+    return ignoreDamage(thrown) ?? { endMs: 0 };
+  }
+}
+
+function readIntactExpiry(slot: WatchedSlot, key: DatabaseKey): KeyExpiry | undefined {
   const { data } = slot;
   const nowMs = slot.nowMs();
   const value = peekRecord(data, key, nowMs);
@@ -59,8 +72,12 @@ export function readExpiry(slot: WatchedSlot, key: DatabaseKey): KeyExpiry | und
 
 /** False also where that cannot be read now. */
 export function isAbsent(slot: WatchedSlot, key: DatabaseKey): boolean {
-  const value = peekRecord(slot.data, key, slot.nowMs());
-  return value === undefined || (value !== MISS && isRecordExpired(value, 0, slot.nowMs()));
+  try {
+    const value = peekRecord(slot.data, key, slot.nowMs());
+    return value === undefined || (value !== MISS && isRecordExpired(value, 0, slot.nowMs()));
+  } catch (thrown) {
+    return ignoreDamage(thrown) ?? false;
+  }
 }
 
 /** Undefined while the database is closed. */

@@ -80,8 +80,8 @@ test("RANDOMKEY, WATCH and a blocking pop of a damaged key answer", async () => 
   await node.damage(0, records);
   expect(await findUnrefused(node, [["RANDOMKEY"]])).toEqual([]);
   expect(await node.ask("BLPOP", "only", "0")).toEqual({ error: `ERR ${DAMAGE_TEXT}` });
-  const replies = await node.send([["WATCH", "only"], ["MULTI"], ["LPOP", "only"], ["EXEC"], ["PING"]]);
-  expect([JSON.stringify(replies), replies.at(-1)]).toEqual([expect.stringContaining(DAMAGE_TEXT), "PONG"]);
+  const replies = await node.send([["WATCH", "only"], ["MULTI"], ["LPOP", "only"], ["EXEC"]]);
+  expect(replies).toEqual(["OK", "OK", "QUEUED", { error: expect.stringContaining(DAMAGE_TEXT) }]);
 });
 
 test("commands over a large collection with a damaged page get the error", async () => {
