@@ -8,7 +8,7 @@
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
 import type { RegisterRequest } from "../../node/meta/manager-api.ts";
 import type { TopologyNode } from "../../node/meta/topology.ts";
-import type { ClusterState, Observations } from "./core/cluster-state.ts";
+import { type ClusterState, isRetired, type Observations } from "./core/cluster-state.ts";
 
 /** People look at the status in the meantime; the log has it for longer. */
 const TOLD_FOR_MS = 3600 * 1000;
@@ -22,6 +22,8 @@ interface Setback {
 
 interface Damage {
   readonly text: string;
+  /** The node, if it was not replaced. Its remedy is out of date once it is retired. */
+  readonly refused: NodeId | undefined;
   readonly untilMs: number;
 }
 
@@ -43,6 +45,7 @@ export class Setbacks {
     const outcome = refusal === undefined ? "and is resyncing from the other nodes" : `and is not replaced: ${refusal}`;
     this.#damages.set(name, {
       text: `${name} has damaged data (${damage}) ${outcome}; check its disk`,
+      refused: refusal === undefined ? undefined : id,
       untilMs: nowMs + TOLD_FOR_MS,
     });
   }
@@ -80,11 +83,12 @@ export class Setbacks {
   }
 
   /** For people. */
-  notes({ tables: known }: ClusterState, nowMs: number): string[] {
-    const damages = [...this.#damages.values()].filter(({ untilMs }) => nowMs < untilMs).map(({ text }) => text);
+  notes(state: ClusterState, nowMs: number): string[] {
+    const isCurrent = ({ refused, untilMs }: Damage) => nowMs < untilMs && !(refused && isRetired(state, refused));
+    const damages = [...this.#damages.values()].filter(isCurrent).map(({ text }) => text);
     const setbacks = [...this.#setbacks.values()].flatMap(({ name, tables, untilMs }) => {
       const listed = [...tables].flatMap(([id, slots]) => {
-        const table = known.get(id)?.table.name;
+        const table = state.tables.get(id)?.table.name;
         return table === undefined ? [] : [`${table}: ${slots} slots`];
       });
       if (nowMs >= untilMs || listed.length === 0) return [];

@@ -34,6 +34,6 @@ export function suggestDamageRemedy(
   const [first] = countByTable(state, unsafe);
   return (
     `no other replica exists. If ${node.name} runs, copy what it can still read with \`pika export\`. To give the slots up, ` +
-    `move its data directory aside, start it with an empty one, and run \`pika accept-loss ${first?.table}\` for each such table`
+    `move its data directory aside, restart it with an empty one, and run \`pika accept-loss ${first?.table}\` for each such table`
   );
 }

@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { emptyState } from "../../../operator/manager/core/cluster-state.ts";
+import { recordStart } from "../../../operator/manager/core/registration.ts";
 import { Setbacks } from "../../../operator/manager/setbacks.ts";
+import { clusterWith, registerRequest } from "../../support/cluster-states.ts";
 import { CLUSTER, nodeIdOf } from "../../support/topology-arbitrary.ts";
 
 const HOUR_MS = 3600 * 1000;
@@ -18,4 +20,12 @@ test("a node with damaged data is told of for an hour, with what became of it la
     "n-0 has damaged data (7.ldb: EIO) and is resyncing from the other nodes; check its disk",
   ]);
   expect(notes(HOUR_MS + 10)).toEqual([]);
+});
+
+test("a refusal is no longer shown once a node with an empty disk has taken the name", () => {
+  const setbacks = new Setbacks();
+  const state = clusterWith([""]);
+  setbacks.noteDamage({ id: nodeIdOf(0), name: "demo-nodes-0" }, { damage: "EIO", refusal: "no replica", nowMs: 0 });
+  expect(setbacks.notes(state, 1)).toHaveLength(1);
+  expect(setbacks.notes(recordStart(state, registerRequest(9, { name: "demo-nodes-0" })), 1)).toEqual([]);
 });

@@ -114,7 +114,7 @@ describe("a leader that does not return", () => {
 
 test.each<[Scene, string]>([
   [{ evidence: "record", down: 1 }, "start or repair demo-nodes-1, and then restart demo-nodes-0"],
-  [{ table: { replicas: 1 } }, "start it with an empty one, and run `pika accept-loss t`"],
+  [{ table: { replicas: 1 } }, "restart it with an empty one, and run `pika accept-loss t`"],
 ])("a damaged node that is not replaced is told what helps: %j", (scene, remedy) => {
   expect(refusalOf(scene)).toContain(remedy);
 });
