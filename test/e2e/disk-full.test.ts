@@ -176,8 +176,8 @@ describe.skipIf(!canMount())("a full disk", () => {
     expect(await faultsOnceServed(writer, strict.port)).toEqual([]);
   }, 120_000);
 
-  test("of one node of a cluster, that leads some slots and follows in others", async () => {
-    const cluster = await LocalClusterProcess.create("full", 2);
+  test("of one node of a cluster, that hands over its slots and takes part in a failover", async () => {
+    const cluster = await LocalClusterProcess.create("full", 3);
     const disk = new SmallDisk(cluster.dataOf("node-1"), SIZE_MIB);
     const writers: ListWriter[] = [];
     cleanups.push(async () => {
@@ -192,12 +192,12 @@ describe.skipIf(!canMount())("a full disk", () => {
 kind: PikaCluster
 metadata: {name: full}
 spec:
-  nodes: {replicas: 2, config: {segmentBytes: ${MIB}, followerLogBytes: ${4 * MIB}, cacheBytes: ${4 * MIB}, diskWatermarkBytes: 1}}
+  nodes: {replicas: 3, config: {segmentBytes: ${MIB}, followerLogBytes: ${4 * MIB}, cacheBytes: ${4 * MIB}, diskWatermarkBytes: 1}}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: {name: default}
-spec: {clusterRef: {name: full}, slots: 4, replicas: 2}
+spec: {clusterRef: {name: full}, slots: 4, replicas: 3}
 `,
     );
     expect(await cluster.up(file)).toMatchObject({ code: 0, stderr: "" });
@@ -215,21 +215,32 @@ spec: {clusterRef: {name: full}, slots: 4, replicas: 2}
     const [a, b, c] = writers as [ListWriter, ListWriter, ListWriter];
     for (const writer of writers) writer.start();
     await c.advanced(100);
-    disk.fillTo(2 * MIB);
-    const full = /^(OOM|MISCONF) .*(disk|no space)/i;
-    await waitFor(() => refusalsOf(c, full) > 50, { timeoutMs: 30_000, what: "refused writes" });
-    // Its leaders' writes go on, whichever node is asked.
-    await a.advanced(1000);
-    await b.advanced(200);
+    // Another program takes every byte that the node frees.
+    const filler = setInterval(() => disk.fillTo(0), 5);
+    cleanups.push(() => clearInterval(filler));
+    const managers = cluster.connect();
+    cleanups.push(() => managers.close());
+    const awaitRelief = (node: number) =>
+      waitFor(async () => (await managers.nodes())[node]?.leads === 0, {
+        timeoutMs: 30_000,
+        what: `node ${node} to lead nothing`,
+      });
+    await awaitRelief(1);
+    for (const writer of writers) await writer.advanced(200);
     expect(refusalsOf(a, /never/) + refusalsOf(b, /never/)).toBe(0);
-    disk.makeRoom();
-    await c.advanced(100);
+    refusalsOf(c, /^(OOM|MISCONF) .*(disk|no space)/i);
     for (const writer of writers) await writer.stop();
+    const frozen = cluster.pidOf("node-2") as number;
+    expect((await managers.nodes())[2]?.leads).toBeGreaterThan(0);
+    process.kill(frozen, "SIGSTOP");
+    await awaitRelief(2).finally(() => process.kill(frozen, "SIGCONT"));
+    clearInterval(filler);
+    disk.makeRoom();
     await cluster.ready();
     expect(cluster.pidOf("node-1")).toBe(pid);
     for (const writer of writers) expect(await writer.faults(cluster.clientPort(1))).toEqual([]);
     await cluster.down();
-    const { slotCount, differing } = await compareReplicas([0, 1].map((node) => cluster.dataOf(`node-${node}`)));
+    const { slotCount, differing } = await compareReplicas([0, 1, 2].map((node) => cluster.dataOf(`node-${node}`)));
     expect(differing).toEqual([]);
     expect(slotCount).toBe(4);
   }, 90_000);
