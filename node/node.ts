@@ -384,6 +384,7 @@ class PikaNode implements RunningNode {
         node: {
           infoLines: (section) => describeNode(section, told),
           setActiveExpiry: (isOn) => plane.setActiveExpiry(isOn),
+          time: plane.time,
           resetStatistics: () => {
             plane.executors.resetKeyspace();
             for (const table of this.#quotas?.tables ?? []) table.resetStatistics();

@@ -8,6 +8,7 @@ import type { Logger } from "../base/log.ts";
 import type { Calls } from "../calls/calls.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import type { UserStore } from "../meta/user-store.ts";
+import type { NodeTime } from "../shard/node-time.ts";
 import { ClientList } from "./admin/client-list.ts";
 import { createClusterView } from "./admin/cluster-view.ts";
 import { Config, type Parameter } from "./admin/config.ts";
@@ -82,6 +83,8 @@ export interface NodeServices {
   /** Lines for INFO by section. */
   readonly infoLines: (section: string) => InfoLines;
   readonly setActiveExpiry: (isOn: boolean) => void;
+  /** Absent: TIME shows the wall clock. */
+  readonly time?: Pick<NodeTime, "correct">;
   /** CONFIG RESETSTAT: what others than the server count begins anew, too. */
   readonly resetStatistics: () => void;
   /** For SAVE and LASTSAVE. */

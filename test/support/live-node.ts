@@ -92,6 +92,7 @@ export class LiveNode {
           infoLines: (section) =>
             describeNode(section, { programVersion: "", plane, peering: undefined, topology: () => undefined }),
           setActiveExpiry: (isOn) => plane.setActiveExpiry(isOn),
+          time: plane.time,
           resetStatistics: () => plane.executors.resetKeyspace(),
           saveTarget: plane,
           onShutdown: () => complaints.push({ level: "fatal", message: "shutdown", fields: undefined }),

@@ -12,6 +12,7 @@ import { commandNamed } from "../../commands/registry.ts";
 import { DATABASE_COUNT } from "../../meta/databases.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
+import type { NodeTime } from "../../shard/node-time.ts";
 import { replicaLines } from "../commands/cluster-role.ts";
 import type { NodeControl } from "../commands/session.ts";
 import { readdressFollowers } from "../commands/told-addresses.ts";
@@ -28,6 +29,7 @@ export interface NodeControlDeps {
   readonly saves: Saves;
   readonly node: Pick<NodeControl, "setActiveExpiry" | "resetStatistics"> & {
     readonly onShutdown: () => void;
+    readonly time?: Pick<NodeTime, "correct">;
   };
   readonly calls: Calls;
   readonly statistics: Statistics;
@@ -72,7 +74,12 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
     waitReplicas: async (count, timeoutMs) => (await wait({ count, timeoutMs })).followers,
     waitSynced: ({ leaders, followers }, timeoutMs) =>
       wait({ count: followers, timeoutMs, sync: { leaderCount: leaders } }),
-    now: () => ({ ms: clock.wallMs(), micros: Math.floor((clock.monotonicMs() % 1) * 1000) }),
+    now: () => {
+      // Scripts compute absolute expiries from TIME, so it must be corrected like the time at which keys expire.
+      const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()];
+      const ms = Math.floor(node.time?.correct(wallMs, monotonicMs) ?? wallMs);
+      return { ms, micros: Math.floor((monotonicMs % 1) * 1000) };
+    },
     lastSaveSeconds: () => saves.lastSeconds(),
     save: () => saves.save(),
     saveInBackground: () => saves.saveInBackground(),

@@ -14,6 +14,7 @@ import type { SimulatedWorld } from "../world.ts";
 import { AppendHistory, type Write } from "./history.ts";
 
 export const BESIDE = "beside";
+const NO_ROOM = /^-(EXECABORT Transaction discarded because of: )?(OOM|MISCONF) /;
 const NOT_EXECUTED = /^-(EXECABORT .*: )?(TRYAGAIN|CLUSTERDOWN|NOREPLICAS) /;
 const UNKNOWN = /^-ERR outcome unknown/;
 
@@ -57,6 +58,7 @@ export class ConsistentClients {
   readonly exchanges: Exchange[] = [];
   lastSuccess: Exchange | undefined;
   hasClockJumped = false;
+  hasFullDisk = false;
   readonly #world: SimulatedWorld;
   readonly #shape: Shape;
   readonly #fail: (reason: string) => void;
@@ -283,7 +285,7 @@ export class ConsistentClients {
       node.openCount--;
       Object.assign(exchange, { reply, repliedMs: world.nowMs });
       world.note(`${text} gets ${reply.replaceAll(/(<\d+>)+(?=<)/g, "…").replaceAll("\r\n", " ")}`);
-      if (NOT_EXECUTED.test(reply)) request.onRefused?.();
+      if (NOT_EXECUTED.test(reply) || (this.hasFullDisk && NO_ROOM.test(reply))) request.onRefused?.();
       else if (call.isWrite && UNKNOWN.test(reply)) world.count("outcomes unknown");
       else if (/^(-|$)|\n-/.test(reply)) world.fail(`error reply: ${text} got ${reply.trim()}`);
       else {
