@@ -148,10 +148,11 @@ export class Evictor {
     const keyCounts = slots.map(({ keyCount }) => keyCount);
     const counts = drawSlots(keyCounts, this.#owner.hasRanges, random);
     const draws = slots.map(({ shard }, at) => [shard, counts[at] as number] as const).filter(([, count]) => count > 0);
-    const wallMs = clock.wallMs();
+    // A wall clock that is ahead would take the keys for expired, and find none to evict.
+    const wallMs = slots[0]?.shard.nowMs() ?? clock.wallMs();
     const sample: Candidate[] = [];
     const take = async ([shard, count]: readonly [SlotShard, number]) => {
-      const request = { count, among: ranking.among, nowMs: wallMs, random: random.nextFloat() };
+      const request = { count, among: ranking.among, nowMs: shard.nowMs(), random: random.nextFloat() };
       for (const record of await engine.sampler.sample(spaceOf(shard), request))
         sample.push({ ...record, slot: shard.slot });
     };

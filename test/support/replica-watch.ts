@@ -3,7 +3,7 @@
  * A breach of the port's rules is recorded in `violations`, because replication catches what a replica throws and tries again.
  */
 
-import { messageOf } from "../../node/base/errors.ts";
+import { codeOf, messageOf } from "../../node/base/errors.ts";
 import type { SlotHost } from "../../node/shard/slot-host.ts";
 import { SlotReplica } from "../../node/shard/slot-replica.ts";
 
@@ -89,7 +89,8 @@ export class ReplicaWatch {
   #record<T>(call: () => T): T {
     const note = (error: unknown) => {
       const isCancelled = error instanceof Error && error.name === "AbortError";
-      if (!isCancelled) this.violations.push(messageOf(error));
+      // A full disk refuses a vote, and the caller handles that.
+      if (!isCancelled && codeOf(error) !== "PromiseNotKept") this.violations.push(messageOf(error));
     };
     try {
       const result = call();

@@ -102,9 +102,10 @@ export async function fullDisk(cluster: Cluster): Promise<void> {
     const { room } = present(node?.plane, "a running node");
     data.disk.files.freeBytes = isToLastByte ? 0 : 1e8;
     room.watermarkBytes = 1e9;
-    cluster.repairAfter(UNTIL_THE_END_MS, () =>
-      Object.assign(data.disk.files, { freeBytes: Number.POSITIVE_INFINITY }),
-    );
+    cluster.repairAfter(UNTIL_THE_END_MS, () => {
+      data.disk.files.freeBytes = Number.POSITIVE_INFINITY;
+      room.watermarkBytes = 0;
+    });
   };
   const [full, follower] = replicasOfFirst(cluster);
   const writeAll = async () => {
