@@ -1,6 +1,6 @@
 /** Tables with an eviction policy, as clients of three linked nodes see them. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { tableId } from "../../../node/meta/ids.ts";
 import { EVICTION_POLICIES } from "../../../node/meta/table-quota.ts";
 import type { ListeningClient } from "../../support/listening-client.ts";
@@ -64,6 +64,16 @@ test.each([
   }
   expect(await countExisting(client, 20, "hot")).toBe(20);
   expect(await countExisting(client, 20, "asked")).toBeLessThan(15);
+});
+
+test("keys with an expiry are evicted although the leader's wall clock has jumped past it", async () => {
+  const nodes = await QuotaNodes.open({ maxBytes, evictionPolicy: "volatile-ttl" });
+  const { now } = Date;
+  for (const index of [0, 1, 2]) nodes.node(index).plane.time.useMajority(now() - performance.now(), false);
+  const jump = vi.spyOn(Date, "now").mockImplementation(() => now() + 86_400_000);
+  onTestFinished(() => jump.mockRestore());
+  await write(nodes.client(0), 400, (i) => `SET k${i} ${VALUE} EX 1000`);
+  await settled(nodes);
 });
 
 test("reads at a follower and in scripts count as uses", async () => {

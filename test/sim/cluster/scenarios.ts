@@ -393,6 +393,8 @@ export const OTHER_STORIES = [
 /** What a story needs of its cluster. The seed chooses the rest. */
 const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<Shape>>([
   [stopOfEverything, shapeOfStop],
+  // Simulated clocks drift by up to 1 %, which over hours would be a reason to hand over.
+  [managersAwayForHours, () => ({ clocks: 1 })],
   [wrongClock, (nodes) => ({ nodes: Math.max(3, nodes) })],
   [fullDisk, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3 })],
   [cutThenDeath, () => ({ replicas: 2, minInSyncReplicas: 0 })],

@@ -7,6 +7,7 @@ import { DETECTION_MS } from "../cluster.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
 import { MANAGER_HOSTS } from "../managers.ts";
+import { fullDisk, wrongClock } from "../unfit-leaders.ts";
 import type { SimulatedWorld } from "../world.ts";
 import { acceptedLoss } from "./accepted-loss.ts";
 import { BESIDE, type Exchange, isSuccess } from "./clients.ts";
@@ -570,6 +571,11 @@ const STORIES: Readonly<Record<string, Story>> = {
   noManagers,
   noMajority,
   expiry,
+  wrongClock,
+  fullDisk: (cluster) => {
+    cluster.users.hasFullDisk = true;
+    return fullDisk(cluster);
+  },
   hiddenLeader,
   slowSyncs,
   unopenedTerm,
