@@ -9,6 +9,7 @@
  * 3. A candidate that fetches never appends a part of a group.
  */
 
+import { assert } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { GroupLink } from "../binlog/group-link.ts";
 import type { TableId } from "../meta/ids.ts";
@@ -143,6 +144,7 @@ export class GroupGate {
       if (end === "dead" && first.held.head !== undefined) this.#deadEnds.add(first.held.head);
       return undefined;
     }
+    assert(!first.isFetch || end === "present", "a candidate never appends a part of a group");
     const key = slotKey(first.log.table, link.slot);
     if (end === "owed") this.#deps.onTear?.(first.log);
     if (end === "owed" && link.index > (this.#owed.get(key)?.index ?? 0)) this.#owed.set(key, link);

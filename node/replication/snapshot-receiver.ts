@@ -4,6 +4,7 @@
  * cancelled, and discarded if it fails here. What waits is bounded by the sender's window, which answers open.
  */
 
+import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
 import { sizeOfEntries } from "../shard/copy-ranges.ts";
@@ -97,6 +98,7 @@ export class SnapshotReceiver {
       sink = await this.#log.installSnapshot(this.#begin, signal);
       await this.#takeAll(sink);
       signal.throwIfAborted();
+      assert(this.#writtenCount === this.#receivedCount, "a snapshot is installed only with all its chunks");
       await sink.commit();
       sink = undefined;
       this.#deps.onCommitted();
