@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { inlineStringOf, openStoredKey, setCommandOf, treeBytesOf } from "../../../../node/commands/keys/stored-key.ts";
+import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+
+const KEY = Buffer.from("k");
+const NO_PAGES = { hashKey: { k0: 1, k1: 2 }, readPage: () => undefined };
+
+/** The record that the database has after one command. */
+async function recordAfter(...command: (string | number)[]) {
+  const node = await new TestDataPlane(new TestDisk()).lead(1);
+  await node.run(0, ...command);
+  await node.endTurn();
+  const stored = await node.replica(0).openStored();
+  const [entry] = (await stored.databases[0]?.next(1)) ?? [];
+  await stored.close();
+  return { key: KEY, value: entry?.value as Buffer };
+}
+
+test("a small string is read from its record, and its SET keeps the expiry", async () => {
+  const record = await recordAfter("SET", "k", "text", "PXAT", 9e12);
+  const command = setCommandOf(record, inlineStringOf(record.value) as Buffer);
+  expect(command.map(String)).toEqual(["SET", "k", "text", "PXAT", "9000000000000"]);
+});
+
+test("the size of a large value is known without its pages", async () => {
+  const record = await recordAfter("SETRANGE", "k", 999_999, "x");
+  expect(inlineStringOf(record.value)).toBeUndefined();
+  expect(treeBytesOf(openStoredKey(record, NO_PAGES).record)).toBe(1_000_000);
+});
