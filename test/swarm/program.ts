@@ -10,7 +10,7 @@ import type { Program } from "./cluster/swarm-cluster.ts";
 
 export type PreparedProgram = Program & { remove(): void };
 
-function describe(path: string, remove: () => void = () => undefined): PreparedProgram {
+export function describeProgram(path: string, remove: () => void = () => undefined): PreparedProgram {
   const { version } = JSON.parse(readFileSync(join(dirname(path), "../package.json"), "utf8"));
   return { path, version, remove };
 }
@@ -23,8 +23,8 @@ export async function prepareProgram({
   readonly path: string;
   readonly commit: string;
 }): Promise<PreparedProgram> {
-  if (path !== "") return describe(realpathSync(path));
-  if (commit === "") return await setup().then(() => describe(BUILT_PIKA));
+  if (path !== "") return describeProgram(realpathSync(path));
+  if (commit === "") return await setup().then(() => describeProgram(BUILT_PIKA));
   const copy = new ProgramCopy(commit, ["backup", "console", "rolldown.config.ts", "tsconfig.json"]);
   execFileSync(join(ROOT, "node_modules/.bin/rolldown"), ["-c"], {
     cwd: copy.path("."),
@@ -32,5 +32,5 @@ export async function prepareProgram({
   });
   // The launcher prefers the sources.
   rmSync(copy.path("bin/pika-start.ts"));
-  return describe(copy.program, () => copy.remove());
+  return describeProgram(copy.program, () => copy.remove());
 }

@@ -5,10 +5,10 @@ import { type SwarmOptions, SwarmRun } from "./swarm-run.ts";
 
 const run = new SwarmRun(readSealedInput<SwarmOptions>());
 await run.run();
-if (run.violations.length === 0) {
+if (run.verdict.violations.length === 0) {
   await run.cluster.remove();
   endSealed("", 0);
 } else {
   await run.cluster.keepDisks();
-  endSealed(`${[...run.violations, `the logs are in ${run.cluster.directory}`].join("\n")}\n`, 1);
+  endSealed(`${[...run.verdict.violations, `the logs are in ${run.cluster.directory}`].join("\n")}\n`, 1);
 }

@@ -1,7 +1,7 @@
 /** Each check passes a right history and fails the wrong ones that it is for. */
 
 import { expect, test } from "vitest";
-import { CHECKS, compareRestored } from "./checks.ts";
+import { CHECKS, compareRestored, findStaleCaches } from "./checks.ts";
 import type { Episode, SwarmOperation } from "./episode.ts";
 import { INTERRUPTED, type TablePromise, UNDISTURBED } from "./promises.ts";
 
@@ -38,7 +38,16 @@ interface Change extends Partial<Episode> {
 function findFailing({ more = [], after = [1, 2, 3, 4], promise, expires = false, ...rest }: Change): string[] {
   const operations = [...WRITES, ...more];
   const episode: Episode = {
-    ...{ startMs: START_MS, operations, hit: [], extraErrors: [], saved: new Set(), exits: [], damaged: [] },
+    ...{
+      startMs: START_MS,
+      starvedMs: Number.POSITIVE_INFINITY,
+      operations,
+      hit: [],
+      extraErrors: [],
+      saved: new Set(),
+      exits: [],
+      damaged: [],
+    },
     writtenMs: new Map([
       [1, START_MS - 60_000],
       [2, START_MS - 500],
@@ -105,6 +114,8 @@ const CASES: readonly (readonly [string, Change, keyof typeof CHECKS | "nothing"
   ],
   ["another table gets an error", { more: [failed("refused", "TRYAGAIN")] }, "error"],
   ["another table's connection is closed", { more: [failed("broken", "closed")] }, "error"],
+  ["an error follows starvation", { more: [failed("refused", "TRYAGAIN")], starvedMs: START_MS + 4000 }, "nothing"],
+  ["an error precedes it", { more: [failed("refused", "TRYAGAIN")], starvedMs: START_MS + 6000 }, "error"],
   ["a connection to the victim is closed", { more: [failed("broken", "closed")], hit: ["node-0"] }, "nothing"],
   ["an error does not fit the fault", { more: [failed("refused", "OOM no room")], promise: INTERRUPTED }, "error"],
   [
@@ -124,6 +135,11 @@ test.each(CASES)("%s", (_, change, wanted) => {
 
 test("every check has a history that fails it", () => {
   expect(Object.keys(CHECKS).filter((name) => !CASES.some(([, , wanted]) => wanted === name))).toEqual([]);
+});
+
+test("a tracking client may cache only the last number", () => {
+  const cached = [2, 1, 0].map((value) => ({ client: "reader", key: "k", value }));
+  expect(findStaleCaches(cached, new Map([["k", [1, 2]]]))).toEqual(["reader still caches 1", "reader still caches 0"]);
 });
 
 test("a restore must have no write more and no write less", () => {

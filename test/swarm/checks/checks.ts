@@ -2,7 +2,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { findAnomalies } from "../../chaos/history.ts";
-import type { Episode, SequenceState, SwarmOperation } from "./episode.ts";
+import type { CachedRead, Contents, Episode, SequenceState, SwarmOperation } from "./episode.ts";
 import type { TablePromise } from "./promises.ts";
 
 /** `fsync: everysec` leaves up to two seconds unsynced. The rest is for a busy machine. */
@@ -108,7 +108,8 @@ function findErrors(episode: Episode): string[] {
   const failed = episode.operations.filter(({ error, isWrong }) => error !== undefined && !isWrong);
   return failed.flatMap((operation) => {
     const { table, node, outcome, error = "" } = operation;
-    if (!promiseOf(episode, table).mayFail && !episode.hit.includes(`node-${node}`))
+    const isExcused = episode.hit.includes(`node-${node}`) || operation.endedMs >= episode.starvedMs;
+    if (!promiseOf(episode, table).mayFail && !isExcused)
       return `table ${table} should see no error: ${describe(operation)}`;
     const cause = error.replace(/^EXECABORT Transaction discarded because of: /, "");
     const isKnown = outcome === "broken" || allowed.some((start) => cause.startsWith(start));
@@ -132,6 +133,12 @@ export const CHECKS = {
   error: findErrors,
   crash: findCrashes,
 } as const satisfies Record<string, (episode: Episode) => string[]>;
+
+/** The tracking clients that would use an outdated value. An invalidation may still be in flight. */
+export function findStaleCaches(cached: readonly CachedRead[], contents: Contents): string[] {
+  const stale = cached.filter(({ key, value }) => value !== (contents.get(key)?.at(-1) ?? 0));
+  return stale.map(({ client, value }) => `${client} still caches ${value}`);
+}
 
 /** How a restored sequence differs from its source at the moment; nothing if it does not. */
 export function compareRestored(key: string, source: readonly number[], restored: readonly number[]): string[] {

@@ -12,6 +12,15 @@ export interface SwarmOperation extends Operation {
   readonly isWrong?: boolean;
 }
 
+/** The numbers of each sequence, by its key. */
+export type Contents = ReadonlyMap<string, readonly number[]>;
+
+export interface CachedRead {
+  readonly client: string;
+  readonly key: string;
+  readonly value: number;
+}
+
 export interface SequenceState {
   readonly table: string;
   readonly key: string;
@@ -23,6 +32,8 @@ export interface SequenceState {
 
 export interface Episode {
   readonly startMs: number;
+  /** When the machine first kept a process from running; Infinity if it did not. From then on, any table may see errors. */
+  readonly starvedMs: number;
   /** Those of this step, in the order of their ends. */
   readonly operations: readonly SwarmOperation[];
   /** When the write of each number ended, in this step or an earlier one. */

@@ -61,8 +61,7 @@ test("a table that changes its mode has the weaker promise of the two", () => {
   expect(promised("kill", CONSISTENT)).toMatchObject({ loss: "none", readsLast: true });
 });
 
-test("a starved process excuses errors, and no loss that a pause would not", () => {
+test("a starved process excuses no loss that a pause would not", () => {
   const starved = (table: Spec) => promised("hand-over", table, { isStarved: true });
   expect([{}, GUARDED, CONSISTENT].map((table) => starved(table).loss)).toEqual(["saved", "none", "none"]);
-  expect(starved({})).toMatchObject({ mayFail: true, mustServe: true });
 });

@@ -65,7 +65,7 @@ export function promiseInStep(table: string, { step, setup, onVictim, isStarved 
     const promise = weakest(
       FAULTS[step.fault].promise(situation),
       (isEdited && effectOf(edit)?.promise(situation)) || UNDISTURBED,
-      isStarved ? { ...whenNodeFails({ ...situation, isOnVictim: true }), mustServe: true } : UNDISTURBED,
+      isStarved ? { ...UNDISTURBED, loss: whenNodeFails({ ...situation, isOnVictim: true }).loss } : UNDISTURBED,
     );
     return { ...promise, readsLast: situation.table.isConsistent && promise.loss === "none" };
   });

@@ -5,7 +5,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
-import type { SwarmOperation } from "../checks/episode.ts";
+import type { CachedRead, SwarmOperation } from "../checks/episode.ts";
 import { clientPortOf, nodeAtPort } from "../cluster/ports.ts";
 import { Dice } from "../plan/dice.ts";
 import type { ClientPlan, Plan, Sequence } from "../plan/plan.ts";
@@ -99,7 +99,7 @@ export class Load {
   }
 
   /** The values that tracking clients would use now without asking. */
-  listCached(): { readonly client: string; readonly key: string; readonly value: number }[] {
+  listCached(): CachedRead[] {
     return this.#clients.flatMap((client) =>
       hasValidCache(client)
         ? { client: describe(client), key: client.place.key, value: client.cached?.value ?? 0 }

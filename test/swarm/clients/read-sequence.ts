@@ -1,14 +1,31 @@
-/** Reads a whole sequence on a connection of its own. */
+/** Reads whole sequences, each on a connection of its own. */
 
+import type { Contents } from "../checks/episode.ts";
+import { Stuck, type Verdict } from "../checks/verdict.ts";
 import { clientPortOf } from "../cluster/ports.ts";
 import type { Sequence } from "../plan/plan.ts";
-import type { TableSettings } from "../plan/setup.ts";
+import { type Setup, type TableSettings, tableSettings } from "../plan/setup.ts";
 import { WrongReply } from "./connection.ts";
 import { logIn } from "./connection-kinds.ts";
 import { WORKLOADS } from "./workloads.ts";
 
+/** @throws Stuck if one cannot be read, or its parts contradict each other. */
+export async function readSequences(sequences: readonly Sequence[], setup: Setup, verdict: Verdict): Promise<Contents> {
+  const contents = new Map<string, readonly number[]>();
+  for (const sequence of sequences) {
+    await verdict.demand(`read of ${sequence.key}`, async () => {
+      const numbers = await readSequence(sequence, tableSettings(setup, sequence.table));
+      if (typeof numbers === "string") verdict.fail("wrong reply", `${sequence.key}: ${numbers}`);
+      else contents.set(sequence.key, numbers);
+      return [];
+    });
+    if (!contents.has(sequence.key)) throw new Stuck();
+  }
+  return contents;
+}
+
 /** @returns the numbers, or how the replies contradict each other. @throws Error for a failure that may pass. */
-export async function readSequence(
+async function readSequence(
   sequence: Sequence,
   table: TableSettings,
   port = clientPortOf(0),

@@ -20,7 +20,7 @@ function readWaitedMs(pid: number): number | undefined {
 }
 
 export class StarvationWatch {
-  readonly #starved = new Set<string>();
+  readonly #starvedMs = new Map<string, number>();
   /** The last two samples of each pid. */
   readonly #waitedMs = new Map<number, number[]>();
 
@@ -33,17 +33,18 @@ export class StarvationWatch {
         const waitedMs = readWaitedMs(pid);
         if (waitedMs === undefined) continue;
         const earlier = this.#waitedMs.get(pid) ?? [waitedMs];
-        if (isLate || waitedMs - Math.min(...earlier) > STARVED_MS) this.#starved.add(name);
+        const isStarved = isLate || waitedMs - Math.min(...earlier) > STARVED_MS;
+        if (isStarved && !this.#starvedMs.has(name)) this.#starvedMs.set(name, dueMs - 2 * SAMPLE_MS);
         this.#waitedMs.set(pid, [...earlier.slice(-1), waitedMs]);
       }
       this.start(listProcesses);
     });
   }
 
-  /** The processes that were starved since the last call. */
-  take(): string[] {
-    const names = [...this.#starved];
-    this.#starved.clear();
-    return names;
+  /** The processes that were starved since the last call, each with the earliest time at which that may have begun. */
+  take(): { readonly name: string; readonly sinceMs: number }[] {
+    const all = [...this.#starvedMs].map(([name, sinceMs]) => ({ name, sinceMs }));
+    this.#starvedMs.clear();
+    return all;
   }
 }

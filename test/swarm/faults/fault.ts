@@ -1,6 +1,7 @@
 /** What a row of the table of faults consists of. */
 
 import type { Situation, TablePromise } from "../checks/promises.ts";
+import type { ListProblems } from "../checks/verdict.ts";
 import type { Load } from "../clients/load.ts";
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
 import type { Dice } from "../plan/dice.ts";
@@ -26,7 +27,7 @@ export interface Scene {
   /** Lets the clients run. */
   wait(lengthMs: number): Promise<void>;
   /** Waits until `listProblems` returns nothing, and records a violation if that does not happen. */
-  expect(what: string, listProblems: () => Promise<readonly string[]> | readonly string[]): Promise<boolean>;
+  expect(what: string, listProblems: ListProblems): Promise<boolean>;
   /** Records a violation. */
   fail(what: string, problem: string): void;
   /** Prints a detail that the plan does not have. */

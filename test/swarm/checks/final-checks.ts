@@ -1,0 +1,70 @@
+/** The checks after the last step: the replicas are equal, and a restore equals its source. */
+
+import { readSequences } from "../clients/read-sequence.ts";
+import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
+import { BACKUP_NAME } from "../plan/fields.ts";
+import { type Plan, RESTORED_TABLE, type RestorePlan } from "../plan/plan.ts";
+import { allTableSettings, type Spec, tableSettings, valueAt, withField, withSpec } from "../plan/setup.ts";
+import { compareRestored } from "./checks.ts";
+import type { Contents } from "./episode.ts";
+import type { Verdict } from "./verdict.ts";
+
+export interface Ground {
+  readonly plan: Plan;
+  readonly cluster: SwarmCluster;
+  readonly verdict: Verdict;
+}
+
+export async function compareReplicas({ cluster, verdict }: Ground): Promise<void> {
+  verdict.stage = "end";
+  for (const { name } of allTableSettings(cluster.setup)) {
+    // A replica that a late move is copying cannot be compared yet.
+    await verdict.expect("equal replicas", async () => {
+      const { code, stdout, stderr } = await cluster.pika("verify", name);
+      return code === 0 ? [] : [`pika verify exits with ${code}: ${stdout}${stderr}`];
+    });
+  }
+}
+
+/**
+ * Notes the present moment, at which no client writes, and waits until the archive has it.
+ * @returns the function that restores that moment and compares it with `contents`.
+ */
+export async function markMoment(
+  ground: Ground,
+  { source, spec }: RestorePlan,
+  contents: Contents,
+): Promise<() => Promise<void>> {
+  const { cluster, verdict } = ground;
+  const { name } = tableSettings(cluster.setup, source);
+  const values = { time: "", clusterID: "" };
+  await verdict.demand("archive", async () => {
+    const { backup, clusterId } = await cluster.manager.status();
+    Object.assign(values, { time: new Date().toISOString(), clusterID: clusterId });
+    return backup?.tables.find((table) => table.name === name)?.windows.length ? [] : [`${name} has no window`];
+  });
+  // A named backup also makes the archive reach the present, which that of an idle table does only every 30 s.
+  const { code, stderr } = await cluster.pika("backup", "create", BACKUP_NAME, "--table", name, "--wait");
+  if (code !== 0) verdict.fail("archive", `pika backup create exits with ${code}: ${stderr}`);
+  const filled = Object.entries(values).reduce<Spec>(
+    (all, [field, value]) => (valueAt(all, `restore.${field}`) ? withField(all, `restore.${field}`, value) : all),
+    spec,
+  );
+  return () => restore(ground, { source, spec: filled }, contents);
+}
+
+async function restore(
+  { plan, cluster, verdict }: Ground,
+  { source, spec }: Pick<RestorePlan, "source" | "spec">,
+  wanted: Contents,
+): Promise<void> {
+  verdict.stage = "restore";
+  verdict.print(`restoring ${source}`);
+  const { code, stderr } = await cluster.apply(withSpec(cluster.setup, RESTORED_TABLE, spec));
+  if (code !== 0) return verdict.fail("restore", `pika apply exits with ${code}: ${stderr}`);
+  const sequences = plan.sequences
+    .filter(({ table }) => table === source)
+    .map((one) => ({ ...one, table: RESTORED_TABLE }));
+  for (const [key, numbers] of await readSequences(sequences, cluster.setup, verdict))
+    verdict.fail("restore", ...compareRestored(key, wanted.get(key) ?? [], numbers));
+}
