@@ -41,6 +41,8 @@ interface Peer {
   untilMs: number;
   /** When it last answered, monotonic ms. */
   heardMs: number | undefined;
+  /** The epoch of its topology at that time. */
+  epoch?: number;
   /** Silence is counted in rounds, so that a node which stood still itself does not blame the others. */
   silentRounds: number;
 }
@@ -108,6 +110,11 @@ export class GrantAsker {
     return this.#peers.get(node)?.heardMs;
   }
 
+  /** The epoch that the node had when it last answered; 0 if it never has. */
+  epochOf(node: NodeId): number {
+    return this.#peers.get(node)?.epoch ?? 0;
+  }
+
   /** Whether the node has not answered for the time of detection. */
   isMissed(node: NodeId): boolean {
     const detectionMs = this.#deps.source.current()?.leases?.detectionMs ?? Number.POSITIVE_INFINITY;
@@ -165,13 +172,14 @@ export class GrantAsker {
     peer.channel.sendUrgent("heartbeat", 0, { sequence, epoch: this.#carriedEpoch, grantMs: GRANT_MS, grantSet: 0 });
   }
 
-  #granted(channel: Channel, { sequence, grantMs, clock }: HeartbeatReply): void {
+  #granted(channel: Channel, { sequence, epoch, grantMs, clock }: HeartbeatReply): void {
     const node = channel.peer as NodeId;
     const peer = this.#peers.get(node);
     if (peer?.channel !== channel) return;
     if (this.isMissed(node)) this.#deps.manager.hurry();
     peer.silentRounds = 0;
     peer.heardMs = this.#deps.clock.monotonicMs();
+    peer.epoch = epoch;
     const sent = peer.sent.get(sequence);
     if (sent === undefined) return;
     if (clock !== undefined) this.#deps.clocks.take(node, clock, sent.monotonicMs);

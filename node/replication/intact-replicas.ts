@@ -1,7 +1,8 @@
 /**
  * Tracks which followers of tables with `minInSyncReplicas` are intact, and so may replace a leader that is down even if they
  * have restarted since they last followed it. A replica stops being intact in these cases, until it has caught up again:
- * - Its table's `minInSyncReplicas` rises or begins to apply. Earlier writes may have reached fewer followers.
+ * - Its table's `minInSyncReplicas` rises or begins to apply. Earlier writes may have reached fewer followers, and so may those of
+ *   a leader that has not heard of the change. Catching up with such a leader does not count.
  * - It begins to take a snapshot.
  * - Its table's slots lead together, and one of them may lack its part of a transaction (group-gate.ts).
  *
@@ -10,7 +11,7 @@
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { SyncMark } from "../binlog/sync-mark.ts";
-import type { ReplicaId, TableId } from "../meta/ids.ts";
+import type { NodeId, ReplicaId, TableId } from "../meta/ids.ts";
 import type { Topology, TopologyTable } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
@@ -23,9 +24,11 @@ export interface IntactReplicasDeps {
   readonly clock: Clock;
   readonly source: TopologySource;
   readonly host: Pick<ReplicaHost, "all" | "find">;
-  readonly follower: Pick<ReplicationFollower, "streamOf" | "gate">;
+  readonly follower: Pick<ReplicationFollower, "streamOf" | "leaderOf" | "gate">;
+  /** The newest epoch that a peer is known to have. */
+  readonly epochOf: (node: NodeId) => number;
   /** Absent: nothing outlasts the process. */
-  readonly syncMark?: Pick<SyncMark, "setIncomplete"> | undefined;
+  readonly syncMark?: Pick<SyncMark, "isSuspect" | "setIncomplete"> | undefined;
 }
 
 export class IntactReplicas {
@@ -34,6 +37,8 @@ export class IntactReplicas {
   readonly #doubted = new Map<ReplicaLog, boolean>();
   /** The tables of which every replica here is doubted beyond a restart. */
   readonly #doubtedTables = new Set<TableId>();
+  /** For each table whose `minInSyncReplicas` has risen, an epoch that has the new value. */
+  readonly #raisedEpochs = new Map<TableId, number>();
   #tables: Topology["tables"] | undefined;
   #unsubscribe: (() => void) | undefined;
   #timer: Timer | undefined;
@@ -41,7 +46,8 @@ export class IntactReplicas {
   /** The source must still have the topology that the node started with. */
   constructor(deps: IntactReplicasDeps) {
     this.#deps = deps;
-    this.#tables = deps.source.current()?.tables;
+    // The mark does not say why a log is suspect, so any table's setting may have risen.
+    this.#tables = deps.syncMark?.isSuspect ? undefined : deps.source.current()?.tables;
   }
 
   start(): void {
@@ -84,11 +90,14 @@ export class IntactReplicas {
 
   #compareTables(): void {
     const before = this.#tables;
-    this.#tables = this.#deps.source.current()?.tables;
-    if (before === this.#tables) return;
+    const { tables, epoch = 0 } = this.#deps.source.current() ?? {};
+    this.#tables = tables;
+    if (before === tables) return;
     for (const [id, table] of this.#tables ?? []) {
       // Without a stored topology, the replicas that are here may be from before any setting.
-      if (countAwaitedFollowers(table) > countAwaitedFollowers(before?.get(id))) this.#doubtTable(id);
+      if (countAwaitedFollowers(table) <= countAwaitedFollowers(before?.get(id))) continue;
+      this.#raisedEpochs.set(id, epoch);
+      this.#doubtTable(id);
     }
   }
 
@@ -114,13 +123,16 @@ export class IntactReplicas {
     }
     if (!this.#doubted.values().some((isDurable) => isDurable)) this.#deps.syncMark?.setIncomplete(false);
     if (this.#doubted.size > 0) return;
+    this.#raisedEpochs.clear();
     this.#timer?.cancel();
     this.#timer = undefined;
   }
 
   #isCleared(log: ReplicaLog): boolean {
-    const { host, follower } = this.#deps;
+    const { host, follower, epochOf } = this.#deps;
     if (host.find(log.table, log.slot) !== log || !this.#isRelevant(log) || log.role === "leader") return true;
+    const leader = follower.leaderOf(log.table, log.slot);
+    if (leader === undefined || epochOf(leader) < (this.#raisedEpochs.get(log.table) ?? 0)) return false;
     const stream = follower.streamOf(log.table, log.slot);
     return stream?.isFetch === false && (stream.isInSync || stream.keepsUp) && !follower.gate.isTorn(log);
   }

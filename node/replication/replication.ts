@@ -130,7 +130,7 @@ export class Replication {
     this.granter = new Granter(source, clock, clocks);
     this.clocks = clocks;
     this.suspects = new SuspectReplicas({ ...deps, follower });
-    this.intact = new IntactReplicas({ ...deps, follower });
+    this.intact = new IntactReplicas({ ...deps, follower, epochOf: (node) => grants.epochOf(node) });
     const own = deps.stopRecords && {
       startId: deps.stopRecords.startId,
       records: new StopRecords({ ...deps.stopRecords, host: shown, logger }),

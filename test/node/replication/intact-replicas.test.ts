@@ -17,6 +17,9 @@ class Followers {
   readonly stream = { state: "away", isFetch: false, isInSync: false, keepsUp: false };
   readonly machine: ReplicaMachine;
   readonly intact: IntactReplicas;
+  /** The leader's epoch. By default it knows every change. */
+  leaderEpoch = Number.POSITIVE_INFINITY;
+  #epoch = 1;
   #table: Table;
   #onChange = (): void => {};
 
@@ -32,18 +35,19 @@ class Followers {
     this.#table = table;
     const source = {
       isConfirmed: true,
-      current: () => ({ tables: new Map([[TABLE, this.#table]]) }) as unknown as Topology,
+      current: () => ({ epoch: this.#epoch, tables: new Map([[TABLE, this.#table]]) }) as unknown as Topology,
       onChange: (changed: () => void) => {
         this.#onChange = changed;
         return () => {};
       },
     };
-    const follower = { streamOf: () => this.stream, gate: { isTorn: () => false } };
+    const follower = { streamOf: () => this.stream, leaderOf: () => "leader", gate: { isTorn: () => false } };
     this.intact = new IntactReplicas({
       clock: this.clock,
       source,
       host: machine.host,
       follower: follower as unknown as IntactReplicasDeps["follower"],
+      epochOf: () => this.leaderEpoch,
       syncMark: machine.plane.syncMark,
     });
     this.intact.start();
@@ -51,6 +55,7 @@ class Followers {
 
   change(table: Table): void {
     this.#table = table;
+    this.#epoch++;
     this.#onChange();
   }
 
@@ -86,6 +91,21 @@ test.each<[string, Table, (followers: Followers) => void, number[], boolean]>([
   caughtUp.catchUp();
   expect([behind.intact.list(), await behind.isSuspectAfterRestart()]).toEqual([intact, isRemembered]);
   expect([caughtUp.intact.list(), await caughtUp.isSuspectAfterRestart()]).toEqual([[1, 2], false]);
+});
+
+test("catching up with a leader that does not know of the rise proves nothing, also after a restart", async () => {
+  const first = await Followers.start({});
+  first.leaderEpoch = 1;
+  first.change(ONE);
+  first.catchUp();
+  expect([first.intact.list(), await first.isSuspectAfterRestart()]).toEqual([[], true]);
+  const second = new Followers(first.machine, ONE);
+  second.leaderEpoch = 0;
+  second.catchUp();
+  expect(second.intact.list()).toEqual([]);
+  second.leaderEpoch = 1;
+  second.catchUp();
+  expect(second.intact.list()).toEqual([1, 2]);
 });
 
 test("a table without minInSyncReplicas has no intact follower, and makes no log suspect", async () => {
