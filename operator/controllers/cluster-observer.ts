@@ -13,7 +13,7 @@ import { managerUrls } from "../resources/addresses.ts";
 import { certificateRoles, sourceSecretName } from "../resources/certificates.ts";
 import { nameOf, nodeSetName, secretNames } from "../resources/child-names.ts";
 import { ADMIN_KEY, CLUSTER_SECRET_KEY } from "../resources/configuration.ts";
-import { CONFIG_MAPS, SERVICES, STATEFUL_SETS } from "../resources/kinds.ts";
+import { CONFIG_MAPS, DISRUPTION_BUDGETS, SERVICES, STATEFUL_SETS } from "../resources/kinds.ts";
 import { BY_CLUSTER, type Caches } from "./caches.ts";
 import { CertificateReader, textsOf } from "./certificate-reader.ts";
 import { ClientCertificateReader } from "./client-certificate-reader.ts";
@@ -129,6 +129,7 @@ export class ClusterObserver {
     const key = keyOf(live);
     const sets = await this.#observeSets(live, spec, signal);
     const config = await this.#child(live, { resource: CONFIG_MAPS, name: nameOf(name, "manager") }, signal);
+    const budget = caches.children.get(DISRUPTION_BUDGETS.plural)?.get(namespace, nameOf(name, "node"));
     const userSecrets = new Map<string, UserSecret>();
     for (const needed of neededSecrets(spec)) {
       const secret = await caches.secrets.read(namespace, needed.name, { signal });
@@ -150,6 +151,7 @@ export class ClusterObserver {
       sets,
       pods: caches.pods.byIndex(BY_CLUSTER, key).filter((pod) => !isBackupPod(pod)),
       hasRestores: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsRestore),
+      isNodeBudgetOpen: (budget as { spec?: { maxUnavailable?: number } } | undefined)?.spec?.maxUnavailable === 1,
       claims: caches.claims.byIndex(BY_CLUSTER, key),
       managerConfig: (config as { data?: Record<string, string> } | undefined)?.data,
       clusterSecret: cluster?.data?.[CLUSTER_SECRET_KEY],

@@ -148,6 +148,8 @@ export interface ClusterObservation {
   readonly orphanedTables?: readonly TableReply[] | undefined;
   /** Whether the restore of a PikaTable has not completed. */
   readonly hasRestores?: boolean;
+  /** Whether the nodes' disruption budget allows an eviction now. */
+  readonly isNodeBudgetOpen?: boolean;
   /** The zone labels of the machines that nodes run on (machine-zones.ts). */
   readonly machineZones?: MachineZones | undefined;
   /** The cluster's Services. This and the next three are observed only with `spec.service.announce`. */
