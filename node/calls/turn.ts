@@ -32,7 +32,7 @@ export interface Lapse {
 
 /** Someone who has bytes in the turn's buffer. */
 export interface TurnParticipant {
-  /** The turn is in the log (`error` undefined), or its effects were undone and all its replies are that error. */
+  /** The turn is in the log (`error` undefined), or its writes were undone and the replies that used data are that error. */
   onTurnEnd(reply: ReplyWriter, error: string | undefined, lapse: Lapse | undefined): void;
 }
 

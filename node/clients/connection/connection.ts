@@ -340,7 +340,12 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
       if (verdict === "done") {
         this.#count(mark);
         if (this.session.replyMode !== "on") this.#mute(mark, isSkipped);
-        else if (this.queue.isEmpty) {
+        else if (lane.claim === NO_CLAIM && !this.#command.mayUseData) {
+          this.#output.addRange(start, mark, count);
+          this.#addFinalReply(mark);
+          start = reply.length;
+          count = 0;
+        } else if (this.queue.isEmpty) {
           turn.claims.add(mark, reply.length, lane.claim);
           count++;
         } else {
@@ -371,6 +376,22 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     turn.isWriting = false;
     if (this.#hasEnded) this.#leaveBlocked();
     if (this.#state === "ready" && this.#socket.isPaused()) this.#input.adjust();
+  }
+
+  /**
+   * Adds the reply from `mark` on so that it stays even if the turn cannot be logged. The effect of SELECT, MULTI or a queued
+   * command is not undone then, so an error would mislead the client.
+   */
+  #addFinalReply(mark: number): void {
+    const { reply } = this.#deps.turn;
+    if (this.queue.isEmpty) {
+      this.#output.addRange(mark, reply.length, 0);
+      if (this.#state === "ready" && this.#output.turnBytes > TURN_OUTPUT_BYTES) this.#state = "untilTurnEnd";
+      return;
+    }
+    this.queue.add().answer([Buffer.from(reply.buf.subarray(mark, reply.length))]);
+    reply.rewind(mark);
+    if (this.queue.heldBytes > HIGH_WATER_BYTES) this.#state = "untilEmpty";
   }
 
   /** Counts and times the command whose reply has just been written from `mark` on. */

@@ -96,7 +96,7 @@ export class Output {
     this.#long.push(this.#pushes);
   }
 
-  /** The turn has ended. With an error its effects were undone, and each of its replies is that error: returns how many. */
+  /** The turn has ended. With an error its writes were undone, and each counted reply is that error: returns how many. */
   write(reply: ReplyWriter, error: string | undefined): number {
     const ranges = this.#ranges;
     const usedCount = this.#usedCount;

@@ -50,6 +50,15 @@ export class CommandRun {
     }
   }
 
+  /**
+   * Whether the command that was dispatched last could use stored data. One that was queued or refused could not, nor could
+   * one that is only about the connection or the node.
+   */
+  get mayUseData(): boolean {
+    const command = this.#deps.dispatcher.plan?.command;
+    return command !== undefined && (command.usesData || command.isExec);
+  }
+
   /** Counts the command whose reply has just been written from `mark` on. */
   count(mark: number, elapsedMs: number): void {
     const { dispatcher, turn, statistics } = this.#deps;

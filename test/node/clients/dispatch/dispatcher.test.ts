@@ -101,7 +101,7 @@ describe("refusals", () => {
     await client.send(command("PING")).expect("+PONG\r\n");
   });
 
-  it("a turn that cannot be logged makes errors of all its replies", async () => {
+  it("a turn that cannot be logged makes errors of the replies that rest on its data", async () => {
     const { raw, executors } = await start().then((own) => ({ raw: () => own.raw(), executors: own.executors }));
     const client = await raw();
     executors.appendError = "MISCONF the log cannot be written";
@@ -109,6 +109,27 @@ describe("refusals", () => {
       .send(command("SET", "a", 1) + command("GET", "a"))
       .expect("-MISCONF the log cannot be written\r\n".repeat(2));
     await client.send(command("PING")).expect("+PONG\r\n");
+  });
+
+  it("a command that has changed only its connection keeps its reply in such a turn", async () => {
+    const own = await start();
+    const client = await own.raw();
+    const refused = "-MISCONF no log\r\n";
+    own.executors.appendError = "MISCONF no log";
+    await client
+      .send(command("SET", "a", 1) + command("SELECT", 5) + command("GET", "a") + command("SUBSCRIBE", "x", "y"))
+      .expect(
+        `${refused}+OK\r\n${refused}*3\r\n$9\r\nsubscribe\r\n$1\r\nx\r\n:1\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\ny\r\n:2\r\n`,
+      );
+  });
+
+  it("a node that cannot write its log does not refuse a transaction that it forwards", async () => {
+    const own = await start({ tables: [{ name: "default", slots: 1 }], nodeCount: 2 });
+    const client = await own.raw(1);
+    for (const { executors } of own.nodes.slice(1)) executors.appendError = "MISCONF no log";
+    await client
+      .send(command("MULTI") + command("INCR", "a") + command("EXEC"))
+      .expect("+OK\r\n+QUEUED\r\n*1\r\n:1\r\n");
   });
 });
 
