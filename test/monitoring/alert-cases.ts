@@ -167,10 +167,10 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
     ...gauge("pika_node_disk_full", 1),
     fires: [{ pika_node_disk_full: steady(1), pika_node_disk_space_low: steady(1) }],
   },
-  PikaClockWrong: gauge("pika_node_clock_wrong", 1),
-  PikaSlotTimeAhead: gauge("pika_node_slots_time_ahead", 1, [0, 4]),
   PikaDiskWriteFailed: gauge("pika_node_disk_write_failing", 0),
   PikaDataDamaged: gauge("pika_node_data_damaged", 0),
+  PikaClockWrong: gauge("pika_node_clock_wrong", 1),
+  PikaSlotTimeAhead: gauge("pika_node_slots_time_ahead", 1, [0, 4]),
   PikaCommitsSlow: gauge("pika_node_consensus_commit_lag_seconds", 5, [0.5, 1]),
   PikaWritesSlowed: {
     ...gauge("pika_node_write_delay_seconds", 10, [0.01, 0.05]),
