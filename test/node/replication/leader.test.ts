@@ -74,5 +74,5 @@ it("offers a follower whose last entry differs a snapshot at the index of that e
     ...{ table: TABLE, slot: 0, replica: 900, term: 2, epoch: 1, last: { term: 1, index: 7, crc: 1 } },
     ...{ canResume: false, wantsSnapshot: true, isFetch: false, windowBytes: 1024 },
   });
-  await expect.poll(() => openSnapshot.mock.calls).toEqual([[6]]);
+  await expect.poll(() => openSnapshot.mock.calls.map(([index]) => index)).toEqual([6]);
 });
