@@ -52,7 +52,12 @@ describe.runIf(hasCluster())("while clients write", () => {
       const untilMs = clock.monotonicMs() + WATCHED_MS;
       await waitFor(() => clock.monotonicMs() > untilMs, { timeoutMs: 2 * WATCHED_MS });
       const after = await countRequests();
-      expect(after.writes).toBe(before.writes);
+      const events = await shop.namespace.kubectl([
+        "get",
+        "events",
+        "--field-selector=involvedObject.kind=PikaCluster",
+      ]);
+      expect(after.writes, events).toBe(before.writes);
       expect(after.tableWrites - before.tableWrites).toBeOneOf([1, 2, 3, MAX_KEY_WRITES]);
       expect(after.looks).toBeGreaterThan(before.looks);
     });
