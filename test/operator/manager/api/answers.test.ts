@@ -56,7 +56,13 @@ test("a failover is told with what its successors lack, for an hour", async () =
 test("writes that a node sets aside slot by slot are one incident, and the same for the next manager", async () => {
   const play = await ScriptedNodes.start(3);
   const plane = { lostEntryCount: 0, room: { health: {} }, replicas: { all: () => [] }, findSlotsAhead: () => [] };
-  const sources = { clock: play.clock, plane: () => plane, server: () => undefined, diskBytes: () => 0 };
+  const sources = {
+    clock: play.clock,
+    plane: () => plane,
+    server: () => undefined,
+    peering: () => undefined,
+    diskBytes: () => 0,
+  };
   const reporter = new NodeReporter(sources as unknown as ReportSources);
   const report = async (...counts: number[]) => {
     for (const count of counts) {
