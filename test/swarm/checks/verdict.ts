@@ -28,14 +28,17 @@ export class Verdict {
   /** Waits until there is no problem, and records a violation if that does not happen. @returns whether it happened. */
   async expect(what: string, listProblems: ListProblems): Promise<boolean> {
     const timeoutMs = this.#patienceMs;
-    let problems: readonly string[] = ["no answer"];
+    let problems: readonly string[] = [];
     const look = async () => {
       problems = await Promise.try(listProblems).catch((error: unknown) => [messageOf(error)]);
       return problems.length === 0;
     };
     const timer = new AbortController();
     // The second limit is for a question that is never answered.
-    const limit = delay(clock, 2 * timeoutMs, timer.signal).then(() => false);
+    const limit = delay(clock, 2 * timeoutMs, timer.signal).then(() => {
+      problems = ["no answer"];
+      return false;
+    });
     const isMet = await Promise.race([waitFor(look, { timeoutMs }), limit]).catch(() => false);
     timer.abort();
     if (!isMet) this.fail(`no ${what} within ${timeoutMs / 1000} s`, ...problems);

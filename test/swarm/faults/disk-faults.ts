@@ -14,6 +14,7 @@ import {
 } from "../checks/promises.ts";
 import { logIn } from "../clients/connection-kinds.ts";
 import { clientPortOf, numberOf } from "../cluster/ports.ts";
+import { DATABASES } from "../plan/fields.ts";
 import { allTableSettings, clusterSettings, type Setup, tableSettings } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 import { kill, memberOf } from "./process-faults.ts";
@@ -89,18 +90,22 @@ function removeFile(scene: Scene): void {
   for (const one of paths) rmSync(one);
 }
 
-/** Asks the victim for all keys of the step's table. The error for damaged data is an answer too. */
-async function listKeysProblems({ cluster, step, victim }: Scene): Promise<string[]> {
-  const table = tableSettings(cluster.setup, step.table);
-  const connection = await logIn(clientPortOf(numberOf(victim)), { table, database: 0, kinds: [] });
-  try {
-    await connection.call("KEYS", "*");
-    return [];
-  } catch (error) {
-    return messageOf(error).startsWith("ERR the database") ? [] : [messageOf(error)];
-  } finally {
-    connection.close();
+/** Asks the victim for all keys of each table. The error for damaged data is an answer too. */
+async function listKeysProblems({ cluster, victim }: Scene): Promise<string[]> {
+  // The damage can also be in a record without which the node cannot start. The status must then say so.
+  const [{ notes }, nodes] = await Promise.all([cluster.manager.status(), cluster.manager.nodes()]);
+  const isDown = !nodes.some(({ name, isAlive }) => name === memberOf(victim) && isAlive);
+  if (isDown && notes.some((note) => note.includes(`${memberOf(victim)} has damaged data`))) return [];
+  const problems: string[] = [];
+  for (const table of allTableSettings(cluster.setup)) {
+    for (const database of table.isRedirecting ? [0] : new Set(DATABASES)) {
+      const connection = await logIn(clientPortOf(numberOf(victim)), { table, database, kinds: [] });
+      const error = await connection.call("KEYS", "*").then(() => "", messageOf);
+      connection.close();
+      if (error !== "" && !error.startsWith("ERR the database")) problems.push(`${table.name}: ${error}`);
+    }
   }
+  return problems;
 }
 
 export const DISK_FAULTS = {

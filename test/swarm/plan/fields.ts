@@ -33,6 +33,8 @@ const PLACEHOLDERS = { time: "2000-01-01T00:00:00Z", clusterID: "0".repeat(32) }
 export const BACKUP_NAME = "moment";
 /** The first letters of all keys. Ranges begin at these. */
 export const KEY_LETTERS = ["b", "f", "k", "p", "u"] as const;
+/** The databases that sequences are in, each as often as it is likely. */
+export const DATABASES = [0, 0, 0, 5] as const;
 /** The directory and the S3 server that the sealed script has. */
 export const ARCHIVE = {
   directory: "/run/archive",

@@ -7,7 +7,7 @@ import { WORKLOADS, type WorkloadName } from "../clients/workloads.ts";
 import type { Fault } from "../faults/fault.ts";
 import { FAULTS, type FaultName } from "../faults/faults.ts";
 import { Dice } from "./dice.ts";
-import { CLUSTER_FIELDS, drawRestore, KEY_LETTERS, TABLE_FIELDS } from "./fields.ts";
+import { CLUSTER_FIELDS, DATABASES, drawRestore, KEY_LETTERS, TABLE_FIELDS } from "./fields.ts";
 import { ANY, type Forced, NOTHING_FORCED } from "./forced.ts";
 import {
   allTableSettings,
@@ -221,7 +221,7 @@ function drawSequences(dice: Dice, setups: readonly Setup[], forced: Forced): Se
     return Array.from({ length: SEQUENCES_PER_TABLE }, (_, index) => {
       const workload = dice.pick(workloads);
       const key = `${dice.pick(KEY_LETTERS)}:{${table}-${workload}-${index}}`;
-      return { table, workload, key, database: mayRedirect ? 0 : dice.pick([0, 0, 0, 5]), spansSlots };
+      return { table, workload, key, database: mayRedirect ? 0 : dice.pick(DATABASES), spansSlots };
     });
   });
 }
