@@ -98,7 +98,9 @@ export class SpreadWait {
   /** Ends the wait. What is being taken just now is its reply all the same. */
   unblock(how: Release): void {
     if (!this.isBlocked) return;
-    if (this.#released === undefined || how === "silently") this.#released = how;
+    // A second timeout must not cancel the pop of the last look.
+    if (this.#released !== undefined && how !== "silently") return;
+    this.#released = how;
     if (this.#state === "waiting") this.#release();
     if (this.#state !== "woken") return;
     if (this.#taking?.state === "waiting") this.#taking.cancel();
