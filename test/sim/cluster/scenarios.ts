@@ -71,7 +71,11 @@ async function plannedChanges(cluster: Cluster): Promise<void> {
   await finishUnnoticed(cluster);
 }
 
-async function managersAway(cluster: Cluster, durationMs?: number): Promise<void> {
+function managersAway(cluster: Cluster): Promise<void> {
+  return serveWithoutManagers(cluster);
+}
+
+async function serveWithoutManagers(cluster: Cluster, durationMs?: number): Promise<void> {
   const { world, clients } = cluster;
   const before = JSON.stringify(cluster.slots);
   await inflict(cluster, world.pick(["killManagers", "storeAway", "pauseManager"]));
@@ -86,7 +90,7 @@ async function managersAwayForHours(cluster: Cluster): Promise<void> {
   cluster.sendCommandsEvery(5000);
   await inflict(cluster, "storeAway");
   await inflict(cluster, "killManagers");
-  await managersAway(cluster, 2 * HOUR_MS);
+  await serveWithoutManagers(cluster, 2 * HOUR_MS);
 }
 
 /** The wanted number of nodes changes at any moment. As the operator does, it drains the highest and takes drains back. */
