@@ -11,7 +11,7 @@ import { type Custom, conditionOf, OperatorGround, type OperatorPlace, readExamp
 import { untilRest } from "./rest.ts";
 import { hasControlPlane } from "./shared-control-plane.ts";
 
-const RELEASE = { programVersion: "0.3.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
+const RELEASE = { programVersion: "0.4.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const CERTIFICATE_CRD = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/certificates.cert-manager.io";
 
@@ -222,7 +222,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     await place.operator({ release: RELEASE });
     await place.apply(readExample("quickstart.yaml"));
     await place.ready("pikatables", "default");
-    expect((await place.ready("pikaclusters", "demo")).status?.featureLevel).toBe("3");
+    expect((await place.ready("pikaclusters", "demo")).status?.featureLevel).toBe("4");
     const tables = [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])];
     expect(tables.find(({ name }) => name === "default")?.redisVersion).toBe("7.4");
   }, 240_000);

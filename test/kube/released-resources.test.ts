@@ -21,6 +21,8 @@ interface Custom {
   readonly spec: unknown;
 }
 
+/** An example for `pika up`, which the definitions of its own release refuse too. */
+const LOCAL_ONLY = "local-backup.yaml";
 const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 interface Definition {
@@ -93,7 +95,9 @@ describe.runIf(hasOwnControlPlane("released resources on an API server"))("resou
   };
 
   test.each(releasesWith("crds"))("%s", async (release) => {
-    const files = readdirSync(releasePath(release, "examples")).filter((name) => name.endsWith(".yaml"));
+    const files = readdirSync(releasePath(release, "examples")).filter(
+      (name) => name.endsWith(".yaml") && name !== LOCAL_ONLY,
+    );
     const old = readdirSync(releasePath(release, "crds")).map((name) =>
       parse(readFileSync(releasePath(release, join("crds", name)), "utf8")),
     );
