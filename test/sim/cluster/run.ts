@@ -73,9 +73,10 @@ async function runNamed(): Promise<boolean> {
 
 /** Runs a few seeds of each story, and stops at a story of which every seed fails. */
 async function runEach(stories: readonly string[]): Promise<boolean> {
-  const count = readCount("SEEDS", 6);
   let isPassed = true;
   for (const rung of stories) {
+    // Two virtual hours take as long as hundreds of other seeds.
+    const count = rung === "managersAwayForHours" ? 1 : readCount("SEEDS", 6);
     const results = await Array.fromAsync(runJob({ first, count, mutant, story: rung }));
     const failed = results.filter(({ failure }) => failure !== undefined);
     say(`${rung}: ${failed.length} of ${count} failed`);
