@@ -4,8 +4,8 @@
  *
  * Invariants
  * 1. A snapshot is closed when the room above the watermark is below the margin, and below half of what it began with.
- * 2. None is opened while the room is below the margin and the disk is filling.
- * 3. A disk that is short but steady can still be copied from, also below the watermark: moves are how it gets room.
+ * 2. None is opened while some room is left, but less than the margin, and the disk is filling.
+ * 3. A disk that is short but steady, or below the watermark, can still be copied from: moves are how it gets room.
  */
 
 import { OperatingError } from "../base/errors.ts";
@@ -55,7 +55,8 @@ export class SourceRoom {
   guard(open: () => StoreIterator): StoreIterator {
     const start = this.#measure();
     const lostBytes = Math.max(0, ...this.#recentBytes) - start.availableBytes;
-    if (start.roomBytes < start.marginBytes && lostBytes > SLACK_SHARE * start.marginBytes)
+    // Below the watermark there is no room left to protect, and a move is the remedy.
+    if (start.roomBytes > 0 && start.roomBytes < start.marginBytes && lostBytes > SLACK_SHARE * start.marginBytes)
       throw shortError(start, "the copy cannot start while that disk is filling");
     const iterator = open();
     let closing: Promise<void> | undefined;

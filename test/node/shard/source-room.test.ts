@@ -71,3 +71,9 @@ test("no copy starts on a disk that is short and filling, and one does once it i
   await wait(200, 10);
   expect(await countRest(await open())).toBeGreaterThanOrEqual(100);
 });
+
+test("a copy starts at once on a disk that has just fallen below the watermark", async () => {
+  const { wait, open } = await startSource(400);
+  await wait(-50, 1);
+  expect(await countRest(await open())).toBeGreaterThanOrEqual(100);
+});
