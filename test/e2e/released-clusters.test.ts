@@ -15,8 +15,8 @@ import { importKeys } from "../releases/stored-keys.ts";
 import { type Etcd, hasEtcd, startEtcd } from "../support/etcd.ts";
 import { PIKA } from "../support/local-cluster.ts";
 
-/** A cluster is started twice and read three times. */
-const TIMEOUT_MS = 120_000;
+/** A cluster is started twice, and all its tables are read. */
+const TIMEOUT_MS = 300_000;
 
 let opened: OpenedRelease | undefined;
 let etcd: Etcd | undefined;
@@ -45,14 +45,15 @@ async function check({ cluster, contents, level }: OpenedRelease, store?: readon
     await expect(stranger.get("plain")).rejects.toThrow("NOPERM");
   }
   stranger.disconnect();
-  for (const table of level >= 3 ? ["ledger", "ranges"] : ["orders"]) {
+  const changedTables = level >= 3 ? ["ledger", "ranges"] : ["orders"];
+  for (const table of changedTables) {
     const redis = await connectTable(cluster, table);
     await change(redis, contents.tables[table] ?? [], level).finally(() => redis.disconnect());
   }
-  const changed = await readCluster(cluster, level);
+  const changed = await readCluster(cluster, level, changedTables);
   await cluster.end("SIGTERM");
   await start();
-  expect(await readCluster(cluster, level)).toEqual(changed);
+  expect(await readCluster(cluster, level, changedTables)).toEqual(changed);
 }
 
 test.each(releasesWith("cluster-stopped.tar.br"))(

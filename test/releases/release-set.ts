@@ -86,12 +86,16 @@ export async function connectTable(cluster: VersionedCluster, table: string): Pr
   return open(port);
 }
 
-/** Everything that a running cluster holds. @param level the feature level of the release that made it. */
-export async function readCluster(cluster: VersionedCluster, level: number): Promise<ReleaseContents> {
+/** What a running cluster holds, by default in all tables. @param level the feature level of the release that made it. */
+export async function readCluster(
+  cluster: VersionedCluster,
+  level: number,
+  names: readonly string[] = Object.keys(tablesAt(level)),
+): Promise<ReleaseContents> {
   const tables: Record<string, readonly KeyContents[]> = {};
   const libraries: Record<string, readonly string[]> = {};
   const users: Record<string, readonly string[]> = {};
-  for (const name of Object.keys(tablesAt(level))) {
+  for (const name of names) {
     const redis = await connectTable(cluster, name);
     try {
       tables[name] = await readTable(redis, level);
