@@ -94,7 +94,9 @@ export class StateReader {
         if (object.metadata.name === "kube-root-ca.crt" || object.metadata.name === "default") {
           if (!CUSTOM.has(plural)) continue;
         }
-        state[`${plural}/${object.metadata.name}`] = this.#normalise(withoutForeign(plural, object));
+        const isOrphan = plural === "pikatables" && lists[0]?.length === 0;
+        const own = withoutForeign(plural, isOrphan ? withoutSlots(object) : object);
+        state[`${plural}/${object.metadata.name}`] = this.#normalise(own);
       }
     }
     state.manager = this.#normalise(await this.#askManager());
@@ -169,6 +171,11 @@ function byText(a: unknown, b: unknown): number {
 
 function clusterIdOf(cluster: KubeObject | undefined): string | undefined {
   return (cluster as { readonly status?: { readonly clusterID?: string } } | undefined)?.status?.clusterID;
+}
+
+/** A table whose cluster is gone keeps the counts that it heard last. These depend on whether the nodes or the manager stopped first. */
+function withoutSlots(table: KubeObject & { readonly status?: unknown }): KubeObject & { readonly status: Fields } {
+  return { ...table, status: { ...(table.status as Fields), slots: undefined } };
 }
 
 /** Without what others say of it, and without random values. */
