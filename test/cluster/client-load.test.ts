@@ -1,4 +1,4 @@
-/** Clients that write through the Service of a cluster cause no write to the Kubernetes API, but for the number of their keys. */
+/** Clients that write through the Service of a cluster cause no write to the Kubernetes API, but for the keys and the storage that they use. */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SystemClock } from "../../node/base/clock.ts";
@@ -10,7 +10,7 @@ import { waitFor } from "../support/wait-for.ts";
 const WATCHED_MS = 60_000;
 /** What it has to say of the cluster's start is said when it said nothing for so long. */
 const QUIET_MS = 6000;
-/** A table that grows gets a status at most every 20 seconds, so a minute can begin and end with one. */
+/** A table or cluster that grows gets a status at most every 20 seconds, so a minute can begin and end with one. */
 const MAX_KEY_WRITES = 4;
 
 const clock = new SystemClock();
@@ -22,8 +22,8 @@ describe.runIf(hasCluster())("while clients write", () => {
   });
   afterAll(() => shop?.close());
 
-  /** The operator's writes so far, without its Lease and with those to tables apart, and its reconciles. */
-  const countRequests = async (): Promise<Record<"writes" | "tableWrites" | "looks", number>> => {
+  /** The operator's writes so far, without its Lease and with those to tables and clusters apart, and its reconciles. */
+  const countRequests = async (): Promise<Record<"writes" | "clusterWrites" | "tableWrites" | "looks", number>> => {
     const url = `http://${shop.operator.status.podIP}:9240/metrics`;
     const script = `fetch("${url}").then((answer) => answer.text()).then(console.log)`;
     const lines = (await shop.stage.cluster.tree.run([process.execPath, "-e", script])).split("\n");
@@ -32,13 +32,14 @@ describe.runIf(hasCluster())("while clients write", () => {
         .filter((line) => pattern.test(line) && !except?.test(line))
         .reduce((total, line) => total + Number(line.slice(line.lastIndexOf(" ") + 1)), 0);
     return {
-      writes: sum(/^pika_operator_api_requests_total\{/, /verb="(get|list|watch)"|resource="(leases|pikatables)/),
+      writes: sum(/^pika_operator_api_requests_total\{/, /verb="(get|list|watch)"|resource="(leases|pika)/),
+      clusterWrites: sum(/^pika_operator_api_requests_total\{.*resource="pikaclusters/, /verb="(get|list|watch)"/),
       tableWrites: sum(/^pika_operator_api_requests_total\{.*resource="pikatables/, /verb="(get|list|watch)"/),
       looks: sum(/^controller_runtime_reconcile_total\{/),
     };
   };
 
-  test("the API is told only of the keys for a minute, and no client sees an error", async () => {
+  test("the API is told only of keys and storage for a minute, and no client sees an error", async () => {
     const report = await shop.underLoad("rest", async () => {
       let last = { writes: -1, sinceMs: 0 };
       const isQuiet = async (): Promise<boolean> => {
@@ -58,6 +59,7 @@ describe.runIf(hasCluster())("while clients write", () => {
         "--field-selector=involvedObject.kind=PikaCluster",
       ]);
       expect(after.writes, events).toBe(before.writes);
+      expect(after.clusterWrites - before.clusterWrites, events).toBeLessThanOrEqual(MAX_KEY_WRITES);
       expect(after.tableWrites - before.tableWrites).toBeOneOf([1, 2, 3, MAX_KEY_WRITES]);
       expect(after.looks).toBeGreaterThan(before.looks);
     });
