@@ -7,6 +7,7 @@ import type { StreamId } from "../../datatypes/stream-id.ts";
 import { StreamReferences } from "../../datatypes/stream-references.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
+import { missesFirstKey } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { DELETE_FROM, UPDATE_AND_DELETE } from "../table/key-access.ts";
@@ -117,6 +118,7 @@ export const streamDeletionCommands = defineCommands(
       keys: oneKey(UPDATE_AND_DELETE),
       execute: withErrorText((context) => executeDeletion(context, true)),
       events: deletionEvents,
+      misses: missesFirstKey,
       docs: "8.2.0 | O(G*log(N)) for each id, where G is the number of groups and N of entries and pending entries | Acknowledges pending entries of a group and removes them from the stream, with a policy for the other groups.",
     },
   ],

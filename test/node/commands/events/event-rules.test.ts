@@ -155,7 +155,29 @@ describe.each([
     expect(differences.slice(0, 8)).toEqual([]);
   });
 
-  if (version !== "7.0") return;
+  if (version === "8") {
+    it("of each newer command on a key that does not exist", async () => {
+      const lines = [
+        "xackdel none g ids 1 1-1",
+        "xdelex none ids 1 1-1",
+        "xadd none nomkstream acked maxlen 1 * f v",
+        "xtrim none maxlen 1 delref",
+        "delex none",
+        "delex none ifeq v",
+        "digest none",
+        "set none v ifeq v",
+        "hgetdel none fields 1 f",
+        "hgetex none persist fields 1 f",
+        "hsetex none fxx fields 1 f v",
+        "hexpire none 10 fields 1 f",
+        "hpersist none fields 1 f",
+        "httl none fields 1 f",
+        "hexpiretime none fields 1 f",
+      ];
+      expect(await findDifferences(lines.map((line) => [line.split(" ")]))).toEqual([]);
+    });
+    return;
+  }
 
   it("of what the random commands leave out", async () => {
     const many = Array.from({ length: 3000 }, (_, i) => `m${i}`).join(" ");
