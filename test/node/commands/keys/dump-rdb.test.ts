@@ -11,6 +11,8 @@ import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
 
 const BAD_DATA = { error: "ERR Bad data format" };
 const BAD_FOOTER = { error: "ERR DUMP payload version or checksum are wrong" };
+/** The RDB types of Valkey and Redis 7.4 for a hash whose fields expire. */
+const HASHES_WITH_EXPIRIES = [22, 24, 25];
 
 let redis: RedisServer;
 let node: LiveNode;
@@ -142,6 +144,12 @@ function mutate(random: Prng, body: Buffer): Buffer {
   return changed;
 }
 
+/** XINFO corrects a read counter that is too low, and Redis does not. The stored counter is compared through DUMP. */
+function withoutReadCounters(value: unknown): unknown {
+  if (!Array.isArray(value)) return value;
+  return value.map((one, i) => (value[i - 1] === "entries-read" ? null : withoutReadCounters(one)));
+}
+
 test.each(seeds({ first: 1, count: 1 }))(
   "a changed payload is refused, or means what it does to Redis, seed %i",
   async (seed) => {
@@ -169,11 +177,21 @@ test.each(seeds({ first: 1, count: 1 }))(
         continue;
       }
       takenCount++;
+      if (HASHES_WITH_EXPIRIES.includes(body[0] as number)) {
+        // All fields may have expired. Redis 7.0 takes the others only without their expiries.
+        const fields = (await ours("HKEYS", "k")) as string[];
+        if (fields.length === 0) continue;
+        await ours("HPERSIST", "k", "FIELDS", String(fields.length), ...fields);
+      }
       // What we hold goes to Redis in any case. It keeps a pack's scores unsorted, and takes no later version.
       const isComparable = version <= 10 && body[0] !== 12 && body[0] !== 17;
       const sent = isComparable ? seal(body, version) : ((await ours("DUMP", "k")) as string);
       expect(await theirs("RESTORE", "k", "0", sent, "REPLACE"), shown).toBe("OK");
-      expect(await readValue(ours, "k"), shown).toEqual(await readValue(theirs, "k"));
+      const expected = await readValue(theirs, "k");
+      expect(withoutReadCounters(await readValue(ours, "k")), shown).toEqual(withoutReadCounters(expected));
+      if (expected[0] !== "stream") continue;
+      expect(await theirs("RESTORE", "k", "0", (await ours("DUMP", "k")) as string, "REPLACE"), shown).toBe("OK");
+      expect(await readValue(theirs, "k"), shown).toEqual(expected);
     }
     expect(takenCount).toBeGreaterThan(50);
   },
