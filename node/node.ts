@@ -235,6 +235,7 @@ class PikaNode implements RunningNode {
       server: () => this.#server,
       quotas: () => this.#quotas,
       diskBytes: () => this.#storage?.diskBytes ?? 0,
+      memoryLimitBytes: this.#limits.memoryLimit,
       storage: () => this.#storage?.report,
       hasFailed: () => this.#hasFailed,
       fatal: this.#fatal,

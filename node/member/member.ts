@@ -79,6 +79,7 @@ export interface MemberHost {
   readonly server: () => ClientServer | undefined;
   readonly quotas: () => Quotas | undefined;
   readonly diskBytes: () => number;
+  readonly memoryLimitBytes: number;
   /** Undefined until the database is open. */
   readonly storage: () => StorageReport | undefined;
   readonly hasFailed: () => boolean;
@@ -263,6 +264,7 @@ export class Member {
           topology: () => agent.current(),
           isReady: () => this.#node.wait.isDone,
           diskBytes: this.#node.diskBytes,
+          memoryLimitBytes: this.#node.memoryLimitBytes,
           storage: () => makeEngineReport(this.#node.storage(), this.#options.engine),
           busyMs: () => performance.eventLoopUtilization().active,
         }),

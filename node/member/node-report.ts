@@ -1,7 +1,7 @@
 /** What a node tells the managers of itself with each registration and heartbeat. */
 
 import type { Clock } from "../base/clock.ts";
-import { measureMemory } from "../base/process-memory.ts";
+import { measureAnonymousBytes, measureMemory } from "../base/process-memory.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
 import { MAX_NAMED_SLOTS, type SlotsAhead } from "../meta/clock-report.ts";
@@ -51,6 +51,7 @@ export interface ReportSources {
   readonly isReady: () => boolean;
   /** Bytes that the data directory takes. */
   readonly diskBytes: () => number;
+  readonly memoryLimitBytes?: number;
   readonly storage?: () => EngineReport;
   /** For how long the thread has worked since its start; absent where nobody measures that. */
   readonly busyMs?: () => number;
@@ -156,6 +157,7 @@ export class NodeReporter implements NodeReport {
     const quotas = this.#sources.quotas?.()?.tables.map(({ status }) => status) ?? [];
     const orderedKeys = reportOrderedKeys(this.#indexes());
     const slotsAhead = this.#slotsAhead();
+    const limitBytes = this.#sources.memoryLimitBytes;
     return {
       ...(slotsAhead.length > 0 && { slotsAhead }),
       ...(quotas.length > 0 && { quotas }),
@@ -163,6 +165,8 @@ export class NodeReporter implements NodeReport {
       opsPerSecond: Math.max(0, server()?.statistics.commandsPerSecond ?? 0),
       connectedClients: server()?.clients.count ?? 0,
       memoryBytes: measureMemory().rss,
+      // A share of the machine's memory need not be whole bytes, and a manager would refuse the heartbeat.
+      ...(limitBytes && { memory: { usedBytes: measureAnonymousBytes(), limitBytes: Math.floor(limitBytes) } }),
       diskBytes: this.#sources.diskBytes(),
       roomBytes: data?.room.roomBytes,
       disk: data?.room.health.report,

@@ -121,6 +121,8 @@ const nodeLoadSchema = z.object({
   opsPerSecond: z.number().min(0),
   connectedClients: countSchema,
   memoryBytes: countSchema,
+  /** Unlike `memoryBytes`, `usedBytes` leaves out mapped files, which the kernel can drop. Absent before 0.4.0. */
+  memory: z.object({ usedBytes: countSchema, limitBytes: countSchema }).optional(),
   diskBytes: countSchema,
   /** What its disk takes before writes are refused; absent: not known. */
   roomBytes: countSchema.optional(),
