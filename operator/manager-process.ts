@@ -13,6 +13,7 @@ import { stopAll } from "../node/base/lifecycle.ts";
 import { createLogger, type Logger } from "../node/base/log.ts";
 import { Metrics } from "../node/base/metrics.ts";
 import type { OptionValues } from "../node/base/options.ts";
+import { refusalOfError } from "./manager/core/store-refusal.ts";
 import { Manager } from "./manager/manager.ts";
 import { watchMetadataFiles } from "./manager/store/embedded-check.ts";
 import { EmbeddedMetadataStore } from "./manager/store/embedded-store.ts";
@@ -80,6 +81,10 @@ export async function runManager(
     await manager.start();
     logger.info({ url: manager.url }, "manager listens");
     await Promise.race([aborted(deps.signal), failed.promise]);
+  } catch (error) {
+    const refusal = refusalOfError(error);
+    if (refusal) logger.error(refusal, "the manager refuses the metadata");
+    throw error;
   } finally {
     await manager.stop();
     await stopAll(http);

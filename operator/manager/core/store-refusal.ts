@@ -1,9 +1,19 @@
 /**
- * Why a manager must not work on the metadata that it finds. It ends with these words, and the operator knows them again
- * in what the ended container said last. Pure.
+ * Why a manager refuses the metadata that it finds. It logs the code before it exits, and the operator reads that line from
+ * the container's termination message. Pure.
  */
 
-export type StoreRefusal = "WrongCluster" | "MetadataLost";
+import { z } from "zod";
+import { decodeJson } from "../../../node/base/decode.ts";
+import { codeOf, messageOf } from "../../../node/base/errors.ts";
+
+const refusalSchema = z.object({ refusal: z.enum(["WrongCluster", "MetadataLost"]), message: z.string() });
+export type StoreRefusal = z.infer<typeof refusalSchema>;
+
+/** The fields of the log line for an error that ends a manager; undefined if the error is no such refusal. */
+export function refusalOfError(error: unknown): StoreRefusal | undefined {
+  return refusalSchema.safeParse({ refusal: codeOf(error), message: messageOf(error) }).data;
+}
 
 export function wrongClusterText(prefix: string, found: string, expected: string): string {
   return `the metadata under ${prefix} are of cluster ${found}, expected is ${expected}; give another prefix or another store, or delete what is under it if that cluster is no more`;
@@ -13,16 +23,21 @@ export function metadataLostText(prefix: string, expected: string): string {
   return `the metadata under ${prefix} are gone, but cluster ${expected} is expected there; restore the store from a backup, name the one that has them, or rebuild them from the nodes (docs/operations/restore.md#all-metadata-is-lost)`;
 }
 
-const WORDS: readonly (readonly [StoreRefusal, RegExp])[] = [
+/** Managers up to 0.3.0 log no code. These are their released texts, which cannot change any more. */
+const RELEASED_TEXTS: readonly (readonly [StoreRefusal["refusal"], RegExp])[] = [
   ["WrongCluster", /the metadata under \S+ are of cluster [0-9a-f]+, expected is [0-9a-f]+.*/],
   ["MetadataLost", /the metadata under \S+ are gone, but cluster [0-9a-f]+ is expected there.*/],
 ];
 
-/** The last refusal in a text of several lines; undefined where there is none. */
-export function findRefusal(text: string): { readonly refusal: StoreRefusal; readonly message: string } | undefined {
-  // The last line is what the process said when it ended; those before are its log.
-  for (const line of text.trimEnd().split("\n").toReversed()) {
-    for (const [refusal, pattern] of WORDS) {
+/** The last refusal in the end of a manager's log; undefined if there is none. */
+export function findRefusal(log: string): StoreRefusal | undefined {
+  const lines = log.trimEnd().split("\n").toReversed();
+  for (const line of lines) {
+    const decoded = decodeJson(refusalSchema, line);
+    if (decoded.ok) return decoded.value;
+  }
+  for (const line of lines) {
+    for (const [refusal, pattern] of RELEASED_TEXTS) {
       const [message] = pattern.exec(line) ?? [];
       if (message !== undefined) return { refusal, message };
     }

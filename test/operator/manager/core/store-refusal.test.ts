@@ -1,5 +1,11 @@
 import { expect, test } from "vitest";
-import { findRefusal, metadataLostText, wrongClusterText } from "../../../../operator/manager/core/store-refusal.ts";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import {
+  findRefusal,
+  metadataLostText,
+  refusalOfError,
+  wrongClusterText,
+} from "../../../../operator/manager/core/store-refusal.ts";
 
 const [OURS, THEIRS] = ["a".repeat(32), "b".repeat(32)];
 
@@ -10,4 +16,11 @@ test("what a manager ends with is known again in the end of its log", () => {
   const lost = metadataLostText("/pika/a/b", OURS);
   expect(findRefusal(`pika: ${wrong}\npika: ${lost}`)).toEqual({ refusal: "MetadataLost", message: lost });
   expect(findRefusal("pika: the port is taken\n")).toBeUndefined();
+});
+
+test("a refusal is recognized by its logged code, whatever its text", () => {
+  const fields = refusalOfError(new OperatingError("MetadataLost", "other words"));
+  const log = `${JSON.stringify({ level: "error", ...fields, msg: "refused" })}\n{"msg":"stopped"}\npika: other words\n`;
+  expect(findRefusal(log)).toEqual({ refusal: "MetadataLost", message: "other words" });
+  expect(refusalOfError(new OperatingError("StoreUnavailable", "no answer"))).toBeUndefined();
 });
