@@ -1,7 +1,7 @@
 /**
- * Evicts the pod whose turn it is: through the Eviction API, so that `kubectl drain` and we share one budget. Whether it
- * may go is asked before its StatefulSet is opened for it, and once more right before: the managers, who know which slots
- * would be interrupted that no other replica can keep up (there the spec decides), and the budgets.
+ * Evicts the next pod of a rolling update. It uses the Eviction API, so that the operator and `kubectl drain` share one budget.
+ * The managers and the budget are asked before the pod's StatefulSet is opened, and again just before the eviction.
+ * If the restart would interrupt slots, the spec decides.
  */
 
 import { codeOf, messageOf } from "../../node/base/errors.ts";
@@ -27,7 +27,7 @@ export interface RenewCall {
   readonly signal: AbortSignal;
 }
 
-/** Webhooks, and budgets that contradict each other, are put right by people. */
+/** A refusing webhook or a second budget needs a person, so these are retried slowly. */
 const REFUSED_RETRY_MS = 10_000;
 
 /**
@@ -37,7 +37,7 @@ const REFUSED_RETRY_MS = 10_000;
 export async function findHold(step: RenewStep, call: RenewCall): Promise<Unfinished | undefined> {
   try {
     const { hold } = await judgeRestart(step, call);
-    return hold ?? (await evict(step.pod, call, true)).hold ?? (await foreseeRefusal(step, call));
+    return hold ?? (await evict(step, call, true)).hold ?? (await foreseeRefusal(step, call));
   } catch (error) {
     return retry("Failed", messageOf(error), REFUSED_RETRY_MS);
   }
@@ -71,7 +71,7 @@ export async function renewPod(step: RenewStep, call: RenewCall): Promise<Unfini
   }
   if (!(await isThere(step.pod, runtime, signal))) return undefined;
   if (!runtime.isLeading) return undefined;
-  const eviction = await evict(step.pod, call, false);
+  const eviction = await evict(step, call, false);
   if (!eviction.isDone) return eviction.hold;
   const pause = interrupted > 0 ? `; ${interrupted} slots without another in-sync replica are interrupted` : "";
   runtime.events.record({
@@ -104,9 +104,15 @@ async function judgeRestart(
   return { hold, interrupted: blockerCount };
 }
 
-/** Whatever the API server answers but yes is a reason to wait: budgets, of which a pod may have one, and webhooks. */
+/** The API server's words for a 429 that comes from a PodDisruptionBudget, and not from a webhook or a rate limit. */
+const BUDGET_REFUSAL = /violate the pod's disruption budget/;
+
+/**
+ * Every refusal is a reason to wait. The cluster's own budget closes after each restart, so its refusal is a normal step of
+ * an update. Kubernetes answers 500 for a pod with two budgets, so a budget that answers 429 is the cluster's, if it has one.
+ */
 async function evict(
-  pod: RenewStep["pod"],
+  { pod, hasBudget }: RenewStep,
   { runtime, signal }: RenewCall,
   isDryRun: boolean,
 ): Promise<{ readonly isDone: boolean; readonly hold?: Unfinished }> {
@@ -115,6 +121,10 @@ async function evict(
   } catch (error) {
     const status = statusOf(error);
     if (status === undefined) throw error;
+    if (hasBudget && status === 429 && BUDGET_REFUSAL.test(messageOf(error))) {
+      const message = `${pod.metadata.name} is next, and waits until the cluster's PodDisruptionBudget allows its restart`;
+      return { isDone: false, hold: retry("Updating", message) };
+    }
     const missing = isRightMissing(error) ? forbiddenOf(error) : undefined;
     const why = `${pod.metadata.name} may not be evicted now: ${messageOf(error)}`;
     const afterMs = status === 429 ? POLL_MS : REFUSED_RETRY_MS;
@@ -122,7 +132,7 @@ async function evict(
   }
 }
 
-/** What holds nothing yet. */
+/** The answer for a node that has not registered, and so has no replicas. */
 const UNKNOWN: RestartSafetyReply = { isSafe: true, blockers: [], blockerCount: 0 };
 
 /** Undefined where no manager can tell at this moment. */

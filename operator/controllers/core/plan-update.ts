@@ -28,6 +28,8 @@ export interface RenewStep {
   readonly role: Role;
   /** It serves nothing and does not get there: nobody need be asked. */
   readonly isBroken: boolean;
+  /** The cluster has a disruption budget for this role, because the role has several pods. */
+  readonly hasBudget?: boolean;
   /** Whose newest template the next pod is made from; absent while that is not known yet. */
   readonly set?: StatefulSet;
 }
@@ -81,6 +83,7 @@ export function planUpdate(
     pod,
     role: turn.role,
     isBroken: broken !== undefined && !isStarting(broken, observation.nowMs),
+    hasBudget: podsOf(observation, turn.role).length > 1,
     ...(hashOfTemplate(set) === hash ? { set } : {}),
   };
   const result = wait(`${pod.metadata.name} is next`);

@@ -95,6 +95,18 @@ test("nothing is evicted without the Lease, and a budget that refuses is waited 
   expect(await renew({ isSafe: true, allowInterruption: true, refusal })).toMatchObject({ reason: "EvictionBlocked" });
 });
 
+test("a wait for the cluster's own budget is a step of the update, and any other refusal blocks it", async () => {
+  const judge = async (words: string, hasBudget: boolean): Promise<string | undefined> => {
+    const refusal = new ApiError(words, { status: 429, reason: "TooManyRequests" });
+    const { call } = open({ isSafe: true, allowInterruption: true, refusal });
+    return reasonOf(await findHold({ pod, role: "node", isBroken: false, hasBudget }, call));
+  };
+  const budget = "Cannot evict pod as it would violate the pod's disruption budget.";
+  expect(await judge(budget, true)).toBe("Updating");
+  expect(await judge(budget, false)).toBe("EvictionBlocked");
+  expect(await judge('admission webhook "w" denied the request', true)).toBe("EvictionBlocked");
+});
+
 test.each([
   ["two budgets for one pod", 500, "This pod has more than one PodDisruptionBudget", "EvictionBlocked"],
   ["a webhook that denies it", 403, 'admission webhook "w" denied the request', "EvictionBlocked"],
