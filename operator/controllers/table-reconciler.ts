@@ -20,7 +20,7 @@ import { BY_CLUSTER, type Caches } from "./caches.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
 import type { LiveCluster } from "./core/cluster-observation.ts";
 import { deadlineLeftMs, isPassing, progressConditions, SUSPENDED } from "./core/conditions.ts";
-import { newsOfTable } from "./core/news.ts";
+import { newsOfSpec, newsOfTable } from "./core/news.ts";
 import {
   acceptedLevelOf,
   judgeRefusal,
@@ -129,11 +129,17 @@ export class TableReconciler implements Reconciler {
   /** Tries the plan's requests until the managers accept one. Returns why they refuse the first. */
   async #send(
     observation: TableObservation,
-    { desired, fallbacks = [] }: TablePlan,
+    { known, desired, fallbacks = [] }: TablePlan,
     signal: AbortSignal,
   ): Promise<Unfinished | undefined> {
-    const put = (request: PutTableRequest) =>
-      this.#tell((port) => port.putTable(tableNameOf(observation.live), request), observation, signal);
+    const { live } = observation;
+    const put = async (request: PutTableRequest): Promise<Unfinished | undefined> => {
+      const refusal = await this.#tell((port) => port.putTable(tableNameOf(live), request), observation, signal);
+      if (refusal || !known) return refusal;
+      for (const news of newsOfSpec(known.spec, request.spec))
+        this.#deps.runtime.events.record({ resource: PIKA_TABLES, object: live, ...news });
+      return undefined;
+    };
     const refusal = desired && (await put(desired));
     for (const fallback of refusal ? fallbacks : []) {
       if ((await put(fallback)) === undefined) break;

@@ -7,7 +7,8 @@ import { monitoringStatus } from "./monitoring.ts";
 
 export const MAX_ZONES = 16;
 /** While zones are replaced, a cluster has up to twice its nodes. */
-export const MAX_EXTERNAL_ADDRESSES = 512;
+const MAX_LISTED_NODES = 512;
+export const MAX_EXTERNAL_ADDRESSES = MAX_LISTED_NODES;
 export const MAX_ACCEPTED_SPEC_LENGTH = 256 * 1024;
 
 const zoneStatus = z.strictObject({
@@ -30,6 +31,11 @@ const nodeCounts = z
       })
       .optional()
       .describe("Node counts for each storage engine. A node that has stored nothing yet may have no engine."),
+    converting: z
+      .array(z.string().max(253).describe("Name of the node's pod."))
+      .max(MAX_LISTED_NODES)
+      .optional()
+      .describe("The nodes that are converting their data to another storage engine."),
     zones: z.array(zoneStatus).max(MAX_ZONES).meta(listMap("name")).optional().describe("Node counts for each zone."),
   })
   .describe("Counts of storage nodes.");

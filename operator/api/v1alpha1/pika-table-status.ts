@@ -1,7 +1,7 @@
-/** `status` of a PikaTable: what the operator saw last. */
+/** `status` of a PikaTable: what the operator last observed. */
 
 import { z } from "zod";
-import { MAX_USERS_OF_TABLE } from "../../../node/meta/table-users.ts";
+import { MAX_USER_NAME_LENGTH, MAX_USERS_OF_TABLE } from "../../../node/meta/table-users.ts";
 import { conditions, dateTime, slotCounts, usageTime } from "./conditions.ts";
 import { listMap } from "./fields.ts";
 
@@ -58,6 +58,11 @@ export const tableStatus = z
       .meta(listMap("name"))
       .optional()
       .describe("The users' connection Secrets that exist."),
+    dynamicUsers: z
+      .array(z.string().max(MAX_USER_NAME_LENGTH).describe("Name of the user, without the table's."))
+      .max(MAX_USERS_OF_TABLE)
+      .optional()
+      .describe("The users that ACL SETUSER has created."),
     quota: z
       .strictObject({
         usedPercent: z

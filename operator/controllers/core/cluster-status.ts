@@ -24,6 +24,7 @@ import { judgeOrphans } from "./orphaned-tables.ts";
 import { doubtOfCluster } from "./password-doubts.ts";
 import { judgeClaims } from "./plan-claims.ts";
 import type { ClusterPlan } from "./plan-cluster.ts";
+import { findConverting } from "./plan-engine.ts";
 import { currentSpread } from "./plan-spread.ts";
 import { isCurrent } from "./plan-update.ts";
 import { lastEnd } from "./pod-ends.ts";
@@ -172,6 +173,7 @@ function countNodes(observation: ClusterObservation, plan: ClusterPlan): NonNull
   const { live, spec } = observation;
   const pods = podsOf(observation, "node");
   const spread = plan.spread?.spread ?? currentSpread(observation);
+  const converting = findConverting(observation);
   const hash = plan.blueprint && inputHash(plan.blueprint, "node");
   // The managers notice a dead machine in seconds. Kubernetes shows its pods as ready for almost a minute.
   const ready = pods.filter(
@@ -195,6 +197,7 @@ function countNodes(observation: ClusterObservation, plan: ClusterPlan): NonNull
         : pods.filter((pod) => isCurrent(observation, pod, { role: "node", hash })).length,
     summary: `${ready.length}/${spec.nodes.replicas}`,
     ...countEngines(observation),
+    ...(converting.length === 0 ? {} : { converting }),
     ...(zones.length === 0 ? {} : { zones }),
   };
 }

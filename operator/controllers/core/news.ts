@@ -3,7 +3,13 @@
  * they would want to know. Pure.
  */
 
+import type { RequestedSpec } from "../../../node/meta/manager-api.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
+import {
+  describeLoginChange,
+  describeMembership,
+  describeQuotaChange,
+} from "../../manager/insight/core/table-changes.ts";
 import { BACKUP_HEALTHY, NAMED_BACKUPS_DISABLED } from "./backup-status.ts";
 import { CLOCK_SKEWED } from "./clock-condition.ts";
 import { MAJORITY_LOST } from "./conditions.ts";
@@ -59,6 +65,7 @@ const BEGINS: Readonly<Record<string, News["type"]>> = {
 const TOLD_ANEW: ReadonlySet<string> = new Set(["DataAtRisk", "ProcessEnded", FIELDS_REFUSED]);
 
 interface ToldTable extends Told {
+  readonly dynamicUsers?: readonly string[] | undefined;
   readonly restore?: { readonly time?: string | undefined; readonly completionTime?: string | undefined } | undefined;
 }
 
@@ -73,8 +80,25 @@ export function newsOfTable(before: ToldTable | undefined, after: ToldTable): Ne
     ...newsOfMajority(before, after),
     ...newsOfRestore(before, after),
     ...newsOfIndex(before, after),
+    ...newsOfDynamicUsers(before, after),
     ...progress,
   ];
+}
+
+/** The events for a spec that the managers have just accepted in place of `before`. */
+export function newsOfSpec(before: RequestedSpec, after: RequestedSpec): News[] {
+  const [quota, users] = [describeQuotaChange(before.quota, after.quota), describeLoginChange(before, after)];
+  const news = { type: "Normal", action: "Update" } as const;
+  return [
+    ...(quota === undefined ? [] : [{ ...news, reason: "QuotaChanged" as const, message: quota }]),
+    ...(users === undefined ? [] : [{ ...news, reason: "UsersChanged" as const, message: users }]),
+  ];
+}
+
+function newsOfDynamicUsers(before: ToldTable | undefined, after: ToldTable): News[] {
+  const change = describeMembership(before?.dynamicUsers ?? [], after.dynamicUsers ?? []);
+  if (change === undefined) return [];
+  return [{ type: "Normal", reason: "UsersChanged", action: "Update", message: `ACL SETUSER users: ${change}` }];
 }
 
 function newsOfRestore(before: ToldTable | undefined, after: ToldTable): News[] {

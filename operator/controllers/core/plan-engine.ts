@@ -7,10 +7,11 @@ import { engineOf } from "../../../node/meta/engine-report.ts";
 import { STORAGE_ENGINES, type StorageEngine } from "../../../node/meta/storage-engine.ts";
 import { LEVEL_OF_ENGINE, membersOf } from "../../api/v1alpha1/storage-engines.ts";
 import { ENGINE } from "../../resources/child-names.ts";
-import type { ClusterObservation, Pod } from "./cluster-observation.ts";
+import type { ClusterObservation, ClusterStatus, Pod } from "./cluster-observation.ts";
 import { diagnosePod } from "./diagnose-pods.ts";
 import { memberNamed } from "./node-places.ts";
 import { isReady, podsOf, setsOf } from "./node-sets.ts";
+import { CONVERTING_ENGINE } from "./task.ts";
 
 export const ENGINE_APPLIED = "EngineApplied";
 
@@ -62,8 +63,14 @@ function hasOtherEngine(observation: ClusterObservation, { metadata: { name = ""
   const member = memberNamed(observation, name);
   if (member?.load) return (engineOf(member.load) ?? requested) !== requested;
   // A manager that was elected meanwhile has never heard the node, so the status is the only record.
-  const previous = observation.live.status?.conditions?.find(({ type }) => type === ENGINE_APPLIED);
-  return member?.isAlive !== true && previous?.message.includes(`; ${describeConverting(name)}`) === true;
+  return member?.isAlive !== true && wasConverting(observation.live.status, name);
+}
+
+function wasConverting(status: ClusterStatus | undefined, pod: string): boolean {
+  const names = status?.nodes?.converting;
+  if (names) return names.includes(pod);
+  // An operator of 0.3.0 recorded only that some node was converting.
+  return status?.conditions?.some(({ type, reason }) => type === "Ready" && reason === CONVERTING_ENGINE) ?? false;
 }
 
 export function describeConverting(pod: string): string {

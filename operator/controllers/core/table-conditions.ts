@@ -57,3 +57,12 @@ export function quotaPartOf(
     quota: { usedPercent: Math.round((100 * bytes) / maxBytes), summary: `${sizeText(bytes)}/${sizeText(maxBytes)}` },
   };
 }
+
+/** The last names stay while the managers do not report the table. */
+export function dynamicUsersPartOf(
+  { live }: TableObservation,
+  known: TableReply | undefined,
+): Pick<TableStatus, "dynamicUsers"> {
+  const dynamicUsers = known ? known.dynamicUsers : live.status?.dynamicUsers;
+  return dynamicUsers?.length ? { dynamicUsers } : {};
+}

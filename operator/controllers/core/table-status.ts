@@ -16,7 +16,7 @@ import { doubtOfTable } from "./password-doubts.ts";
 import { RESTORING, restorePartOf } from "./plan-restore.ts";
 import type { TablePlan } from "./plan-table.ts";
 import { judgeRanges } from "./range-conditions.ts";
-import { judgeQuota, judgeUsers, quotaPartOf } from "./table-conditions.ts";
+import { dynamicUsersPartOf, judgeQuota, judgeUsers, quotaPartOf } from "./table-conditions.ts";
 import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
 import { settleUsage, sizeText, tableUsageOf } from "./usage.ts";
 import { findTableWriteFault } from "./write-faults.ts";
@@ -57,6 +57,7 @@ function describeTable(observation: TableObservation, plan: TablePlan): TableSta
     ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
     ...(plan.binding === undefined ? {} : { binding: { name: plan.binding } }),
     ...(plan.userBindings?.length ? { userBindings: plan.userBindings.map((name) => ({ name })) } : {}),
+    ...dynamicUsersPartOf(observation, known),
     ...orderedKeysPartOf(observation, known),
     ...quotaPartOf(observation, known, usage?.values.bytes),
     ...restorePartOf(observation, plan.isSaid && known, plan.unfinished),

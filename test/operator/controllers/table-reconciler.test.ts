@@ -60,11 +60,17 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
   };
   const client = new KubeClient(api);
   const events: string[] = [];
+  const messages: string[] = [];
   const runtime = {
     isLeading: true,
     client,
     status: new StatusWriter({ fieldManager: "s" }, { client, fence: { isFresh: true }, clock }),
-    events: { record: ({ reason }: { reason: string }) => events.push(reason) },
+    events: {
+      record: ({ reason, message }: { reason: string; message: string }) => {
+        events.push(reason);
+        messages.push(`${reason}: ${message}`);
+      },
+    },
   };
   const children = new Map([["secrets", { byIndex: () => [] }]]);
   const deps = {
@@ -91,7 +97,7 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
     const stored = api.objects.get(PATH);
     tables.put(api.put(PATH, { ...stored, metadata: { ...stored?.metadata, generation: 2 } }) as unknown as LiveTable);
   };
-  return { api, edit, world, told, known, events, step, said, now, clock };
+  return { api, edit, world, told, known, events, messages, step, said, now, clock };
 }
 
 describe("a table that a manager refuses", () => {
@@ -154,6 +160,37 @@ describe("a table that a manager refuses", () => {
     world.refusal = new TypeError("undefined is not a function");
     await expect(step()).rejects.toThrow(TypeError);
   });
+});
+
+test("a changed quota and removed users are events once the managers accept them, and are not repeated", async () => {
+  const it = scene();
+  const base = { slots: 4, replicas: null, consistency: "Asynchronous", clientRouting: "Forward", passwordHashes: [] };
+  const table = {
+    name: "orders",
+    owner: it.now()?.metadata.uid,
+    generation: 1,
+    spec: { ...base, quota: { maxOpsPerSecond: 9 } },
+    replicas: 2,
+    slots: { total: 4, withLeader: 4, underReplicated: 0, lost: 0 },
+    keys: 0,
+    bytes: 0,
+    isReady: true,
+    notes: [],
+  } as unknown as TableReply;
+  const changes = () => it.messages.filter((text) => /^\w+Changed/.test(text));
+  it.known[0] = { ...table, spec: { ...table.spec, users: [{ name: "old", rules: "on", passwordHashes: ["1"] }] } };
+  it.world.refusal = FULL;
+  await it.step();
+  expect(changes()).toEqual([]);
+  it.world.refusal = undefined;
+  await it.step();
+  it.known[0] = { ...table, spec: base, dynamicUsers: ["job"] } as TableReply;
+  for (let i = 0; i < 4; i++) await it.step();
+  expect(changes()).toEqual([
+    "QuotaChanged: maxOpsPerSecond changed from 9 to unlimited",
+    "UsersChanged: removed user old",
+    "UsersChanged: ACL SETUSER users: added user job",
+  ]);
 });
 
 describe("a table that is being deleted with its data", () => {

@@ -35,7 +35,8 @@ export const READY_REASONS: Readonly<Record<string, string>> = {
   EtcdNoSpace: "etcd has used up its quota.",
   EtcdQuorumLost: "A majority of etcd's volumes is empty. Nodes keep serving with the last topology.",
   EtcdUnavailable: "Too few etcd members are ready, or the managers cannot use etcd.",
-  EvictionBlocked: "A PodDisruptionBudget or a webhook refuses the eviction of the next pod of a rolling update.",
+  EvictionBlocked:
+    "A webhook, or a PodDisruptionBudget other than the cluster's own, refuses the eviction of the next pod of a rolling update.",
   Failed: "An unexpected error occurred. The operator retries.",
   FieldConflict: "An object that the operator needs to create already exists and has another owner.",
   Forbidden: "The operator lacks an RBAC permission, or a quota or policy refused a write.",
@@ -468,12 +469,15 @@ export const EVENTS: Readonly<Record<string, string>> = {
   MovesStarted: "Replicas started to move.",
   NodeBack: "A node returned. The message says how long the slots that it led were paused.",
   OptionsApplied: "All nodes use the current live options.",
+  QuotaChanged: "The managers accepted a new quota for a table. The message has the old and the new limits.",
   Renewing: "The operator is restarting a pod for a rolling update.",
   Restored: "The restore of a PikaTable has completed.",
   Retired: "A node left the cluster for good.",
   Scaled: "The number of nodes changed.",
   Undrained: "A scale-in was cancelled, and the node takes replicas again.",
   Updated: "A rolling update finished.",
+  UsersChanged:
+    "A table's password or users changed, or ACL SETUSER or DELUSER added or removed a user. The message names the users.",
   VolumeDeleted: "The operator deleted the volume of a removed node (`onScaleIn: Delete`).",
 };
 

@@ -1344,6 +1344,14 @@ spec:
                           description: Number of nodes that use LevelDB.
                           minimum: 0
                           maximum: 9007199254740991
+                    converting:
+                      type: array
+                      description: The nodes that are converting their data to another storage engine.
+                      maxItems: 512
+                      items:
+                        type: string
+                        description: Name of the node's pod.
+                        maxLength: 253
                     zones:
                       type: array
                       description: Node counts for each zone.

@@ -629,6 +629,14 @@ spec:
                         type: string
                         description: Name of the Secret.
                         maxLength: 253
+                dynamicUsers:
+                  type: array
+                  description: The users that ACL SETUSER has created.
+                  maxItems: 256
+                  items:
+                    type: string
+                    description: Name of the user, without the table's.
+                    maxLength: 63
                 quota:
                   type: object
                   description: Use of the quota. Present while quota.maxBytes is in force.

@@ -30,11 +30,15 @@ export interface EventStep {
   readonly counts?: Readonly<Record<string, number>>;
   /** It joins the last event of the same kind, node and `name`, if that had a step within `withinMs`. */
   readonly joins?: { readonly name: string; readonly withinMs: number };
+  /** The first `count` steps of a run that `joins` stay separate events, each with this text. Only later steps are joined. */
+  readonly separate?: { readonly count: number; readonly text: string };
 }
 
 /** An event that further steps may join. */
 interface OpenEvent {
-  readonly id: number;
+  /** Undefined while the steps stay separate. */
+  readonly id: number | undefined;
+  readonly stepCount: number;
   readonly counts: Map<string, number>;
   readonly tables: Set<string>;
   readonly untilMs: number;
@@ -66,7 +70,9 @@ export class EventLog {
     for (const [name, { untilMs }] of this.#open) if (untilMs < nowMs) this.#open.delete(name);
     const name = `${kind} ${node} ${joins?.name}`;
     const open = this.#open.get(name);
-    const first = open && this.#events.get(open.id);
+    const first = open?.id === undefined ? undefined : this.#events.get(open.id);
+    const stepCount = (open?.stepCount ?? 0) + 1;
+    const ownText = step.separate && stepCount <= step.separate.count ? step.separate.text : undefined;
     const { counts, tables } = (first && open) || { counts: new Map<string, number>(), tables: new Set<string>() };
     for (const [figure, count] of Object.entries(step.counts ?? {}))
       counts.set(figure, count + (counts.get(figure) ?? 0));
@@ -76,7 +82,7 @@ export class EventLog {
       tables: tables.size === 1 ? `table ${named[0]}` : `${tables.size} tables`,
       count: (figure) => counts.get(figure) ?? 0,
     };
-    const text = (typeof step.text === "string" ? step.text : step.text(tally)).slice(0, MAX_TEXT_LENGTH);
+    const text = (ownText ?? (typeof step.text === "string" ? step.text : step.text(tally))).slice(0, MAX_TEXT_LENGTH);
     if (step.atMs !== undefined && this.#events.values().some((one) => one.atMs === atMs && one.text === text))
       return undefined;
     const id = first?.id ?? this.#takeId();
@@ -84,7 +90,10 @@ export class EventLog {
     const place = { ...(node !== undefined && { node }), ...(slot !== undefined && { slot }) };
     const subject = { ...place, tables: named, tableCount: tables.size };
     this.#events.set(id, { id, ...times, kind, severity, ...subject, text });
-    if (joins !== undefined) this.#open.set(name, { id, counts, tables, untilMs: nowMs + joins.withinMs });
+    if (joins !== undefined) {
+      const untilMs = nowMs + joins.withinMs;
+      this.#open.set(name, { id: ownText === undefined ? id : undefined, stepCount, counts, tables, untilMs });
+    }
     return { page: pageOf(id), isNew: first === undefined };
   }
 

@@ -1,22 +1,27 @@
-/** What a change of the metadata means for the time line. Pure. It looks only at what is another object than before. */
+/** The time line's events for a change of the metadata. Pure. Records that are still the same object are skipped. */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../../node/meta/topology.ts";
+import { listDeclared, listDynamic } from "../../../../node/meta/table-users.ts";
+import type { SlotAssignment, TopologyTable } from "../../../../node/meta/topology.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
 import { holdingsOf } from "../../core/holdings.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { nodeOf } from "../../core/together.ts";
 import { countOf, type EventStep, type Tally } from "./event-log.ts";
+import { describeLoginChange, describeQuotaChange } from "./table-changes.ts";
 
 const BURST_MS = 10_000;
 /** A slot's copy may take minutes. */
 const MOVES_MS = 5 * 60_000;
+/** Changes of quotas and users stay separate up to this many in a row. More, as from a script, would displace all other events. */
+const SEPARATE_CHANGES = 16;
+const CHANGES_MS = 60_000;
 const MOVE_FIGURES = ["started", "finished", "rolled back"] as const;
 
 type SlotFigure = (typeof MOVE_FIGURES)[number] | "handed";
 
 export function findStateEvents(before: ClusterState, after: ClusterState): EventStep[] {
-  // A rebuild only finds again what there was.
+  // A rebuild only recovers what existed before.
   if (before.settings.isRebuilding) return [];
   return [
     ...(before.nodes === after.nodes ? [] : nodeSteps(before, after)),
@@ -53,6 +58,7 @@ function* tableSteps(before: ClusterState, after: ClusterState): Iterable<EventS
     const { name, isRestoring } = record.table;
     const restore = { kind: "Restore", tables: [name] } as const;
     if (was === undefined) yield step("created", name);
+    else yield* accessSteps(was.table, record.table);
     if (isRestoring && !was?.table.isRestoring) yield { ...restore, text: `the restore of table ${name} began` };
     const problem = record.restore?.progress?.problem?.message;
     if (problem !== undefined && problem !== was?.restore?.progress?.problem?.message)
@@ -60,6 +66,31 @@ function* tableSteps(before: ClusterState, after: ClusterState): Iterable<EventS
     if (isRestoring || !was?.table.isRestoring) continue;
     const hasFinished = record.restore?.finishedMs !== was.restore?.finishedMs;
     yield { ...restore, text: `the restore of table ${name} ${hasFinished ? "finished" : "was aborted"}` };
+  }
+}
+
+function* accessSteps(before: TopologyTable, after: TopologyTable): Iterable<EventStep> {
+  const declaredOf = ({ passwordHashes, users }: TopologyTable) => ({ passwordHashes, users: listDeclared(users) });
+  // A declared user that replaces a dynamic one is reported once, as added.
+  const declared = new Set(listDeclared(after.users).map(({ name }) => name));
+  const dynamicOf = ({ users }: TopologyTable) => ({
+    users: listDynamic(users).filter(({ name }) => !declared.has(name)),
+  });
+  const changes = [
+    ["Quota", "quota", describeQuotaChange(before.quota, after.quota)],
+    ["Users", "users", describeLoginChange(declaredOf(before), declaredOf(after))],
+    ["Users", "ACL SETUSER users", describeLoginChange(dynamicOf(before), dynamicOf(after))],
+  ] as const;
+  for (const [kind, subject, change] of changes) {
+    if (change === undefined) continue;
+    yield {
+      kind,
+      tables: [after.name],
+      counts: { changes: 1 },
+      joins: { name: subject, withinMs: CHANGES_MS },
+      separate: { count: SEPARATE_CHANGES, text: `${subject} of table ${after.name}: ${change}` },
+      text: ({ tables, count }) => `${subject} of ${tables}: ${countOf(count("changes"), "more change")}`,
+    };
   }
 }
 
@@ -95,7 +126,7 @@ function* slotSteps(before: ClusterState, after: ClusterState): Iterable<EventSt
   }
 }
 
-/** By the node that gives a slot or a replica away. */
+/** Counts by the node that gives up a slot or a replica. */
 function countChanges(
   before: readonly SlotAssignment[],
   after: readonly SlotAssignment[],

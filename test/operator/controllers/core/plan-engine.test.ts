@@ -161,6 +161,25 @@ describe("a node that converts", () => {
     expect(cluster.states("Stalled")).toEqual(["True WaitingForNodes"]);
   });
 
+  test("is remembered whatever the messages say, and also while no manager answers", () => {
+    const { cluster, next } = converting();
+    next(0);
+    expect(cluster.status.nodes?.converting).toEqual(["demo-nodes-2"]);
+    const conditions = (cluster.status.conditions ?? []).map((condition) => ({ ...condition, message: "reworded" }));
+    cluster.status = { ...cluster.status, conditions };
+    next(1, AWAY);
+    next(2, managerOf(3, LEVEL, LEVEL, null));
+    expect(cluster.states("Reconciling")).toEqual(["True ConvertingEngine"]);
+  });
+
+  test("is taken over from an operator that did not record its name", () => {
+    const { cluster, next } = converting();
+    next(0);
+    cluster.status = { ...cluster.status, nodes: { ...cluster.status.nodes, converting: undefined } };
+    next(2, managerOf(3, LEVEL, LEVEL, null));
+    expect(cluster.status.nodes?.converting).toEqual(["demo-nodes-2"]);
+  });
+
   test("holds back the restart of broken nodes", () => {
     const { cluster, next } = converting({ unready: [0, 1, 2] });
     next(1);

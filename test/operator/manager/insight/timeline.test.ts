@@ -1,10 +1,14 @@
 /** The time line of a leading manager with scripted nodes. */
 
 import { expect, test } from "vitest";
+import { formatBytes } from "../../../../node/base/format-bytes.ts";
 import type { BackupStatus } from "../../../../node/meta/backup-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { eventsReplySchema } from "../../../../node/meta/insight-api.ts";
+import type { TableSpec } from "../../../../node/meta/manager-api.ts";
+import { relayChange } from "../../../../operator/manager/core/table-users.ts";
 import { BackupWatch } from "../../../../operator/manager/insight/backup-watch.ts";
+import { tableSpec } from "../../../support/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 
 /** The oldest first, without those of the cluster's creation. */
@@ -110,4 +114,54 @@ test("named backups, base copies, a failing archive and restores", async () => {
     "Backup: the backup works again",
     "Backup: archived a base copy of table t",
   ]);
+});
+
+test("changes of a quota and of users are reported with figures and names, once, and without secrets", async () => {
+  const play = await ScriptedNodes.onMachines(["a", "b"]);
+  const [first, second] = ["1".repeat(64), "2".repeat(64)];
+  const user = (name: string, rules: string, hash: string) => ({ name, rules, passwordHashes: [hash] });
+  let generation = 1;
+  const put = async (spec: Partial<TableSpec>): Promise<void> => {
+    await play.session.putTable("t", { owner: "o", generation: ++generation, spec: tableSpec({ slots: 16, ...spec }) });
+    await play.pass(1000);
+  };
+  await put({ quota: { maxBytes: 2 ** 30 }, users: [user("a", "+get ~*", first), user("b", "+get ~*", first)] });
+  const last: Partial<TableSpec> = {
+    quota: { maxBytes: 2 ** 30 + 1, maxOpsPerSecond: 500, evictionPolicy: "allkeys-lru" },
+    users: [user("a", "+set ~*", second)],
+    passwordHashes: [second],
+  };
+  await put(last);
+  await put(last);
+  const change = { action: "set", name: "job", words: ["on", `#${first}`] } as const;
+  await play.session.change((state) => {
+    const result = relayChange(state, { id: "0".repeat(32), table: tableId(1), knownEpoch: 0, change });
+    return result.ok ? result.state : expect.unreachable(result.message);
+  });
+  await play.pass(1000);
+  await play.elect();
+  await play.pass(1000);
+  expect((await readEvents(play)).filter((text) => /^(Quota|Users)/.test(text))).toEqual([
+    `Quota: quota of table t: maxBytes changed from unlimited to ${formatBytes(2 ** 30)}`,
+    "Users: users of table t: added users a, b",
+    "Quota: quota of table t: maxBytes changed from 1073741824 bytes to 1073741825 bytes; " +
+      "maxOpsPerSecond changed from unlimited to 500; evictionPolicy changed from noeviction to allkeys-lru",
+    "Users: users of table t: set a password for the table; removed user b; changed the rules of user a; changed the passwords of user a",
+    "Users: ACL SETUSER users of table t: added user job",
+  ]);
+});
+
+test("600 changes of a quota in a row displace no other event", async () => {
+  const play = await ScriptedNodes.onMachines(["a", "b"]);
+  for (let limit = 1; limit <= 600; limit++) {
+    const spec = tableSpec({ slots: 16, quota: { maxOpsPerSecond: limit } });
+    await play.session.putTable("t", { owner: "o", generation: 1 + limit, spec });
+  }
+  const { events } = eventsReplySchema.parse(await play.get("/v1/events"));
+  const texts = events.filter(({ kind }) => kind === "Quota").map(({ text }) => text);
+  expect(texts.slice(0, 2)).toEqual([
+    "quota of table t: 584 more changes",
+    "quota of table t: maxOpsPerSecond changed from 15 to 16",
+  ]);
+  expect(events.map(({ kind }) => kind)).toContain("NodeJoined");
 });

@@ -1,0 +1,83 @@
+/**
+ * Describes changes of a table's quota, passwords and users, for the time line and for Kubernetes events. Pure.
+ * A description never contains a password, a hash or a user's rules.
+ */
+
+import { formatBytes } from "../../../../node/base/format-bytes.ts";
+import { isSameData } from "../../../../node/base/plain-data.ts";
+import type { TableQuota } from "../../../../node/meta/table-quota.ts";
+import type { TableUser } from "../../../../node/meta/table-users.ts";
+
+export interface Logins {
+  /** The hashes of the table's own passwords. */
+  readonly passwordHashes?: readonly string[];
+  readonly users?: readonly TableUser[] | undefined;
+}
+
+const MAX_NAMES = 5;
+
+/** For example `maxBytes changed from 1.0 GB to 2.0 GB`. Undefined if the limits are the same. */
+export function describeQuotaChange(before: TableQuota = {}, after: TableQuota = {}): string | undefined {
+  const looksSame = formatBytes(before.maxBytes ?? 0) === formatBytes(after.maxBytes ?? 0);
+  const formatSize = looksSame ? (bytes: number): string => `${bytes} bytes` : formatBytes;
+  const policyOf = ({ evictionPolicy }: TableQuota): string => evictionPolicy ?? "noeviction";
+  return joinParts([
+    describeLimit("maxBytes", [before.maxBytes, after.maxBytes], formatSize),
+    describeLimit("maxOpsPerSecond", [before.maxOpsPerSecond, after.maxOpsPerSecond], String),
+    describeLimit("evictionPolicy", [policyOf(before), policyOf(after)], String),
+  ]);
+}
+
+function describeLimit<T>(
+  field: string,
+  [before, after]: readonly [T | undefined, T | undefined],
+  format: (value: T) => string,
+): string | undefined {
+  if (before === after) return undefined;
+  const show = (value: T | undefined): string => (value === undefined ? "unlimited" : format(value));
+  return `${field} changed from ${show(before)} to ${show(after)}`;
+}
+
+/** For example `added user reader; changed the rules of user writer`. Undefined if nothing changed. */
+export function describeLoginChange(before: Logins, after: Logins): string | undefined {
+  const [old, current] = [mapByName(before), mapByName(after)];
+  const listChanged = (field: "rules" | "passwordHashes"): string[] =>
+    [...current.keys()].filter(
+      (name) => old.has(name) && !isSameData(old.get(name)?.[field], current.get(name)?.[field]),
+    );
+  return joinParts([
+    describePassword(before.passwordHashes ?? [], after.passwordHashes ?? []),
+    describeMembership([...old.keys()], [...current.keys()]),
+    describeUsers("changed the rules of", listChanged("rules")),
+    describeUsers("changed the passwords of", listChanged("passwordHashes")),
+  ]);
+}
+
+/** The users that were added and removed, from two lists of names. Undefined if there are none. */
+export function describeMembership(before: readonly string[], after: readonly string[]): string | undefined {
+  const [old, current] = [new Set(before), new Set(after)];
+  return joinParts([
+    describeUsers("added", [...current.difference(old)]),
+    describeUsers("removed", [...old.difference(current)]),
+  ]);
+}
+
+function mapByName({ users = [] }: Logins): Map<string, TableUser> {
+  return new Map(users.map((user) => [user.name, user]));
+}
+
+function describePassword(before: readonly string[], after: readonly string[]): string | undefined {
+  if (isSameData(before, after)) return undefined;
+  if (after.length === 0) return "removed the table's password";
+  return before.length === 0 ? "set a password for the table" : "changed the table's passwords";
+}
+
+function describeUsers(verb: string, names: readonly string[]): string | undefined {
+  if (names.length === 0) return undefined;
+  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : "";
+  return `${verb} ${names.length === 1 ? "user" : "users"} ${names.slice(0, MAX_NAMES).join(", ")}${more}`;
+}
+
+function joinParts(parts: readonly (string | undefined)[]): string | undefined {
+  return parts.filter((part) => part !== undefined).join("; ") || undefined;
+}
