@@ -1,0 +1,31 @@
+/** Renders the commands in a text so that they can be pasted. A command is marked as `pika VERB …` in backticks. Pure. */
+
+export interface CommandTarget {
+  readonly program: "pika" | "kubectl pika";
+  /** The words that select the cluster. They are shown, so they hold no secret. */
+  readonly flags: readonly string[];
+}
+
+/** The verbs that both programs have, and that take the flags which select a cluster. */
+export const CLUSTER_VERBS: readonly string[] = [
+  ...["status", "console", "cli", "logs", "report", "ranges", "verify"],
+  ...["failover", "handover", "rebalance", "move", "cancel", "drain", "retire", "accept-loss"],
+  ...["backup create", "backup list", "backup verify", "restart", "lost-writes"],
+];
+
+/** Other commands, such as `pika up` or `pika backup run`, stay as they are. */
+export function renderCommands(text: string, target: CommandTarget): string {
+  return text.replaceAll(/`pika ([^`\n]+)`/g, (whole, line: string) =>
+    CLUSTER_VERBS.some((verb) => `${line} `.startsWith(`${verb} `)) ? `\`${formatCommand(target, line)}\`` : whole,
+  );
+}
+
+/** A whole command line. @param verb the verb with its arguments. */
+export function formatCommand({ program, flags }: CommandTarget, verb: string): string {
+  return [program, verb, ...flags.map(quoteWord)].join(" ");
+}
+
+/** For a POSIX shell. */
+function quoteWord(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}

@@ -1,0 +1,102 @@
+/**
+ * Turns the state of a cluster into findings, the most harmful first. Pure.
+ * Invariants: slots that are not served always yield an error that ranks first, unless the manager is settling. One fault
+ * yields one finding: a rule leaves out what another finding causes or says better.
+ */
+
+import type { Finding } from "../../node/meta/findings-api.ts";
+import type { ClusterFacts, Rule, RuleInput, TableFacts } from "./facts.ts";
+import { nodeStateOf } from "./node-state.ts";
+import { REASONS, rowOf } from "./reasons.ts";
+import { findBackupFaults, findFailedBackups } from "./rules/backups.ts";
+import { findSlotsAhead, findWrongClocks } from "./rules/clocks.ts";
+import { findMemberCount, findStoreFault, findUnapplied, findUnappliedPasswords } from "./rules/control-plane.ts";
+import { findDamage, findDiskFaults } from "./rules/disks.ts";
+import { findEngineBlockers, findOlderEngine } from "./rules/engines.ts";
+import { findCrowding, findOverload, findUnevenRanges } from "./rules/load.ts";
+import { findChosenStates, findOutages } from "./rules/nodes.ts";
+import { findColocations, findMoveBlockers, findUnevenNodes } from "./rules/placement.ts";
+import { findSlotFaults } from "./rules/slots.ts";
+import { findFragility, findModeChanges, findQuotas, findRestores } from "./rules/tables.ts";
+import { nameTables } from "./wording.ts";
+
+/** These run for the cluster, and again for each table with only that table and its nodes. */
+const SHARED_RULES: readonly Rule[] = [
+  findSlotFaults,
+  findOutages,
+  findDiskFaults,
+  findDamage,
+  findWrongClocks,
+  findQuotas,
+  findRestores,
+  findModeChanges,
+  findFragility,
+  findCrowding,
+  findOverload,
+  findUnevenRanges,
+  findEngineBlockers,
+  findChosenStates,
+];
+/** These run once. A table gets those of their findings that name it. */
+const CLUSTER_RULES: readonly Rule[] = [
+  findStoreFault,
+  findMemberCount,
+  findSlotsAhead,
+  findBackupFaults,
+  findFailedBackups,
+  findMoveBlockers,
+  findUnevenNodes,
+  findColocations,
+  findOlderEngine,
+];
+
+/** The limit is for each reason, so that a thousand alike findings push no other reason off the list. */
+export const MAX_FINDINGS_OF_REASON = 50;
+const RANKS = new Map(Object.keys(REASONS).map((reason, rank) => [reason, rank]));
+
+export interface Diagnosis {
+  /** The findings of the whole cluster. Tables with the same fault share one. */
+  readonly ofCluster: () => Finding[];
+  /** What affects one of `facts.tables`, including the faults of the nodes that hold it. */
+  readonly ofTable: (table: TableFacts) => Finding[];
+}
+
+export function diagnose(facts: ClusterFacts): Diagnosis {
+  const members = facts.nodes.filter(({ state }) => state !== "retired");
+  const input: RuleInput = { ...facts, nodes: members.map((node) => ({ ...node, word: nodeStateOf(node, members) })) };
+  const general = [...facts.reported, ...CLUSTER_RULES.flatMap((rule) => rule(input))];
+  const ofCluster = () => {
+    const found = [...general, ...[...SHARED_RULES, findUnapplied].flatMap((rule) => rule(input))];
+    return rank(found).map(nameSubject);
+  };
+  const ofTable = (table: TableFacts) => {
+    const holders = facts.holdersOf(table);
+    const nodes = input.nodes.flatMap((node) => {
+      const leads = holders.get(node.name);
+      return leads === undefined ? [] : [{ ...node, leads }];
+    });
+    const concerns = ({ tables, nodes: names }: Finding) =>
+      tables.length > 0 ? tables.includes(table.name) : names.some((name) => holders.has(name));
+    const own = SHARED_RULES.flatMap((rule) => rule({ ...input, nodes, tables: [table] }));
+    return rank([...general.filter(concerns), ...own, ...findUnappliedPasswords(input, table)]);
+  };
+  return { ofCluster, ofTable };
+}
+
+/** A mere remark comes after all problems, except that a settling manager qualifies everything else. */
+function rank(findings: readonly Finding[]): Finding[] {
+  const rankOf = ({ reason, severity }: Finding) =>
+    (RANKS.get(reason) ?? RANKS.size) + (severity === "info" && reason !== "ManagerSettling" ? RANKS.size + 1 : 0);
+  const byReason = Map.groupBy(
+    findings.toSorted((a, b) => rankOf(a) - rankOf(b)),
+    ({ reason }) => reason,
+  );
+  return [...byReason.values()]
+    .flatMap((alike) => alike.slice(0, MAX_FINDINGS_OF_REASON))
+    .sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+function nameSubject(finding: Finding): Finding {
+  if (rowOf(finding.reason)?.about !== "table") return finding;
+  return { ...finding, text: `${nameTables(finding.tables)}: ${finding.text}` };
+}

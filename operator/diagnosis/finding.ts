@@ -1,0 +1,19 @@
+/** Builds a finding from its reason's row, and prints one as a line. Pure. */
+
+import type { Finding } from "../../node/meta/findings-api.ts";
+import { REASONS, type Reason } from "./reasons.ts";
+import { capitalize } from "./wording.ts";
+
+export type FindingDetails = Pick<Finding, "title" | "text"> & Partial<Omit<Finding, "reason" | "manual">>;
+
+export function makeFinding(reason: Reason, details: FindingDetails): Finding {
+  const { severity, manual } = REASONS[reason];
+  return { reason, severity, remedy: "", nodes: [], tables: [], manual: `docs/${manual}`, ...details };
+}
+
+/** Text and remedy as one line, for a condition, an event, a note or an error. */
+export function describeFinding({ text, remedy }: Pick<Finding, "text" | "remedy">): string {
+  if (remedy === "") return text;
+  // Two colons in one sentence are hard to read.
+  return text.includes(": ") ? `${text}. ${capitalize(remedy)}` : `${text}: ${remedy}`;
+}

@@ -1,0 +1,25 @@
+/** The health of a cluster or a table in one sentence, for `pika status` and the console. Pure. */
+
+import type { Finding } from "../../node/meta/findings-api.ts";
+import { countOf } from "./wording.ts";
+
+export interface Health {
+  readonly level: "ok" | "warning" | "error" | "unknown";
+  readonly sentence: string;
+}
+
+/**
+ * The most harmful finding gives the sentence, and the worst severity the level. Remarks (`info`) do not count.
+ * @param calm the sentence if there is no problem.
+ */
+export function judgeHealth(findings: readonly Finding[], calm: string): Health {
+  const settling = findings.find(({ reason }) => reason === "ManagerSettling");
+  if (settling !== undefined) return { level: "unknown", sentence: `${settling.title}.` };
+  const [worst, ...others] = findings.filter(({ severity }) => severity !== "info");
+  if (worst === undefined) return { level: "ok", sentence: calm };
+  const more = `, and there ${others.length === 1 ? "is" : "are"} ${countOf(others.length, "more problem")}`;
+  return {
+    level: findings.some(({ severity }) => severity === "error") ? "error" : "warning",
+    sentence: `${worst.title}${others.length > 0 ? more : ""}.`,
+  };
+}

@@ -1,0 +1,21 @@
+/** The one word for a node's state, in findings, `pika status` and the console. Pure. */
+
+import type { NodeReply } from "../../node/meta/manager-api.ts";
+
+/** `unknown`: a newly elected manager has not heard the node yet. Draining is not a state: such a node still serves. */
+export type NodeStateWord = "ready" | "starting" | "busy" | "down" | "unknown" | "retired";
+
+/** @param nodes all nodes of the cluster. */
+export function nodeStateOf(node: NodeReply, nodes: readonly NodeReply[]): NodeStateWord {
+  if (node.state === "retired") return "retired";
+  if (node.isSettling) return "unknown";
+  if (!node.isAlive || node.liveness === "down") return "down";
+  if (!node.isReady || node.liveness === "starting") return "starting";
+  return node.liveness === undefined && isLostToPeers(node, nodes) ? "down" : "ready";
+}
+
+/** For managers before 0.4.0, whose list of nodes does not say it. */
+function isLostToPeers({ id }: NodeReply, nodes: readonly NodeReply[]): boolean {
+  const peers = nodes.filter((peer) => peer.id !== id && peer.isAlive && peer.state !== "retired");
+  return 2 * peers.filter(({ unreachablePeers }) => unreachablePeers.includes(id)).length > peers.length;
+}

@@ -1,0 +1,99 @@
+/**
+ * The findings for a reader of the manager's API: the operator, the CLI or the console. Pure.
+ * A manager before 0.4.0 serves none. Its replies are then diagnosed here, and each of its notes is shown unparsed.
+ */
+
+import type { NamedBackup } from "../../node/meta/backup-api.ts";
+import type { Finding } from "../../node/meta/findings-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
+import { type Diagnosis, diagnose } from "./diagnose.ts";
+import { namesOf, type PreviousFinding, type TableFacts } from "./facts.ts";
+import { makeFinding } from "./finding.ts";
+
+/** A manager cuts the notes of its status off here. */
+export const MAX_NOTES = 100;
+
+export interface Replies {
+  readonly status: StatusReply;
+  readonly nodes: readonly NodeReply[];
+  readonly tables: readonly TableReply[];
+  readonly backups?: readonly NamedBackup[] | undefined;
+  /** What the reader last reported. It provides the hysteresis that a manager before 0.4.0 does not. */
+  readonly previous?: readonly PreviousFinding[];
+}
+
+/** The cluster's findings, the most harmful first. They may have reasons that this version does not know. */
+export function readFindings(replies: Replies): Finding[] {
+  const { status, tables } = replies;
+  if (status.findings !== undefined) return status.findings;
+  const cutOff = status.notes.length < MAX_NOTES ? [] : tables;
+  const notes = [
+    ...status.notes.map((text) => showNote(text, status.isReady, [])),
+    ...cutOff.flatMap(({ name, notes, isReady }) =>
+      notes.map((text) => showNote(`table ${name}: ${text}`, isReady, [name])),
+    ),
+  ];
+  return withNotes(diagnoseReplies(replies).ofCluster(), notes);
+}
+
+/** The same for one table. Texts about the table itself leave out its name. */
+export function readTableFindings(replies: Omit<Replies, "tables">, table: TableReply): Finding[] {
+  if (table.findings !== undefined) return table.findings;
+  const notes = table.notes.map((text) => showNote(text, table.isReady, [table.name]));
+  return withNotes(diagnoseReplies({ ...replies, tables: [table] }).ofTable(table), notes);
+}
+
+function withNotes(findings: readonly Finding[], notes: readonly Finding[]): Finding[] {
+  const isRemark = ({ reason, severity }: Finding) => severity === "info" && reason !== "ManagerSettling";
+  return [...findings, ...notes].sort((a, b) => Number(isRemark(a)) - Number(isRemark(b)));
+}
+
+function showNote(text: string, isReady: boolean, tables: string[]): Finding {
+  return makeFinding("ManagerNote", {
+    severity: isReady ? "info" : "warning",
+    title: "The manager has a note",
+    text,
+    tables,
+  });
+}
+
+function diagnoseReplies({ status, nodes, tables, backups = [], previous = [] }: Replies): Diagnosis {
+  const reported = listReported(status, tables);
+  return diagnose({
+    status,
+    nodes,
+    tables,
+    backups,
+    previous,
+    reported,
+    holdersOf: (table) => guessHolders(table, nodes),
+  });
+}
+
+/** What such a manager reports in fields of their own, and what no rule can find in its replies. */
+function listReported(status: StatusReply, tables: readonly TableReply[]): Finding[] {
+  const unserved = namesOf(tables.filter(({ slots }) => slots.withLeader < slots.total));
+  const title = "The manager was just elected";
+  return [
+    ...(status.isSettling
+      ? [makeFinding("ManagerSettling", { title, text: "it is waiting to hear from the nodes" })]
+      : []),
+    ...(status.failoverObstacles ?? []).map((text) =>
+      makeFinding("NoFailoverCandidate", { title: "A failover is blocked", text, tables: unserved }),
+    ),
+    ...(status.writeFaults ?? [])
+      .filter(({ reason }) => reason === "PeerUnreachable")
+      .map(({ text }) => makeFinding("PeerUnreachable", { title: "Nodes cannot reach each other", text })),
+  ];
+}
+
+/** The replies name only a table's leaders. A node that is down counts as a holder of every table that misses a replica. */
+function guessHolders({ id, slots }: TableFacts, nodes: readonly NodeReply[]): Map<string, number> {
+  const isWhole = slots.withLeader === slots.total && slots.underReplicated === 0;
+  return new Map(
+    nodes.flatMap(({ name, isAlive, isReady, leads, load }): [string, number][] => {
+      if (load?.tables.some(([table]) => table === id)) return [[name, Math.min(leads, slots.total)]];
+      return isWhole || (isAlive && isReady) ? [] : [[name, 0]];
+    }),
+  );
+}

@@ -1,0 +1,476 @@
+/**
+ * The reasons of findings, in the order of their harm to the cluster: a row's position is its rank. Pure.
+ * `make docs` generates docs/reference/findings.md from this table. A released reason keeps its name and meaning.
+ */
+
+import type { Severity } from "../../node/meta/findings-api.ts";
+
+export interface ReasonRow {
+  /** The usual one. A rule may choose another. */
+  readonly severity: Severity;
+  /** The text of a finding about tables leaves out their names, which the cluster's list puts before it. */
+  readonly about: "cluster" | "node" | "table";
+  /** The type of the resource's condition that it feeds. */
+  readonly condition?: string;
+  /** It is repeated in `notes`, because readers before 0.4.0 learn of it only there. */
+  readonly isNote?: true;
+  /** A path below docs/. */
+  readonly manual: string;
+  readonly meaning: string;
+}
+
+const ROWS = {
+  ManagerSettling: {
+    severity: "info",
+    about: "cluster",
+    isNote: true,
+    manual: "operations/troubleshoot.md#managers-or-etcd-are-unavailable",
+    meaning:
+      "The leading manager does not know the state of nodes and slots yet, for example right after its election.",
+  },
+
+  // Slots are not served.
+  SlotsLost: {
+    severity: "error",
+    about: "table",
+    condition: "DataAtRisk",
+    isNote: true,
+    manual: "operations/troubleshoot.md#lost-slots",
+    meaning: "The only copy of some slots was on a node that is gone.",
+  },
+  MajorityLost: {
+    severity: "error",
+    about: "table",
+    condition: "Available",
+    isNote: true,
+    manual: "operations/troubleshoot.md#pikamajoritylost",
+    meaning: "Slots of a consistent table have no majority of their replicas, and are not served.",
+  },
+  SlotsWithoutLeader: {
+    severity: "error",
+    about: "table",
+    condition: "Available",
+    manual: "operations/troubleshoot.md#pikaslotswithoutleader",
+    meaning: "Some slots have no leader and are not served.",
+  },
+  NoFailoverCandidate: {
+    severity: "error",
+    about: "cluster",
+    condition: "Available",
+    isNote: true,
+    manual: "operations/failover.md#when-a-person-decides",
+    meaning: "Slots wait for a node that is down, and a person must decide on the failover.",
+  },
+  WaitingForFormerLeader: {
+    severity: "error",
+    about: "table",
+    isNote: true,
+    manual: "operations/troubleshoot.md#pikanoleaderelected",
+    meaning: "The first election of a table that became consistent waits for a former leader that is down.",
+  },
+  TableNotPlaced: {
+    severity: "warning",
+    about: "table",
+    isNote: true,
+    manual: "operations/troubleshoot.md#the-spec-is-not-applied",
+    meaning: "A new table waits for nodes or for a feature level.",
+  },
+  ElectingLeader: {
+    severity: "warning",
+    about: "table",
+    isNote: true,
+    manual: "operations/troubleshoot.md#pikanoleaderelected",
+    meaning: "Slots of a consistent table are electing a leader.",
+  },
+
+  // Nodes fail, or commands do.
+  NodeDown: {
+    severity: "error",
+    about: "node",
+    manual: "operations/troubleshoot.md#pikanodesmissing",
+    meaning: "A node sends no heartbeats, or most of its peers cannot reach it.",
+  },
+  DiskFull: {
+    severity: "error",
+    about: "node",
+    condition: "DiskSpaceLow",
+    isNote: true,
+    manual: "operations/troubleshoot.md#a-disk-is-full",
+    meaning:
+      "A node's free space is below its watermark. It is an error if the node leads slots, whose writes it refuses.",
+  },
+  DiskWriteFailed: {
+    severity: "error",
+    about: "node",
+    condition: "Available",
+    isNote: true,
+    manual: "operations/troubleshoot.md#pikadiskwritefailed",
+    meaning: "A node cannot write to its disk. It is an error if the node leads slots.",
+  },
+  DataDamaged: {
+    severity: "error",
+    about: "node",
+    condition: "Available",
+    isNote: true,
+    manual: "operations/troubleshoot.md#a-disk-that-fails-a-damaged-file",
+    meaning: "A node has found damaged data that no other replica can replace, so commands that need them fail.",
+  },
+  PeerUnreachable: {
+    severity: "error",
+    about: "cluster",
+    condition: "Available",
+    isNote: true,
+    manual: "operations/troubleshoot.md#pikapeerunreachable",
+    meaning: "For 90 s a node has had no link to a node that leads slots, so commands forwarded there fail.",
+  },
+  TooFewInSync: {
+    severity: "error",
+    about: "table",
+    condition: "Available",
+    manual: "operations/troubleshoot.md#pikawritesrefused",
+    meaning: "Writes get `NOREPLICAS`, because fewer followers are in sync than `minInSyncReplicas`.",
+  },
+  NodeBusy: {
+    severity: "warning",
+    about: "node",
+    manual: "operations/troubleshoot.md#pikaeventloopdelayed",
+    meaning: "One long command blocks a node's thread. The node is alive, and its other commands wait.",
+  },
+  EtcdNoSpace: {
+    severity: "error",
+    about: "cluster",
+    condition: "Ready",
+    isNote: true,
+    manual: "operations/troubleshoot.md#managers-or-etcd-are-unavailable",
+    meaning: "The metadata store takes no writes, so nothing can change and no failover can happen.",
+  },
+
+  // Data is at risk.
+  DamageReported: {
+    severity: "warning",
+    about: "cluster",
+    isNote: true,
+    manual: "operations/troubleshoot.md#a-disk-that-fails-a-damaged-file",
+    meaning: "In the last hour a node found damaged data and asked to be replaced.",
+  },
+  DataRolledBack: {
+    severity: "warning",
+    about: "cluster",
+    isNote: true,
+    manual: "operations/troubleshoot.md#lost-slots",
+    meaning: "In the last hour a node returned with less data than it had, in slots that have no other replica.",
+  },
+  NodeStarting: {
+    severity: "warning",
+    about: "node",
+    manual: "operations/troubleshoot.md#pikanodenotready",
+    meaning: "A node is replaying its log or converting its database, and does not serve yet.",
+  },
+  NodesMissing: {
+    severity: "warning",
+    about: "cluster",
+    isNote: true,
+    manual: "operations/troubleshoot.md#pods-do-not-start",
+    meaning: "Fewer nodes have registered than the spec asks for.",
+  },
+  ReplicasBehind: {
+    severity: "warning",
+    about: "table",
+    condition: "ReplicationHealthy",
+    manual: "operations/troubleshoot.md#pikaslotsunderreplicated",
+    meaning: "Some slots are served, but have a replica that is missing or not in sync.",
+  },
+  BackupFailing: {
+    severity: "error",
+    about: "cluster",
+    condition: "BackupHealthy",
+    manual: "operations/troubleshoot.md#the-backup-fails",
+    meaning: "The archive does not follow the writes.",
+  },
+  DiskSpaceLow: {
+    severity: "warning",
+    about: "node",
+    condition: "DiskSpaceLow",
+    manual: "operations/troubleshoot.md#pikadiskspacelow",
+    meaning: "A node has used 80 % of the space above its watermark, or less than 5 % of its volume is left above it.",
+  },
+  ClockWrong: {
+    severity: "warning",
+    about: "node",
+    condition: "ClockSkewed",
+    manual: "operations/troubleshoot.md#a-clock-is-wrong",
+    meaning: "A node's clock is more than 5 s from the median of the machines' clocks.",
+  },
+  SlotTimeAhead: {
+    severity: "warning",
+    about: "cluster",
+    condition: "ClockSkewed",
+    manual: "operations/troubleshoot.md#pikaslottimeahead",
+    meaning: "A leader's clock was ahead, and the slot's time is still more than 5 s ahead of the clock.",
+  },
+  TopologyNotReported: {
+    severity: "warning",
+    about: "cluster",
+    isNote: true,
+    manual: "operations/restore.md",
+    meaning: "A node has a newer topology than the restored metadata, and has not reported it.",
+  },
+  TablesDisplaced: {
+    severity: "warning",
+    about: "cluster",
+    isNote: true,
+    manual: "operations/restore.md",
+    meaning: "After a restore of the metadata, a node keeps data of tables whose ids now belong to other tables.",
+  },
+
+  // One table is held back.
+  TableFull: {
+    severity: "error",
+    about: "table",
+    condition: "QuotaReached",
+    manual: "operations/troubleshoot.md#pikatablefull",
+    meaning: "The table is at `quota.maxBytes`, and writes that grow it get `OOM`.",
+  },
+  Restoring: {
+    severity: "warning",
+    about: "table",
+    condition: "Available",
+    isNote: true,
+    manual: "operations/troubleshoot.md#a-restore-does-not-finish",
+    meaning: "A restore is filling the table, which refuses clients until then.",
+  },
+  Throttled: {
+    severity: "warning",
+    about: "table",
+    condition: "QuotaReached",
+    manual: "operations/troubleshoot.md#pikatablethrottled",
+    meaning: "Commands are delayed to keep them within `quota.maxOpsPerSecond`.",
+  },
+  DiskNearlyFull: {
+    severity: "warning",
+    about: "table",
+    condition: "NodeNearlyFull",
+    manual: "operations/troubleshoot.md#warnings",
+    meaning:
+      "The leader of a table with `leaders: Together` has used 80 % of its disk, and the table is at least a tenth of that.",
+  },
+  ThreadNearlyFull: {
+    severity: "warning",
+    about: "table",
+    condition: "NodeNearlyFull",
+    manual: "operations/troubleshoot.md#warnings",
+    meaning:
+      "The leader of a table with `leaders: Together` was busy for 80 % of the last minute, mostly with this table.",
+  },
+  NodeOverloaded: {
+    severity: "warning",
+    about: "node",
+    manual: "operations/troubleshoot.md#pikaeventloopdelayed",
+    meaning: "A node's thread was busy for 80 % of the last minute.",
+  },
+  RangeTooLarge: {
+    severity: "warning",
+    about: "table",
+    condition: "RangeTooLarge",
+    manual: "operations/ranges.md",
+    meaning: "One range of the table is far larger than the others.",
+  },
+  RangeTooHot: {
+    severity: "warning",
+    about: "table",
+    condition: "RangeTooHot",
+    manual: "operations/ranges.md",
+    meaning: "One range of the table gets far more commands than the others.",
+  },
+
+  // A change does not finish.
+  InsufficientCapacity: {
+    severity: "warning",
+    about: "cluster",
+    condition: "Balanced",
+    isNote: true,
+    manual: "operations/troubleshoot.md#pikamovesblocked",
+    meaning: "A table has too few nodes or zones, or a disk has no space for a move.",
+  },
+  MoveBlocked: {
+    severity: "warning",
+    about: "cluster",
+    condition: "Balanced",
+    isNote: true,
+    manual: "operations/troubleshoot.md#pikamovesblocked",
+    meaning: "A move has failed, was cancelled or waits for a node.",
+  },
+  EngineBlocked: {
+    severity: "warning",
+    about: "node",
+    condition: "EngineApplied",
+    manual: "operations/troubleshoot.md#a-change-does-not-finish",
+    meaning: "A node kept its storage engine, for example for lack of disk space.",
+  },
+  BackupFailed: {
+    severity: "warning",
+    about: "cluster",
+    manual: "operations/troubleshoot.md#the-backup-fails",
+    meaning: "A named backup could not be taken, or is no longer in the archive.",
+  },
+  Applying: {
+    severity: "warning",
+    about: "cluster",
+    condition: "Ready",
+    isNote: true,
+    manual: "operations/troubleshoot.md#the-spec-is-not-applied",
+    meaning: "A running node has not applied the current options, users or passwords yet.",
+  },
+  ChangingConsistency: {
+    severity: "warning",
+    about: "table",
+    condition: "Ready",
+    isNote: true,
+    manual: "operations/troubleshoot.md#a-change-does-not-finish",
+    meaning: "The table is changing to the `consistency` of its spec.",
+  },
+  ManagerNote: {
+    severity: "warning",
+    about: "cluster",
+    manual: "operations/troubleshoot.md#first-steps",
+    meaning: "A manager before 0.4.0 serves no findings. This is one of its notes, unchanged.",
+  },
+
+  // Risks and reminders.
+  NodesSurplus: {
+    severity: "info",
+    about: "cluster",
+    isNote: true,
+    manual: "operations/scale.md#fewer-nodes",
+    meaning: "The cluster has more members than the spec asks for.",
+  },
+  NodeDraining: {
+    severity: "info",
+    about: "node",
+    manual: "operations/moves.md",
+    meaning: "A node gives up its replicas and gets no new ones.",
+  },
+  LeadersEvicted: {
+    severity: "info",
+    about: "node",
+    manual: "operations/failover.md#changing-leaders-by-hand",
+    meaning: "A node has handed over its slots, and leads none until it restarts.",
+  },
+  TooFewMachines: {
+    severity: "info",
+    about: "cluster",
+    condition: "ReplicasSpread",
+    manual: "operations/moves.md#machines-and-zones",
+    meaning: "A table has more replicas than its nodes have machines.",
+  },
+  SharedMachine: {
+    severity: "info",
+    about: "cluster",
+    condition: "ReplicasSpread",
+    manual: "operations/moves.md#machines-and-zones",
+    meaning: "Replicas of a slot share a machine, and are about to move apart.",
+  },
+  SharedZone: {
+    severity: "info",
+    about: "cluster",
+    condition: "ReplicasSpread",
+    manual: "operations/moves.md#machines-and-zones",
+    meaning: "All replicas of a slot are in one zone, and are about to move apart.",
+  },
+  WaitingForFeatureLevel: {
+    severity: "info",
+    about: "cluster",
+    condition: "ReplicasSpread",
+    manual: "operations/upgrade.md#feature-level-3",
+    meaning: "Replicas that share a machine or a zone will move apart at feature level 3.",
+  },
+  MajorityOnOneMachine: {
+    severity: "info",
+    about: "cluster",
+    condition: "ReplicasSpread",
+    manual: "operations/moves.md#machines-and-zones",
+    meaning: "One machine runs more than half of the nodes, so its loss prevents automatic failover.",
+  },
+  MajorityInOneZone: {
+    severity: "info",
+    about: "cluster",
+    condition: "ReplicasSpread",
+    manual: "operations/moves.md#machines-and-zones",
+    meaning: "One zone runs more than half of the nodes, so its loss prevents automatic failover.",
+  },
+  SingleReplica: {
+    severity: "info",
+    about: "table",
+    condition: "AvailabilityAtRisk",
+    manual: "operations/troubleshoot.md#warnings",
+    meaning: "Each slot has one replica, so it pauses while its node is down.",
+  },
+  NoSpareFollower: {
+    severity: "info",
+    about: "table",
+    condition: "AvailabilityAtRisk",
+    manual: "operations/troubleshoot.md#warnings",
+    meaning: "`minInSyncReplicas` needs every follower, so writes fail while one node is down.",
+  },
+  RebalanceNeeded: {
+    severity: "info",
+    about: "cluster",
+    condition: "Balanced",
+    manual: "operations/moves.md",
+    meaning: "Nodes are uneven and nothing moves, usually because `placement.rebalance` is `Manual`.",
+  },
+  MovesNotSupported: {
+    severity: "info",
+    about: "table",
+    isNote: true,
+    manual: "operations/scale.md#at-feature-level-1",
+    meaning: "A table lacks replicas or does not use all nodes, and replicas do not move at feature level 1.",
+  },
+  FeatureLevelTooLow: {
+    severity: "info",
+    about: "cluster",
+    isNote: true,
+    manual: "operations/upgrade.md#feature-level-2",
+    meaning: "`spec.failover` is set, and has no effect at feature level 1.",
+  },
+  TableRenamed: {
+    severity: "info",
+    about: "table",
+    isNote: true,
+    manual: "operations/restore.md",
+    meaning: "The table holds the data that another name had before the metadata was restored.",
+  },
+  BackupStarting: {
+    severity: "info",
+    about: "cluster",
+    condition: "BackupHealthy",
+    manual: "operations/backup.md#switch-it-on",
+    meaning: "The backup waits for the feature level, the archiver or a first base copy.",
+  },
+  BackupNote: {
+    severity: "info",
+    about: "cluster",
+    manual: "operations/backup.md#when-something-fails",
+    meaning: "A further problem of the backup, a gap in the archive, a second archiver or paused retention.",
+  },
+  OlderEngine: {
+    severity: "info",
+    about: "cluster",
+    condition: "EngineRecommended",
+    manual: "operations/upgrade.md#feature-level-3",
+    meaning: "Some nodes use LevelDB, and `nodes.storage.engine` is unset.",
+  },
+} as const satisfies Record<string, ReasonRow>;
+
+export type Reason = keyof typeof ROWS;
+
+export const REASONS: Readonly<Record<Reason, ReasonRow>> = ROWS;
+
+/** Undefined for a reason that only a later version knows. */
+export function rowOf(reason: string): ReasonRow | undefined {
+  return isReason(reason) ? REASONS[reason] : undefined;
+}
+
+export function isReason(reason: string): reason is Reason {
+  return Object.hasOwn(REASONS, reason);
+}

@@ -1,0 +1,46 @@
+/** What keeps the desired state from taking effect: the metadata store, missing nodes, nodes that lag. Pure. */
+
+import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { RuleInput, TableFacts } from "../facts.ts";
+import { makeFinding } from "../finding.ts";
+import { countOf, joinNames } from "../wording.ts";
+
+export function findStoreFault({ status: { storeFault } }: RuleInput): Finding[] {
+  if (storeFault === undefined) return [];
+  return [makeFinding("EtcdNoSpace", { title: "The metadata store takes no writes", text: storeFault })];
+}
+
+export function findMemberCount({ status }: RuleInput): Finding[] {
+  const { desired, registered } = status.nodes;
+  if (registered > desired) {
+    const text = `${registered} nodes are members, but the desired number is ${desired}`;
+    return [makeFinding("NodesSurplus", { title: "The cluster has more nodes than desired", text })];
+  }
+  if (registered === desired) return [];
+  const title = `${countOf(desired - registered, "node")} ${desired - registered === 1 ? "is" : "are"} missing`;
+  return [
+    makeFinding("NodesMissing", { title, text: `${desired - registered} of ${desired} nodes have not registered` }),
+  ];
+}
+
+export function findUnapplied(input: RuleInput): Finding[] {
+  const { config = [], credentials = [] } = input.status.behind ?? {};
+  return [
+    ...describeLag(input, config, "the current options"),
+    ...describeLag(input, credentials, "the current passwords"),
+  ];
+}
+
+/** Every node checks a table's logins, so this needs all nodes and not only the table's holders. */
+export function findUnappliedPasswords(input: RuleInput, { name, spec, behind = [] }: TableFacts): Finding[] {
+  const what = `the table's current ${spec.users ? "users and passwords" : "password"}`;
+  return describeLag(input, behind, what).map((finding) => ({ ...finding, tables: [name] }));
+}
+
+/** A node that does not serve cannot apply anything, and has a finding of its own. */
+function describeLag(input: RuleInput, behind: readonly string[], what: string): Finding[] {
+  const nodes = behind.filter((name) => input.nodes.some((node) => node.name === name && node.word === "ready"));
+  if (nodes.length === 0) return [];
+  const text = `${joinNames(nodes)} ${nodes.length === 1 ? "has" : "have"} not applied ${what} yet`;
+  return [makeFinding("Applying", { title: text, text, nodes })];
+}

@@ -1,0 +1,99 @@
+/** Nodes that are short of disk space, cannot write, or have damaged data. Pure. */
+
+import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { lowRoomBytes } from "../../../node/meta/disk-report.ts";
+import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { TableId } from "../../../node/meta/ids.ts";
+import type { NodeLoad } from "../../../node/meta/manager-api.ts";
+import { type Member, namesOf, type RuleInput, type TableFacts } from "../facts.ts";
+import { makeFinding } from "../finding.ts";
+import { joinNames, listSome } from "../wording.ts";
+
+const DISK_REASONS = ["DiskFull", "DiskWriteFailed", "DiskSpaceLow"] as const;
+type DiskReason = (typeof DISK_REASONS)[number];
+
+const REASON_OF_STATE: ReadonlyMap<string, DiskReason> = new Map([
+  ["Full", "DiskFull"],
+  ["WriteFailed", "DiskWriteFailed"],
+  ["Low", "DiskSpaceLow"],
+]);
+const TITLES: Readonly<Record<DiskReason, string>> = {
+  DiskFull: "The disk is full",
+  DiskWriteFailed: "The disk fails writes",
+  DiskSpaceLow: "Disk space is low",
+};
+
+/** One finding for each reason. It is an error exactly if one of its nodes leads slots and refuses their writes. */
+export function findDiskFaults({ nodes, tables, previous }: RuleInput): Finding[] {
+  const before = ["DiskFull", "DiskSpaceLow"].find((reason) => previous.some((one) => one.reason === reason));
+  return DISK_REASONS.flatMap((reason) => {
+    const found = nodes.filter(({ isAlive, load }) => isAlive && load && reasonOf(load, before) === reason);
+    if (found.length === 0) return [];
+    const refusesWrites = reason !== "DiskSpaceLow" && found.some(({ leads }) => leads > 0);
+    const isSpace = reason !== "DiskWriteFailed";
+    return makeFinding(reason, {
+      severity: refusesWrites ? "error" : "warning",
+      title: `${TITLES[reason]} on ${joinNames(namesOf(found))}`,
+      text: describe(reason, found, refusesWrites),
+      remedy: isSpace
+        ? "raise spec.nodes.storage.size, add nodes or delete data"
+        : "check the volume and the kernel log",
+      nodes: namesOf(found),
+      figures: [...found.map(measure), ...(isSpace && tables.length > 1 ? nameLargestTable(found, tables) : [])],
+    });
+  });
+}
+
+function reasonOf({ disk, roomBytes, diskBytes }: NodeLoad, previous: string | undefined): DiskReason | undefined {
+  if (disk !== undefined) return REASON_OF_STATE.get(disk.state);
+  if (roomBytes === undefined) return undefined;
+  // The node or its manager runs 0.2.0, so only the room is known and the hysteresis is applied here.
+  const lowBytes = lowRoomBytes(diskBytes, 0);
+  if (roomBytes <= (previous === "DiskFull" ? lowBytes / 10 : 0)) return "DiskFull";
+  return roomBytes < (previous === undefined ? 1 : 1.5) * lowBytes ? "DiskSpaceLow" : undefined;
+}
+
+function describe(reason: DiskReason, nodes: readonly Member[], refusesWrites: boolean): string {
+  const names = listSome(
+    nodes.map(({ name, load }) => {
+      const errorCode = load?.disk?.errorCode;
+      return errorCode === undefined || errorCode === "ENOSPC" ? name : `${name} (${errorCode})`;
+    }),
+  );
+  if (reason === "DiskSpaceLow") return `disk space is low on ${names}`;
+  const spared = "no slot is led there, so clients can still write, but replicas there can fall behind";
+  if (reason === "DiskFull")
+    return `the disk is full on ${names}: ${refusesWrites ? "writes to the slots led there are refused" : spared}`;
+  return `the disk fails writes on ${names}: ${refusesWrites ? "writes to the slots led there fail" : spared}`;
+}
+
+function measure({ name, load }: Member): string {
+  const { disk, roomBytes = 0 } = load ?? {};
+  const free = disk ? `${formatBytes(disk.availableBytes)} of ${formatBytes(disk.sizeBytes)} free, ` : "";
+  return `${name}: ${free}${formatBytes(roomBytes)} above the watermark`;
+}
+
+function nameLargestTable(nodes: readonly Member[], tables: readonly TableFacts[]): string[] {
+  const sizes = new Map<TableId, number>();
+  for (const [id, , bytes] of nodes.flatMap(({ load }) => load?.tables ?? []))
+    sizes.set(id, (sizes.get(id) ?? 0) + bytes);
+  return tables
+    .map(({ id, name }) => ({ name, bytes: sizes.get(id) ?? 0 }))
+    .filter(({ bytes }) => bytes > 0)
+    .sort((a, b) => b.bytes - a.bytes)
+    .slice(0, 1)
+    .map(({ name, bytes }) => `the largest table led there is ${name}, with ${formatBytes(bytes)}`);
+}
+
+/** A node that others can replace stops at once. One that reports damage therefore has the only copy of some slot. */
+export function findDamage({ nodes }: RuleInput): Finding[] {
+  return nodes.flatMap(({ name, isAlive, load }) => {
+    const damage = isAlive ? load?.storage?.damage : undefined;
+    if (damage === undefined) return [];
+    return makeFinding("DataDamaged", {
+      title: `${name} has damaged data`,
+      text: `${name} has damaged data, and commands that need them fail (docs/operations/troubleshoot.md): ${damage}`,
+      nodes: [name],
+    });
+  });
+}

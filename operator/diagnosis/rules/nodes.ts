@@ -1,0 +1,63 @@
+/** Nodes that do not serve, and states that a person has chosen and may have forgotten. Pure. */
+
+import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Member, RuleInput } from "../facts.ts";
+import { makeFinding } from "../finding.ts";
+import { countOf } from "../wording.ts";
+
+export function findOutages({ nodes }: RuleInput): Finding[] {
+  return nodes.flatMap((node) => {
+    if (node.word === "down") return [describeDown(node)];
+    return node.word === "starting" ? [describeStarting(node)] : [];
+  });
+}
+
+function describeDown({ name, isAlive, isRelieved, leads }: Member): Finding {
+  return makeFinding("NodeDown", {
+    // A node that handed over its slots first was stopped on purpose.
+    ...(isRelieved && leads === 0 && { severity: "warning" }),
+    title: `${name} is down`,
+    text: `${name} is down: ${isAlive ? "its peers cannot reach it" : "it sends no heartbeats"}`,
+    remedy: "check its process or pod and its log, and bring it back",
+    nodes: [name],
+    ...(leads > 0 && { slots: leads, figures: [`it still leads ${countOf(leads, "slot")}`] }),
+  });
+}
+
+function describeStarting({ name }: Member): Finding {
+  return makeFinding("NodeStarting", {
+    title: `${name} is starting`,
+    text: `${name} is starting, and serves once it has loaded its data and reached its peers`,
+    remedy: "if that does not end, check its log",
+    nodes: [name],
+  });
+}
+
+export function findChosenStates({ nodes }: RuleInput): Finding[] {
+  return nodes.flatMap((node) => [
+    ...(node.state === "draining" ? [describeDraining(node)] : []),
+    ...(node.isRelieved && node.word === "ready" ? [describeEvicted(node)] : []),
+  ]);
+}
+
+function describeDraining({ name, replicas }: Member): Finding {
+  const title = `${name} is ${replicas > 0 ? "draining" : "drained"}`;
+  return makeFinding("NodeDraining", {
+    title,
+    text: `${title}, and gets no new replicas`,
+    remedy: `\`pika drain ${name} --cancel\` puts it back in use`,
+    nodes: [name],
+    figures: [`it holds ${countOf(replicas, "replica")}`],
+    action: { kind: "undoDrain", node: name },
+  });
+}
+
+function describeEvicted({ name }: Member): Finding {
+  return makeFinding("LeadersEvicted", {
+    title: `Leaders are evicted from ${name}`,
+    text: `${name} hands over the slots that it leads`,
+    remedy: `it leads its share again after a restart, or after \`pika handover ${name} --undo\``,
+    nodes: [name],
+    action: { kind: "undoHandOver", node: name },
+  });
+}

@@ -1,0 +1,87 @@
+/** Slots that are not served, refuse writes or lack a replica. Tables with the same fault share a finding. Pure. */
+
+import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { SlotCounts } from "../../../node/meta/manager-api.ts";
+import { namesOf, type RuleInput, type TableFacts } from "../facts.ts";
+import { makeFinding } from "../finding.ts";
+import type { Reason } from "../reasons.ts";
+import { countOf, joinNames, nameTables } from "../wording.ts";
+
+interface SlotFault {
+  readonly reason: Reason;
+  readonly count: (slots: SlotCounts) => number;
+  readonly verb: readonly [singular: string, plural: string];
+  /** Follows `3 of 64 slots`. */
+  readonly text: string;
+  /** @param comeBack asks for the nodes that are down; empty if none is. */
+  readonly remedy: (comeBack: string, tables: readonly string[]) => string;
+}
+
+/** A table has only the first of these that applies, because each implies the later ones. */
+const FAULTS: readonly SlotFault[] = [
+  {
+    reason: "SlotsLost",
+    count: ({ lost }) => lost,
+    verb: ["has lost its data", "have lost their data"],
+    text: "have no replica left that has their data: it was on a node whose disk is lost",
+    remedy: (_, tables) =>
+      `\`pika accept-loss ${tables.length === 1 ? tables[0] : "TABLE"}\` lets them start again empty`,
+  },
+  {
+    reason: "MajorityLost",
+    count: ({ withoutMajority = 0 }) => withoutMajority,
+    verb: ["has no majority", "have no majority"],
+    text: "have lost the majority of their replicas and are not served",
+    remedy: () =>
+      "bring the missing nodes back. If their data is gone for good, `pika failover --accept-data-loss` continues with the surviving replicas",
+  },
+  {
+    reason: "SlotsWithoutLeader",
+    count: ({ total, withLeader }) => total - withLeader,
+    verb: ["has no leader", "have no leader"],
+    text: "have no leader",
+    remedy: (comeBack) => comeBack,
+  },
+  {
+    reason: "TooFewInSync",
+    count: ({ refusingWrites = 0 }) => refusingWrites,
+    verb: ["refuses writes", "refuse writes"],
+    text: "refuse writes, because fewer followers are in sync than minInSyncReplicas",
+    remedy: (comeBack) => comeBack,
+  },
+  {
+    reason: "ReplicasBehind",
+    count: ({ underReplicated }) => underReplicated,
+    verb: ["is under-replicated", "are under-replicated"],
+    text: "have a replica that is not in sync",
+    remedy: (comeBack) => comeBack,
+  },
+];
+
+export function findSlotFaults(input: RuleInput): Finding[] {
+  const known = input.tables.filter(({ isSettling }) => !isSettling);
+  const byFault = Map.groupBy(known, ({ slots }) => FAULTS.find(({ count }) => count(slots) > 0));
+  return FAULTS.flatMap((fault) => {
+    // The manager may have reported the same fault with its exact cause.
+    const explained = new Set(input.reported.flatMap(({ reason, tables }) => (reason === fault.reason ? tables : [])));
+    const tables = (byFault.get(fault) ?? []).filter(({ name }) => !explained.has(name));
+    return tables.length === 0 ? [] : [describe(fault, tables, input)];
+  });
+}
+
+function describe(fault: SlotFault, tables: readonly TableFacts[], { nodes, holdersOf }: RuleInput): Finding {
+  const names = namesOf(tables);
+  const slots = tables.reduce((sum, table) => sum + fault.count(table.slots), 0);
+  const total = tables.reduce((sum, table) => sum + table.slots.total, 0);
+  const down = namesOf(
+    nodes.filter(({ name, word }) => word === "down" && tables.some((one) => holdersOf(one).has(name))),
+  );
+  return makeFinding(fault.reason, {
+    title: `${countOf(slots, "slot")} of ${nameTables(names)} ${fault.verb[slots === 1 ? 0 : 1]}`,
+    text: `${slots} of ${total} slots ${fault.text}`,
+    remedy: fault.remedy(down.length > 0 ? `bring ${joinNames(down)} back` : "", names),
+    nodes: down,
+    tables: names,
+    slots,
+  });
+}

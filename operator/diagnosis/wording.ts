@@ -1,0 +1,30 @@
+/** Small pieces of the findings' sentences. Pure. */
+
+const MAX_LISTED = 3;
+
+/** `a`, `a and b`, `a, b, c and 2 more`. */
+export function joinNames(names: readonly string[]): string {
+  const shown =
+    names.length > MAX_LISTED ? [...names.slice(0, MAX_LISTED), `${names.length - MAX_LISTED} more`] : names;
+  return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
+}
+
+/** `a, b, c, d, e and 2 more`. @param count how many there are, if `names` has only some. */
+export function listSome(names: readonly string[], count = names.length): string {
+  const shown = names.slice(0, 5);
+  return `${shown.join(", ")}${count > shown.length ? ` and ${count - shown.length} more` : ""}`;
+}
+
+/** `table a`, `tables a and b`. */
+export function nameTables(names: readonly string[]): string {
+  return `${names.length === 1 ? "table" : "tables"} ${joinNames(names)}`;
+}
+
+export function countOf(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** A first word that may be a name or a field keeps its case. */
+export function capitalize(text: string): string {
+  return text.replace(/^[a-z](?=[a-z]*[ :,])/, (letter) => letter.toUpperCase());
+}
