@@ -7,16 +7,19 @@ export interface CommandTarget {
 }
 
 /** The verbs that both programs have, and that take the flags which select a cluster. */
-export const CLUSTER_VERBS: readonly string[] = [
+const CLUSTER_VERBS: readonly string[] = [
   ...["status", "console", "cli", "logs", "report", "ranges", "verify"],
   ...["failover", "handover", "rebalance", "move", "cancel", "drain", "retire", "accept-loss"],
-  ...["backup create", "backup list", "backup verify", "restart", "lost-writes"],
+  ...["backup create", "backup list", "backup verify"],
 ];
+/** These take such flags only in the plugin. */
+const PLUGIN_VERBS: readonly string[] = ["restart", "lost-writes", "import", "export"];
 
 /** Other commands, such as `pika up` or `pika backup run`, stay as they are. */
 export function renderCommands(text: string, target: CommandTarget): string {
+  const verbs = target.program === "pika" ? CLUSTER_VERBS : [...CLUSTER_VERBS, ...PLUGIN_VERBS];
   return text.replaceAll(/`pika ([^`\n]+)`/g, (whole, line: string) =>
-    CLUSTER_VERBS.some((verb) => `${line} `.startsWith(`${verb} `)) ? `\`${formatCommand(target, line)}\`` : whole,
+    verbs.some((verb) => `${line} `.startsWith(`${verb} `)) ? `\`${formatCommand(target, line)}\`` : whole,
   );
 }
 

@@ -6,7 +6,10 @@ import type { NodeReply } from "../../node/meta/manager-api.ts";
 export type NodeStateWord = "ready" | "starting" | "busy" | "down" | "unknown" | "retired";
 
 /** @param nodes all nodes of the cluster. */
-export function nodeStateOf(node: NodeReply, nodes: readonly NodeReply[]): NodeStateWord {
+export function nodeStateOf(
+  node: NodeReply & { readonly liveness?: string | undefined },
+  nodes: readonly NodeReply[],
+): NodeStateWord {
   if (node.state === "retired") return "retired";
   if (node.isSettling) return "unknown";
   if (!node.isAlive || node.liveness === "down") return "down";

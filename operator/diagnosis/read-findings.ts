@@ -14,7 +14,7 @@ import { makeFinding } from "./finding.ts";
 export const MAX_NOTES = 100;
 
 export interface Replies {
-  readonly status: StatusReply;
+  readonly status: StatusReply & { readonly findings?: Finding[] | undefined };
   readonly nodes: readonly NodeReply[];
   readonly tables: readonly TableReply[];
   readonly backups?: readonly NamedBackup[] | undefined;
@@ -37,7 +37,10 @@ export function readFindings(replies: Replies): Finding[] {
 }
 
 /** The same for one table. Texts about the table itself leave out its name. */
-export function readTableFindings(replies: Omit<Replies, "tables">, table: TableReply): Finding[] {
+export function readTableFindings(
+  replies: Omit<Replies, "tables">,
+  table: TableReply & { readonly findings?: Finding[] | undefined },
+): Finding[] {
   if (table.findings !== undefined) return table.findings;
   const notes = table.notes.map((text) => showNote(text, table.isReady, [table.name]));
   return withNotes(diagnoseReplies({ ...replies, tables: [table] }).ofTable(table), notes);
