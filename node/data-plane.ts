@@ -9,6 +9,7 @@
  * Refuses, by an OperatingError of start(): what recovery.ts and the store refuse.
  */
 
+import type { Activity } from "./base/activity.ts";
 import type { Argv } from "./base/argv.ts";
 import { present } from "./base/assert.ts";
 import type { Clock } from "./base/clock.ts";
@@ -85,6 +86,8 @@ export interface DataPlaneDeps {
   readonly files: FileSystem;
   /** See ShardNodeDeps. */
   readonly coreWaitMs?: () => number;
+  /** See ShardNodeDeps. */
+  readonly activity?: Activity | undefined;
   /** Seeds of random commands. */
   readonly seeds: Prng;
   /** The command registry. */
@@ -359,6 +362,7 @@ export class DataPlane implements Service {
       time: this.time,
       seeds,
       coreWaitMs: this.#deps.coreWaitMs,
+      activity: this.#deps.activity,
       resolve,
       level,
       fatal,

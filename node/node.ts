@@ -63,7 +63,7 @@ import { TableSeries } from "./status/table-series.ts";
 import { isDamage } from "./storage/damage-watch.ts";
 import { NodeStorage } from "./storage/node-storage.ts";
 
-/** Of a node on its own. */
+/** A standalone node has no followers. */
 const NO_FOLLOWERS: FollowerProgressSource = { countFollowersAt: () => 0, onProgress: () => () => {} };
 /** Kept on the disk for when it is full: room to open the database, to flush and to compact. */
 const LEAST_RESERVE_BYTES = 64 * 1024 * 1024;
@@ -315,6 +315,7 @@ class PikaNode implements RunningNode {
         onDamage: storage.damage.report,
         files: new NodeFileSystem((isWriting) => this.#http?.set("isWritingLog", isWriting)),
         coreWaitMs: measureCoreWaitMs,
+        activity: this.#http?.activity,
         seeds: new Prng(randomBytes(4).readUInt32LE()),
         resolve: (argv) => registry.resolve(argv),
         logger: this.#log,

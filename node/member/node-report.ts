@@ -21,6 +21,7 @@ import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import type { Topology } from "../meta/topology.ts";
 import type { Quotas } from "../quota/quotas.ts";
 import type { FollowingStatus } from "../replication/follower.ts";
+import { CommandRate, countExecuted } from "./command-rate.ts";
 import type { NodeReport } from "./manager-agent.ts";
 import { type ReplicaIndex, reportOrderedKeys } from "./ordered-keys-progress.ts";
 import type { Peering } from "./peering.ts";
@@ -62,6 +63,7 @@ export class NodeReporter implements NodeReport {
   /** Since when each peer has no link. */
   readonly #silentSince = new Map<NodeId, number>();
   readonly #loads: SlotLoads;
+  readonly #executed = new CommandRate();
   readonly #thread = new ThreadLoad();
   #lostSeen = { entries: 0, sinceMs: 0 };
   #lostTold: NodeLoad["lostWrites"];
@@ -163,6 +165,7 @@ export class NodeReporter implements NodeReport {
       ...(quotas.length > 0 && { quotas }),
       ...(orderedKeys.length > 0 && { orderedKeys }),
       opsPerSecond: Math.max(0, server()?.statistics.commandsPerSecond ?? 0),
+      executedPerSecond: this.#executed.measure(countExecuted(data, server()), clock.monotonicMs()),
       connectedClients: server()?.clients.count ?? 0,
       memoryBytes: measureMemory().rss,
       // A share of the machine's memory need not be whole bytes, and a manager would refuse the heartbeat.

@@ -1,6 +1,7 @@
 /** The messages of the manager's HTTP API about who leads: grants, hand-overs, failover. They need feature level 2. */
 
 import { z } from "zod";
+import { runningCommandSchema } from "./node-busy.ts";
 import { clusterIdSchema, countSchema, nodeIdSchema, startIdSchema, tableIdSchema } from "./schemas.ts";
 
 const callerSchema = { nodeId: nodeIdSchema, startId: startIdSchema };
@@ -76,6 +77,8 @@ export const pulseSchema = z.object({
   node: nodeIdSchema.nullable(),
   /** How long the present turn has lasted, or a longer one that ended within the last second. */
   busyMs: countSchema,
+  /** The command that a blocked thread is executing. Absent before 0.4.0. One that cannot be read must not cause a failover. */
+  running: runningCommandSchema.optional().catch(undefined),
   /** Present while the thread is in a write or a sync of the binlog. */
   isWritingLog: z.boolean().optional(),
 });

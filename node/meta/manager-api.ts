@@ -18,6 +18,7 @@ import {
   slotLoadSchema,
   tablePlacementSchema,
 } from "./moves-api.ts";
+import { nodeBusySchema } from "./node-busy.ts";
 import { orderedKeysReportSchema, orderedKeysStatusSchema } from "./ordered-keys-report.ts";
 import { quotaReportSchema, quotaStatusSchema } from "./quota-report.ts";
 import { unevenRangeSchema } from "./ranges-api.ts";
@@ -118,7 +119,10 @@ export const registerReplySchema = z.object({
 export type RegisterReply = z.infer<typeof registerReplySchema>;
 
 const nodeLoadSchema = z.object({
+  /** Commands of its own clients, wherever they run. */
   opsPerSecond: z.number().min(0),
+  /** Commands that it executes, including forwarded ones. Absent before 0.4.0. */
+  executedPerSecond: z.number().min(0).optional(),
   connectedClients: countSchema,
   memoryBytes: countSchema,
   /** Unlike `memoryBytes`, `usedBytes` leaves out mapped files, which the kernel can drop. Absent before 0.4.0. */
@@ -428,6 +432,8 @@ export const nodeReplySchema = z.object({
   secretIds: secretIdsSchema.optional(),
   /** What it says of its peers. */
   unreachablePeers: z.array(nodeIdSchema),
+  /** Present while its heartbeat is overdue and its liveness probe answers that its main thread is blocked. */
+  busy: nodeBusySchema.optional(),
   /** It hands over what it leads, and is handed nothing until its next start. */
   isRelieved: z.boolean().optional(),
   /** It gets no lease, because followers are about to take over from it. */

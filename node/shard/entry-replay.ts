@@ -4,6 +4,7 @@
  * Refuses an entry that this program cannot execute (OperatingError LogEntryUnknown): it was made by a newer version.
  */
 
+import { REPLAY_CODE } from "../base/activity.ts";
 import { Argv } from "../base/argv.ts";
 import { OperatingError } from "../base/errors.ts";
 import {
@@ -67,10 +68,15 @@ export interface LongBatch {
 export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryBytes): boolean {
   const { header } = node;
   readHeader(entry.view, entry.start, header);
-  begin(node, target, header);
-  if (header.kind === KIND_COMMANDS && !executeCommands(node, target, entry)) return false;
-  commit(target, header, entry.crc);
-  return true;
+  node.activity.enter(header.table, REPLAY_CODE);
+  try {
+    begin(node, target, header);
+    if (header.kind === KIND_COMMANDS && !executeCommands(node, target, entry)) return false;
+    commit(target, header, entry.crc);
+    return true;
+  } finally {
+    node.activity.leave();
+  }
 }
 
 /** The entry's write where that can be executed in slices. Undefined for all others, which `replayEntry` executes or refuses. */
@@ -209,7 +215,7 @@ function executeCommands(node: ShardNode, { data, mayBeLong }: ReplayTarget, byt
 
 /** Executes the entry's command that lies `at` and has that `position` among them. Returns where the next one lies. */
 function executeNext(
-  { context, replayArgv, replayReply, deps }: ShardNode,
+  { context, replayArgv, replayReply, activity, deps }: ShardNode,
   { tx }: SlotData,
   { header, bytes, at, position }: LongBatch & { readonly at: number; readonly position: number },
 ): number {
@@ -225,7 +231,12 @@ function executeNext(
   replayReply.rewind(0);
   tx.random.reseed(seedInBatch(header.seed, position));
   tx.database = replayArgv.database;
-  command.execute(context);
+  const outerCode = activity.swapInner(command.activityCode);
+  try {
+    command.execute(context);
+  } finally {
+    activity.swapInner(outerCode);
+  }
   return next;
 }
 

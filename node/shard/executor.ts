@@ -6,6 +6,7 @@
  * the turn's buffer → (end of turn) the log writes the turn with one call → replies go out.
  */
 
+import type { Activity } from "../base/activity.ts";
 import type { Argv } from "../base/argv.ts";
 import type { DataCommand } from "../commands/table/command.ts";
 import type { TableReach } from "../commands/table/key-slots.ts";
@@ -125,6 +126,8 @@ export interface Executors {
   /** Absent where no table can be consistent. */
   readonly leaderships?: Pick<Leaderships, "replicaCount" | "unsettled">;
   readonly changes: KeyChanges;
+  /** Absent where no liveness probe is answered. */
+  readonly activity?: Activity;
   /** How many records and pages were read from the database since the start. */
   readonly diskReadCount?: number;
   /** Calls `listener` when a replica may have begun to serve: it is ready, its fence is lifted, or the lease is back. */

@@ -55,7 +55,11 @@ export abstract class SlotRun implements LongRun {
 
   step(reply: ReplyWriter): StepOutcome {
     assert(!this.#isEnded, "a run that has ended makes no more steps");
+    const { node } = this;
+    node.activity.enter(this.host.log.table, this.command.activityCode);
     const outcome = this.#attempt(reply);
+    node.activity.leave();
+    if (outcome === "done") node.executedCount++;
     if (outcome === "done" || outcome === "refused") this.cancel();
     return outcome;
   }

@@ -3,6 +3,7 @@
  * are given, the one stamp that transactions and entries are made with. Only one command runs at a time.
  */
 
+import { Activity } from "../base/activity.ts";
 import { Argv } from "../base/argv.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Prng } from "../base/prng.ts";
@@ -28,7 +29,7 @@ import { NodeTime } from "./node-time.ts";
 import type { RunSlot } from "./run-slot.ts";
 import { KeySampler } from "./sampling/key-sampler.ts";
 
-/** A DataContext that is filled anew for each command. */
+/** A DataContext that is filled again for each command. */
 export interface MutableContext extends DataContext {
   argv: Argv;
   reply: ReplyWriter;
@@ -59,6 +60,8 @@ export interface ShardNodeDeps {
   readonly time?: NodeTime;
   /** How long this thread has waited for a core since its start; without it the replay never rests. */
   readonly coreWaitMs?: (() => number) | undefined;
+  /** If it is absent, no other thread reads which command runs. */
+  readonly activity?: Activity | undefined;
   /** Seeds of entries that draw random numbers. */
   readonly seeds: Prng;
   /** The command of an argument list, or the error text of its name or number of arguments. */
@@ -81,6 +84,9 @@ export class ShardNode {
   /** Between the steps of a large entry that a follower replays. */
   readonly rests: Rests;
   readonly lease: Lease;
+  readonly activity: Activity;
+  /** Data commands executed here since the start, including those inside scripts and EXEC. Replays do not count. */
+  executedCount = 0;
   readonly leaderships = new Leaderships(() => this.tellServing());
   readonly changes = new KeyChanges();
   /** See `Executors.onServing`. */
@@ -122,7 +128,7 @@ export class ShardNode {
   finished: FinishedRun | undefined;
   /** Long writes wait here by their key, and the replays of long writes under one name. */
   readonly draftQueues = new NamedQueues();
-  /** Of the replay: its header, arguments, and replies that nobody reads. */
+  /** The replay's header, arguments, and replies that nobody reads. */
   readonly header = new EntryHeader();
   readonly replayArgv = new Argv();
   readonly replayReply = new ReplyWriter({ isLimited: false });
@@ -141,6 +147,7 @@ export class ShardNode {
   constructor(deps: ShardNodeDeps) {
     this.deps = deps;
     this.log = deps.log;
+    this.activity = deps.activity ?? new Activity();
     this.#nodeTime = deps.time ?? new NodeTime();
     this.lease = new Lease(deps.clock);
     this.lease.onRegained(() => this.tellServing());
@@ -154,7 +161,7 @@ export class ShardNode {
     return counts;
   }
 
-  /** Of a command that has just ended well: one that missed runs again. */
+  /** Counts the lookups of a command that has just succeeded. One that missed the cache runs again. */
   countLookups(ofTable: KeyspaceCounts): void {
     ofTable.hits += lookups.found;
     ofTable.misses += lookups.absent;

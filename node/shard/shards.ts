@@ -57,6 +57,15 @@ export class Shards implements Executors {
     return this.#node.sampler;
   }
 
+  get activity(): ShardNode["activity"] {
+    return this.#node.activity;
+  }
+
+  /** See ShardNode. */
+  get executedCount(): number {
+    return this.#node.executedCount;
+  }
+
   get diskReadCount(): number {
     return this.#node.deps.diskReadCount?.() ?? 0;
   }
@@ -89,7 +98,10 @@ export class Shards implements Executors {
       return "refused";
     if (read.command.traits.includes("leaderOnly")) return "refused";
     shard.quota?.noteFollowerUse(slot, read.command, read.argv);
+    this.activity.enter(table, read.command.activityCode);
     const outcome = readOnFollower(this.#node, shard, read);
+    this.activity.leave();
+    if (outcome === "done") this.#node.executedCount++;
     if (outcome === "done" && --this.sampler.countdown <= 0) this.sampler.sample(shard, read);
     return outcome;
   }

@@ -4,6 +4,7 @@
  * that it is to lead, since clients wait for those.
  */
 
+import { REPLAY_CODE } from "../base/activity.ts";
 import { assert } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
@@ -123,12 +124,13 @@ async function replayBatch(node: ShardNode, slot: ReplayedSlot, batch: LongBatch
   const { data, state } = slot;
   const { clock } = node.deps;
   const commands = replayLongBatch(node, { data, state, mayMiss: false }, batch);
+  const advance = () => showReplay(node, batch, () => commands.next());
   try {
     for (; !slot.isClosed; await nextTurn()) {
       slot.touchAll();
       const untilMs = clock.monotonicMs() + SLICE_MS;
-      let next = commands.next();
-      while (!next.done && clock.monotonicMs() < untilMs) next = commands.next();
+      let next = advance();
+      while (!next.done && clock.monotonicMs() < untilMs) next = advance();
       if (next.done) return next.value ? undefined : await data.loaded();
     }
   } finally {
@@ -144,11 +146,12 @@ async function replayLong(node: ShardNode, slot: ReplayedSlot, entry: LongEntry)
   try {
     for (let misses = 0; !slot.isClosed; ) {
       const fromMs = node.deps.clock.monotonicMs();
-      const outcome = drafted.step(entry.header.nowMs);
+      const outcome = showReplay(node, entry, () => drafted.step(entry.header.nowMs));
       node.rests.noteStep(fromMs);
       if (outcome === "ready") {
         slot.touchAll();
-        if (commitLongEntry(node, { data, state, mayMiss: misses++ < MAX_MISSES }, { ...entry, drafted })) return;
+        const target = { data, state, mayMiss: misses++ < MAX_MISSES };
+        if (showReplay(node, entry, () => commitLongEntry(node, target, { ...entry, drafted }))) return;
         await data.loaded();
       } else await (outcome === "miss" ? drafted.loading : nextTurn());
       if (outcome === "more" && slot.role === "follower")
@@ -156,5 +159,17 @@ async function replayLong(node: ShardNode, slot: ReplayedSlot, entry: LongEntry)
     }
   } finally {
     drafted.close();
+  }
+}
+
+/** Runs one step of a large entry, and names it for the liveness probe meanwhile. */
+function showReplay<Result>({ activity }: ShardNode, entry: LongEntry | LongBatch, step: () => Result): Result {
+  activity.enter(entry.header.table, REPLAY_CODE);
+  const outerCode = activity.swapInner("command" in entry ? entry.command.activityCode : 0);
+  try {
+    return step();
+  } finally {
+    activity.swapInner(outerCode);
+    activity.leave();
   }
 }

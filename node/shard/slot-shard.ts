@@ -8,6 +8,7 @@
  * Refuses commands unless it leads, unfenced, within its lease, with all of its log applied.
  */
 
+import { EXEC_CODE } from "../base/activity.ts";
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
@@ -68,7 +69,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   followersAcknowledged = Number.POSITIVE_INFINITY;
   /** See `ReplicaLog.keepForArchive`. */
   archiveNeedsFrom = 1;
-  /** Of a consistent table: no flush, and no replay at a follower, goes beyond it. Infinity in other tables. */
+  /** In a consistent table no flush, and no replay at a follower, goes beyond it. Infinity in other tables. */
   commitIndex = Number.POSITIVE_INFINITY;
   leadership: Leadership | undefined = undefined;
   /** Set while its table has a quota. */
@@ -131,6 +132,15 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   }
 
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
+    const { activity } = this.#node;
+    activity.enter(this.log.table, command.activityCode);
+    // It catches whatever a command throws.
+    const outcome = this.#execute(command, argv, reply);
+    activity.leave();
+    return outcome;
+  }
+
+  #execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
     if (!this.isServing) return this.#refuse();
     const node = this.#node;
     if (command.isLimited && this.#isLimited()) return "refused";
@@ -168,6 +178,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     reply.end();
     this.#missCount = 0;
     this.commandCount++;
+    node.executedCount++;
     this.quota?.noteUse(command, argv);
     if (command.countsLookups) node.countLookups(this.keyspace);
     const { sampler } = node;
@@ -181,14 +192,21 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   }
 
   executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome {
-    return this.#runTogether({ batch, reach, mayBlock: false }, reply, 0);
+    this.#node.activity.enter(this.table, EXEC_CODE);
+    try {
+      return this.#runTogether({ batch, reach, mayBlock: false }, reply, 0);
+    } finally {
+      this.#node.activity.leave();
+    }
   }
 
   executeAcross(step: BatchStep, reply: ReplyWriter, reach: TableReach): Outcome {
     if (step.command.program === undefined) beginShortTry();
+    this.#node.activity.enter(this.table, step.command.activityCode);
     try {
       return this.#runTogether({ batch: [step], reach, mayBlock: true }, reply, 0);
     } finally {
+      this.#node.activity.leave();
       endShortTry();
     }
   }

@@ -91,7 +91,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   /** See TOO_EARLY. */
   laterMs = 0;
   readonly #node: ShardNode;
-  /** Of a lasting run. Others use the node's stamp between its commands. */
+  /** The stamp of a lasting run. Others use the node's stamp between its commands. */
   readonly #lastingStamp: MutableStamp | undefined;
   /** The command over the whole table that has thrown UNFINISHED. */
   #walk: TableWalk | undefined;
@@ -104,6 +104,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   /** The share that was read last. */
   #current: Share;
   #readCount = 0;
+  #executedCount = 0;
   /** The effects of a trial are being executed. Its events are those of the command that was tried. */
   #isInEffects = false;
   #eventCount = 0;
@@ -181,6 +182,18 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
 
   /** Runs a command, which may be a program. BLOCK: it has found nothing, and has written no reply. */
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | typeof OUT_OF_REACH | void {
+    const { activity } = this.#node;
+    const outerCode = activity.swapInner(command.activityCode);
+    try {
+      const result = this.#route(command, argv, reply);
+      this.#executedCount++;
+      return result;
+    } finally {
+      activity.swapInner(outerCode);
+    }
+  }
+
+  #route(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | typeof OUT_OF_REACH | void {
     const slot = slotOfCommand(command, argv, this.reach);
     const reached = slot === ALL_SLOTS ? slotInTransaction(command, argv, this.reach) : slot;
     if (!mayRunTogether(this.reach, this.#home.log.slot, reached)) return OUT_OF_REACH;
@@ -328,6 +341,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
       else share.slot.data.rollback();
     }
     shares.length = 0;
+    this.#node.executedCount += this.#executedCount;
     for (const { slot } of changed) slot.notifyWatchers();
     for (const run of this.#afterCommit ?? []) run();
     if (this.#scriptCallCount > 0) this.#home.slot.quota?.noteScriptCalls(this.#scriptCallCount);

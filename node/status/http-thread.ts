@@ -1,15 +1,17 @@
 /**
  * A node's HTTP port, served by a thread of its own (http-worker.ts), so that the managers and the kubelet can tell a busy node
- * from a dead one. Commands pay next to nothing for it: the data's thread notes the time ten times a second, and each log write.
+ * from a dead one. Commands pay next to nothing for it: the main thread stores the time ten times a second, and marks each command and log write.
  */
 
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
+import { Activity } from "../base/activity.ts";
 import { type AdminHttpDeps, type AdminHttpOptions, HTTP_THREAD_NAME } from "../base/admin-http.ts";
 import { every, SystemClock, type Timer } from "../base/clock.ts";
 import { DurationHistogram } from "../base/durations.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
+import { dataCommands } from "../commands/registry.ts";
 import type { Answer, Listening, Question, WorkerSetup } from "./http-worker.ts";
 import { BEAT_MS, type Flag, VitalSigns } from "./vital-signs.ts";
 
@@ -28,6 +30,8 @@ const HEAP_LIMITS = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 48 };
 export class HttpThread implements Service {
   /** By how much each beat was late: samples of the event loop's delay. */
   readonly delays = new DurationHistogram();
+  /** The data plane writes here which command it executes. */
+  readonly activity = new Activity();
   #options: AdminHttpOptions;
   readonly #deps: HttpThreadDeps;
   readonly #signs = new VitalSigns();
@@ -71,10 +75,17 @@ export class HttpThread implements Service {
 
   async #spawn(): Promise<void> {
     const { node, metrics, log, fatal } = this.#deps;
-    const { memory } = this.#signs;
+    const workerData: WorkerSetup = {
+      options: this.#options,
+      node,
+      memory: this.#signs.memory,
+      activityMemory: this.activity.memory,
+      commandNames: dataCommands.map(({ name }) => name),
+      contentType: metrics.contentType,
+    };
     const worker = new Worker(PROGRAM, {
       name: HTTP_THREAD_NAME,
-      workerData: { options: this.#options, node, memory, contentType: metrics.contentType } satisfies WorkerSetup,
+      workerData,
       resourceLimits: HEAP_LIMITS,
       execArgv: [],
       // Otherwise Node would open the standard streams, which the log writes to by itself.

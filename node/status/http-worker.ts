@@ -4,15 +4,20 @@
  */
 
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { Activity } from "../base/activity.ts";
 import { AdminHttp, type AdminHttpOptions } from "../base/admin-http.ts";
 import { SystemClock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
+import type { RunningCommand } from "../meta/node-busy.ts";
+import { ActivityNames } from "./activity-names.ts";
 import { VitalSigns } from "./vital-signs.ts";
 
 export interface WorkerSetup {
   readonly options: AdminHttpOptions;
   readonly node: string;
   readonly memory: SharedArrayBuffer;
+  readonly activityMemory: SharedArrayBuffer;
+  readonly commandNames: readonly string[];
   readonly contentType: string;
 }
 
@@ -28,16 +33,18 @@ export interface Answer {
 
 /** A turn of this length counts as a hang. */
 const HANGING_MS = 30_000;
-/** How long the data's thread is waited for. Without its answer a probe lacks only the reason. */
+/** How long the main thread is waited for. Without its answer a probe lacks only the reason. */
 const PATIENCE_MS: Readonly<Record<Question, number>> = { metrics: HANGING_MS, unready: 500 };
 const BUSY = "the node's event loop is blocked";
 /** A caller may send requests without waiting for replies, and this thread's heap is small. */
 const MAX_WAITING = 256;
 
-const { options, node, memory, contentType } = workerData as WorkerSetup;
+const { options, node, memory, activityMemory, commandNames, contentType } = workerData as WorkerSetup;
 const parent = parentPort as MessagePort;
 const clock = new SystemClock();
 const signs = new VitalSigns(memory);
+const activity = new Activity(activityMemory);
+const names = new ActivityNames(commandNames);
 /** Requests that ask the same share one question. */
 const asked = new Map<Question, PromiseWithResolvers<string>>();
 let waitingCount = 0;
@@ -62,6 +69,12 @@ function hanging(): string[] {
   return turnMs < HANGING_MS ? [] : [`the event loop has been blocked for ${Math.floor(turnMs / 1000)} s`];
 }
 
+/** Undefined unless the main thread is late, because a command that happens to run blocks nothing. */
+function findRunning(): RunningCommand | undefined {
+  const current = signs.turnMs(clock.monotonicMs()) > 0 ? activity.read() : undefined;
+  return current && names.describe(current);
+}
+
 async function unready(): Promise<string[]> {
   if (signs.has("isReady")) return hanging();
   const reason = await ask("unready").catch(() => "waiting for the blocked event loop");
@@ -75,7 +88,7 @@ parent.on("message", ({ question, text, isFault }: Answer) => {
 });
 
 const http = new AdminHttp(options, {
-  // The data's thread logs what fails there.
+  // The main thread logs what fails there.
   log: { error: () => {} },
   metrics: { contentType, text: () => ask("metrics") },
   hanging,
@@ -83,6 +96,7 @@ const http = new AdminHttp(options, {
   pulse: () => ({
     node: signs.has("isPeering") ? node : null,
     busyMs: signs.busyMs(clock.monotonicMs()),
+    running: findRunning(),
     ...(signs.has("isWritingLog") && { isWritingLog: true }),
   }),
 });

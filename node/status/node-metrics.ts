@@ -5,6 +5,7 @@ import type { Metrics } from "../base/metrics.ts";
 import { COMMAND_KINDS } from "../calls/command-counts.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
+import { countExecuted } from "../member/command-rate.ts";
 import type { Peering } from "../member/peering.ts";
 import type { DiskState } from "../meta/disk-report.ts";
 import type { DiskHealth } from "../shard/disk-health.ts";
@@ -55,6 +56,9 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   );
   observe("logins_refused_total", "AUTH and HELLO with a wrong password or user", () => clients.refusedLoginCount);
   observe("commands_total", "commands answered to clients", () => statistics.commandCount);
+  observe("executed_commands_total", "commands executed here, including forwarded ones; replays do not count", () =>
+    countExecuted(plane, server),
+  );
   observe("command_errors_total", "error replies to clients", () => statistics.errorCount);
   metrics.observeDurations(
     {

@@ -147,8 +147,9 @@ function clockLines({ message, figures }: ClockFault): string[] {
   return [`warning: ${message}`, ...figures.map((line) => `  ${line}`)];
 }
 
-function stateOf({ state, isAlive, isReady, isSettling }: NodeReply): string {
+function stateOf({ state, isAlive, isReady, isSettling, busy }: NodeReply): string {
   if (state !== "active") return state;
+  if (busy) return "busy";
   if (isSettling) return "unheard";
   if (!isAlive) return "silent";
   return isReady ? "ready" : "starting";
@@ -164,7 +165,7 @@ function nodeRow(told: NodeReply): string[] {
     `${stateOf(node)}${node.isRelieved ? ",relieved" : ""}${node.isBarred ? ",barred" : ""}`,
     `${node.leads}`,
     `${node.replicas}`,
-    node.load ? `${Math.round(node.load.opsPerSecond)}` : "-",
+    node.load ? `${Math.round(node.load.executedPerSecond ?? node.load.opsPerSecond)}` : "-",
     node.load ? formatBytes(node.load.memoryBytes) : "-",
     node.load ? formatBytes(node.load.diskBytes) : "-",
     engineOf(node.load) ?? "-",

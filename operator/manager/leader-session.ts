@@ -51,7 +51,7 @@ import { type Failover, Leadership } from "./leadership.ts";
 import { LevelRaiser } from "./level-raiser.ts";
 import { MemberReplacer } from "./member-replacer.ts";
 import { Mover } from "./mover.ts";
-import type { TakePulse } from "./node-pulse.ts";
+import type { FindStall, TakePulse } from "./node-pulse.ts";
 import { Rebuilder } from "./rebuilder.ts";
 import { Setbacks } from "./setbacks.ts";
 import type { MetadataKeys } from "./store/keys.ts";
@@ -67,7 +67,7 @@ export interface SessionOptions {
   readonly token: number;
   readonly selfId: string;
   readonly selfUrl: string;
-  /** Of the secrets that are accepted now, the one in use first. */
+  /** The ids of the secrets that are accepted now, the one in use first. */
   readonly secretIds: () => readonly string[];
   readonly heartbeatMs: number;
   readonly grantMs: number;
@@ -78,7 +78,7 @@ export interface SessionOptions {
 export interface SessionDeps {
   readonly store: MetadataStore;
   readonly keys: MetadataKeys;
-  /** Those of the store itself, where they are ours. */
+  /** The members of the store, if it is a managed etcd. */
   readonly members?: StoreMembers | undefined;
   /** Why the store takes no writes; undefined while it does. */
   readonly storeFault?: () => string | undefined;
@@ -94,6 +94,8 @@ export interface SessionDeps {
   /** What a node led is served again after its restart. */
   readonly onPause?: (pause: LeadPause) => void;
   readonly takePulse: TakePulse;
+  /** See BusyWatchDeps. */
+  readonly findStall?: FindStall;
   readonly onFailover?: (failover: Failover) => void;
   /** The session cannot go on. */
   readonly onFailed: (reason: string) => void;
@@ -547,7 +549,7 @@ export class LeaderSession {
     return this.#deps.clock.monotonicMs() - heardMs < ms;
   }
 
-  /** Of a node that lives. */
+  /** The longest time for which a running node may stay silent. */
   get #longestSilenceMs(): number {
     return SLOWEST_RETRY_MS + this.options.aliveMs;
   }

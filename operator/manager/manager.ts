@@ -26,7 +26,7 @@ import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
 import { Election } from "./election.ts";
 import { observeFailovers } from "./failover-metrics.ts";
 import { LeaderSession } from "./leader-session.ts";
-import { takePulse } from "./node-pulse.ts";
+import { findStall, takePulse } from "./node-pulse.ts";
 import { observeQuotas } from "./quota-status.ts";
 import { SpaceKeeper } from "./space-keeper.ts";
 import { MetadataKeys } from "./store/keys.ts";
@@ -290,6 +290,7 @@ export class Manager implements Service {
         logger,
         randomHex,
         takePulse: (node) => takePulse(this.#pulses, node),
+        findStall: (node) => findStall(this.#pulses, node),
         isLeading: () => this.#election?.isLeading === true && this.#session === session,
         managerUrls: () => (this.#election?.managers ?? []).map(({ url }) => url),
         managerLevels: () => (this.#election?.managers ?? []).map(({ maxFeatureLevel }) => maxFeatureLevel),

@@ -2,6 +2,7 @@
 
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { NodeReply } from "../../node/meta/manager-api.ts";
 import { Output } from "../../operator/cli/output.ts";
 import { runTableStatus } from "../../operator/cli/table-status.ts";
 import { run } from "../support/local-cluster.ts";
@@ -144,4 +145,39 @@ test("a killed node is shown as down, the others still answer, and the time line
     expect(ofNode.flatMap(({ tables }) => tables).toSorted()).toEqual(["default", "ledger"]);
     return true;
   });
+});
+
+test("a leader shows the commands that it executes for others, is busy while one blocks it, and is down once it is paused", async () => {
+  const findNode = async (has: (node: NodeReply) => unknown) =>
+    (await cluster.ask((client) => client.nodes())).find(has);
+  const leader = await waitFor(async () => {
+    await repeat(redis, 2000, "SCARD", "members");
+    const { hot } = await cluster.ask((client) => client.tableKeys("default"));
+    return await findNode(({ name }) => hot.some(({ key, node }) => key === "members" && node === name));
+  });
+  const index = Number(leader.name.at(-1));
+  const other = connect(1 - index).on("error", () => {});
+  const { process } = cluster.nodes[index] ?? {};
+  try {
+    await waitFor(async () => {
+      await repeat(other, 2000, "SCARD", "members");
+      const { executedPerSecond = 0, opsPerSecond = 0 } = (await findNode(({ id }) => id === leader.id))?.load ?? {};
+      // The rate of its own clients fades away.
+      return executedPerSecond > 10 * (10 + opsPerSecond);
+    });
+    // Inside a transaction, this union of 300 million members cannot be split.
+    other
+      .multi()
+      .sunion(new Array(100_000).fill("members"))
+      .exec()
+      .catch(() => undefined);
+    const { busy } = await waitFor(() => findNode(({ id, busy, isAlive }) => id === leader.id && busy && !isAlive));
+    expect(busy).toEqual({ durationMs: expect.any(Number), table: "default", command: "SUNION", within: "EXEC" });
+    process?.signal("SIGSTOP");
+    await waitFor(async () => (await cluster.ask((client) => client.live())).nodes[index]?.state === "down");
+    expect((await findNode(({ id }) => id === leader.id))?.busy).toBeUndefined();
+  } finally {
+    other.disconnect();
+    process?.signal("SIGKILL");
+  }
 });

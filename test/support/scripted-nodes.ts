@@ -21,7 +21,7 @@ import { matchRoute } from "../../operator/manager/api/routes.ts";
 import { type ClusterState, toTopology } from "../../operator/manager/core/cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "../../operator/manager/core/slot-changes.ts";
 import { LeaderSession } from "../../operator/manager/leader-session.ts";
-import type { Pulse } from "../../operator/manager/node-pulse.ts";
+import type { Pulse, Stall } from "../../operator/manager/node-pulse.ts";
 import { MetadataKeys } from "../../operator/manager/store/keys.ts";
 import { registerRequest, tableSpec } from "./cluster-states.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
@@ -37,6 +37,8 @@ class ScriptedNode {
   startId = "5".repeat(32);
   /** It says nothing unless this is `running`. */
   pulse: Pulse = "running";
+  /** What the probe answers while `pulse` is `busy`. */
+  stall: Stall = { busyMs: 1000 };
   reachesManager = true;
   writesTopology = true;
   stepsDown = true;
@@ -181,6 +183,7 @@ export class ScriptedNodes {
         managerUrls: () => [self.selfUrl],
         managerLevels: () => [this.#level],
         takePulse: async ({ id }) => this.#nodes.find(({ nodeId }) => nodeId === id)?.pulse ?? "gone",
+        findStall: async ({ id }) => this.#nodes.find(({ nodeId, pulse }) => nodeId === id && pulse === "busy")?.stall,
         onFailed: (reason) => {
           throw new Error(reason);
         },

@@ -3,13 +3,14 @@
  * run between the slices. Each command is executed once, in the hold's lasting run, and nothing is committed here.
  */
 
+import { EXEC_CODE } from "../../base/activity.ts";
 import type { Clock } from "../../base/clock.ts";
 import { LONG } from "../../commands/steps/reply-part.ts";
 import { UNFINISHED } from "../../commands/table/command.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
 import type { Attendance, PreparedScript, ScriptNeed } from "../../scripts/attendance.ts";
 import type { ScriptRunner } from "../../scripts/script-runner.ts";
-import type { BatchStep } from "../../shard/executor.ts";
+import type { BatchStep, Executors } from "../../shard/executor.ts";
 import type { CallOrigin } from "../call-origin.ts";
 import type { SlotCall } from "../slot-call.ts";
 import { LongScript, type Slices } from "./long-script.ts";
@@ -23,6 +24,7 @@ export interface SlicedCallDeps {
   readonly clock: Clock;
   readonly runner: ScriptRunner;
   readonly holds: TableHolds;
+  readonly executors: Pick<Executors, "activity">;
   readonly limitMs: () => number;
   readonly attendance: Attendance;
   readonly origin: CallOrigin | undefined;
@@ -54,6 +56,15 @@ export class SlicedCall implements Slices {
 
   /** Gives the replies of all commands, or what a script needs from other nodes before the call begins again. */
   async run(): Promise<Buffer | ScriptNeed> {
+    try {
+      this.#showActivity();
+      return await this.#runSteps();
+    } finally {
+      this.#deps.executors.activity?.leave();
+    }
+  }
+
+  async #runSteps(): Promise<Buffer | ScriptNeed> {
     const { clock } = this.#deps;
     const reply = this.#reply;
     reply.begin();
@@ -69,11 +80,19 @@ export class SlicedCall implements Slices {
   }
 
   async pause(): Promise<void> {
-    const { clock, holds, check } = this.#deps;
+    const { clock, holds, check, executors } = this.#deps;
+    executors.activity?.leave();
     await this.#hold.table.run.loaded();
     await holds.nextSlice();
     check();
     this.endMs = clock.monotonicMs() + SLICE_MS;
+    this.#showActivity();
+  }
+
+  #showActivity(): void {
+    const { call } = this.#hold;
+    const code = call.kind === "command" ? call.command.activityCode : EXEC_CODE;
+    this.#deps.executors.activity?.enter(call.table.id, code);
   }
 
   /** A script only gets ready here, and interrupts its command to be run by `#runScript`. */

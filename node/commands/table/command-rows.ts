@@ -7,6 +7,7 @@
  * The row of a write does not compile unless its keys say what it changes, and it names its keyspace events.
  */
 
+import { activityCodeOf } from "../../base/activity.ts";
 import type { EventRule } from "../events/key-events.ts";
 import { type Category, findCategories } from "./categories.ts";
 import type { CommandDocs, DataCommand, ElementSlicing } from "./command.ts";
@@ -114,6 +115,7 @@ export function createRecord<const Scope extends "data" | "session", Execute>(
     summary,
     traits,
     categories,
+    activityCode: activityCodeOf(name),
     isWrite: has("write"),
     isBlocking: has("blocking"),
     isNoAuth: has("noauth"),

@@ -118,13 +118,13 @@ export interface BlockingRead {
   readonly asksToWait: (argv: Argv) => boolean;
   /** Runs what `overKey` gives, for a waiter whose key was touched. It changes what the command itself would change. */
   readonly executeWoken: DataCommand["execute"];
-  /** Of what `overKey` gives: where one waiter of a key finds nothing, so do all that have the same name here. */
+  /** Takes what `overKey` returns. If one waiter of a key finds nothing, so do all that get the same name here. */
   readonly queueOf: (argv: Argv) => string;
-  /** Of a command that may say "from now on", which must keep its meaning when the command is run again. */
+  /** Set for a command that may say "from now on", which must keep its meaning when the command is run again. */
   readonly start: OpenStart | undefined;
   /** Whether the waiter takes nothing itself, but will send a command that does. Then the others of its queue wait on. */
   readonly announcesTaker?: (argv: Argv) => boolean;
-  /** Of the execution that has just answered BLOCK: the writes that note its attempt. They run once, without a reply. */
+  /** The writes that record the attempt that has just answered BLOCK. They run once, without a reply. */
   readonly takeNotes?: () => readonly Argv[];
   /** Whether the wait ends when its key does, although the command is no write. */
   readonly needsKey?: (argv: Argv) => boolean;
@@ -157,6 +157,8 @@ interface CommandBase {
   readonly categories: readonly Category[];
 
   // The rest follows from the fields above. It is worked out once, because it is asked for each request.
+  /** See base/activity.ts. */
+  readonly activityCode: number;
   readonly isWrite: boolean;
   readonly isBlocking: boolean;
   readonly isNoAuth: boolean;
@@ -199,16 +201,16 @@ export interface DataCommand extends CommandBase {
   /** See write-slices.ts. */
   readonly slicing?: Slicing | undefined;
   readonly laterOption?: LaterOption | undefined;
-  /** Of a blocking command: its timeout in ms (0 for ever), or the error to reply. */
+  /** A blocking command's timeout in ms (0 for ever), or the error to reply. */
   readonly timeoutMs?: ((argv: Argv) => number | string) | undefined;
-  /** Of a blocking command whose arguments make sense: the same with another timeout, in whole ms above 0. */
+  /** Returns a valid blocking command with another timeout, in whole ms above 0. */
   readonly withTimeout?: ((argv: Argv, timeoutMs: number) => Argv) | undefined;
   /**
-   * Of a blocking command that waits for any of several keys: the same over the one that has something now. A command
+   * Narrows a blocking command with several keys to the key that has data now. A command
    * without this waits for its first key.
    */
   readonly overKey?: ((argv: Argv, key: Buffer) => Argv) | undefined;
-  /** Of a blocking command: writes the reply of a time-out (and of EXEC, where it may not wait). */
+  /** Writes a blocking command's reply at its timeout (and of EXEC, where it may not wait). */
   readonly replyTimeout?: ((reply: ReplyWriter) => void) | undefined;
   readonly reading?: BlockingRead | undefined;
   /** The keyspace events of a write that has succeeded. */

@@ -136,6 +136,7 @@ function lastSyncOf(
 function nodeOf(question: Question, record: NodeRecord, holdings: Holdings | undefined): NodeReply {
   const { node } = record;
   const observation = question.session.heartbeats.of(node.id);
+  const busy = question.session.insight.busy.of(question.state, node.id);
   return {
     ...node,
     ...describeMachine(question.state, question.session.mover.machines.machineOf(record)),
@@ -148,6 +149,7 @@ function nodeOf(question: Question, record: NodeRecord, holdings: Holdings | und
     replicas: holdings?.replicas ?? 0,
     load: observation?.load ?? null,
     engine: engineOf(observation?.load),
+    ...(busy && { busy }),
     ...(record.isRelieved && { isRelieved: true }),
     ...(isBarred(question.state.settings.leases, node.id) && { isBarred: true }),
     drainedBy: record.drainedBy ?? null,

@@ -67,7 +67,8 @@ function describeNode({ session }: Question, { state, conditions, answers }: Sur
   return {
     id,
     name: nameOf(state, id),
-    state: condition,
+    // Released clients know no other states. `GET /v1/nodes` says what blocks the node.
+    state: condition === "busy" ? "up" : condition,
     traffic: counted === undefined ? null : new TrafficSum().add(counted.total, counted.elapsedMs).traffic,
     memoryBytes: load?.memoryBytes ?? null,
     diskBytes: load?.diskBytes ?? null,

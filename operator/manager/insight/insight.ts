@@ -5,6 +5,7 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import type { FailoverView } from "../core/failover.ts";
 import { BackupWatch } from "./backup-watch.ts";
+import { BusyWatch, type BusyWatchDeps } from "./busy-watch.ts";
 import { NodeWatch } from "./node-watch.ts";
 import { QuestionRelay } from "./question-relay.ts";
 import { type LoadsOf, RangeWatch } from "./range-watch.ts";
@@ -13,7 +14,7 @@ import { Timeline, type TimelineDeps } from "./timeline.ts";
 /** The backup's status takes a walk over all tables. */
 const BACKUP_WATCH_MS = 5000;
 
-export interface InsightDeps extends TimelineDeps {
+export interface InsightDeps extends TimelineDeps, BusyWatchDeps {
   readonly mayBeAlive: (node: NodeId) => boolean;
   readonly backupOf: (state: ClusterState) => BackupStatus | undefined;
   readonly loadsOf: LoadsOf;
@@ -22,6 +23,7 @@ export interface InsightDeps extends TimelineDeps {
 export class Insight {
   readonly relay: QuestionRelay;
   readonly timeline: Timeline;
+  readonly busy: BusyWatch;
   readonly nodes: NodeWatch;
   readonly ranges: RangeWatch;
   readonly #deps: InsightDeps;
@@ -32,7 +34,8 @@ export class Insight {
     this.#deps = deps;
     this.relay = new QuestionRelay(deps.clock);
     this.timeline = new Timeline(deps);
-    this.nodes = new NodeWatch(this.timeline, deps.mayBeAlive);
+    this.busy = new BusyWatch(deps);
+    this.nodes = new NodeWatch(this.timeline, this.busy, deps.mayBeAlive);
     this.ranges = new RangeWatch(this.timeline, deps.loadsOf);
     this.#backup = new BackupWatch(this.timeline);
   }

@@ -1,12 +1,15 @@
 /**
  * Whether each node is up, for people, and the events of its going and coming. Nothing is decided by this view.
  * A node is down as soon as most of its peers have lost it, which is sooner than its heartbeats are missed.
+ * It is busy instead if its liveness probe answers that it is blocked.
  */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { LiveNode } from "../../../node/meta/insight-api.ts";
+import { describeBusyCause, type NodeBusy } from "../../../node/meta/node-busy.ts";
 import type { ClusterState, NodeRecord } from "../core/cluster-state.ts";
 import type { FailoverView } from "../core/failover.ts";
+import type { BusyWatch } from "./busy-watch.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** A node that has just become ready may have no links yet. */
@@ -15,10 +18,13 @@ const LINKING_MS = 5000;
 const STALL_MS = 1500;
 const CATCH_UP_MS = 400;
 
-export type NodeCondition = LiveNode["state"];
+export type NodeCondition = LiveNode["state"] | "busy";
 
 export class NodeWatch {
   readonly #timeline: Timeline;
+  readonly #busy: BusyWatch;
+  /** The nodes whose present stall has an event. */
+  readonly #notedBusy = new Set<NodeId>();
   readonly #mayBeAlive: (node: NodeId) => boolean;
   /** The start of each node that was last seen up. */
   readonly #upStarts = new Map<NodeId, string>();
@@ -30,7 +36,8 @@ export class NodeWatch {
   #down: Set<string> | undefined;
 
   /** @param mayBeAlive whether a node that was never heard may still be looking for this manager. */
-  constructor(timeline: Timeline, mayBeAlive: (node: NodeId) => boolean) {
+  constructor(timeline: Timeline, busy: BusyWatch, mayBeAlive: (node: NodeId) => boolean) {
+    this.#busy = busy;
     this.#timeline = timeline;
     this.#mayBeAlive = mayBeAlive;
   }
@@ -38,9 +45,13 @@ export class NodeWatch {
   /** The condition of each member. Notes those that have changed. */
   watch(state: ClusterState, view: FailoverView): Map<NodeId, NodeCondition> {
     const conditions = new Map<NodeId, NodeCondition>();
+    this.#busy.watch(state, view);
     for (const [id, record] of state.nodes) {
       if (record.node.state === "retired") continue;
-      const condition = this.#judge(record, view);
+      const judged = this.#judge(record, view);
+      const busy = judged === "down" ? this.#busy.of(state, id) : undefined;
+      const condition = busy === undefined ? judged : "busy";
+      this.#noteBusy(record, busy);
       conditions.set(id, condition);
       if (this.#timeline.isLoaded) this.#noteChange(record, condition, view);
       if (condition === "up") this.#upStarts.set(id, record.startId);
@@ -86,6 +97,17 @@ export class NodeWatch {
     }
     if (now === "up" && this.#down.delete(name))
       this.#timeline.note({ kind: "NodeUp", node: name, text: `${name} is up again` });
+  }
+
+  #noteBusy({ node: { id, name } }: NodeRecord, busy: NodeBusy | undefined): void {
+    if (busy === undefined) this.#notedBusy.delete(id);
+    // A process that was paused reports the pause as a stall when it continues.
+    else if (!this.#notedBusy.has(id) && !this.#down?.has(name)) {
+      this.#notedBusy.add(id);
+      const text = `${name} is busy: it is blocked${describeBusyCause(busy)}`;
+      const tables = busy.table === undefined ? [] : [busy.table];
+      this.#timeline.note({ kind: "NodeBusy", severity: "warning", node: name, tables, text });
+    }
   }
 
   #findDown(): Set<string> {

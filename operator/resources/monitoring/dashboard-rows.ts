@@ -265,8 +265,14 @@ function byNode(names: Names) {
 function nodeSymptoms(names: Names): Panel[] {
   const { rated, share } = byNode(names);
   const p99 = (name: string): Query => [quantile(0.99, POD, node(`${name}_bucket`)), names.pod];
+  // Nodes before 0.4.0 count only the commands of their own clients.
+  const executed: Query = [`${rated("executed_commands_total")[0]} or ${rated("commands_total")[0]}`, names.pod];
   return [
-    chart(["Commands by node", "ops"], "A line ends when its node is down.", rated("commands_total")),
+    chart(
+      ["Commands by node", "ops"],
+      "What each node executes, including forwarded commands. A line ends when its node is down.",
+      executed,
+    ),
     chart(["Latency by node, p99", "s"], "Includes forwarding to other nodes.", p99("command_duration_seconds")),
     chart(
       ["Thread utilisation", "percentunit"],

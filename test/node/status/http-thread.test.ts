@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
+import { commandNamed } from "../../../node/commands/registry.ts";
 import { pulseSchema } from "../../../node/meta/leadership-api.ts";
 import { HttpThread } from "../../../node/status/http-thread.ts";
 import { BEAT_MS, VitalSigns } from "../../../node/status/vital-signs.ts";
@@ -28,8 +29,12 @@ test("probes and the pulse are answered while the data's thread stands still", a
   thread.set("isReady", true);
   thread.set("isPeering", true);
   thread.set("isWritingLog", true);
+  thread.activity.enter(0xffffffff, commandNamed("evalsha").activityCode);
+  thread.activity.swapInner(commandNamed("xgroup|destroy").activityCode);
   const replies = askBlocking();
+  const running = { table: 0xffffffff, command: "XGROUP DESTROY", within: "EVALSHA" };
   expect(replies).toMatchObject(["ok\n", "ok\n", { node, isWritingLog: true }]);
+  expect(pulseSchema.parse(replies[2]).running).toEqual(running);
   // The first /readyz has waited half a second of this turn.
   expect(pulseSchema.parse(replies[2]).busyMs).toBeGreaterThan(300);
 });

@@ -55,7 +55,13 @@ test("a failover is told with what its successors lack, for an hour", async () =
 
 test("writes that a node sets aside slot by slot are one incident, and the same for the next manager", async () => {
   const play = await ScriptedNodes.start(3);
-  const plane = { lostEntryCount: 0, room: { health: {} }, replicas: { all: () => [] }, findSlotsAhead: () => [] };
+  const plane = {
+    executors: {},
+    lostEntryCount: 0,
+    room: { health: {} },
+    replicas: { all: () => [] },
+    findSlotsAhead: () => [],
+  };
   const sources = {
     clock: play.clock,
     plane: () => plane,

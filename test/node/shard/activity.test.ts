@@ -1,0 +1,47 @@
+/** Which command a node names while it runs, and which commands it counts as executed. */
+
+import { expect, test, vi } from "vitest";
+import { dataCommands } from "../../../node/commands/registry.ts";
+import { runningCommandSchema } from "../../../node/meta/node-busy.ts";
+import { ActivityNames } from "../../../node/status/activity-names.ts";
+import { TestShards } from "../../support/test-shards.ts";
+
+const names = new ActivityNames(dataCommands.map(({ name }) => name));
+
+/** Collects what the HTTP thread would read whenever INCR runs. */
+function watchIncr(shards: TestShards): unknown[] {
+  const seen: unknown[] = [];
+  const incr = dataCommands.find(({ name }) => name === "incr") as (typeof dataCommands)[number];
+  const { execute } = incr;
+  vi.spyOn(incr, "execute").mockImplementationOnce((context) => {
+    const current = shards.node.activity.read();
+    seen.push(current && names.describe(current));
+    return execute(context);
+  });
+  return seen;
+}
+
+test("a command is named while it runs, alone, in EXEC and in a replay, and only the replay is not counted", async () => {
+  const shards = await new TestShards().leadAll();
+  const { table } = shards.shard(0);
+  const alone = watchIncr(shards);
+  shards.run(0, "INCR", "a");
+  expect([alone, shards.node.activity.read()]).toEqual([[{ table, command: "INCR" }], undefined]);
+  const queued = watchIncr(shards);
+  shards.runAll(0, ["GET", "a"], ["INCR", "a"]);
+  expect([queued, shards.node.activity.read()]).toEqual([[{ table, command: "INCR", within: "EXEC" }], undefined]);
+  expect(shards.shards.executedCount).toBe(3);
+  await shards.endTurn();
+  const restarted = shards.restart();
+  const replayed = watchIncr(restarted);
+  await restarted.leadAll();
+  expect([replayed, restarted.node.activity.read()]).toEqual([[{ table, command: "INCR", isReplay: true }], undefined]);
+  expect(restarted.shards.executedCount).toBe(0);
+});
+
+test("the managers accept the name of every command", () => {
+  const described = dataCommands.map(({ activityCode }) =>
+    names.describe({ table: 1, callCode: activityCode, innerCode: 0 }),
+  );
+  expect(new Set(described.map((one) => runningCommandSchema.parse(one).command)).size).toBe(dataCommands.length);
+});
