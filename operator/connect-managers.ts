@@ -1,21 +1,36 @@
 /** Reads what a call of the managers' API needs from files: the cluster's secret, and certificates where it has them. */
 
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Clock } from "../node/base/clock.ts";
 import { readSecrets } from "../node/base/cluster-secret.ts";
-import { messageOf, OperatingError } from "../node/base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../node/base/errors.ts";
 import { decodeText } from "../node/base/text-encoding.ts";
 import type { TlsMaterial } from "../node/base/tls-credentials.ts";
 import type { ManagerAccess } from "./cli/cluster-flags.ts";
-import { ManagerClient } from "./manager/api/client.ts";
+import { ManagerClient, type ManagerClientOptions } from "./manager/api/client.ts";
 
 /** A client of the managers' API for people's commands. */
 export function connectManagers(access: ManagerAccess, clock: Clock): ManagerClient {
-  const read = () => readSecrets(access.secretFile)[0] ?? "";
-  const secrets = { secret: read(), rereadSecret: async () => read() };
+  const secrets = readCredential(access);
   const tls = readTls(access);
   return new ManagerClient({ managers: access.urls, ...secrets, caller: "cli", ...(tls && { tls }) }, clock);
+}
+
+type Credential = Pick<ManagerClientOptions, "secret" | "rereadSecret" | "readOnlyCause">;
+
+function readCredential({ secretFile, readOnlyTokenFile }: ManagerAccess): Credential {
+  const follow = (file: string): Credential => {
+    const read = () => readSecrets(file)[0] ?? "";
+    return { secret: read(), rereadSecret: async () => read() };
+  };
+  try {
+    return follow(secretFile);
+  } catch (error) {
+    if (codeOf(error) !== "CannotRead" || readOnlyTokenFile === undefined || !existsSync(readOnlyTokenFile))
+      throw error;
+    return { ...follow(readOnlyTokenFile), readOnlyCause: messageOf(error) };
+  }
 }
 
 function readTls({ innerTlsDir, caFile }: ManagerAccess): TlsMaterial | undefined {

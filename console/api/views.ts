@@ -60,6 +60,8 @@ export interface ClusterInfo {
   readonly program: "pika" | "kubectl pika";
   readonly consoleVersion: string;
   readonly isReadOnly: boolean;
+  /** It is read-only because its user has only the read-only token. */
+  readonly hasReadOnlyToken?: boolean;
 }
 
 export interface Outage {

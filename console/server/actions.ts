@@ -84,8 +84,10 @@ export class Actions {
 
   /** @throws OperatingError `ReadOnly`, `PreviewExpired`, `PreviewOutdated`, or that of the managers. */
   async confirm(confirmation: string, session: string): Promise<Outcome> {
-    if (this.#isReadOnly)
-      throw new OperatingError("ReadOnly", "this console changes nothing: start it without --read-only");
+    if (this.#isReadOnly) {
+      const remedy = this.#managers.isReadOnly ? "with the cluster secret" : "without --read-only";
+      throw new OperatingError("ReadOnly", `this console changes nothing: start it ${remedy}`);
+    }
     const offer = this.#offers.redeem(confirmation);
     if (offer?.session !== session)
       throw new OperatingError("PreviewExpired", "this preview has expired or was used: preview the action again");

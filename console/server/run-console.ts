@@ -43,11 +43,21 @@ const REQUEST_TIMEOUT_MS = 10_000;
 
 /** Serves until `signal` aborts. @throws OperatingError `CannotListen` or `PageMissing`. */
 export async function runConsole(options: ConsoleOptions, deps: ConsoleDeps): Promise<void> {
-  const { target, isReadOnly, version } = options;
+  const { target, version } = options;
+  const hasReadOnlyToken = deps.managers.isReadOnly;
+  const isReadOnly = options.isReadOnly || hasReadOnlyToken;
   const { output, clock, signal } = deps;
   const links = new Tickets<true>({ limit: 1 }, clock);
   const sessions = new Tickets<true>({ limit: MAX_SESSIONS }, clock);
   const { name, place, program } = target;
+  const cluster = {
+    name,
+    place,
+    program,
+    consoleVersion: version,
+    isReadOnly,
+    ...(hasReadOnlyToken && { hasReadOnlyToken }),
+  };
   let hasInput = true;
   const printLink = (): void => {
     const { port } = server.address() as AddressInfo;
@@ -56,8 +66,8 @@ export async function runConsole(options: ConsoleOptions, deps: ConsoleDeps): Pr
   const app = createApp({
     target,
     page: deps.page ?? (await loadPage()),
-    views: new ClusterViews({ target, cluster: { name, place, program, consoleVersion: version, isReadOnly } }, deps),
-    actions: new Actions(options, deps),
+    views: new ClusterViews({ target, cluster }, deps),
+    actions: new Actions({ target, isReadOnly }, deps),
     openSession: (token) => {
       if (!links.redeem(token)) return undefined;
       output.line(hasInput ? "A browser has used the link." : "A browser has used the link. The next one is:");
@@ -73,6 +83,7 @@ export async function runConsole(options: ConsoleOptions, deps: ConsoleDeps): Pr
   output.line(`The console of ${name} (${place})${isReadOnly ? ", read-only," : ""} is at:`);
   printLink();
   output.line("The link works once. Press Enter for a new one, and Ctrl-C to stop.");
+  if (hasReadOnlyToken) output.line("It has only the read-only token, so it offers no actions and shows no keys.");
   const lines = createInterface({ input: deps.input, terminal: false });
   const endInput = (): void => {
     hasInput = false;

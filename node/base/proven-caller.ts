@@ -11,6 +11,7 @@ import { errorReplySchema } from "./error-reply.ts";
 import { OperatingError } from "./errors.ts";
 import { HttpClient, type HttpReply, type HttpRequest } from "./http-client.ts";
 import { sha256 } from "./mac.ts";
+import { isReadOnlyToken, READ_ONLY_HEADER } from "./read-only-token.ts";
 import { type CallerOptions, CallerProof } from "./request-proof.ts";
 import type { TlsSource } from "./tls-credentials.ts";
 
@@ -34,13 +35,16 @@ export class ProvenCaller {
 
   /**
    * The reply, of any status, from a manager that proved the secret.
-   * @throws OperatingError `HttpFailed` without a reply, `ManagerUnproven` when the reply's proof is not right.
+   * @throws OperatingError `HttpFailed` without a reply, `ManagerUnproven` when the reply's proof is not right,
+   * `ReadOnlyUnsupported` if the caller has a read-only token and the manager is too old for that.
    */
   async call(call: ProvenCall): Promise<HttpReply> {
     const first = await this.#send(call);
-    const { reply, verdict } = first.verdict === "stale" ? await this.#send(call) : first;
+    const { reply, verdict, asked } = first.verdict === "stale" ? await this.#send(call) : first;
     if (verdict !== "unproven") return reply;
     const said = decodeJson(errorReplySchema, reply.body.toString("utf8"));
+    if (said.ok && said.value.error.code === "ProofWrong" && isReadOnlyToken(asked.secret))
+      throw explainRefusedToken(call.baseUrl, reply);
     const detail = said.ok ? `; it says ${said.value.error.code}: ${said.value.error.message}` : "";
     const text = `${call.baseUrl} did not prove the cluster's secret (HTTP ${reply.status})${detail}`;
     throw new OperatingError("ManagerUnproven", text, { data: { url: call.baseUrl, status: reply.status } });
@@ -56,8 +60,19 @@ export class ProvenCaller {
     const type = body === undefined ? {} : { "content-type": "application/json" };
     const headers = { ...request.headers, ...asked.headers, ...type };
     const reply = await this.#http.send({ ...request, url: baseUrl + path, headers });
-    return { reply, verdict: this.#proof.check(baseUrl, { ...reply, asked, bodyHash: sha256(reply.body) }) };
+    return { reply, asked, verdict: this.#proof.check(baseUrl, { ...reply, asked, bodyHash: sha256(reply.body) }) };
   }
+}
+
+function explainRefusedToken(url: string, { status, headers }: HttpReply): OperatingError {
+  const data = { url, status };
+  if (headers[READ_ONLY_HEADER] === undefined) {
+    const remedy = "upgrade the cluster (docs/operations/upgrade.md), or use the cluster secret";
+    const text = `${url} runs a version before 0.4.0, which accepts no read-only token: ${remedy}`;
+    return new OperatingError("ReadOnlyUnsupported", text, { data });
+  }
+  const remedy = "it is another cluster's, or the cluster secret was rotated; get the current token";
+  return new OperatingError("ManagerUnproven", `${url} does not accept this read-only token: ${remedy}`, { data });
 }
 
 /** The body of a manager's reply. @throws OperatingError the manager's refusal, or `BadReply`. */

@@ -7,7 +7,10 @@ import { DEFAULT_DATA_DIR, listClusters, StateDirectory } from "./state-director
 /** Where managers are, and by what they are known. */
 export interface ManagerAccess {
   readonly urls: readonly string[];
+  /** It holds the cluster secret, or the read-only token. */
   readonly secretFile: string;
+  /** It is used if `secretFile` cannot be read. */
+  readonly readOnlyTokenFile?: string;
   /** Directory with ca.crt, tls.crt and tls.key, for https: */
   readonly innerTlsDir?: string;
   /** File of the authorities, for https: without a certificate of one's own. */
@@ -40,7 +43,7 @@ export function addClusterOptions(command: Command): Command {
     .addOption(
       new Option("--manager <url>", "manager URLs of a cluster that is not local").argParser(collect).default([]),
     )
-    .option("--secret-file <file>", "file with the cluster's secret; required with --manager")
+    .option("--secret-file <file>", "file with the cluster's secret or its read-only token; required with --manager")
     .option(
       "--inner-tls-dir <dir>",
       "directory with the internal TLS files ca.crt, tls.crt and tls.key, for --manager https://…",
@@ -72,7 +75,9 @@ export function findManagers(cluster: string | undefined, flags: ClusterFlags): 
   const state = new StateDirectory(flags.dataDir, cluster ?? onlyCluster(flags.dataDir));
   const record = state.readRecord();
   if (!record) throw new OperatingError("NotRunning", `no local cluster ${cluster ?? ""} runs from ${flags.dataDir}`);
-  return { urls: record.managers, secretFile: state.secretFile };
+  const urls = record.managers;
+  if (flags.secretFile !== undefined) return { urls, secretFile: flags.secretFile };
+  return { urls, secretFile: state.secretFile, readOnlyTokenFile: state.readOnlyTokenFile };
 }
 
 export function onlyCluster(directory: string): string {

@@ -2,6 +2,7 @@
  * Where a local cluster keeps its things: `<data-dir>/<cluster>/` with
  *   cluster.json  which ports, who supervises it and which processes run (written anew on every change)
  *   secret        the cluster's secret, 64 hex digits, readable by the owner only
+ *   read-only-token  derived from the secret; it allows only reading the cluster's state
  *   manifest.yaml the manifests that `up` or `apply` took last, joined
  *   tls/, tls-trial/, bindings/<name>/  the certificate for clients, the one that `up` made, and connection Secrets
  *   client-certificates/  the CAs that may issue client certificates, and the certificates of restores
@@ -15,9 +16,11 @@ import { randomBytes } from "node:crypto";
 import { chmodSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
+import { readSecrets } from "../../node/base/cluster-secret.ts";
 import { decodeJson } from "../../node/base/decode.ts";
 import { makeDirectory } from "../../node/base/directories.ts";
 import { OperatingError } from "../../node/base/errors.ts";
+import { readOnlyTokenOf } from "../../node/base/read-only-token.ts";
 
 const processRecord = z.object({ pid: z.int(), startTime: z.string() });
 const clusterRecord = z.object({
@@ -94,6 +97,24 @@ export class StateDirectory {
     if (!existsSync(this.secretFile)) {
       writeFileSync(this.secretFile, `${randomBytes(32).toString("hex")}\n`, { mode: 0o600, flag: "wx" });
     }
+    this.updateReadOnlyToken();
+  }
+
+  /** Follows a rotation of the secret. The token stays while the secret's file is malformed, which the processes report. */
+  updateReadOnlyToken(): void {
+    let secret: string;
+    try {
+      [secret = ""] = readSecrets(this.secretFile);
+    } catch {
+      return;
+    }
+    const file = this.readOnlyTokenFile;
+    const text = `${readOnlyTokenOf(secret)}\n`;
+    if (!existsSync(file) || readFileSync(file, "utf8") !== text) this.replace(file, text);
+  }
+
+  get readOnlyTokenFile(): string {
+    return join(this.path, "read-only-token");
   }
 
   get secretFile(): string {

@@ -40,7 +40,8 @@ export type TableStatusSource = Pick<
 interface TableDetails {
   readonly traffic: Traffic;
   readonly slots: SlotsReply;
-  readonly keys: KeysReply;
+  /** Absent with the read-only token. */
+  readonly keys: KeysReply | undefined;
   readonly slowCommands: SlowCommandsReply;
 }
 
@@ -66,7 +67,7 @@ export async function runTableStatus(
   if (backup) printArchive(backup, [], output);
   if (details) {
     printSlowCommands(details.slowCommands, output);
-    printKeys(details.keys, output);
+    if (details.keys) printKeys(details.keys, output);
   }
   const findings = [
     ...listQuotaFindings(table),
@@ -84,7 +85,7 @@ async function readDetails(source: TableStatusSource, name: string): Promise<Tab
     const [live, slots, keys, slowCommands] = await Promise.all([
       source.live(),
       source.tableSlots(name),
-      source.tableKeys(name),
+      source.tableKeys(name).catch(ignoreReadOnly),
       source.slowCommands(name),
     ]);
     const { name: _, ...traffic } = live.tables.find((table) => table.name === name) ?? { name, ...IDLE };
@@ -165,6 +166,11 @@ function printSlots({ nodes, moves }: SlotsReply, output: Output): void {
   if (moves.length > MAX_ROWS) output.line(`and ${moves.length - MAX_ROWS} more`);
 }
 
+function ignoreReadOnly(error: unknown): undefined {
+  if (codeOf(error) !== "ReadOnly") throw error;
+  return undefined;
+}
+
 function printSlowCommands({ commands }: SlowCommandsReply, output: Output): void {
   const rows = commands.map(({ atMs, durationMicros, node, client, args }) => {
     const line = args.map((arg) => (/^[^ "]+$/.test(arg) ? arg : quoteKey(arg))).join(" ");
@@ -209,5 +215,9 @@ function printList(
 function describeGaps(details: TableDetails | undefined): string[] {
   if (details === undefined)
     return ["note: managers before 0.3.0 cannot show slots by node, traffic, slow commands, or hot and large keys"];
-  return describeMissing([details.slots, details.keys, details.slowCommands].flatMap((reply) => reply.missing));
+  const { slots, keys, slowCommands } = details;
+  return [
+    ...describeMissing([slots, keys, slowCommands].flatMap((reply) => reply?.missing ?? [])),
+    ...(keys ? [] : ["note: the read-only token shows no hot or large keys, and no arguments of slow commands"]),
+  ];
 }

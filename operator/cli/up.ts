@@ -7,7 +7,7 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, delay } from "../../node/base/clock.ts";
-import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { hostPort } from "../../node/base/host-port.ts";
 import { HttpClient } from "../../node/base/http-client.ts";
 import type { OptionTable } from "../../node/base/options.ts";
@@ -144,6 +144,7 @@ class UpRun {
   /** How each process ended last, by its name. */
   readonly #exits = new Map<string, { readonly name: string; readonly how: string; readonly at: string }>();
   #progressToldMs = 0;
+  #tokenFault = "";
   /** Aborts the running `apply` when a newer manifest comes. */
   #applying = new AbortController();
   #applied = Promise.resolve();
@@ -206,6 +207,7 @@ class UpRun {
       this.#beginApply();
       while (!signal.aborted) {
         await delay(this.#deps.clock, STATUS_MS, signal);
+        this.#followSecret();
         await this.#showStatus();
       }
     } catch (error) {
@@ -217,6 +219,17 @@ class UpRun {
       await this.#supervisor.stop();
       this.#http.close();
       this.#state.removeRecord();
+    }
+  }
+
+  /** A full disk must not end the supervisor. The next round tries again. */
+  #followSecret(): void {
+    try {
+      this.#state.updateReadOnlyToken();
+    } catch (error) {
+      const fault = `cannot update ${this.#state.readOnlyTokenFile}: ${codeOf(error) ?? messageOf(error)}`;
+      if (fault !== this.#tokenFault) this.#deps.output.line(fault);
+      this.#tokenFault = fault;
     }
   }
 

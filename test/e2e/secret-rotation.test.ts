@@ -1,10 +1,12 @@
 /** The secret between processes is exchanged in three steps while clients write and read at any node. */
 
 import { readFileSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SystemClock } from "../../node/base/clock.ts";
 import { secretIdOf } from "../../node/base/cluster-secret.ts";
+import { readOnlyTokenOf } from "../../node/base/read-only-token.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
 import { LocalClusterProcess } from "../support/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -81,5 +83,20 @@ describe("the cluster's secret", () => {
   test("of before opens nothing any more", async () => {
     const file = cluster.write("old-secret", `${old}\n`);
     await expect(ask(file, (client) => client.status())).rejects.toMatchObject({ code: "ManagerUnproven" });
+  }, 30_000);
+
+  test("has a read-only token, which has followed it, shows no key and changes nothing", async () => {
+    const file = `${dirname(cluster.secretFile)}/read-only-token`;
+    expect(readFileSync(file, "utf8")).toBe(`${readOnlyTokenOf("the next secret")}\n`);
+    const pika = (...words: string[]) => cluster.pika(...words, "--secret-file", file);
+    const [table, ranges, drain] = await Promise.all([
+      pika("status", "--table", "default"),
+      pika("ranges", "default"),
+      pika("drain", "rotated-nodes-0"),
+    ]);
+    expect(table).toMatchObject({ code: 0, stdout: expect.stringContaining("shows no hot or large keys") });
+    expect(ranges).toMatchObject({ code: 0, stdout: expect.stringContaining("shows no proposed split keys") });
+    expect(table.stdout + ranges.stdout).not.toMatch(/key:\d/);
+    expect(drain).toMatchObject({ code: 1, stderr: expect.stringContaining("this needs the cluster secret") });
   }, 30_000);
 });

@@ -84,7 +84,11 @@ function PreviewBody({ preview }: { preview: Preview }) {
       {notices("error", preview.blockers)}
       {notices("warning", preview.warnings)}
       {frame.value?.cluster.isReadOnly && (
-        <Notice level="info">This console is read-only. Run the command in a shell.</Notice>
+        <Notice level="info">
+          {frame.value.cluster.hasReadOnlyToken
+            ? "This console has only the read-only token. The command needs the cluster secret."
+            : "This console is read-only. Run the command in a shell."}
+        </Notice>
       )}
       {preview.steps.length > 0 && (
         <ul class="steps" aria-label="What will happen">

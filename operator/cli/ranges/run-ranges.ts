@@ -1,7 +1,7 @@
 /** `pika ranges`: a table's ranges, and split keys that would divide it evenly. It changes nothing. */
 
 import { delay } from "../../../node/base/clock.ts";
-import { OperatingError } from "../../../node/base/errors.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { escapeBytes } from "../../../node/base/escape-bytes.ts";
 import { formatBytes } from "../../../node/base/format-bytes.ts";
 import type { ProposalQuery, ProposalReply, ShownRange } from "../../../node/meta/ranges-api.ts";
@@ -13,6 +13,7 @@ import { formatSplitKeys, formatVisibleJson } from "./split-keys-text.ts";
 
 /** A manager does not wait long for a node's sample, but keeps one that comes late for the next call. */
 const RETRIES = { count: 2, pauseMs: 1000 };
+const NO_PROPOSAL = "the read-only token shows no proposed split keys, because they are names of keys";
 
 export type RangesSource = Pick<ManagerClient, "table" | "tableRanges" | "proposeSplitKeys">;
 
@@ -25,13 +26,16 @@ export interface RangesOptions extends ProposalQuery {
 export async function runRanges(source: RangesSource, options: RangesOptions, deps: StepDeps): Promise<void> {
   const { output } = deps;
   const table = await source.table(options.table);
-  const proposal = await askProposal(source, options, deps);
+  const proposal = await askProposal(source, options, deps).catch((error: unknown) => {
+    if (codeOf(error) !== "ReadOnly" || options.format === "yaml") throw error;
+    return undefined;
+  });
   const { ranges, missing } = await source.tableRanges(table.name);
   const notes = [
-    ...proposal.notes.map((note) => `note: ${note}`),
-    ...describeMissing([...missing, ...proposal.missing]),
+    ...(proposal?.notes ?? [NO_PROPOSAL]).map((note) => `note: ${note}`),
+    ...describeMissing([...missing, ...(proposal?.missing ?? [])]),
   ];
-  if (options.format === "yaml") {
+  if (proposal && options.format === "yaml") {
     if (proposal.splitKeys.length === 0)
       throw new OperatingError("NoProposal", [`there are no split keys for table ${table.name}`, ...notes].join("\n"));
     for (const note of notes) output.line(`# ${note}`);
@@ -45,10 +49,10 @@ export async function runRanges(source: RangesSource, options: RangesOptions, de
   output.line(`table ${name}: ${layout}, ${formatCount(keys, "key")}, ${formatBytes(bytes)}`);
   printRanges(ranges, output);
   const findings = [...unevenRanges.map(({ message }) => `warning: ${message}`), ...notes];
-  printProposal(proposal, output);
+  if (proposal) printProposal(proposal, output);
   if (findings.length > 0) output.line();
   for (const line of findings) output.line(line);
-  if (proposal.splitKeys.length === 0) return;
+  if (!proposal?.splitKeys.length) return;
   output.line();
   output.line("# A table keeps its ranges. Restore it into a new PikaTable with this (docs/operations/ranges.md):");
   output.line(formatSplitKeys(proposal.splitKeys).trimEnd());

@@ -8,6 +8,7 @@ import type { Clock } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { HttpReply } from "../../../node/base/http-client.ts";
 import { ProvenCaller, readReply } from "../../../node/base/proven-caller.ts";
+import { isReadOnlyToken } from "../../../node/base/read-only-token.ts";
 import type { CallerOptions } from "../../../node/base/request-proof.ts";
 import { fixedTls, type TlsMaterial, type TlsSource } from "../../../node/base/tls-credentials.ts";
 import {
@@ -96,6 +97,8 @@ export interface ManagerClientOptions extends CallerOptions {
   readonly tls?: TlsMaterial;
   /** Reads the cluster's secret again. It is called when a manager does not know the present one, as after a rotation. */
   readonly rereadSecret?: () => Promise<string>;
+  /** Why `secret` is the read-only token and not the cluster secret, such as a missing right. Refusals end with it. */
+  readonly readOnlyCause?: string;
 }
 
 interface ApiCall {
@@ -130,6 +133,11 @@ export class ManagerClient {
       clock,
       tls ?? (options.tls && fixedTls(options.tls)),
     );
+  }
+
+  /** Whether it has only the read-only token. */
+  get isReadOnly(): boolean {
+    return isReadOnlyToken(this.#secret.secrets[0] ?? "");
   }
 
   status(): Promise<StatusReply> {
@@ -339,7 +347,12 @@ export class ManagerClient {
     try {
       return await this.#askInTurn(call, schema);
     } catch (error) {
-      if (!(error instanceof OperatingError && error.code === "ManagerUnproven")) throw error;
+      if (!(error instanceof OperatingError)) throw error;
+      const { code, message, data } = error;
+      const { readOnlyCause } = this.#options;
+      if (readOnlyCause !== undefined && (code === "ReadOnly" || code === "ReadOnlyUnsupported"))
+        throw new OperatingError(code, `${message}\n${readOnlyCause}`, { data, cause: error });
+      if (code !== "ManagerUnproven") throw error;
       await this.#secret.reread();
       // A reply without proof does not show that a change was not made.
       if (this.#secret.secrets[0] === used || call.method !== "GET") throw error;
@@ -351,6 +364,7 @@ export class ManagerClient {
     const { managers } = this.#options;
     let failure: unknown;
     let refusal: HttpReply | undefined;
+    let tooOld: unknown;
     for (let i = 0; i < managers.length; i++) {
       const index = (this.#preferred + i) % managers.length;
       try {
@@ -369,12 +383,15 @@ export class ManagerClient {
         this.#preferred = index;
         return readReply(reply, schema);
       } catch (error) {
-        if (!(error instanceof OperatingError && error.code === "HttpFailed") || signal?.aborted) throw error;
-        failure = error;
+        // During an upgrade, another manager may already accept the read-only token.
+        if (codeOf(error) === "ReadOnlyUnsupported") tooOld = error;
+        else if (error instanceof OperatingError && error.code === "HttpFailed" && !signal?.aborted) failure = error;
+        else throw error;
       }
     }
-    // What one of them says is in the way is worth more than that others did not answer.
+    // One manager's reason says more than the silence of the others.
     if (refusal !== undefined) return readReply(refusal, schema);
+    if (tooOld !== undefined) throw tooOld;
     const why = failure === undefined ? "" : `: ${messageOf(failure)}`;
     const text = `no manager answered (${managers.join(", ")})${why}`;
     throw new OperatingError("ManagerUnavailable", text, { cause: failure });

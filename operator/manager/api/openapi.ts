@@ -18,7 +18,7 @@ export function makeOpenApi(programVersion: string): object {
       title: "Pika cluster manager",
       version: programVersion,
       description:
-        "Every call but /healthz, /readyz, /metrics and /openapi.json proves the cluster's secret by headers.",
+        "Every call but /healthz, /readyz, /metrics and /openapi.json proves the cluster's secret, or the read-only token, by headers.",
     },
     paths,
     components: {
@@ -38,6 +38,7 @@ function operationOf(route: Route): object {
   }));
   return {
     summary: route.summary,
+    "x-read-only-token": typeof route.readOnly === "string" ? route.readOnly : "redacted",
     parameters: [...parameters, ...queryParameters(route)],
     ...(route.body === undefined
       ? {}

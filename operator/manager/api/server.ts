@@ -1,7 +1,7 @@
 /**
  * The manager's HTTP server: reads requests, checks proofs, finds routes, passes on what only the leader can answer,
- * and proves replies. What answers is in routes.ts. With TLS it asks callers for a certificate: one that is not right is
- * refused whatever is asked, none is taken (the kubelet and people with a secret have none).
+ * and proves replies. The routes are in routes.ts, and the rules for the read-only token in read-only.ts.
+ * With TLS, a caller with an invalid certificate is refused. One without a certificate is accepted, since people have none.
  * Limits: bodies (body-reader.ts), 16 KiB of headers (Node's limit), requests of 60 s, 2,048 connections.
  */
 
@@ -16,6 +16,7 @@ import type { Logger } from "../../../node/base/log.ts";
 import { sha256 } from "../../../node/base/mac.ts";
 import type { Metrics } from "../../../node/base/metrics.ts";
 import { createServer } from "../../../node/base/node-http.ts";
+import { READ_ONLY_HEADER, readOnlyTokenOf } from "../../../node/base/read-only-token.ts";
 import {
   type CallIdentity,
   ChallengeBook,
@@ -32,13 +33,14 @@ import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { BodyReader, MAX_BODY_BYTES } from "./body-reader.ts";
 import { type JsonBody, parseJsonBody } from "./json-body.ts";
 import { makeOpenApi } from "./openapi.ts";
+import { answerReadOnly } from "./read-only.ts";
 import { matchRoute } from "./routes.ts";
 
 export interface ApiServerOptions {
   readonly host: string;
   /** 0: any free port. */
   readonly port: number;
-  /** Secrets that callers may prove; two during a rotation. */
+  /** The cluster secret, or two during a rotation. Callers prove one of them, or its read-only token. */
   readonly secrets: readonly string[];
   readonly programVersion: string;
 }
@@ -64,7 +66,7 @@ export interface ApiServerDeps {
   readonly leaderChange: () => AbortSignal;
   /** Why this manager is not ready; undefined when it is. */
   readonly unreadyReason: () => string | undefined;
-  /** Why could not reach the metadata store; undefined while it answers. */
+  /** Why the metadata store cannot be reached; undefined while it answers. */
   readonly storeFault: () => string | undefined;
   /** What callers are shown and known by, once it is started; undefined: plain HTTP. */
   readonly tls?: TlsSource | undefined;
@@ -101,7 +103,7 @@ export class ApiServer implements Service {
   readonly #options: ApiServerOptions;
   readonly #deps: ApiServerDeps;
   #server: Server | undefined;
-  /** Why a connection's certificate is refused, of those whose is. */
+  /** The connections whose certificate is refused, and why. */
   readonly #refused = new WeakMap<Socket, string>();
   #forgetTls: (() => void) | undefined;
   readonly #book: ChallengeBook;
@@ -177,7 +179,7 @@ export class ApiServer implements Service {
       warn(socket, refusal.text);
     });
     server.on("tlsClientError", (error, socket) => {
-      // Who hangs up looked whether the port is open.
+      // A caller that hangs up was only probing the port.
       if (codeOf(error) !== "ECONNRESET") warn(socket, explainFailure(error));
     });
     return server;
@@ -219,31 +221,36 @@ export class ApiServer implements Service {
     { path, body }: { readonly path: string; readonly body: Buffer },
   ): Promise<void> {
     const content = { method: incoming.method ?? "", path: incoming.url ?? "", bodyHash: sha256(body) };
-    const checked = checkRequest(this.#options.secrets, {
+    const { secrets } = this.#options;
+    const tokens = secrets.map(readOnlyTokenOf);
+    const checked = checkRequest([...secrets, ...tokens], {
       headers: incoming.headers,
       content,
       book: this.#book,
     });
     const gone = new AbortController();
-    // Behind a whole reply nobody listens, and an abort makes an error with a stack for each heartbeat.
+    // Nobody listens after a complete reply, and an abort would create an error with a stack for each heartbeat.
     outgoing.once("close", () => outgoing.writableEnded || gone.abort());
     const isPoll = (path === "/v1/topology" && incoming.method === "GET") || NODE_POLLS.includes(path);
     const signal = isPoll ? AbortSignal.any([gone.signal, this.#stopping.signal]) : gone.signal;
-    const reply = checked.ok
-      ? await this.#answerAcrossLeaders({ incoming, path, body, identity: checked.identity, signal })
-      : fault(checked.fault, FAULT_TEXTS[checked.fault]);
+    const route = matchRoute(content.method, path);
+    let reply: ApiReply;
+    if (checked.ok) {
+      const ask = () => this.#answerAcrossLeaders({ incoming, path, body, identity: checked.identity, signal });
+      const isReadOnly = tokens.includes(checked.secret);
+      reply = await (isReadOnly && route.kind === "found" ? answerReadOnly(route.route, ask) : ask());
+    } else reply = fault(checked.fault, FAULT_TEXTS[checked.fault]);
     const text = JSON.stringify(reply.body);
     const nonce = checked.ok ? checked.identity.nonce : checked.nonce;
     const proof =
       checked.secret === undefined
-        ? {}
+        ? { [READ_ONLY_HEADER]: "1" }
         : proveReply(checked.secret, {
             nonce,
             status: reply.status,
             challenge: this.#book.current,
             bodyHash: sha256(text),
           });
-    const route = matchRoute(content.method, path);
     this.#requests.inc({
       method: route.kind === "found" ? content.method : "other",
       route: route.kind === "found" ? route.route.path : "none",

@@ -21,6 +21,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
     summary: "The archiver reports what can be restored, and learns which named backups are wanted.",
     body: backupReportSchema,
     reply: backupReportReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerBackupReport(call, body),
   }),
   route({
@@ -28,6 +29,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
     path: "/v1/backups",
     summary: "The named backups that are pending, held or recently finished.",
     reply: namedBackupsReplySchema,
+    readOnly: "allowed",
     run: answerBackups,
   }),
   route({
@@ -36,6 +38,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
     summary: "Requests a named backup. The same id again returns its state.",
     body: backupRequestSchema,
     reply: namedBackupSchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerCreateBackup(call, body),
   }),
   route({
@@ -44,6 +47,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
     summary: "Declares all named backups that retention must keep, and releases the others.",
     body: holdBackupsRequestSchema,
     reply: namedBackupsReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerHoldBackups(call, body.backups),
   }),
   route({
@@ -52,6 +56,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
     summary: "A node relays a PKRESTORE command, which closes or opens a table or reports a restore's progress.",
     body: restoreStepSchema,
     reply: restoreStepReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerRestoreStep(call, body),
   }),
 ];

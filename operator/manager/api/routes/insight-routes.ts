@@ -30,6 +30,7 @@ import {
 import { answerCancelPreview } from "../move-steps.ts";
 import { answerDrainPreview, answerHandOverPreview } from "../previews.ts";
 import { answerProposal, answerRanges } from "../range-answers.ts";
+import { redactSlowCommands } from "../read-only.ts";
 import { type Route, route } from "./route.ts";
 
 export const INSIGHT_ROUTES: readonly Route[] = [
@@ -38,6 +39,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     path: "/v1/live",
     summary: "Traffic by node and by table over the last second or two, and which nodes are down.",
     reply: liveReplySchema,
+    readOnly: "allowed",
     run: answerLive,
   }),
   route({
@@ -45,6 +47,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     path: "/v1/tables/{name}/slots",
     summary: "A table's slots: replicas by node and role, sizes, load, lag and moves.",
     reply: slotsReplySchema,
+    readOnly: "allowed",
     run: (call) => answerSlots(call, call.params.name ?? ""),
   }),
   route({
@@ -52,6 +55,8 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     path: "/v1/tables/{name}/keys",
     summary: "A table's hottest and largest keys, found by sampling.",
     reply: keysReplySchema,
+    // Key names are users' data. Some are secrets, such as session ids.
+    readOnly: "refused",
     run: (call) => answerKeys(call, call.params.name ?? ""),
   }),
   route({
@@ -59,6 +64,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     path: "/v1/tables/{name}/slow-commands",
     summary: "The latest slow commands of a table, from all nodes.",
     reply: slowCommandsReplySchema,
+    readOnly: redactSlowCommands,
     run: (call) => answerSlowCommands(call, call.params.name ?? ""),
   }),
   route({
@@ -66,6 +72,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     path: "/v1/tables/{name}/ranges",
     summary: "A table's ranges in the order of their keys, each with its leader, keys, bytes and load.",
     reply: rangesReplySchema,
+    readOnly: "allowed",
     run: (call) => answerRanges(call, call.params.name ?? ""),
   }),
   route({
@@ -74,6 +81,8 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     summary: "Split keys that would divide a table evenly, found by sampling. It changes nothing.",
     query: proposalQuerySchema,
     reply: proposalReplySchema,
+    // The proposal consists of key names.
+    readOnly: "refused",
     run: (call, query) => answerProposal(call, call.params.name ?? "", query),
   }),
   route({
@@ -82,6 +91,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     summary: "The time line: failovers, elections, hand-overs, moves, nodes and backups.",
     query: eventsQuerySchema,
     reply: eventsReplySchema,
+    readOnly: "allowed",
     run: (call, query) => answerEvents(call, query),
   }),
   route({
@@ -89,6 +99,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     path: "/v1/nodes/{node}/hand-over/preview",
     summary: "Which nodes would take a node's leaders. It changes nothing.",
     reply: handOverPreviewSchema,
+    readOnly: "allowed",
     run: (call) => answerHandOverPreview(call, call.params.node ?? ""),
   }),
   route({
@@ -96,6 +107,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     path: "/v1/nodes/{node}/drain/preview",
     summary: "The moves that there would be if a node were draining. It changes nothing.",
     reply: drainPreviewSchema,
+    readOnly: "allowed",
     run: (call) => answerDrainPreview(call, call.params.node ?? ""),
   }),
   route({
@@ -103,6 +115,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     path: "/v1/moves/cancel/preview",
     summary: "How many moves a cancellation would stop. It changes nothing.",
     reply: cancelReplySchema,
+    readOnly: "allowed",
     run: answerCancelPreview,
   }),
   route({
@@ -111,6 +124,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     summary: "A node long-polls for questions while somebody watches the cluster.",
     body: insightPollRequestSchema,
     reply: insightPollReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerInsightPoll(call, body.nodeId),
   }),
   route({
@@ -119,6 +133,7 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     summary: "A node answers such a question.",
     body: insightAnswerRequestSchema,
     reply: insightAnswerReplySchema,
+    readOnly: "refused",
     run: ({ session }, _query, body) => {
       session.insight.relay.noteAnswer(body);
       return answer({});

@@ -37,6 +37,7 @@ export const MEMBER_ROUTES: readonly Route[] = [
       "Registers a starting node with its address and replicas, and assigns new terms to the slots that it leads.",
     body: registerRequestSchema,
     reply: registerReplySchema,
+    readOnly: "refused",
     run: ({ session }, _query, body) => session.register(body),
   }),
   route({
@@ -45,6 +46,7 @@ export const MEMBER_ROUTES: readonly Route[] = [
     summary: "A node's heartbeat: its state, its unreachable peers, and the lease votes that it withholds.",
     body: heartbeatRequestSchema,
     reply: heartbeatReplySchema,
+    readOnly: "refused",
     run: ({ session }, _query, body) => session.heartbeat(body),
   }),
   route({
@@ -53,6 +55,7 @@ export const MEMBER_ROUTES: readonly Route[] = [
     summary: "A node reports a topology that is newer than the metadata, after a restore from a backup.",
     body: tellTopologyRequestSchema,
     reply: tellTopologyReplySchema,
+    readOnly: "refused",
     run: ({ session }, _query, body) => session.tellTopology(body),
   }),
   route({
@@ -61,6 +64,8 @@ export const MEMBER_ROUTES: readonly Route[] = [
     summary: "Long-polls for topology changes since an epoch.",
     query: topologyQuery,
     reply: topologyReplySchema,
+    // The topology holds every password hash.
+    readOnly: "refused",
     run: (call, query) => answerTopology(call, query),
   }),
   route({
@@ -69,6 +74,7 @@ export const MEMBER_ROUTES: readonly Route[] = [
     summary: "Replaces an etcd member whose volume is empty.",
     body: replaceMemberRequestSchema,
     reply: replaceMemberReplySchema,
+    readOnly: "refused",
     run: ({ session, params }, _query, body) => session.members.replace({ name: params.member ?? "", ...body }),
   }),
   route({
@@ -77,6 +83,7 @@ export const MEMBER_ROUTES: readonly Route[] = [
     summary: "A node with too few lease votes from its peers asks the manager for a lease.",
     body: grantRequestSchema,
     reply: grantReplySchema,
+    readOnly: "refused",
     run: ({ session, state }, _query, body) =>
       answer({ grantMs: session.leadership.grant(session.state ?? state, body) }),
   }),
@@ -86,6 +93,7 @@ export const MEMBER_ROUTES: readonly Route[] = [
     summary: "A node has stopped leading slots whose successors have every entry.",
     body: steppedDownRequestSchema,
     reply: changedReplySchema,
+    readOnly: "refused",
     run: async ({ session }, _query, body) => {
       const { clusterId, epoch } = await session.leadership.noteSteppedDown(body);
       return answer({ clusterId, epoch });
@@ -97,6 +105,7 @@ export const MEMBER_ROUTES: readonly Route[] = [
     summary: "A node relays ACL SETUSER or ACL DELUSER. The same id again changes nothing.",
     body: changeUsersRequestSchema,
     reply: changeUsersReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerChangeUsers(call, body),
   }),
 ];

@@ -1,6 +1,7 @@
-/** One row of the API: method, path, schemas, and what answers. The row checks its input. */
+/** One row of the API: method, path, schemas, who may call it, and what answers. The row checks its input. */
 
 import type { z } from "zod";
+import { assert } from "../../../../node/base/assert.ts";
 import { decodeWith } from "../../../../node/base/decode.ts";
 import { tableNameSchema } from "../../../../node/meta/schemas.ts";
 import type { Question } from "../answers.ts";
@@ -13,6 +14,12 @@ export interface Call extends Question {
   readonly signal: AbortSignal;
 }
 
+/**
+ * What the read-only token may do with a route. A function allows it, and removes from the reply what such a caller must
+ * not see: passwords, their hashes, credentials, and the keys and values of tables.
+ */
+type ReadOnlyAccess<R> = "refused" | "allowed" | ((reply: R) => R);
+
 export interface Route {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
   /** Segments in braces are parameters. */
@@ -21,6 +28,7 @@ export interface Route {
   readonly query: z.ZodType | undefined;
   readonly body: z.ZodType | undefined;
   readonly reply: z.ZodType;
+  readonly readOnly: ReadOnlyAccess<object>;
   /** Checks query and body, and answers. */
   readonly run: (
     call: Call,
@@ -28,15 +36,20 @@ export interface Route {
   ) => ApiReply | Promise<ApiReply>;
 }
 
-interface RouteSpec<Q, B> extends Omit<Route, "query" | "body" | "run"> {
+interface RouteSpec<Q, B, R> extends Omit<Route, "query" | "body" | "reply" | "readOnly" | "run"> {
   readonly query?: z.ZodType<Q>;
   readonly body?: z.ZodType<B>;
+  readonly reply: z.ZodType<R>;
+  readonly readOnly: ReadOnlyAccess<NoInfer<R>>;
   readonly run: (call: Call, query: Q, body: B) => ApiReply | Promise<ApiReply>;
 }
 
-export function route<Q = undefined, B = undefined>(spec: RouteSpec<Q, B>): Route {
+export function route<Q = undefined, B = undefined, R = object>(spec: RouteSpec<Q, B, R>): Route {
+  assert(spec.method === "GET" || spec.readOnly === "refused", "the read-only token may only GET");
   return {
     ...spec,
+    // The function is given only what `reply` has parsed.
+    readOnly: spec.readOnly as ReadOnlyAccess<object>,
     query: spec.query,
     body: spec.body,
     run: (call, input) => {

@@ -21,6 +21,7 @@ import {
   answerTable,
   answerTables,
 } from "../answers.ts";
+import { redactCluster, redactTable } from "../read-only.ts";
 import { type Route, route } from "./route.ts";
 
 export const STATE_ROUTES: readonly Route[] = [
@@ -29,6 +30,7 @@ export const STATE_ROUTES: readonly Route[] = [
     path: "/v1/status",
     summary: "The cluster at a glance.",
     reply: statusReplySchema,
+    readOnly: "allowed",
     run: answerStatus,
   }),
   route({
@@ -36,6 +38,7 @@ export const STATE_ROUTES: readonly Route[] = [
     path: "/v1/cluster",
     summary: "The desired state of the cluster.",
     reply: clusterReplySchema,
+    readOnly: redactCluster,
     run: answerCluster,
   }),
   route({
@@ -44,6 +47,7 @@ export const STATE_ROUTES: readonly Route[] = [
     summary: "Sets the desired state of the cluster.",
     body: putClusterRequestSchema,
     reply: changedReplySchema,
+    readOnly: "refused",
     run: ({ session }, _query, body) => session.putCluster(body),
   }),
   route({
@@ -51,6 +55,7 @@ export const STATE_ROUTES: readonly Route[] = [
     path: "/v1/nodes",
     summary: "All nodes, retired ones too.",
     reply: z.object({ nodes: z.array(nodeReplySchema) }),
+    readOnly: "allowed",
     run: answerNodes,
   }),
   route({
@@ -58,6 +63,7 @@ export const STATE_ROUTES: readonly Route[] = [
     path: "/v1/nodes/{node}",
     summary: "One node, by id or name.",
     reply: nodeReplySchema,
+    readOnly: "allowed",
     run: (call) => answerNode(call, call.params.node ?? ""),
   }),
   route({
@@ -65,6 +71,7 @@ export const STATE_ROUTES: readonly Route[] = [
     path: "/v1/nodes/{node}/restart-safety",
     summary: "Whether every slot would keep a leader while the node restarts.",
     reply: restartSafetyReplySchema,
+    readOnly: "allowed",
     run: (call) => answerRestartSafety(call, call.params.node ?? ""),
   }),
   route({
@@ -72,6 +79,7 @@ export const STATE_ROUTES: readonly Route[] = [
     path: "/v1/tables",
     summary: "All tables.",
     reply: z.object({ tables: z.array(tableReplySchema) }),
+    readOnly: ({ tables }) => ({ tables: tables.map(redactTable) }),
     run: answerTables,
   }),
   route({
@@ -79,6 +87,7 @@ export const STATE_ROUTES: readonly Route[] = [
     path: "/v1/tables/{name}",
     summary: "One table.",
     reply: tableReplySchema,
+    readOnly: redactTable,
     run: (call) => answerTable(call, call.params.name ?? ""),
   }),
   route({
@@ -87,6 +96,7 @@ export const STATE_ROUTES: readonly Route[] = [
     summary: "Creates a table, or updates its mutable fields.",
     body: putTableRequestSchema,
     reply: changedReplySchema,
+    readOnly: "refused",
     run: ({ session, params }, _query, body) => session.putTable(params.name ?? "", body),
   }),
   route({
@@ -95,6 +105,7 @@ export const STATE_ROUTES: readonly Route[] = [
     summary: "Deletes a table and its data.",
     body: deleteTableRequestSchema,
     reply: changedReplySchema,
+    readOnly: "refused",
     run: ({ session, params }, _query, body) => session.deleteTable(params.name ?? "", body),
   }),
 ];

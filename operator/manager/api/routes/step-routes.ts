@@ -26,6 +26,7 @@ export const STEP_ROUTES: readonly Route[] = [
     summary: "Restarts a table's lost slots empty.",
     body: acceptLossRequestSchema,
     reply: changedReplySchema,
+    readOnly: "refused",
     run: ({ session, params }, _query, body) => session.acceptLoss(params.name ?? "", body),
   }),
   route({
@@ -35,6 +36,7 @@ export const STEP_ROUTES: readonly Route[] = [
       "Starts or cancels the drain of a node. A draining node gets no new replicas. From feature level 2 on, its replicas move to other nodes.",
     body: drainRequestSchema,
     reply: nodeStepReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerDrain(call, call.params.node ?? "", body),
   }),
   route({
@@ -43,6 +45,7 @@ export const STEP_ROUTES: readonly Route[] = [
     summary: "Permanently removes a node that is drained, empty and stopped.",
     body: retireRequestSchema,
     reply: nodeStepReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerRetire(call, call.params.node ?? "", body),
   }),
   route({
@@ -51,6 +54,7 @@ export const STEP_ROUTES: readonly Route[] = [
     summary: "Evicts a node's leaders. The node leads no slots until it restarts.",
     body: handOverRequestSchema,
     reply: handOverReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerHandOver(call, call.params.node ?? "", body),
   }),
   route({
@@ -59,6 +63,7 @@ export const STEP_ROUTES: readonly Route[] = [
     summary: "Followers take over the slots that a node leads.",
     body: failoverRequestSchema,
     reply: failoverReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerNodeFailover(call, call.params.node ?? "", body),
   }),
   route({
@@ -67,6 +72,7 @@ export const STEP_ROUTES: readonly Route[] = [
     summary: "A follower takes over one slot.",
     body: failoverRequestSchema,
     reply: failoverReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerSlotFailover(call, call.params, body),
   }),
   route({
@@ -75,6 +81,7 @@ export const STEP_ROUTES: readonly Route[] = [
     summary: "A replica of a slot, or of a whole table that leads together, begins to move to another node.",
     body: moveSlotRequestSchema,
     reply: changedReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerMoveSlot(call, call.params, body),
   }),
   route({
@@ -82,6 +89,7 @@ export const STEP_ROUTES: readonly Route[] = [
     path: "/v1/moves",
     summary: "The moves that run, and those that a rebalance would add.",
     reply: movesReplySchema,
+    readOnly: "allowed",
     run: answerMoves,
   }),
   route({
@@ -89,6 +97,7 @@ export const STEP_ROUTES: readonly Route[] = [
     path: "/v1/moves/rebalance",
     summary: "Starts all planned moves, including those that were cancelled or have failed.",
     reply: movesReplySchema,
+    readOnly: "refused",
     run: answerRebalance,
   }),
   route({
@@ -96,6 +105,7 @@ export const STEP_ROUTES: readonly Route[] = [
     path: "/v1/moves/cancel",
     summary: "Cancels the running moves. No move starts until a rebalance, a drain or a change of placement.",
     reply: cancelReplySchema,
+    readOnly: "refused",
     run: answerCancel,
   }),
 ];

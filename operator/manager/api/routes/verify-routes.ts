@@ -19,6 +19,7 @@ export const VERIFY_ROUTES: readonly Route[] = [
     summary: "Runs a step of pika verify on a node, and returns the state of its job.",
     body: verifyStepSchema,
     reply: verifyStateSchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerVerifyStep(call, call.params.node ?? "", body),
   }),
   route({
@@ -27,6 +28,7 @@ export const VERIFY_ROUTES: readonly Route[] = [
     summary: "A node long-polls for steps of pika verify.",
     body: verifyPollRequestSchema,
     reply: verifyPollReplySchema,
+    readOnly: "refused",
     run: (call, _query, body) => answerVerifyPoll(call, body.nodeId),
   }),
   route({
@@ -35,6 +37,7 @@ export const VERIFY_ROUTES: readonly Route[] = [
     summary: "A node reports the result of a step of pika verify.",
     body: verifyResultRequestSchema,
     reply: verifyResultReplySchema,
+    readOnly: "refused",
     run: ({ session }, _query, body) => {
       session.verifyRelay.noteResult(body);
       return answer({});

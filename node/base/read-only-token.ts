@@ -1,0 +1,21 @@
+/**
+ * The credential with which people read a cluster's state (docs/operations/teams.md#read-only-access). It is derived
+ * one-way from the cluster secret, so managers store nothing for it, and it changes when that secret is rotated.
+ * A caller uses it in place of the secret. Only the managers' API accepts it: peer links do not.
+ */
+
+import { hmacSha256 } from "./mac.ts";
+
+const PREFIX = "pika-read-only-";
+
+/** Managers that accept tokens set it on a refused proof. A caller can then tell an outdated token from an old manager. */
+export const READ_ONLY_HEADER = "pika-read-only";
+
+export function readOnlyTokenOf(clusterSecret: string): string {
+  return PREFIX + hmacSha256(clusterSecret, "pika-read-only-token");
+}
+
+/** For callers only. A manager goes by the credential that matches the proof. */
+export function isReadOnlyToken(credential: string): boolean {
+  return credential.startsWith(PREFIX);
+}

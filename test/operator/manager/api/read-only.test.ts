@@ -1,0 +1,175 @@
+/** The read-only token against every row of the route table, at the leading manager and through a standby. */
+
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { z } from "zod";
+import { SystemClock } from "../../../../node/base/clock.ts";
+import { sha256 } from "../../../../node/base/mac.ts";
+import { ProvenCaller } from "../../../../node/base/proven-caller.ts";
+import { readOnlyTokenOf } from "../../../../node/base/read-only-token.ts";
+import { answer } from "../../../../operator/manager/api/api-reply.ts";
+import type { ManagerClient } from "../../../../operator/manager/api/client.ts";
+import { answerReadOnly } from "../../../../operator/manager/api/read-only.ts";
+import type { Route } from "../../../../operator/manager/api/routes/route.ts";
+import { ROUTES } from "../../../../operator/manager/api/routes.ts";
+import type { Manager } from "../../../../operator/manager/manager.ts";
+import { serveConsole } from "../../../console/server/served-console.ts";
+import { Playground, putTableRequest, SECRET, waitForLeader } from "../../../support/managers.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const TOKEN = readOnlyTokenOf(SECRET);
+const HASHES = { admin: sha256("admin"), table: sha256("table"), user: sha256("user") };
+const HIDDEN = ["0".repeat(64)];
+const READABLE = ROUTES.filter(({ readOnly }) => readOnly !== "refused");
+const REFUSED = ROUTES.filter(({ readOnly }) => readOnly === "refused");
+
+const play = new Playground();
+const secrets = [SECRET];
+const caller = new ProvenCaller({ secret: TOKEN, caller: "test" }, new SystemClock());
+const managers = {} as Record<"leader" | "standby", Manager>;
+let full: ManagerClient;
+
+beforeAll(async () => {
+  const store = await play.embedded();
+  managers.leader = await waitForLeader([(await play.manager(store, { secrets })).manager]);
+  managers.standby = (await play.manager(store, { secrets })).manager;
+  full = play.client([managers.standby]);
+  await waitFor(() => full.status());
+  const spec = { nodes: 2, adminPasswordHashes: [HASHES.admin], backup: {} };
+  await full.putCluster({ owner: "test", generation: 1, spec });
+  for (const name of ["n0", "n1"]) await play.node([managers.leader.url], { name });
+  await waitFor(async () => (await full.status()).featureLevel >= 3);
+  const users = [{ name: "ann", rules: "+@read ~*", passwordHashes: [HASHES.user] }];
+  await full.putTable("orders", putTableRequest({ slots: 4, replicas: 2, passwordHashes: [HASHES.table], users }));
+  await waitFor(async () => {
+    const { isReady, moves } = await full.status();
+    return isReady && moves !== undefined;
+  });
+}, 60_000);
+afterAll(async () => {
+  caller.close();
+  await play.stop();
+});
+
+const nameOf = ({ method, path }: Route): string => `${method} ${path}`;
+const routeOf = (name: string): Route => ROUTES.find((route) => nameOf(route) === name) as Route;
+
+async function call({ url }: Manager, route: Route) {
+  const path = route.path
+    .replace("{name}", "orders")
+    .replace("{node}", "n0")
+    .replace(/\{\w+\}/, "0");
+  const body = route.method === "GET" ? undefined : "{}";
+  const reply = await caller.call({ baseUrl: url, method: route.method, path, body, timeoutMs: 10_000 });
+  return { route: nameOf(route), status: reply.status, text: reply.body.toString() };
+}
+
+describe.each(["leader", "standby"] as const)("at the %s, the token", (role) => {
+  test("is refused by every route that changes something, or that nodes and archivers call", async () => {
+    for (const route of REFUSED) {
+      const text = expect.stringMatching(/"ReadOnly".*this needs the cluster secret/);
+      expect(await call(managers[role], route)).toEqual({ route: nameOf(route), status: 403, text });
+    }
+  });
+
+  test("reads every other route, and gets no hash or secret", async () => {
+    for (const reply of await Promise.all(READABLE.map((route) => call(managers[role], route)))) {
+      expect(reply).toMatchObject({ status: 200 });
+      for (const planted of [...Object.values(HASHES), SECRET]) expect(reply.text, reply.route).not.toContain(planted);
+    }
+  }, 30_000);
+
+  test("shows that there are passwords, and the secret still shows their hashes", async () => {
+    const reader = play.client([managers[role]], { secret: TOKEN });
+    const { spec } = await full.table("orders");
+    expect(spec).toMatchObject({ passwordHashes: [HASHES.table], users: [{ passwordHashes: [HASHES.user] }] });
+    const users = spec.users?.map((user) => ({ ...user, passwordHashes: HIDDEN }));
+    expect((await reader.table("orders")).spec).toEqual({ ...spec, passwordHashes: HIDDEN, users });
+    expect((await reader.cluster()).spec?.adminPasswordHashes).toEqual(HIDDEN);
+  });
+});
+
+test("only GET is readable, and not the topology or names of keys", () => {
+  expect(READABLE.filter(({ method }) => method !== "GET")).toEqual([]);
+  expect(REFUSED.map(nameOf)).toEqual(
+    expect.arrayContaining(["GET /v1/topology", "GET /v1/tables/{name}/keys", "GET /v1/tables/{name}/split-keys"]),
+  );
+});
+
+/** The names of the fields that hold text, or a list of texts. */
+function listTextFields(schema: unknown): string[] {
+  if (typeof schema !== "object" || schema === null) return [];
+  const { properties = {} } = schema as { properties?: Record<string, object> };
+  const isText = (field: object) => !("properties" in field) && /"string"/.test(JSON.stringify(field));
+  const own = Object.entries(properties).flatMap(([name, field]) => (isText(field) ? [name] : []));
+  return [...own, ...Object.values(schema).flatMap(listTextFields)];
+}
+
+test("no readable reply gains a field that sounds like a secret or a key without a decision", () => {
+  const found = READABLE.flatMap((route) => {
+    const fields = listTextFields(z.toJSONSchema(route.reply, { unrepresentable: "any" }));
+    const suspect = fields.filter((name) => /hash|passw|secret|token|credential|^arg|^value|keys?$/i.test(name));
+    return suspect.map((name) => `${name}: ${route.readOnly === "allowed" ? "shown" : "in a redacted reply"}`);
+  });
+  expect([...new Set(found)].toSorted()).toEqual([
+    "adminPasswordHashes: in a redacted reply",
+    "args: in a redacted reply",
+    // The names of the nodes that are behind.
+    "credentials: shown",
+    // The bounds of ranges are declared in the table's spec.
+    "endKey: shown",
+    "firstKey: shown",
+    "passwordHashes: in a redacted reply",
+    // These are one-way, as the token is.
+    "secretIds: shown",
+    "splitKeys: in a redacted reply",
+  ]);
+});
+
+test("slow commands lose their arguments, and a newer leader's fields are dropped", async () => {
+  const command = { id: 1, atMs: 0, durationMicros: 9, client: "a:1", clientName: "", node: "n0" };
+  const commands = [{ ...command, args: ["set", "key", "value"], reply: "value" }];
+  const route = routeOf("GET /v1/tables/{name}/slow-commands");
+  expect(await answerReadOnly(route, async () => answer({ table: "orders", commands, missing: [] }))).toEqual(
+    answer({ table: "orders", commands: [{ ...command, args: ["set"] }], missing: [] }),
+  );
+  const unknown = await answerReadOnly(route, async () => answer({ table: "orders", commands: "value" }));
+  expect([unknown.status, JSON.stringify(unknown)]).toEqual([500, expect.not.stringContaining("value")]);
+});
+
+test("the console previews, confirms nothing, and says why it shows no keys", async () => {
+  const served = await serveConsole(play.client([managers.leader], { secret: TOKEN }));
+  play.defer(served.stop);
+  const { client } = served;
+  expect(await client.ask("/api/tables/orders")).toMatchObject({
+    cluster: { isReadOnly: true, hasReadOnlyToken: true },
+    outage: null,
+    limitations: expect.arrayContaining([expect.stringMatching(/hot and large keys.*read-only token/)]),
+  });
+  const preview = await client.preview({ kind: "handOver", node: "n0" });
+  expect(preview).toMatchObject({ blockers: [], confirmation: null });
+  await expect(client.confirm({ ...preview, confirmation: "any" })).rejects.toThrow(/^403.*with the cluster secret/);
+}, 30_000);
+
+test("a manager before 0.4.0 is named as too old, and the next one is tried", async () => {
+  // This is how 0.1.0 to 0.3.0 answer a proof that they do not know.
+  const error = { code: "ProofWrong", message: "the request's proof does not match this cluster's secret" };
+  const server = createServer((_, outgoing) => outgoing.writeHead(401).end(JSON.stringify({ error })));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  play.defer(async () => server.close().closeAllConnections());
+  const old = { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
+  await expect(play.client([old], { secret: TOKEN }).status()).rejects.toThrow(/a version before 0\.4\.0.*upgrade/);
+  expect((await play.client([old, managers.leader], { secret: TOKEN }).status()).tables.total).toBe(1);
+});
+
+test("the token follows a rotation, and a token of the token is worth nothing", async () => {
+  const ask = (secret: string) => play.client([managers.leader], { secret }).cluster();
+  await expect(ask(readOnlyTokenOf(TOKEN))).rejects.toThrow("does not accept this read-only token");
+  secrets.push("next");
+  for (const token of [TOKEN, readOnlyTokenOf("next")])
+    expect((await ask(token)).spec?.adminPasswordHashes).toEqual(HIDDEN);
+  secrets.shift();
+  await expect(ask(TOKEN)).rejects.toThrow("the cluster secret was rotated");
+});
