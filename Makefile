@@ -152,7 +152,7 @@ docs: install ## write docs/reference/ and the chart's CRDs (crds/ links to them
 	$(NODE) test/support/write-references.ts
 
 .PHONY: bench
-bench: install redis-tools ## measure beside redis-server and write docs/benchmarks.md
+bench: install redis-tools ## measure beside redis-server and Kvrocks, and print each result with its floor and goal
 	$(NODE) test/bench/run.ts
 
 .PHONY: bench-ordered
@@ -160,7 +160,7 @@ bench-ordered: redis-tools ## measure prefixes among 10 million keys, and the co
 	$(NODE) test/bench/ordered/run.ts $(ARGS)
 
 .PHONY: bench-operator
-bench-operator: test-tools ## measure the operator with 200 and 1,000 clusters and write docs/benchmarks.md
+bench-operator: test-tools ## measure the operator with 200 and 1,000 clusters
 	$(NODE) test/bench/operator/run.ts
 
 .PHONY: bench-console

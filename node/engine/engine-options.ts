@@ -1,11 +1,11 @@
-/** What can be set of the engine, and why the defaults are as they are. */
+/** The engine's options, and the reasons for their defaults. */
 
 import type { FlusherOptions } from "./flusher.ts";
 
 export interface EngineOptions extends FlusherOptions {
   /** Bytes of the record cache: slabs and index. */
   readonly cacheBytes: number;
-  /** Reads that may be with the thread pool at once, of however many keys each. */
+  /** How many reads the thread pool may run at once. A read may have several keys. */
   readonly poolReads: number;
 }
 
@@ -13,8 +13,8 @@ const MIB = 1024 * 1024;
 const SMALLEST_CHUNK_BYTES = 4 * 1024;
 const LARGEST_CHUNK_BYTES = 256 * 1024;
 /**
- * What is dirty is not evicted, and each entry above 32 KiB takes one of the slab's 2^17 chunk numbers: no more than half
- * of them are taken so.
+ * Dirty entries are not evicted, and each entry above 32 KiB takes one of the slab's 2^17 chunk numbers. This limit leaves
+ * half of the numbers free.
  */
 const MAX_DIRTY_BYTES = 2048 * MIB;
 /** The cache has at least this many chunks, so that size classes do not starve each other. */
@@ -27,17 +27,17 @@ export const LEVEL_WRITE_BUFFER_BYTES = 16 * MIB;
 export const LEVEL_BLOCK_CACHE_BYTES = 8 * MIB;
 
 /**
- * Bytes of a table. With LevelDB's own 2 MiB a database of 100 GB has 50,000 of them. No more: a compaction takes some twelve
- * tables at once, in the worst case 25, and as much room on the disk, which the watermark must leave.
+ * The size of an SST file. With LevelDB's default of 2 MiB, a database of 100 GB has 50,000 files. They cannot be larger, because
+ * a compaction rewrites 12 to 25 files at once, and the watermark must leave that much room on the disk.
  */
 export const LEVEL_TABLE_BYTES = 8 * MIB;
-/** An open table keeps its index in memory. Measured, that is a 32nd of the file where Snappy leaves 41 % of the data. */
+/** An open SST file keeps its index in memory. Measured, that is a 32nd of the file where Snappy leaves 41 % of the data. */
 const LEVEL_TABLE_INDEX_BYTES = LEVEL_TABLE_BYTES / 32;
 const LEAST_OPEN_TABLES = 100;
 
 /**
- * How many tables may stay open if their indexes may take `indexBytes` beside the cache: a read in one that is not open
- * costs six to twelve times the CPU (docs/benchmarks.md). A database of 100 GB on disk wants 12,000 of them, and 3.1 GB for that.
+ * How many SST files may stay open if their indexes may take `indexBytes` beside the cache. A read in a closed file costs
+ * five to twelve times the CPU (test/bench/table-files.ts). A database of 100 GB on disk has 12,000 files, whose indexes take 3.1 GB.
  */
 export function openTablesWithin(indexBytes: number): number {
   return Math.max(LEAST_OPEN_TABLES, Math.floor(indexBytes / LEVEL_TABLE_INDEX_BYTES));

@@ -20,7 +20,6 @@ export function verdictOf({ value, floor, goal, isCost = false }: Omit<Judged, "
   return reaches(floor) ? "floor" : "**below the floor**";
 }
 
-/** For verdicts on figures that the report already has: they go to the terminal, so that the page gives each figure once. */
 export function printJudgement(rows: readonly Judged[]): void {
   process.stdout.write(`${formatJudgement(rows)}\n\n`);
 }

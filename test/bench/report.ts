@@ -1,30 +1,10 @@
-/** docs/benchmarks.md: sections written by the benches between markers, the text around them is edited directly. */
+/** What the benchmarks print about the machine and about loads on several servers. */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { cpus, loadavg, release, totalmem } from "node:os";
-import { join } from "node:path";
-import { ROOT } from "./server-process.ts";
 import type { Measured } from "./side-by-side.ts";
 import { formatSpread } from "./statistics.ts";
 
-const FILE = join(ROOT, "docs/benchmarks.md");
-
-/** Puts the section's text in place of what the last run wrote; a new section goes to the end. */
-export function writeSection(name: string, text: string): void {
-  const open = `<!-- bench:${name} -->`;
-  const close = `<!-- /bench:${name} -->`;
-  const before = existsSync(FILE) ? readFileSync(FILE, "utf8") : "# Benchmarks\n";
-  const section = `${open}\n${text.trim()}\n${close}`;
-  const start = before.indexOf(open);
-  const end = before.indexOf(close);
-  const after =
-    start < 0 || end < 0
-      ? `${before.trimEnd()}\n\n${section}\n`
-      : before.slice(0, start) + section + before.slice(end + close.length);
-  writeFileSync(FILE, after);
-}
-
-/** The machine and the day, for the head of the report. */
+/** The date, the machine and its load. */
 export function describeMachine(): string {
   const [cpu] = cpus();
   const memory = Math.round(totalmem() / 2 ** 30);
@@ -32,7 +12,7 @@ export function describeMachine(): string {
   return `${day}: ${cpus().length} × ${cpu?.model.trim() ?? "unknown CPU"}, ${memory} GiB, Linux ${release()}, Node ${process.version}; load average at the end ${loadavg()[1]?.toFixed(1)}.`;
 }
 
-/** One row a load and server: rate, CPU, latency, and the ratios to the first server. */
+/** One row for each load and server: rate, CPU, latency, and the ratios to the first server. */
 export function formatTable(rows: readonly Measured[]): string {
   const head = [
     "| load | server | thousand/s | CPU s per million | p50 ms | p99 ms | p99.9 ms | rate ratio | CPU ratio | p99 ratio |",

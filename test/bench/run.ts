@@ -1,6 +1,7 @@
 /**
- * `make bench`: measures beside redis-server and writes docs/benchmarks.md.
- * `node test/bench/run.ts local restart` runs only these parts; `--rounds 3` makes it shorter, `--quick` only prints, `--long`
+ * `make bench`: measures, and prints each result beside its floor and goal. docs/benchmarks.md has the figures that users need.
+ * A floor is the worst result that the project accepts, and a goal is the result that it aims for. No test asserts either.
+ * `node test/bench/run.ts local restart` runs only these parts; `--rounds 3` and `--quick` make it shorter, `--long`
  * takes ten minutes a load and 10 GB of data. The parts `large-database` and `large-move` run only where they are named.
  * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-keys 3000000`, `--move-fields 10000000`
  * and `--move-string-mib 256`; 0 leaves a row out. `--move-mibps` replaces the default limit.
@@ -34,7 +35,7 @@ import { benchManyClients } from "./many-clients.ts";
 import { benchMemory } from "./memory.ts";
 import { benchMoves, type MoveOptions } from "./moves.ts";
 import { benchPubSub } from "./pubsub.ts";
-import { describeMachine, formatTable, writeSection } from "./report.ts";
+import { describeMachine, formatTable } from "./report.ts";
 import { benchRestart } from "./restart.ts";
 import { benchScripts } from "./scripts.ts";
 import { OK_SERVER, pikaNode, REDIS, type ServerCommand, ServerProcess } from "./server-process.ts";
@@ -97,11 +98,6 @@ function besideRedis(loads: readonly Load[], options: BenchOptions): Promise<str
 
 /** These fill tens of gigabytes, or need more open files than many machines allow. */
 const ONLY_BY_NAME = new Set(["backup", "beyond-memory-tenfold", "large-database", "large-move", "many-clients"]);
-
-/** These compare settings or find a ceiling for developers. They say nothing about the product, so they only print. */
-const EXPERIMENTS = new Set(["limit", "table-files"]);
-/** These ignore `--rounds`. */
-const SINGLE_RUN = new Set(["backup", "moves", "large-move", "large-database", "larger-than-cache", "memory"]);
 
 function localLoads(options: BenchOptions): Load[] {
   const pipelines = options.isQuick ? [1, 16] : [1, 16, 100];
@@ -176,11 +172,7 @@ async function main(): Promise<void> {
     say(`== ${title}`);
     const from = performance.now();
     const text = await run(options);
-    say(`${text}\n(${((performance.now() - from) / 1000).toFixed(0)} s)\n`);
-    if (options.isQuick || EXPERIMENTS.has(name)) continue;
-    const command = `node test/bench/run.ts ${name}${options.isLong ? " --long" : ""}`;
-    const runs = SINGLE_RUN.has(name) ? 1 : options.rounds;
-    writeSection(name, `## ${title}\n\`${command}\`, ${describeMachine()} Runs: ${runs}.\n\n${text}`);
+    say(`${text}\n\n${describeMachine()} It took ${((performance.now() - from) / 1000).toFixed(0)} s.\n`);
   }
 }
 

@@ -1,12 +1,12 @@
 /**
  * `make demo-kube`: the product on a whole Kubernetes, as a user meets it, with clients that write all the time. Prints
- * what they saw at each step and fails where a promise is broken; `--write` puts the table into docs/benchmarks.md.
+ * what they saw at each step and fails where a promise is broken.
  * It uses the test cluster, or the one that KUBECONFIG names (test/kube/stage.ts). There it keeps to two namespaces that it
  * deletes at the end, and leaves machines and disks alone. All traffic is between its own pods. Takes about eight minutes.
  */
 
 import { setTimeout as pass } from "node:timers/promises";
-import { describeMachine, writeSection } from "../bench/report.ts";
+import { describeMachine } from "../bench/report.ts";
 import type { ClientPod, FinishedLoad } from "../kube/client-pod.ts";
 import type { Cluster } from "../kube/cluster.ts";
 import { Stage } from "../kube/stage.ts";
@@ -225,16 +225,10 @@ const demo = new Demo(stage);
 try {
   await demo.run();
   const table = formatSteps(demo.steps);
-  process.stdout.write(`\n${table}\n`);
+  process.stdout.write(`\n${table}\n\n${describeMachine()}\n`);
   for (const line of demo.steps.flatMap(listBrokenPromises)) {
     process.stderr.write(`broken promise: ${line}\n`);
     process.exitCode = 1;
-  }
-  if (process.argv.includes("--write")) {
-    writeSection(
-      "demo-kube",
-      `## On Kubernetes, what clients see\n\`node test/demo/run.ts --write\`, ${describeMachine()}\n\n${table}`,
-    );
   }
 } finally {
   await stage.stop();

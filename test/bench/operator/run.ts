@@ -1,13 +1,13 @@
 /**
  * `make bench-operator`: the operator as a process of its own against a real API server, with the StatefulSet controller
- * off; pods come from pod-maker.ts, managers' answers from fake-managers.ts. Writes docs/benchmarks.md.
- * `--clusters 200,1000` are the sizes (each builds on the one before), `--no-write` only prints.
+ * off; pods come from pod-maker.ts, managers' answers from fake-managers.ts.
+ * `--clusters 200,1000` are the sizes (each builds on the one before).
  */
 
 import { parseArgs } from "node:util";
 import { ControlPlane } from "../../kube/control-plane.ts";
 import { freePort } from "../../support/free-port.ts";
-import { describeMachine, writeSection } from "../report.ts";
+import { describeMachine } from "../report.ts";
 import { formatMeasured, judgeOperator } from "./report-rows.ts";
 import { BenchScene } from "./scene.ts";
 
@@ -16,7 +16,6 @@ const { values } = parseArgs({
     clusters: { type: "string", default: "200,1000" },
     edits: { type: "string", default: "200" },
     rest: { type: "string", default: "60" },
-    "no-write": { type: "boolean", default: false },
   },
 });
 
@@ -43,12 +42,7 @@ try {
     const row = await scene.measure({ count, edits: Number(values.edits), restSeconds: Number(values.rest) });
     rows.push(row);
   }
-  const table = formatMeasured(rows);
-  process.stdout.write(`${table}\n\n${judgeOperator(rows)}\n`);
-  if (!values["no-write"]) {
-    const head = `## The operator with many clusters\n\`make bench-operator\`, ${describeMachine()}`;
-    writeSection("operator", `${head}\n\n${METHOD}\n\n${table}`);
-  }
+  process.stdout.write(`${[METHOD, formatMeasured(rows), judgeOperator(rows), describeMachine()].join("\n\n")}\n`);
 } finally {
   await scene?.close();
   await plane.stop();
