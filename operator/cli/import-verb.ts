@@ -1,11 +1,22 @@
 /**
- * The command line of `pika import`. What it does is in the folder import, and for an RDB file in backup/rdb. Both are
- * loaded only when it runs.
+ * The command line of `pika import`. The work is done in backup/import, and for an RDB file in backup/rdb. Both are
+ * loaded only when the verb runs.
  */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Address, GivenEnd, Side } from "./import/address.ts";
 import type { ImportDeps } from "./import/patience.ts";
+import type { Output } from "./output.ts";
+
+export interface ImportOptions {
+  readonly source: GivenEnd;
+  readonly target: GivenEnd | Address;
+  readonly isReplacing: boolean;
+  readonly skipsFunctions?: boolean;
+  readonly stateFile: string | undefined;
+  /** How long an end may be down. */
+  readonly patienceSeconds: number;
+}
 
 export interface FileImportOptions {
   readonly path: string;
@@ -22,11 +33,14 @@ export interface FileImportOptions {
 
 /** What the verbs that copy data need. */
 export interface CopyVerbDeps extends ImportDeps {
+  readonly output: Output;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly setExitCode: (code: number) => void;
 }
 
 export interface ImportVerbDeps extends CopyVerbDeps {
+  /** Returns whether the target has all that the source has. */
+  readonly importServer: (options: ImportOptions, deps: ImportDeps) => Promise<boolean>;
   /** Returns whether the target has all that the file has. */
   readonly importFile: (options: FileImportOptions, deps: ImportDeps) => Promise<boolean>;
 }
@@ -104,8 +118,7 @@ export function addImport(program: Command, deps: ImportVerbDeps, table?: TableE
     if (source.includes("://")) {
       if (flags.salvage || flags.sourceDatabase !== undefined)
         command.error("error: --salvage and --source-database need an RDB file as the source");
-      const { runImport } = await import("./import/run-import.ts");
-      isComplete = await runImport({ ...options, source: readEnd("source", source, { flags, deps }) }, deps);
+      isComplete = await deps.importServer({ ...options, source: readEnd("source", source, { flags, deps }) }, deps);
     } else {
       const { sourcePasswordFile, sourceCaFile, sourceTlsServerName, sourceCertFile, sourceKeyFile } = flags;
       if ((sourcePasswordFile ?? sourceCaFile ?? sourceTlsServerName ?? sourceCertFile ?? sourceKeyFile) !== undefined)

@@ -1,13 +1,12 @@
 /** The steps that an import from a server and an import from a file have in common, with the lines that they print. */
 
 import { every } from "../../../node/base/clock.ts";
-import type { Output } from "../output.ts";
 import type { Address } from "./address.ts";
 import type { FunctionsOutcome } from "./functions.ts";
 import type { Journal, Position } from "./journal.ts";
 import { countKvrocksDatabases } from "./kvrocks.ts";
 import { type PassDeps, Passes } from "./passes.ts";
-import type { ImportDeps } from "./patience.ts";
+import type { ImportDeps, Printer } from "./patience.ts";
 import { formatKeys, formatNumber, Progress, quote } from "./progress.ts";
 import { type Server, unlessRefused } from "./server.ts";
 import { countKeys, hasStaleCounts, type ServerFacts } from "./survey.ts";
@@ -41,7 +40,7 @@ export async function hasDatabase(target: Server, facts: ServerFacts, database: 
 }
 
 /** Prints what the server is. Returns the number of its keys. */
-export async function introduce(server: Server, facts: ServerFacts, output: Output): Promise<number> {
+export async function introduce(server: Server, facts: ServerFacts, output: Printer): Promise<number> {
   const count = await countKeys(server, facts);
   const product = `${facts.product}${facts.isSharded ? " Cluster" : ""} ${facts.version}`.trim();
   const size = hasStaleCounts(facts) && count === 0 ? "keys not counted" : formatKeys(count);
@@ -64,7 +63,7 @@ export async function importDatabase(job: DatabaseImport, deps: ImportDeps): Pro
 }
 
 /** Prints how many libraries were copied. Returns what was not copied. */
-export function reportFunctions({ copiedCount, kept, failures }: FunctionsOutcome, output: Output): readonly string[] {
+export function reportFunctions({ copiedCount, kept, failures }: FunctionsOutcome, output: Printer): readonly string[] {
   if (copiedCount > 0) output.line(`copied ${copiedCount} function ${copiedCount === 1 ? "library" : "libraries"}`);
   const why = "the target has other code under that name (--replace overwrites)";
   return [...failures, ...kept.map((name) => `function library ${JSON.stringify(name)}: ${why}`)];
@@ -106,7 +105,7 @@ async function runPasses(job: DatabaseImport, { clock, output }: ImportDeps): Pr
   }
 }
 
-async function conclude(job: DatabaseImport, position: Position, output: Output): Promise<void> {
+async function conclude(job: DatabaseImport, position: Position, output: Printer): Promise<void> {
   const { target, targetFacts, patience } = job;
   const { copied, late, kept, gone, present, missing, stale, failures } = position;
   const parts = [`copied ${formatKeys(copied + late)}`];

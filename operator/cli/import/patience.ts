@@ -3,11 +3,16 @@
 import { backoffMs } from "../../../node/base/backoff.ts";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
-import type { Output } from "../output.ts";
+
+export interface Printer {
+  line(text: string): void;
+  /** Replaces the status line. An empty text removes it. */
+  status(text: string): void;
+}
 
 export interface ImportDeps {
   readonly clock: Clock;
-  readonly output: Output;
+  readonly output: Printer;
   readonly random: () => number;
   readonly signal: AbortSignal;
 }

@@ -1,30 +1,20 @@
 /** `pika import`: checks both ends, runs the passes with a journal and a line of progress, and says how it ended. */
 
 import { OperatingError } from "../../../node/base/errors.ts";
-import type { Output } from "../output.ts";
-import { type Address, type GivenEnd, readAddress } from "./address.ts";
+import type { ImportOptions } from "../import-verb.ts";
+import { readAddress } from "./address.ts";
 import { copyFunctions } from "./functions.ts";
 import { hasDatabase, importDatabase, inDatabase, introduce, noteLossesIn, reportFunctions } from "./import-steps.ts";
 import { Journal, type Position, START } from "./journal.ts";
 import { KeyCopier } from "./key-copier.ts";
 import { KeyPages } from "./key-pages.ts";
 import { findNamespaces } from "./kvrocks.ts";
-import { type ImportDeps, Patience } from "./patience.ts";
+import { type ImportDeps, Patience, type Printer } from "./patience.ts";
 import { type Ends, type Plan, preflight } from "./preflight.ts";
 import { formatKeys } from "./progress.ts";
 import { Server } from "./server.ts";
 import { findDatabases } from "./survey.ts";
 import { RoomWatch } from "./target-room.ts";
-
-export interface ImportOptions {
-  readonly source: GivenEnd;
-  readonly target: GivenEnd | Address;
-  readonly isReplacing: boolean;
-  readonly skipsFunctions?: boolean;
-  readonly stateFile: string | undefined;
-  /** How long an end may be down. */
-  readonly patienceSeconds: number;
-}
 
 interface Job extends Ends {
   readonly options: ImportOptions;
@@ -99,7 +89,7 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
 }
 
 /** Answers the number of the source's keys. */
-async function introduceEnds({ source, target, plan }: Job, output: Output): Promise<number> {
+async function introduceEnds({ source, target, plan }: Job, output: Printer): Promise<number> {
   const count = await introduce(source, plan.source, output);
   await introduce(target, plan.target, output);
   if (plan.whyByType !== undefined) output.line(`copying by type: ${plan.whyByType}`);
@@ -131,7 +121,7 @@ async function describeNamespaces(source: Server): Promise<readonly string[]> {
 }
 
 /** Returns what was not copied. */
-async function importFunctions(job: Job, output: Output): Promise<readonly string[]> {
+async function importFunctions(job: Job, output: Printer): Promise<readonly string[]> {
   const { plan, options, patience } = job;
   return reportFunctions(await patience.insist(() => copyFunctions(job, plan, options.isReplacing)), output);
 }

@@ -22,6 +22,7 @@ async function run(...args: readonly string[]) {
     signal: new AbortController().signal,
     environment: { PIKA_SOURCE_PASSWORD: "from", PIKA_TARGET_PASSWORD: "to" },
     setExitCode: (exitCode: number) => Object.assign(seen, { exitCode }),
+    importServer: () => Promise.reject(new Error("the source is no server")),
     importFile: work,
     exportFile: work,
   };

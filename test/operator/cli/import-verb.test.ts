@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { Command } from "commander";
 import { expect, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
+import { runImport } from "../../../operator/cli/import/run-import.ts";
 import { addImport } from "../../../operator/cli/import-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { TestAuthority } from "../../support/certificates.ts";
@@ -20,6 +21,7 @@ async function run(args: readonly string[], environment: Readonly<Record<string,
     random: () => 0,
     signal: new AbortController().signal,
     environment,
+    importServer: runImport,
     importFile: () => Promise.reject(new Error("the source is no file")),
     setExitCode: (exitCode) => Object.assign(seen, { exitCode }),
   });
