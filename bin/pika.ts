@@ -129,7 +129,7 @@ function createDeps(output: Output, signal: AbortSignal, environment: NodeJS.Pro
       const { reportLostWrites } = await import("../node/program/lost-writes-report.ts");
       reportLostWrites(...call);
     },
-    importServer: async (...call) => (await import("../operator/cli/import/run-import.ts")).runImport(...call),
+    importServer: async (...call) => (await import("../backup/import/run-import.ts")).runImport(...call),
     importFile: async (...call) => (await import("../backup/rdb/run-file-import.ts")).runFileImport(...call),
     exportFile: async (...call) => (await import("../backup/rdb/run-export.ts")).runExport(...call),
     nodeOptions,

@@ -81,7 +81,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/runtime",
     "operator/resources",
   ],
-  "operator/cli": ["node/base", "node/meta", "node/resp", "operator/api", "operator/manager"],
+  "operator/redis": ["node/base", "node/meta"],
+  "operator/cli": ["node/base", "node/meta", "node/resp", "operator/api", "operator/manager", "operator/redis"],
   "operator/plugin": [
     "node/base",
     "node/meta",
@@ -89,6 +90,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/manager",
     "operator/kube",
     "operator/resources",
+    "operator/redis",
     "operator/cli",
   ],
   operator: [
@@ -105,8 +107,18 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "backup/store": ["node/base"],
   "backup/archive": [...FORMATS, "node/binlog", "backup/store"],
   "backup/archiver": [...ARCHIVE, "node/peers", "node/replication", "operator/manager"],
-  "backup/rdb": [...DATA, "operator/cli"],
-  "backup/restore": [...ARCHIVE, ...PLANE, ...SCRIPTS, "node/options", "node/storage", "operator/cli"],
+  "backup/import": [...FORMATS, "operator/redis", "operator/cli"],
+  "backup/rdb": [...DATA, "backup/import", "operator/redis", "operator/cli"],
+  "backup/restore": [
+    ...ARCHIVE,
+    ...PLANE,
+    ...SCRIPTS,
+    "node/options",
+    "node/storage",
+    "backup/import",
+    "operator/redis",
+    "operator/cli",
+  ],
   "backup/cli": [...ARCHIVE, "operator/cli"],
   "console/api": [],
   "console/page": ["console/api"],
@@ -120,7 +132,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/cli",
     "operator/plugin",
     "console/server",
-    ...["store", "archiver", "rdb", "restore", "cli"].map((folder) => `backup/${folder}`),
+    ...["store", "archiver", "import", "rdb", "restore", "cli"].map((folder) => `backup/${folder}`),
   ],
 };
 

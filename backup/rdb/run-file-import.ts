@@ -3,8 +3,11 @@
 import { resolve } from "node:path";
 import { OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/format-bytes.ts";
-import { type Address, readAddress } from "../../operator/cli/import/address.ts";
-import { loadLibraries } from "../../operator/cli/import/functions.ts";
+import type { FileImportOptions } from "../../operator/cli/import-verb.ts";
+import { type Address, readAddress } from "../../operator/redis/address.ts";
+import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
+import { Server } from "../../operator/redis/server.ts";
+import { loadLibraries } from "../import/functions.ts";
 import {
   hasDatabase,
   importDatabase,
@@ -12,13 +15,10 @@ import {
   introduce,
   noteLossesIn,
   reportFunctions,
-} from "../../operator/cli/import/import-steps.ts";
-import { Journal, START } from "../../operator/cli/import/journal.ts";
-import { type ImportDeps, Patience } from "../../operator/cli/import/patience.ts";
-import { preflightTarget, type TargetPlan } from "../../operator/cli/import/preflight.ts";
-import { formatKeys, formatSeconds } from "../../operator/cli/import/progress.ts";
-import { Server } from "../../operator/cli/import/server.ts";
-import type { FileImportOptions } from "../../operator/cli/import-verb.ts";
+} from "../import/import-steps.ts";
+import { Journal, START } from "../import/journal.ts";
+import { preflightTarget, type TargetPlan } from "../import/preflight.ts";
+import { formatKeys, formatSeconds } from "../import/progress.ts";
 import { DamagedFile } from "./file-cursor.ts";
 import { FileKeys } from "./file-keys.ts";
 import { type FileSurvey, surveyFile } from "./file-survey.ts";

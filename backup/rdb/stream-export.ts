@@ -9,10 +9,10 @@ import { RdbWriter } from "../../node/base/rdb-payload.ts";
 import { finishSteps } from "../../node/base/steps.ts";
 import { RAW_ID_BYTES } from "../../node/datatypes/rdb-stream-reader.ts";
 import { writeId, writeRawId, writeStreamNodes } from "../../node/datatypes/rdb-stream-writer.ts";
-import { hasDisputedEntry } from "../../operator/cli/import/key-copier.ts";
-import { fieldsOf, itemsOf, type Server, stringsOf } from "../../operator/cli/import/server.ts";
-import { readByIds, readGroups, toNumber } from "../../operator/cli/import/stream-commands.ts";
-import { LARGEST_REPLY_BYTES } from "../../operator/cli/import/value-reader.ts";
+import { fieldsOf, itemsOf, type Server, stringsOf } from "../../operator/redis/server.ts";
+import { hasDisputedEntry } from "../import/key-copier.ts";
+import { readByIds, readGroups, toNumber } from "../import/stream-commands.ts";
+import { LARGEST_REPLY_BYTES } from "../import/value-reader.ts";
 import type { OutputFile } from "./output-file.ts";
 import { TemporaryFile } from "./temporary-file.ts";
 

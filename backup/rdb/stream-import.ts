@@ -5,10 +5,10 @@
 
 import { refuseUnless } from "../../node/datatypes/rdb-reader.ts";
 import { readStreamNode } from "../../node/datatypes/rdb-stream-reader.ts";
-import type { Command } from "../../operator/cli/import/connection.ts";
-import type { PieceWriter } from "../../operator/cli/import/piece-writer.ts";
-import type { Server } from "../../operator/cli/import/server.ts";
-import { createConsumer, createEmptyStream, reportPendingLosses } from "../../operator/cli/import/stream-commands.ts";
+import type { Command } from "../../operator/redis/connection.ts";
+import type { Server } from "../../operator/redis/server.ts";
+import type { PieceWriter } from "../import/piece-writer.ts";
+import { createConsumer, createEmptyStream, reportPendingLosses } from "../import/stream-commands.ts";
 import { createReader, FileCursor } from "./file-cursor.ts";
 import { TIME_BYTES } from "./value-layouts.ts";
 

@@ -4,7 +4,7 @@ import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { IDLE_SEAL_MS } from "../../node/meta/backup-api.ts";
 import type { LogPosition, SnapshotEntry } from "../../node/shard/replica-log.ts";
-import { type ImportDeps, Patience } from "../../operator/cli/import/patience.ts";
+import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { type MomentPlace, walkChains } from "../archive/chains.ts";
 import { damagedObject } from "../archive/container.ts";
 import { type ChainLog, countedRuns } from "../archive/core/chain.ts";

@@ -4,11 +4,11 @@
  */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import type { Command } from "../../operator/cli/import/connection.ts";
-import type { Patience } from "../../operator/cli/import/patience.ts";
-import { quote } from "../../operator/cli/import/progress.ts";
-import type { Reply } from "../../operator/cli/import/reply-parser.ts";
-import type { ClusterNode } from "../../operator/cli/import/server.ts";
+import type { Command } from "../../operator/redis/connection.ts";
+import type { Patience } from "../../operator/redis/patience.ts";
+import type { Reply } from "../../operator/redis/reply-parser.ts";
+import type { ClusterNode } from "../../operator/redis/server.ts";
+import { quote } from "../import/progress.ts";
 import { interrupted, type Lane, type Target } from "./target.ts";
 
 const LANES = 4;

@@ -3,8 +3,8 @@
 import { nextTurn } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { SnapshotEntry } from "../../node/shard/replica-log.ts";
-import { type ImportDeps, Patience } from "../../operator/cli/import/patience.ts";
 import { formatCount } from "../../operator/cli/output.ts";
+import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { damagedObject } from "../archive/container.ts";
 import type { ArchiveReader, PlannedSlot, RestorePlan } from "./archive-reader.ts";
 import { BatchWriter } from "./batch-writer.ts";

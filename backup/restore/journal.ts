@@ -14,9 +14,9 @@ import { delay } from "../../node/base/clock.ts";
 import { decodeJson } from "../../node/base/decode.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
-import type { Command } from "../../operator/cli/import/connection.ts";
-import type { ImportDeps } from "../../operator/cli/import/patience.ts";
-import { errorReplyOf } from "../../operator/cli/import/server.ts";
+import type { Command } from "../../operator/redis/connection.ts";
+import type { ImportDeps } from "../../operator/redis/patience.ts";
+import { errorReplyOf } from "../../operator/redis/server.ts";
 import { interrupted, type Lane } from "./target.ts";
 import { notEmptyError, readGate } from "./target-table.ts";
 

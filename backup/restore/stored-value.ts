@@ -14,7 +14,7 @@ import {
 import { Hash } from "../../node/datatypes/hash.ts";
 import { RECORD_HASH, recordEndMs, recordExpireAtMs, recordType } from "../../node/engine/record-format.ts";
 import { decodeLibrary } from "../../node/scripts/catalog.ts";
-import { itemsOf } from "../../operator/cli/import/server.ts";
+import { itemsOf } from "../../operator/redis/server.ts";
 import type { LargeValue, SmallValue } from "./batch-writer.ts";
 import { buildInPieces, copyOf } from "./value-pieces.ts";
 

@@ -12,9 +12,9 @@ import { Stream } from "../../node/datatypes/stream.ts";
 import { FieldReader } from "../../node/datatypes/stream-entries.ts";
 import type { Pending, StreamGroup } from "../../node/datatypes/stream-group.ts";
 import { formatId, MAX_ID, readId, type StreamId } from "../../node/datatypes/stream-id.ts";
-import type { Command } from "../../operator/cli/import/connection.ts";
-import type { Reply } from "../../operator/cli/import/reply-parser.ts";
-import { fieldsOf, itemsOf } from "../../operator/cli/import/server.ts";
+import type { Command } from "../../operator/redis/connection.ts";
+import type { Reply } from "../../operator/redis/reply-parser.ts";
+import { fieldsOf, itemsOf } from "../../operator/redis/server.ts";
 import { expectCount, type Pieces } from "./batch-writer.ts";
 
 const PAST_ALL_IDS = MAX_ID + 1n;

@@ -2,7 +2,7 @@
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import type { RestoreProgress } from "../../node/meta/backup-api.ts";
-import { errorReplyOf, unlessRefused } from "../../operator/cli/import/server.ts";
+import { errorReplyOf, unlessRefused } from "../../operator/redis/server.ts";
 import type { Lane, Target } from "./target.ts";
 
 /** `ungated`: the target cannot keep clients out. */

@@ -10,9 +10,9 @@ import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { KeyRanges } from "../../node/meta/key-ranges.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../node/meta/slot.ts";
-import type { Address } from "../../operator/cli/import/address.ts";
-import { type Command, Connection } from "../../operator/cli/import/connection.ts";
-import { ErrorReply, type Reply } from "../../operator/cli/import/reply-parser.ts";
+import type { Address } from "../../operator/redis/address.ts";
+import { type Command, Connection } from "../../operator/redis/connection.ts";
+import { ErrorReply, type Reply } from "../../operator/redis/reply-parser.ts";
 import {
   type ClusterNode,
   errorReplyOf,
@@ -20,8 +20,8 @@ import {
   itemsOf,
   readNodeId,
   unlessRefused,
-} from "../../operator/cli/import/server.ts";
-import { ASK_RANGES, parseRanges, parseReplicas, type TableRanges } from "../../operator/cli/import/table-ranges.ts";
+} from "../../operator/redis/server.ts";
+import { ASK_RANGES, parseRanges, parseReplicas, type TableRanges } from "../../operator/redis/table-ranges.ts";
 
 /** XINFO STREAM has two entries in its reply, and each may be as large as a command. */
 const REPLY_BYTES = 2 * 1024 * 1024 * 1024;

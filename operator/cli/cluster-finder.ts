@@ -6,7 +6,7 @@
 import type { Readable, Writable } from "node:stream";
 import type { Command } from "commander";
 import type { ManagerClient } from "../manager/api/client.ts";
-import type { Address, Side } from "./import/address.ts";
+import type { Address, Side } from "../redis/address.ts";
 import type { LogSource } from "./logs/log-source.ts";
 import type { ReportPart } from "./report/report-part.ts";
 

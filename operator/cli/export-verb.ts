@@ -1,8 +1,8 @@
 /** The command line of `pika export`. What it does is in backup/rdb, which is loaded only when it runs. */
 
 import type { Command } from "commander";
-import type { Address, GivenEnd } from "./import/address.ts";
-import type { ImportDeps } from "./import/patience.ts";
+import type { Address, GivenEnd } from "../redis/address.ts";
+import type { ImportDeps } from "../redis/patience.ts";
 import {
   addEndOptions,
   type CopyVerbDeps,

@@ -4,8 +4,8 @@
  */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import type { Address, GivenEnd, Side } from "./import/address.ts";
-import type { ImportDeps } from "./import/patience.ts";
+import type { Address, GivenEnd, Side } from "../redis/address.ts";
+import type { ImportDeps } from "../redis/patience.ts";
 import type { Output } from "./output.ts";
 
 export interface ImportOptions {

@@ -8,9 +8,9 @@ import { runFileImport } from "../../backup/rdb/run-file-import.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { crc64 } from "../../node/base/crc64.ts";
 import type { ExportOptions } from "../../operator/cli/export-verb.ts";
-import type { ImportDeps } from "../../operator/cli/import/patience.ts";
 import type { FileImportOptions } from "../../operator/cli/import-verb.ts";
 import { Output } from "../../operator/cli/output.ts";
+import type { ImportDeps } from "../../operator/redis/patience.ts";
 import { type ImportRun, makeFolder, startProgram, type TestEnd } from "./import-bench.ts";
 import { waitFor } from "./wait-for.ts";
 

@@ -2,8 +2,8 @@
 
 import type { Socket } from "node:net";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
-import type { Address, HostAndPort } from "../import/address.ts";
-import { dial } from "../import/connection.ts";
+import type { Address, HostAndPort } from "../../redis/address.ts";
+import { dial } from "../../redis/connection.ts";
 import { ReplyReader, type ShownReply } from "./reply-reader.ts";
 
 export type Words = readonly (string | Buffer)[];

@@ -5,8 +5,8 @@
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { type HostAndPort, parseAnnounced } from "../../redis/address.ts";
 import type { TableAccess } from "../cluster-finder.ts";
-import { type HostAndPort, parseAnnounced } from "../import/address.ts";
 import { PromptLink, type Words } from "./prompt-link.ts";
 import type { ShownReply } from "./reply-reader.ts";
 

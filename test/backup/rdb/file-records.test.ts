@@ -1,6 +1,8 @@
 /** The parser on truncated, changed and random files: it ends, reads only what the file has, and throws only its own errors. */
 
 import { expect, test } from "vitest";
+import { PieceWriter } from "../../../backup/import/piece-writer.ts";
+import type { TargetPlan } from "../../../backup/import/preflight.ts";
 import { DamagedFile, FileCursor } from "../../../backup/rdb/file-cursor.ts";
 import { HEADER_BYTES, RecordReader, readDialect } from "../../../backup/rdb/file-records.ts";
 import { surveyFile } from "../../../backup/rdb/file-survey.ts";
@@ -12,9 +14,7 @@ import { Prng } from "../../../node/base/prng.ts";
 import { finishSteps } from "../../../node/base/steps.ts";
 import { measureLzf, unpackLzf } from "../../../node/datatypes/lzf.ts";
 import { RefusedPayload } from "../../../node/datatypes/rdb-reader.ts";
-import { PieceWriter } from "../../../operator/cli/import/piece-writer.ts";
-import type { TargetPlan } from "../../../operator/cli/import/preflight.ts";
-import type { Server } from "../../../operator/cli/import/server.ts";
+import type { Server } from "../../../operator/redis/server.ts";
 import { budget, seedOr } from "../../support/random-budget.ts";
 import { EXAMPLES, STREAMS } from "../../support/rdb-examples.ts";
 import { type Bytes, bytesOf, inMemory, key, length, rdbFile, text, time } from "../../support/rdb-files.ts";

@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs";
 import { afterEach, expect, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
-import type { Command } from "../../../operator/cli/import/connection.ts";
+import type { Command } from "../../../operator/redis/connection.ts";
 import { markMoment } from "../../support/archived-node.ts";
 import { seeds } from "../../support/random-budget.ts";
 import { drawValue } from "../../support/random-values.ts";

@@ -1,0 +1,77 @@
+/**
+ * Lists the keys of a table around damaged data. SCAN fails there, but its cursor is `slot × 2^32 + hash`
+ * (docs/formats/keys.md), so the place where it works again can be searched for.
+ */
+
+import { messageOf } from "../../node/base/errors.ts";
+import { unlessRefused } from "../../operator/redis/server.ts";
+import type { Names } from "./pika-keys.ts";
+
+const HASHES = 2 ** 32;
+/** A cursor behind the last slot of any table. */
+const END_CURSOR = 2 ** 46;
+/** Probes move away from the failure slowly, so that they do not jump over intact data between two damaged blocks. */
+const PROBE = { firstStep: 4096, growth: 1.125 };
+
+/** @throws OperatingError `Refused` for an error reply. */
+export type Scan = (cursor: number, count: number) => Promise<Names>;
+
+export interface SalvagedPage extends Names {
+  /** Describes the part of the table that was skipped to reach `cursor`. */
+  readonly gap?: string;
+}
+
+/**
+ * Makes progress from a cursor at which a SCAN of `count` keys was refused: it returns some keys before the damage, or
+ * skips the damage. @throws `refusal` if the source refuses every SCAN.
+ */
+export async function scanAroundDamage(
+  scan: Scan,
+  { cursor, count, refusal }: { readonly cursor: number; readonly count: number; readonly refusal: unknown },
+): Promise<SalvagedPage> {
+  const tryScan = (from: number, keyCount = 1) => unlessRefused(scan(from, keyCount));
+  if ((await tryScan(END_CURSOR)) === undefined) throw refusal;
+  for (let fewer = count >> 1; fewer > 1; fewer >>= 1) {
+    const page = await tryScan(cursor, fewer);
+    if (page !== undefined) return page;
+  }
+  const works = async (from: number) => (await tryScan(from)) !== undefined;
+  const next = (await works(cursor)) ? cursor : await findWorkingCursor(cursor, works);
+  // Another replica may have taken over during the search.
+  const page = await tryScan(cursor);
+  if (page !== undefined) return page;
+  const gap = `the keys from SCAN cursor ${cursor} to ${next}, whose names cannot be read: ${messageOf(refusal)}`;
+  return { names: [], cursor: String(Math.max(next, cursor + 1)), gap };
+}
+
+/** The first cursor after `failed` at which SCAN works. */
+async function findWorkingCursor(failed: number, works: (cursor: number) => Promise<boolean>): Promise<number> {
+  let low = failed;
+  let high = END_CURSOR;
+  // A SCAN at the end of one slot reads on in the next, so the steps begin again with each slot.
+  for (let origin = failed; origin < END_CURSOR && high === END_CURSOR; origin = endOfSlot(origin)) {
+    const probes = probesFrom(origin);
+    const at = (await Promise.all(probes.map(works))).indexOf(true);
+    low = probes[(at < 0 ? probes.length : at) - 1] ?? low;
+    high = probes[at] ?? high;
+  }
+  while (high - low > 1) {
+    const middle = Math.floor((low + high) / 2);
+    if (await works(middle)) high = middle;
+    else low = middle;
+  }
+  return high;
+}
+
+/** Ascending cursors after `origin`. The last one is the start of the next slot. */
+function probesFrom(origin: number): number[] {
+  const end = endOfSlot(origin);
+  const probes: number[] = [];
+  for (let step = PROBE.firstStep; origin + step < end; step = Math.ceil(step * PROBE.growth))
+    probes.push(origin + step);
+  return [...probes, end];
+}
+
+function endOfSlot(cursor: number): number {
+  return cursor - (cursor % HASHES) + HASHES;
+}

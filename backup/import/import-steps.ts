@@ -1,0 +1,123 @@
+/** The steps that an import from a server and an import from a file have in common, with the lines that they print. */
+
+import { every } from "../../node/base/clock.ts";
+import type { Address } from "../../operator/redis/address.ts";
+import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
+import type { ImportDeps, Printer } from "../../operator/redis/patience.ts";
+import { type Server, unlessRefused } from "../../operator/redis/server.ts";
+import { countKeys, hasStaleCounts, type ServerFacts } from "../../operator/redis/survey.ts";
+import type { FunctionsOutcome } from "./functions.ts";
+import type { Journal, Position } from "./journal.ts";
+import { type PassDeps, Passes } from "./passes.ts";
+import { formatKeys, formatNumber, Progress, quote } from "./progress.ts";
+
+/** The import of one database. */
+export interface DatabaseImport extends Omit<PassDeps, "clock"> {
+  readonly targetFacts: ServerFacts;
+  readonly journal: Journal;
+  readonly isReplacing: boolean;
+  readonly from: Position;
+  readonly totalKeys: number;
+  /** Follows the number of keys that were listed and then not copied because they no longer exist. */
+  readonly goneText: string;
+  /** Closes all connections, so that the import fails with this reason. */
+  readonly close: (reason: unknown) => void;
+}
+
+const TICK_MS = 1000;
+
+/** For 0 the address as it was given, which may name a database itself. */
+export function inDatabase(address: Address, database: number): Address {
+  return database === 0 ? address : { ...address, database, label: `${address.label}/${database}` };
+}
+
+/** Nothing else may use `target` meanwhile, whose database is 0. */
+export async function hasDatabase(target: Server, facts: ServerFacts, database: number): Promise<boolean> {
+  if (facts.product === "Kvrocks") return database < (await countKvrocksDatabases(target));
+  if ((await unlessRefused(target.call(["SELECT", database]))) === undefined) return false;
+  await target.call(["SELECT", 0]);
+  return true;
+}
+
+/** Prints what the server is. Returns the number of its keys. */
+export async function introduce(server: Server, facts: ServerFacts, output: Printer): Promise<number> {
+  const count = await countKeys(server, facts);
+  const product = `${facts.product}${facts.isSharded ? " Cluster" : ""} ${facts.version}`.trim();
+  const size = hasStaleCounts(facts) && count === 0 ? "keys not counted" : formatKeys(count);
+  const ranges = facts.distribution === undefined ? "" : ` in ${facts.distribution.ranges.all.length} ranges`;
+  output.line(`${server.address.side}: ${server.address.label}, ${product}, ${size}${ranges}`);
+  return count;
+}
+
+/** Makes the callback that saves which part of a key's value was not copied. */
+export function noteLossesIn(journal: Journal, database: number): (key: Buffer, part: string) => void {
+  const where = database === 0 ? "" : ` in database ${database}`;
+  return (key, part) => journal.noteLoss(`part of ${quote(key)}${where}: ${part}`);
+}
+
+/** Runs both passes and prints their result. Returns whether the target has all keys. */
+export async function importDatabase(job: DatabaseImport, deps: ImportDeps): Promise<boolean> {
+  const position = await runPasses(job, deps);
+  await conclude(job, position, deps.output);
+  return position.missing + position.stale === 0;
+}
+
+/** Prints how many libraries were copied. Returns what was not copied. */
+export function reportFunctions({ copiedCount, kept, failures }: FunctionsOutcome, output: Printer): readonly string[] {
+  if (copiedCount > 0) output.line(`copied ${copiedCount} function ${copiedCount === 1 ? "library" : "libraries"}`);
+  const why = "the target has other code under that name (--replace overwrites)";
+  return [...failures, ...kept.map((name) => `function library ${JSON.stringify(name)}: ${why}`)];
+}
+
+async function runPasses(job: DatabaseImport, { clock, output }: ImportDeps): Promise<Position> {
+  const { pages, copier, patience, target, journal, from } = job;
+  const passes = new Passes(from, job.isReplacing, { clock, pages, copier, patience, target });
+  const sample = () => {
+    const { pass, seen } = passes.position;
+    return { atMs: clock.monotonicMs(), pass, keys: seen + passes.doneOfPage, bytes: copier.sentBytes };
+  };
+  const progress = new Progress(job.totalKeys, sample());
+  journal.write(from);
+  const ticker = every(clock, TICK_MS, () => {
+    output.status(progress.describe(sample()));
+    try {
+      journal.write(passes.safePosition);
+    } catch (error) {
+      job.close(error);
+    }
+  });
+  try {
+    await passes.run();
+    const { position, gapCount } = passes;
+    const unlistedCount = gapCount === 0 ? 0 : Math.max(0, job.totalKeys - position.seen - gapCount);
+    return { ...position, missing: position.missing + unlistedCount };
+  } catch (error) {
+    journal.write(passes.safePosition);
+    const { copied, late, database } = passes.position;
+    output.line(
+      `copied at least ${formatKeys(copied + late)}${database === 0 ? "" : ` of database ${database}`} so far`,
+    );
+    output.line(`not finished: run the same command again to resume from ${journal.path}`);
+    throw error;
+  } finally {
+    ticker.cancel();
+    output.status("");
+  }
+}
+
+async function conclude(job: DatabaseImport, position: Position, output: Printer): Promise<void> {
+  const { target, targetFacts, patience } = job;
+  const { copied, late, kept, gone, present, missing, stale, failures } = position;
+  const parts = [`copied ${formatKeys(copied + late)}`];
+  if (late > 0) parts.push(`${formatNumber(late)} of them found missing by the check`);
+  if (kept > 0) parts.push(`left ${formatNumber(kept)} as the target had them (--replace overwrites)`);
+  if (gone > 0) parts.push(`${formatNumber(gone)} ${job.goneText}`);
+  output.line(parts.join("; "));
+  const total = hasStaleCounts(targetFacts) ? undefined : await patience.insist(() => countKeys(target, targetFacts));
+  const inAll = total === undefined ? "" : `, and ${formatNumber(total)} in all`;
+  const inTarget = `the target has ${formatNumber(present)} of them${inAll}`;
+  output.line(`the source has ${formatKeys(present + missing)}; ${inTarget}`);
+  if (stale > 0) output.line(`not replaced: ${formatKeys(stale)}`);
+  for (const failure of failures) output.line(`not copied: ${failure}`);
+  if (missing + stale > failures.length) output.line(`and ${formatNumber(missing + stale - failures.length)} more`);
+}

@@ -1,0 +1,115 @@
+/** How far an import is, and the file that keeps it for the next run. The file holds no password and no value. */
+
+import { hash } from "node:crypto";
+import { readFileSync, rmSync } from "node:fs";
+import { z } from "zod";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { replaceFile } from "../../node/base/whole-file.ts";
+
+const count = z.int().nonnegative();
+
+const positionSchema = z.object({
+  /** Of an import of all databases: the one that the rest is about, and whether an earlier one lacks keys. */
+  database: count.default(0),
+  isIncomplete: z.boolean().default(false),
+  /** All keys are copied first. Then each is looked for in the target, and copied where it is missing. */
+  pass: z.enum(["copy", "check"]),
+  /** Identities of the source's masters that this pass has been through, and of the one that `cursor` belongs to. */
+  doneMasters: z.array(z.string()).readonly(),
+  master: z.string(),
+  cursor: z.string().regex(/^(\d+|x[0-9a-f]+(-[0-9a-f]*)?)$/),
+  /** Keys of this pass. */
+  seen: count,
+  copied: count,
+  kept: count,
+  gone: count,
+  /** Of the check: keys that the target has, and those of them that the check had to copy. */
+  present: count,
+  late: count,
+  /** Keys that the target lacks, and keys whose old value it still has in spite of `--replace`. */
+  missing: count,
+  stale: count,
+  /** The first of both, each with its reason. */
+  failures: z.array(z.string()).readonly(),
+});
+
+const fileSchema = z.object({
+  version: z.literal(1),
+  job: z.string(),
+  position: positionSchema,
+  losses: z.array(z.string()).default([]),
+});
+
+/** Of the parts of values that were left out, this many are named. */
+const NAMED_LOSSES = 100;
+const MORE_LOSSES = "parts of further keys";
+
+export type Position = z.infer<typeof positionSchema>;
+
+export const START_OF_PASS = { doneMasters: [], master: "", cursor: "0", seen: 0 } as const;
+
+export const START: Position = {
+  ...{ database: 0, isIncomplete: false, pass: "copy", ...START_OF_PASS },
+  ...{ copied: 0, kept: 0, gone: 0, present: 0, late: 0, missing: 0, stale: 0, failures: [] },
+};
+
+export class Journal {
+  readonly path: string;
+  /** Parts of copied values that the target lacks. They are saved at once, because a resumed import skips those keys. */
+  losses: readonly string[] = [];
+  readonly #job: string;
+  #position = START;
+
+  /** @param job what is copied where, and how. Without a path the file is named for it, in the working directory. */
+  constructor(job: string, path: string | undefined) {
+    this.#job = job;
+    this.path = path ?? `pika-import-${hash("sha256", job).slice(0, 8)}.json`;
+  }
+
+  /** Undefined where there is no file. @throws OperatingError `StateFile` */
+  read(): Position | undefined {
+    let file: z.infer<typeof fileSchema>;
+    try {
+      file = fileSchema.parse(JSON.parse(readFileSync(this.path, "utf8")));
+    } catch (error) {
+      if (codeOf(error) === "ENOENT") return undefined;
+      const why = codeOf(error) === undefined ? "is not the state of an import" : `cannot be read (${codeOf(error)})`;
+      throw new OperatingError(
+        "StateFile",
+        `${this.path} ${why}: delete it to start over, or pass another --state-file`,
+      );
+    }
+    this.losses = file.losses;
+    if (file.job === this.#job) return file.position;
+    throw new OperatingError(
+      "StateFile",
+      `${this.path} belongs to another import (${file.job}): pass another --state-file`,
+    );
+  }
+
+  /** A crash leaves the old file or the new one. @throws OperatingError `StateFile` */
+  write(position: Position): void {
+    this.#position = position;
+    try {
+      const text = `${JSON.stringify({ version: 1, job: this.#job, position, losses: this.losses })}\n`;
+      replaceFile(this.path, text, 0o600);
+    } catch (error) {
+      throw new OperatingError(
+        "StateFile",
+        `the state cannot be written, pass another --state-file: ${messageOf(error)}`,
+      );
+    }
+  }
+
+  /** @throws OperatingError `StateFile` */
+  noteLoss(text: string): void {
+    const named = this.losses.length < NAMED_LOSSES ? text : MORE_LOSSES;
+    if (this.losses.includes(text) || this.losses.includes(named)) return;
+    this.losses = [...this.losses, named];
+    this.write(this.#position);
+  }
+
+  remove(): void {
+    rmSync(this.path, { force: true });
+  }
+}

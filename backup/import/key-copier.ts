@@ -1,0 +1,145 @@
+/**
+ * Copies one key by the first way that works: DUMP and RESTORE; a read by its type and RESTORE; or piece by piece.
+ * Many keys are copied at once, which pipelines their commands. A copy may be repeated after any failure.
+ */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { OperatingError } from "../../node/base/errors.ts";
+import { RDB_TYPE } from "../../node/base/rdb-payload.ts";
+import { cutsKeysAtZero } from "../../operator/redis/survey.ts";
+import { ByteBudget } from "./byte-budget.ts";
+import { type CopyOutcome, type Expiry, type KeyTask, KeyWriter, toOtherWay } from "./key-writer.ts";
+import type { PieceWriter } from "./piece-writer.ts";
+import { type Ends, MEMORY_SAMPLES, type Plan } from "./preflight.ts";
+import { readStreamCommands } from "./stream-commands.ts";
+import { type Elements, PIECE_BYTES, type SourceValue, toPayload, ValueReader } from "./value-reader.ts";
+
+interface CopierDeps {
+  readonly clock: Clock;
+  /** Called for a part of a value that cannot be copied, before the rest of the value appears in the target. */
+  readonly onLoss: (key: Buffer, part: string) => void;
+}
+
+/** What the replies of the source may take together. */
+const BUDGET_BYTES = 64 * 1024 * 1024;
+/** A larger value goes in pieces: DUMP and RESTORE each hold up their server, and the smallest node takes no more. */
+export const WHOLE_BYTES = 4 * 1024 * 1024;
+/** What a payload may have beside twice its estimate. */
+const SPARE_BYTES = 64 * 1024;
+/** Of a collection that is read by its type in one command. */
+const SMALL_COLLECTION_BYTES = 256 * 1024;
+
+/** The heads of a listpack's strings of 16,378 and 2,097,146 bytes. */
+const DISPUTED_HEADS = [Buffer.from("f0fa3f0000", "hex"), Buffer.from("f0faff1f00", "hex")];
+
+export class KeyCopier {
+  readonly #ends: Ends;
+  readonly #plan: Plan;
+  readonly #clock: Clock;
+  readonly #onLoss: CopierDeps["onLoss"];
+  readonly #reader: ValueReader;
+  readonly #writer: KeyWriter;
+  readonly #budget = new ByteBudget(BUDGET_BYTES);
+
+  constructor(ends: Ends, plan: Plan, { clock, onLoss }: CopierDeps) {
+    this.#onLoss = onLoss;
+    this.#ends = ends;
+    this.#plan = plan;
+    this.#clock = clock;
+    this.#reader = new ValueReader(ends.source, plan.source);
+    this.#writer = new KeyWriter(ends.target, plan, clock);
+  }
+
+  /** Of the values that were sent to the target. */
+  get sentBytes(): number {
+    return this.#writer.sentBytes;
+  }
+
+  /** Rejects as the commands of a Server and a ValueReader do. */
+  async copy(task: KeyTask): Promise<CopyOutcome> {
+    const dumped = this.#plan.whyByType === undefined ? await this.#copyByDump(task) : undefined;
+    if (dumped !== undefined) return dumped;
+    const value = await this.#reader.describe(task.key);
+    if (value === undefined) {
+      if (!cutsKeysAtZero(this.#plan.source) || task.key.at(-1) !== 0) return "gone";
+      throw new OperatingError("Refused", "this Pika lists a key without what follows its last zero byte");
+    }
+    return (
+      (await this.#copyWhole(task, value)) ??
+      (await this.#budget.within(4 * PIECE_BYTES, () => this.#copyPieces(task, value, this.#reader.readPieces(value))))
+    );
+  }
+
+  /** Whether the target has the key, and all of it. */
+  isInTarget(key: Buffer): Promise<boolean> {
+    return this.#writer.isInTarget(key);
+  }
+
+  async #copyByDump(task: KeyTask): Promise<CopyOutcome | undefined> {
+    const { source } = this.#ends;
+    const estimate = await source.call(["MEMORY", "USAGE", task.key, "SAMPLES", MEMORY_SAMPLES]).catch(toOtherWay);
+    if (estimate === null) return "gone";
+    if (estimate === undefined || Number(estimate) > WHOLE_BYTES) return undefined;
+    const maxBytes = Math.min(2 * Number(estimate) + SPARE_BYTES, WHOLE_BYTES);
+    return await this.#budget.within(maxBytes, async () => {
+      const dump = source.call(["DUMP", task.key], maxBytes).catch(toOtherWay);
+      const [payload, expiry] = await Promise.all([dump, this.#readExpiry(task.key)]);
+      if (payload === null) return "gone";
+      if (!Buffer.isBuffer(payload)) return undefined;
+      const isDisputed = payload[0] === RDB_TYPE.stream2 && hasDisputedEntry(payload);
+      if (this.#plan.target.product !== "Pika cluster" && isDisputed) return undefined;
+      return await this.#writer.restore(task, payload, expiry);
+    });
+  }
+
+  #copyWhole(task: KeyTask, value: SourceValue): Promise<CopyOutcome | undefined> {
+    const maxBytes =
+      value.type === "string" ? Math.min(value.length + SPARE_BYTES, PIECE_BYTES) : SMALL_COLLECTION_BYTES;
+    return this.#budget.within(2 * maxBytes, async () => {
+      const [elements, expiry] = await Promise.all([
+        this.#reader.readWhole(value, maxBytes),
+        this.#readExpiry(task.key),
+      ]);
+      if (elements === undefined) return undefined;
+      if (elements.length === 0) return "gone";
+      const restored =
+        this.#plan.canRestore && (await this.#writer.restore(task, toPayload(value.type, elements), expiry));
+      return restored || (await this.#copyPieces(task, value, [elements]));
+    });
+  }
+
+  #copyPieces(task: KeyTask, value: SourceValue, pieces: AsyncIterable<Elements> | Elements[]): Promise<CopyOutcome> {
+    const { key, type } = value;
+    // A stream of Pika cannot expire, and its PTTL says that there is no such key.
+    const isLasting = type === "stream" && this.#plan.source.product === "Pika";
+    return this.#writer.writePieces(task, {
+      type,
+      fill: async (writer) => {
+        if (type === "stream") await this.#addStream(writer, key);
+        else for await (const elements of pieces) await writer.addElements(elements);
+      },
+      readExpiry: () => (isLasting ? undefined : this.#readExpiry(key)),
+    });
+  }
+
+  async #addStream(writer: PieceWriter, key: Buffer): Promise<void> {
+    const copy = {
+      ...this.#ends,
+      plan: this.#plan,
+      key,
+      targetKey: writer.into,
+      onLoss: (part: string) => this.#onLoss(key, part),
+    };
+    for await (const commands of readStreamCommands(copy)) await writer.add(commands);
+  }
+
+  async #readExpiry(key: Buffer): Promise<Expiry> {
+    const leftMs = Number(await this.#ends.source.call(["PTTL", key]));
+    return leftMs === -1 ? undefined : { monotonicMs: this.#clock.monotonicMs() + leftMs };
+  }
+}
+
+/** Redis 8.8 and Valkey 9.1 end such an entry otherwise than Redis 7.0. They may restore it, and crash when it is read. */
+export function hasDisputedEntry(stream: Buffer): boolean {
+  return DISPUTED_HEADS.some((head) => stream.includes(head));
+}

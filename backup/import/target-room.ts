@@ -1,0 +1,90 @@
+/** The size limit of a target, from its INFO: a table's `quota.maxBytes`, or Redis's `maxmemory`. A copy must not lose keys to it unnoticed. */
+
+import { type Clock, delay } from "../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { formatBytes } from "../../node/base/format-bytes.ts";
+import type { Address } from "../../operator/redis/address.ts";
+import { Server, unlessRefused } from "../../operator/redis/server.ts";
+import { formatKeys } from "./progress.ts";
+
+/** From this share of its limit on, a cache is about to evict. */
+const NEAR_SHARE = 0.9;
+/** The nodes of a cluster tell each other of their evictions within this time. */
+const REPORT_MS = 300;
+
+export interface TargetRoom {
+  readonly maxBytes: number;
+  readonly usedBytes: number;
+  readonly policy: string;
+  readonly evictedKeys: number;
+}
+
+/** @param info the text of INFO with the section `memory`. Undefined where it shows no limit. */
+export function parseRoom(info: string): TargetRoom | undefined {
+  const field = (name: string) => new RegExp(`^${name}:(.*?)\\r?$`, "m").exec(info)?.[1];
+  const maxBytes = Number(field("maxmemory") ?? 0);
+  if (!(maxBytes > 0)) return undefined;
+  const [usedBytes, evictedKeys] = [Number(field("used_memory") ?? 0), Number(field("evicted_keys") ?? 0)];
+  return { maxBytes, usedBytes, evictedKeys, policy: field("maxmemory_policy") ?? "noeviction" };
+}
+
+export function describeFull({ usedBytes, maxBytes }: TargetRoom): string {
+  return `the target is full: it uses ${formatBytes(usedBytes)} of ${formatBytes(maxBytes)}; raise its quota.maxBytes`;
+}
+
+/** A warning for a target that evicts and is nearly full. */
+export function describeEvictionRisk(room: TargetRoom | undefined): string | undefined {
+  if (room === undefined || room.policy === "noeviction" || room.usedBytes < NEAR_SHARE * room.maxBytes)
+    return undefined;
+  const use = `${formatBytes(room.usedBytes)} of ${formatBytes(room.maxBytes)}`;
+  return `the target uses ${use}, and evicts keys (${room.policy}) when it is full`;
+}
+
+/** Watches the target of one import. It has connections of its own, since those of a failed import are closed. */
+export class RoomWatch {
+  readonly #server: Server;
+  readonly #clock: Clock;
+  #before: TargetRoom | undefined;
+
+  constructor(address: Address, clock: Clock) {
+    this.#server = new Server(address, clock);
+    this.#clock = clock;
+  }
+
+  /** @param isResumed an earlier run has copied keys, so earlier evictions count. */
+  async begin(isResumed: boolean): Promise<void> {
+    const room = await this.#read();
+    this.#before = room && isResumed && describeEvictionRisk(room) ? { ...room, evictedKeys: 0 } : room;
+  }
+
+  /** What the target has evicted since `begin`, or is about to. */
+  async findLosses(): Promise<readonly string[]> {
+    if (this.#before === undefined || this.#before.policy === "noeviction") return [];
+    await delay(this.#clock, REPORT_MS);
+    const room = await this.#read();
+    const count = (room?.evictedKeys ?? 0) - this.#before.evictedKeys;
+    if (room === undefined || (count <= 0 && room.usedBytes <= room.maxBytes)) return [];
+    const limit = `its limit of ${formatBytes(room.maxBytes)} (${room.policy})`;
+    return [
+      `the target has evicted ${count > 0 ? formatKeys(count) : "keys"} to stay within ${limit}; raise its quota.maxBytes`,
+    ];
+  }
+
+  /** The error, with its cause in plain words if the import gave up on a full target. */
+  async explain(error: unknown): Promise<unknown> {
+    if (codeOf(error) !== "GaveUp" || !messageOf(error).includes("OOM")) return error;
+    const room = await this.#read().catch(() => undefined);
+    if (room === undefined || room.usedBytes <= room.maxBytes) return error;
+    return new OperatingError("GaveUp", `${describeFull(room)}, and run this command again`, { cause: error });
+  }
+
+  close(reason: unknown): void {
+    this.#server.close(reason);
+  }
+
+  async #read(): Promise<TargetRoom | undefined> {
+    const read = async (section: string) => String(await unlessRefused(this.#server.call(["INFO", section])));
+    const memory = await read("memory");
+    return parseRoom(memory) && parseRoom(`${memory}\n${await read("stats")}`);
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * Where one end of an import is, from a URL `redis[s]://[user[:password]@]host[:port][/database]`.
+ * No message here repeats the URL, because it may hold a password.
+ */
+
+import { readFileSync } from "node:fs";
+import { isIP } from "node:net";
+import { createSecureContext } from "node:tls";
+import { messageOf, OperatingError } from "../../node/base/errors.ts";
+
+export type Side = "source" | "target";
+
+export interface HostAndPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface Address extends HostAndPort {
+  readonly side: Side;
+  /** The URL without its password. */
+  readonly label: string;
+  readonly isTls: boolean;
+  /** CA certificates (PEM) instead of the system's. */
+  readonly ca: Buffer | undefined;
+  /** The name that certificates are verified against, instead of the host. */
+  readonly tlsServerName: string | undefined;
+  /** The certificate and key (PEM) for a server that asks for them. */
+  readonly identity?: { readonly cert: Buffer; readonly key: Buffer } | undefined;
+  /** Empty where there is none. */
+  readonly user: string;
+  readonly password: string;
+  /** Undefined where the URL names none. */
+  readonly database: number | undefined;
+  /** Whether `ca` may hold the server's own certificate instead of a root. */
+  readonly isPinned?: boolean;
+  /** Where to connect for a node, if the addresses that the nodes announce cannot be reached from here. */
+  readonly route?: (node: HostAndPort) => HostAndPort;
+}
+
+/** What the command line and the environment say of one end. */
+export interface GivenEnd {
+  readonly url: string;
+  readonly passwordFile?: string | undefined;
+  readonly passwordVariable?: string | undefined;
+  readonly caFile?: string | undefined;
+  readonly tlsServerName?: string | undefined;
+  readonly certFile?: string | undefined;
+  readonly keyFile?: string | undefined;
+}
+
+const DEFAULT_PORT = 6379;
+
+/** A file's password comes before the URL's, and that before the variable's. @throws OperatingError `InvalidOption` */
+export function readAddress(side: Side, given: GivenEnd | Address): Address {
+  if ("side" in given) return given;
+  const url = URL.parse(given.url);
+  const user = decode(url?.username);
+  const password = decode(url?.password);
+  const isRight = url !== null && /^rediss?:$/.test(url.protocol) && /^(\/\d{0,9})?$/.test(url.pathname);
+  if (!isRight || url.hostname === "" || url.search + url.hash !== "" || user === undefined || password === undefined) {
+    const form = "redis[s]://[user[:password]@]host[:port][/database]";
+    throw invalid(`the ${side} is not a URL of the form ${form}; write / ? # % in a password as %2F %3F %23 %25`);
+  }
+  const isTls = url.protocol === "rediss:";
+  if (given.caFile !== undefined && !isTls)
+    throw invalid(`--${side}-ca-file needs a ${side} that begins with rediss://`);
+  const { tlsServerName } = given;
+  if (tlsServerName !== undefined && !isTls)
+    throw invalid(`--${side}-tls-server-name needs a ${side} that begins with rediss://`);
+  if (tlsServerName !== undefined && (!/^[\w.-]+$/.test(tlsServerName) || isIP(tlsServerName) !== 0))
+    throw invalid(`--${side}-tls-server-name must be a DNS name without a port, such as demo.default.svc`);
+  if (given.certFile !== undefined && given.keyFile !== undefined && !isTls)
+    throw invalid(`--${side}-cert-file needs a ${side} that begins with rediss://`);
+  const port = url.port === "" ? DEFAULT_PORT : Number(url.port);
+  const database = url.pathname.length > 1 ? Number(url.pathname.slice(1)) : undefined;
+  const path = database === undefined ? "" : `/${database}`;
+  const inFile = read(given.passwordFile, `--${side}-password-file`)?.toString();
+  const chosen = inFile?.replace(/\r?\n$/, "") ?? (password || (given.passwordVariable ?? ""));
+  // To redis-cli such a user is a password, and a user's name is printed.
+  if (user !== "" && chosen === "") {
+    const forms = "redis://:PASSWORD@host for a password alone, or redis://TABLE:any@host for a table without one";
+    throw invalid(`the ${side} has a user and no password: write ${forms}`);
+  }
+  return {
+    side,
+    label: `${url.protocol}//${user === "" ? "" : `${url.username}@`}${url.hostname}:${port}${path}`,
+    host: url.hostname.replace(/^\[(.*)\]$/, "$1"),
+    port,
+    isTls,
+    ca: read(given.caFile, `--${side}-ca-file`),
+    tlsServerName,
+    identity: readIdentity(given, `--${side}-`),
+    user,
+    password: chosen,
+    database,
+  };
+}
+
+/** Reads a client certificate. @param prefix of the options that name its files: `--target-`. @throws OperatingError `InvalidOption` */
+export function readIdentity(
+  { certFile, keyFile }: Pick<GivenEnd, "certFile" | "keyFile">,
+  prefix: string,
+): Address["identity"] {
+  const [certFlag, keyFlag] = [`${prefix}cert-file`, `${prefix}key-file`];
+  const [cert, key] = [read(certFile, certFlag), read(keyFile, keyFlag)];
+  if (cert === undefined && key === undefined) return undefined;
+  if (cert === undefined || key === undefined) throw invalid(`${certFlag} and ${keyFlag} must be given together`);
+  const problem = `${certFlag} and ${keyFlag} must be a certificate and its unencrypted key, as PEM`;
+  if (cert.length === 0 || key.length === 0) throw invalid(`${problem}: a file is empty`);
+  try {
+    createSecureContext({ cert, key });
+  } catch (error) {
+    throw invalid(`${problem}: ${messageOf(error)}`);
+  }
+  return { cert, key };
+}
+
+/** `host:port` as a server announces it. An empty or unknown host means that of `beside`. */
+export function parseAnnounced(text: string, beside: HostAndPort): HostAndPort {
+  const colon = text.lastIndexOf(":");
+  const host = text.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
+  return { host: host === "" || host === "?" ? beside.host : host, port: Number(text.slice(colon + 1)) };
+}
+
+function decode(text: string | undefined): string | undefined {
+  try {
+    return decodeURIComponent(text ?? "");
+  } catch {
+    return undefined;
+  }
+}
+
+function read(path: string | undefined, flag: string): Buffer | undefined {
+  try {
+    return path === undefined ? undefined : readFileSync(path);
+  } catch (error) {
+    throw invalid(`${flag} cannot be read: ${messageOf(error)}`);
+  }
+}
+
+function invalid(message: string): OperatingError {
+  return new OperatingError("InvalidOption", message);
+}

@@ -1,0 +1,110 @@
+/**
+ * Reads RESP2 replies from a server that we know nothing about, in whatever pieces they arrive. A reply that outgrows its
+ * limit is read to its end without being kept, so memory is bounded and the connection stays usable. No client library
+ * can do that, and the size of a value is not known before it is asked for.
+ */
+
+import { OperatingError } from "../../node/base/errors.ts";
+
+export class ErrorReply {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+/** A simple string is a string, and a bulk string a Buffer. */
+export type Reply = string | Buffer | number | null | ErrorReply | readonly Reply[];
+
+export interface ReplyReceiver {
+  /** The limit of the reply that is arriving. */
+  maxBytes(): number;
+  /** @param reply undefined where it was too large. */
+  take(reply: Reply | undefined): void;
+}
+
+/** What each part of a reply is counted as beside its bytes: it is an object in memory. */
+const PART_BYTES = 96;
+const MAX_LINE_BYTES = 64 * 1024;
+const MAX_DEPTH = 16;
+const LF = 10;
+
+export class ReplyParser {
+  readonly #receiver: ReplyReceiver;
+  readonly #arrays: { readonly items: Reply[]; left: number }[] = [];
+  #line = "";
+  /** Of the bulk string that is arriving: its pieces, and the bytes still to come with its CR LF. */
+  #pieces: Buffer[] = [];
+  #bulkLeft = 0;
+  #sizeBytes = 0;
+  #isTooLarge = false;
+
+  constructor(receiver: ReplyReceiver) {
+    this.#receiver = receiver;
+  }
+
+  /** Replies may be views of `chunk`. @throws OperatingError `NotRedis` */
+  push(chunk: Buffer): void {
+    for (let at = 0; at < chunk.length; )
+      at = this.#bulkLeft > 0 ? this.#readBulk(chunk, at) : this.#readLine(chunk, at);
+  }
+
+  #readBulk(chunk: Buffer, at: number): number {
+    const size = Math.min(this.#bulkLeft, chunk.length - at);
+    const keptBytes = Math.min(size, this.#bulkLeft - 2);
+    if (keptBytes > 0 && !this.#isTooLarge) this.#pieces.push(chunk.subarray(at, at + keptBytes));
+    this.#bulkLeft -= size;
+    if (this.#bulkLeft === 0) {
+      const pieces = this.#pieces;
+      this.#pieces = [];
+      this.#add(pieces.length === 1 ? (pieces[0] as Buffer) : Buffer.concat(pieces));
+    }
+    return at + size;
+  }
+
+  #readLine(chunk: Buffer, at: number): number {
+    const found = chunk.indexOf(LF, at);
+    const end = found < 0 ? chunk.length : found + 1;
+    this.#line += chunk.toString("latin1", at, end);
+    const line = this.#line;
+    if (line.length > MAX_LINE_BYTES || !"+-:$*".includes(line[0] as string)) throw notRedis();
+    if (found >= 0) {
+      this.#line = "";
+      this.#takeLine(line[0] as string, line.slice(1, -2));
+    }
+    return end;
+  }
+
+  #takeLine(type: string, text: string): void {
+    const isText = type === "+" || type === "-";
+    const number = isText ? text.length : Number(text);
+    if (!Number.isInteger(number) || this.#arrays.length > MAX_DEPTH) throw notRedis();
+    this.#sizeBytes += PART_BYTES + (isText || type === "$" ? Math.max(0, number) : 0);
+    this.#isTooLarge ||= this.#sizeBytes > this.#receiver.maxBytes();
+    if (isText) this.#add(type === "+" ? text : new ErrorReply(text));
+    else if (type === ":") this.#add(number);
+    else if (number < 0) this.#add(null);
+    else if (type === "$") this.#bulkLeft = number + 2;
+    else if (number === 0) this.#add([]);
+    else this.#arrays.push({ items: [], left: number });
+  }
+
+  #add(part: Reply): void {
+    let whole = part;
+    for (let array = this.#arrays.at(-1); array !== undefined; array = this.#arrays.at(-1)) {
+      if (!this.#isTooLarge) array.items.push(whole);
+      if (--array.left > 0) return;
+      whole = array.items;
+      this.#arrays.pop();
+    }
+    const reply = this.#isTooLarge ? undefined : whole;
+    this.#sizeBytes = 0;
+    this.#isTooLarge = false;
+    this.#receiver.take(reply);
+  }
+}
+
+function notRedis(): OperatingError {
+  return new OperatingError("NotRedis", "its reply is not in the Redis protocol");
+}

@@ -1,0 +1,162 @@
+/** What a server says of itself: which program it is, where its keys are, and how many it has. */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import { parseAnnounced } from "./address.ts";
+import { countKvrocksDatabases } from "./kvrocks.ts";
+import { type ClusterNode, itemsOf, type Server, unlessRefused } from "./server.ts";
+import { ASK_RANGES, parseRanges, type TableRanges } from "./table-ranges.ts";
+
+/** `Pika` is OpenAtomFoundation/pika, and `Pika cluster` this project. */
+export type Product = "Redis" | "Valkey" | "Kvrocks" | "Pika" | "Pika cluster";
+
+export interface ServerFacts {
+  readonly product: Product;
+  readonly version: string;
+  /** Whether each master has to be asked for its own keys. */
+  readonly isSharded: boolean;
+  /** The fields of INFO. */
+  readonly info: ReadonlyMap<string, string>;
+  /** Of a Range table, if the user may ask for its ranges. */
+  readonly distribution?: TableRanges | undefined;
+}
+
+/** A node whose keys SCAN lists. */
+export interface Master {
+  readonly node: ClusterNode;
+  /** A cursor is valid as long as this stays the same. Redis orders its keys anew at each start. */
+  readonly identity: string;
+}
+
+const INFO_BYTES = 4 * 1024 * 1024;
+const RANGES_BYTES = 16 * 1024 * 1024;
+const MAX_PIKA_DATABASES = 64;
+/** Other products also report the `redis_version` that they imitate. Older releases of Kvrocks call their own `version`. */
+const VERSION_FIELDS = ["pika_version", "valkey_version", "kvrocks_version", "version", "redis_version"];
+
+async function readInfo(server: Server, node: ClusterNode, section: string): Promise<Map<string, string>> {
+  const text = String(await server.callAt(node, ["INFO", section], INFO_BYTES));
+  return new Map([...text.matchAll(/^(\w+):(.*?)\r?$/gm)].map(([, name = "", value = ""]) => [name, value]));
+}
+
+/** Also tells `server` of the other nodes of its cluster. */
+export async function identify(server: Server): Promise<ServerFacts> {
+  const info = await readInfo(server, server.entry, "server");
+  const mode = info.get("redis_mode") ?? info.get("server_mode");
+  if (mode === "sentinel") {
+    throw new OperatingError("Unfit", `the ${server.address.side} is a Sentinel: give the address of its master`);
+  }
+  const product = productOf(info);
+  const version = VERSION_FIELDS.map((field) => info.get(field)).find(Boolean) ?? "";
+  if (product === "Pika cluster") {
+    return { product, version, isSharded: false, info, distribution: await learnTable(server, { product, info }) };
+  }
+  if (mode === "cluster") await learnNodes(server);
+  return { product, version, isSharded: mode === "cluster", info };
+}
+
+/** Any node of a Pika cluster serves all keys, so a user who may not list the nodes can do without them. */
+async function learnTable(
+  server: Server,
+  facts: Pick<ServerFacts, "product" | "info">,
+): Promise<TableRanges | undefined> {
+  const distribution = parseRanges((await unlessRefused(server.call(ASK_RANGES, RANGES_BYTES))) ?? []);
+  if (distribution === undefined) await unlessRefused(learnNodes(server, clusterCommandOf(facts)));
+  else if (server.otherNodes.length === 0) server.otherNodes = distribution.nodes;
+  return distribution;
+}
+
+/** A Standalone table refuses CLUSTER, but it has nodes to fall back on like any other. */
+export function clusterCommandOf({ product, info }: Pick<ServerFacts, "product" | "info">): string {
+  return product === "Pika cluster" && info.get("redis_mode") === "standalone" ? "PKCLUSTER" : "CLUSTER";
+}
+
+function productOf(info: ReadonlyMap<string, string>): Product {
+  if (info.get("server_name") === "pika-cluster") return "Pika cluster";
+  if (info.has("pika_version")) return "Pika";
+  if (info.has("kvrocks_version") || (info.has("version") && info.has("git_sha1"))) return "Kvrocks";
+  return info.has("valkey_version") ? "Valkey" : "Redis";
+}
+
+export function isAtLeast({ version }: ServerFacts, major: number, minor = 0): boolean {
+  const [first = 0, second = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
+  return first > major || (first === major && second >= minor);
+}
+
+/** Such a Pika keeps each type in a database of its own, and expiries in seconds. TYPE and EXISTS overlook its streams. */
+export function isPikaBefore4(facts: ServerFacts): boolean {
+  return facts.product === "Pika" && !isAtLeast(facts, 4);
+}
+
+/** Pika 4.0 stores a key that has zero bytes without what follows the last of them. */
+export function cutsKeysAtZero(facts: ServerFacts): boolean {
+  return facts.product === "Pika" && isAtLeast(facts, 4) && !isAtLeast(facts, 4, 1);
+}
+
+export async function isReplica(server: Server): Promise<boolean> {
+  return (await readInfo(server, server.entry, "replication")).get("role") === "slave";
+}
+
+/** Answers the masters that have slots. */
+async function learnNodes(server: Server, command = "CLUSTER"): Promise<readonly ClusterNode[]> {
+  const { entry } = server;
+  const lines = String(await server.callAt(entry, [command, "NODES"], INFO_BYTES)).trim();
+  const nodes = lines.split("\n").map((line) => {
+    const [id = "", announced = "", flags = "", ...rest] = line.trim().split(" ");
+    // The node that answers may be known here by another address than it knows itself by.
+    const { host, port } = flags.includes("myself") ? entry : parseAnnounced(announced.replace(/[@,].*/, ""), entry);
+    return { node: { host, port, id }, hasSlots: flags.includes("master") && rest.length > 5 };
+  });
+  if (server.otherNodes.length === 0) server.otherNodes = nodes.map(({ node }) => node).filter(({ port }) => port > 0);
+  return nodes.filter(({ hasSlots }) => hasSlots).map(({ node }) => node);
+}
+
+/** As they are now. Any node of a Pika cluster answers for all, and takes the cursors of all. */
+export async function findMasters(server: Server, facts: ServerFacts): Promise<readonly Master[]> {
+  if (facts.product === "Pika cluster") return [{ node: server.entry, identity: facts.product }];
+  const nodes = facts.isSharded ? await learnNodes(server) : [server.entry];
+  const identities = await Promise.all(nodes.map((node) => readInfo(server, node, "server")));
+  return nodes.map((node, index) => {
+    const info = identities[index];
+    return { node, identity: `${info?.get("run_id") ?? info?.get("process_id")} ${node.id ?? ""}` };
+  });
+}
+
+/** Pika and Kvrocks answer DBSIZE with the result of the last count that somebody requested, which is 0 at first. */
+export function hasStaleCounts({ product }: ServerFacts): boolean {
+  return product === "Pika" || product === "Kvrocks";
+}
+
+/** By DBSIZE. */
+export async function countKeys(server: Server, facts: ServerFacts): Promise<number> {
+  const masters = await findMasters(server, facts);
+  const counts = await Promise.all(masters.map(({ node }) => unlessRefused(server.callAt(node, ["DBSIZE"]))));
+  return counts.reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
+}
+
+/** The databases that have keys, with their counts. A count is 0 where it is not known. */
+export async function findDatabases(server: Server, facts: ServerFacts): Promise<ReadonlyMap<number, number>> {
+  if (facts.product === "Pika") return await probeDatabases(server, MAX_PIKA_DATABASES);
+  if (facts.product === "Kvrocks") return await probeDatabases(server, await countKvrocksDatabases(server));
+  const counts = new Map<number, number>();
+  for (const { node } of await findMasters(server, facts)) {
+    for (const [name, value] of await readInfo(server, node, "keyspace")) {
+      const database = Number(/^db(\d+)$/.exec(name)?.[1]);
+      const count = Number(/^keys=(\d+)/.exec(value)?.[1]);
+      if (database >= 0 && count > 0) counts.set(database, (counts.get(database) ?? 0) + count);
+    }
+  }
+  return counts;
+}
+
+/** Scans each database, for a server whose INFO keyspace is stale. Nothing else may use `server` meanwhile. */
+async function probeDatabases(server: Server, maxCount: number): Promise<ReadonlyMap<number, number>> {
+  const counts = new Map<number, number>();
+  let database = 0;
+  for (; database < maxCount; database++) {
+    if ((await unlessRefused(server.call(["SELECT", database]))) === undefined) break;
+    const [cursor, keys] = itemsOf(await server.call(["SCAN", 0, "COUNT", 1], INFO_BYTES));
+    if (String(cursor) !== "0" || itemsOf(keys).length > 0) counts.set(database, 0);
+  }
+  if (database > 0) await server.call(["SELECT", server.address.database ?? 0]);
+  return counts;
+}

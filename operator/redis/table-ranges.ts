@@ -1,0 +1,37 @@
+/** The ranges of a table with `distribution: Range`, as a client learns them. CLUSTER SLOTS shows such a table as one node. */
+
+import { KeyRanges } from "../../node/meta/key-ranges.ts";
+import type { Command } from "./connection.ts";
+import type { Reply } from "./reply-parser.ts";
+import { type ClusterNode, itemsOf, stringsOf } from "./server.ts";
+
+/** Releases without Range tables refuse it, and so does a table to a user who may not read every key. */
+export const ASK_RANGES: Command = ["PKCLUSTER", "RANGES"];
+
+export interface TableRanges {
+  /** Its slots are numbered in key order, whatever their numbers in the table are. */
+  readonly ranges: KeyRanges;
+  /** Of each range, in key order. Undefined while it has none. */
+  readonly leaders: readonly (ClusterNode | undefined)[];
+  /** Each node that has a replica, once. `leaders` has the same objects. */
+  readonly nodes: readonly ClusterNode[];
+}
+
+/** Undefined for a table that hashes its keys. @throws OperatingError `Refused` for a reply of another shape. */
+export function parseRanges(reply: Reply): TableRanges | undefined {
+  const rows = itemsOf(reply).map(itemsOf);
+  if (rows.length === 0) return undefined;
+  const firstKeys = stringsOf(rows.map(([firstKey = null]) => firstKey));
+  return { ranges: new KeyRanges(firstKeys), ...parseReplicas(rows) };
+}
+
+/** Of the rows of PKCLUSTER RANGES or CLUSTER SLOTS. Both have two fields, and then the leader and its followers. */
+export function parseReplicas(rows: readonly (readonly Reply[])[]): Omit<TableRanges, "ranges"> {
+  const nodes = new Map<string, ClusterNode>();
+  const toNode = (member: Reply) => {
+    const [host, port, id] = itemsOf(member);
+    return nodes.getOrInsert(String(id), { host: String(host), port: Number(port), id: String(id) });
+  };
+  const leaders = rows.map((row) => row.slice(2).map(toNode)[0]);
+  return { leaders, nodes: [...nodes.values()] };
+}

@@ -1,0 +1,96 @@
+/** What is refused before anything is copied, and how an import gets in. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { TestAuthority } from "../../support/certificates.ts";
+import { freePort } from "../../support/free-port.ts";
+import { importBetween, makeFolder, startProxy, startRedis, startTable } from "../../support/import-bench.ts";
+
+test("an end that is unfit is refused by name, and nothing is copied", async () => {
+  const [redis, other, halfUpgraded] = await Promise.all([startRedis(), startRedis(), startTable({ level: () => 1 })]);
+  await redis.ask("SET", "k", "v");
+  const refusal = async (source: string, target: string) => (await importBetween(source, target)).result;
+  const saying = (info: string) => startProxy(redis, (command) => (command[0] === "INFO" ? ["ECHO", info] : command));
+  const released = await startProxy(halfUpgraded, (command) =>
+    command[0] === "RESTORE" ? [...command.slice(0, 3), ""] : command,
+  );
+
+  expect(await refusal(redis.url, halfUpgraded.url)).toMatch(
+    /^the target is not ready: .*wait until all nodes run 0.2.0/,
+  );
+  expect(await refusal(redis.url, released)).toMatch(/^a node of the target runs 0.1.0, .* upgrade it first/);
+  expect(await refusal(redis.url, `${halfUpgraded.url}/99`)).toMatch(/^the target refuses database 99: ERR DB index/);
+  expect(await refusal(await saying("redis_version:2.6.17"), other.url)).toMatch(
+    /^the source is Redis 2.6.17, which has no SCAN/,
+  );
+  expect(await refusal(await saying("redis_mode:sentinel"), other.url)).toMatch(/^the source is a Sentinel/);
+  expect(await refusal(redis.url, await startProxy(redis, (command) => command))).toBe(
+    "the source and the target are the same",
+  );
+  expect(await refusal(redis.url, `redis://127.0.0.1:${await freePort()}`)).toMatch(/^the target at .*ECONNREFUSED/);
+  await other.ask("REPLICAOF", "127.0.0.1", String(await freePort()));
+  expect(await refusal(redis.url, other.url)).toMatch(/^the target is a replica/);
+  expect([await other.ask("DBSIZE"), await halfUpgraded.ask("DBSIZE")]).toEqual([0, 0]);
+});
+
+test("a table at level 1 can be left, by type", async () => {
+  const [table, redis] = await Promise.all([startTable({ level: () => 1 }), startRedis()]);
+  await table.ask("SET", "k", "v");
+  expect((await importBetween(table.url, redis.url)).text).toContain("the source's DUMP is not in the format of Redis");
+  expect(await redis.ask("GET", "k")).toBe("v");
+});
+
+test("TLS and passwords, which are never shown", async () => {
+  const folder = makeFolder();
+  const write = (name: string, text: string) => {
+    writeFileSync(join(folder, name), text);
+    return join(folder, name);
+  };
+  const { ca, cert, key } = await (await TestAuthority.create("test")).identity("redis");
+  const [caFile, tlsPort] = [write("ca", ca), await freePort()];
+  const tls = [
+    "--tls-port",
+    String(tlsPort),
+    "--tls-cert-file",
+    write("cert", cert),
+    "--tls-key-file",
+    write("key", key),
+  ];
+  const [redis, target] = await Promise.all([
+    startRedis(...tls, "--tls-auth-clients", "no", "--requirepass", "se/cret"),
+    startRedis("--rename-command", "AUTH", ""),
+  ]);
+  await redis.send([
+    ["AUTH", "se/cret"],
+    ["SET", "k", "v"],
+  ]);
+  const url = `rediss://127.0.0.1:${tlsPort}`;
+  const from = (source: object) => importBetween("", target.url, { source: { url, caFile, ...source } });
+  const runs = [
+    await from({ url: url.replace("//", "//default:se%2Fcret@") }),
+    await from({ passwordFile: write("password", "se/cret\r\n"), passwordVariable: "wrong" }),
+    await from({ passwordVariable: "se/cret" }),
+    await from({}),
+    await from({ passwordVariable: "secret" }),
+    await from({ passwordVariable: "se/cret", caFile: undefined }),
+    await from({ url: url.replace("//", "//:se/cret@") }),
+    await from({ url: url.replace("//", "//secret@") }),
+    await importBetween(target.url.replace("//", "//:secret@"), target.url),
+  ];
+  const errors = [
+    /NOAUTH/,
+    /refuses the password: WRONGPASS/,
+    /certificate/,
+    /is not a URL of the form/,
+    /a user and no password/,
+    /unknown command/,
+  ];
+  expect(runs.map(({ result }) => result)).toEqual([
+    true,
+    true,
+    true,
+    ...errors.map((error) => expect.stringMatching(error)),
+  ]);
+  expect(JSON.stringify(runs)).not.toContain("cret");
+});

@@ -1,0 +1,111 @@
+/** Imports, exports and the routes of a restore, where a table has ranges and hash tags mean nothing. */
+
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { Target } from "../../../backup/restore/target.ts";
+import { SystemClock } from "../../../node/base/clock.ts";
+import { firstKeysOf } from "../../../node/meta/split-keys.ts";
+import { readAddress } from "../../../operator/redis/address.ts";
+import { Server } from "../../../operator/redis/server.ts";
+import { identify } from "../../../operator/redis/survey.ts";
+import {
+  importBetween,
+  makeFolder,
+  type Rewrite,
+  readAll,
+  startProxy,
+  startRedis,
+  startTable,
+} from "../../support/import-bench.ts";
+import { seedOr } from "../../support/random-budget.ts";
+import { fillSmall, numbered, readEverything } from "../../support/rdb-data.ts";
+import { exportFile, importFile } from "../../support/rdb-files.ts";
+import { UsersCluster } from "../../support/users-cluster.ts";
+
+const SEED = seedOr(1);
+/** The range of `g` holds nothing else, and that of `n` ends right behind the keys that continue with two zero bytes. */
+const splitKeys = ["g", "g\0", "key 2", "n", "n\0\x01"];
+const EDGE_KEYS = ["", "f\xff", "g", "g\0", "n", "n\0", "n\0\x01", "{n}\xff"];
+
+/** Each of the keys is a list that goes in pieces. */
+async function startLists(keys: readonly string[]) {
+  const source = await startRedis("--rename-command", "DUMP", "");
+  await source.send(keys.map((key) => ["RPUSH", key, ...numbered(1100)]));
+  return source;
+}
+
+/** Breaks the connection at the second piece of a list. */
+function cutOnce(): Rewrite {
+  let count = 0;
+  return (command) => (command[0] === "RPUSH" && ++count === 2 ? "cut" : command);
+}
+
+test("values in pieces arrive at the edges of ranges, and appear whole where their range has room", async () => {
+  const [source, target] = await Promise.all([startLists(EDGE_KEYS), startTable({ splitKeys })]);
+  const grownInPlace = new Set<string | undefined>();
+  const url = await startProxy(target, (command) => {
+    if (command[0] === "RPUSH" && EDGE_KEYS.includes(command[1] as string)) grownInPlace.add(command[1]);
+    return command;
+  });
+  const { result, text } = await importBetween(source.url, url);
+  expect([result, [...grownInPlace]]).toEqual([true, ["g"]]);
+  expect(text).toMatch(/^target: .*, 0 keys in 6 ranges$/m);
+  expect(await readAll(target)).toEqual(await readAll(source));
+});
+
+test.each(["g", "n"])(
+  "half a value of the key %s is finished by the next run, and its work key is never copied",
+  async (key) => {
+    const [source, target, back] = await Promise.all([startLists([key]), startTable({ splitKeys }), startRedis()]);
+    const url = await startProxy(target, cutOnce());
+    expect((await importBetween(source.url, url, { patienceSeconds: 0 })).result).toMatch(/^gave up/);
+    expect(await target.ask("KEYS", "*pika-import:*")).toHaveLength(1);
+    expect((await importBetween(target.url, back.url)).result).toBe(true);
+    expect(await back.ask("KEYS", "*")).toEqual(key === "g" ? ["g"] : []);
+    // The value is small now, so RESTORE is tried first, and finds the half that has grown in place.
+    await source.ask("LTRIM", key, "0", "1");
+    expect((await importBetween(source.url, target.url)).result).toBe(true);
+    expect(await target.ask("LRANGE", key, "0", "-1")).toEqual(["0", "1"]);
+    if (key === "g") expect(await target.ask("KEYS", "*")).toEqual(["g"]);
+  },
+);
+
+test("a user who may not ask for the ranges gets values in pieces too", async () => {
+  const [source, target] = await Promise.all([startLists(["a", "z"]), startTable({ splitKeys })]);
+  const refused = ["EVAL", "return redis.error_reply('NOPERM no')", "0"];
+  const url = await startProxy(target, (command) => (command[0] === "PKCLUSTER" ? refused : command));
+  expect((await importBetween(source.url, url)).result).toBe(true);
+  expect(await readAll(target)).toEqual(await readAll(source));
+});
+
+test(`a Range table is exported, and the file is imported into other ranges, seed ${SEED}`, async () => {
+  const [table, other] = await Promise.all([startTable({ splitKeys }), startTable({ splitKeys: ["key 1", "s"] })]);
+  await fillSmall(table, SEED);
+  const path = join(makeFolder(), "dump.rdb");
+  expect((await exportFile(table.url, path)).text).toContain("wrote 40 keys and 1 function library");
+  expect((await importFile(path, other.url)).result).toBe(true);
+  expect(await readEverything(other)).toEqual(await readEverything(table));
+});
+
+test("a restore sends each key to its range's leader, and an import knows all nodes", async () => {
+  const cluster = new UsersCluster();
+  // The nodes 0, 1, 2 and 0 lead the slots, whose numbers do not ascend with their keys.
+  const [first = "", g = "", n = "", t = ""] = firstKeysOf(["g", "n", "t"]);
+  cluster.changeTable("default", { firstKeys: [t, first, n, g], orderedKeys: true });
+  await cluster.start();
+  onTestFinished(() => cluster.stop());
+  const { topology, nodes } = cluster.harness;
+  const ports = nodes.map(({ port }) => port);
+  const announced = [...topology.value.nodes.values()].map((node, i) => ({ ...node, announcePort: ports[i] ?? 0 }));
+  topology.replace({ nodes: new Map(announced.map((node) => [node.id, node])) });
+  const address = readAddress("target", { url: `redis://127.0.0.1:${ports[0]}` });
+  const [target, server] = [new Target(address, new SystemClock()), new Server(address, new SystemClock())];
+  for (const end of [target, server]) onTestFinished(() => end.close(new Error("the test is over")));
+
+  await target.survey(target.openLane());
+  const leaders = ["", "f{n}", "g", "n", "s\xff", "t"].map((key) => target.leaderOf(Buffer.from(key, "latin1")));
+  expect(leaders.map(({ port }) => ports.indexOf(port))).toEqual([1, 1, 0, 2, 2, 0]);
+  expect(target.noWaitUntilMs).toBe(0);
+  await identify(server);
+  expect(server.otherNodes.map(({ port }) => ports.indexOf(port)).sort()).toEqual([0, 1, 2]);
+});

@@ -1,0 +1,68 @@
+/** Our own tools on a table that denies being a cluster. They still find its nodes, and use what only this program has. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { Target } from "../../../backup/restore/target.ts";
+import { SystemClock } from "../../../node/base/clock.ts";
+import { readAddress } from "../../../operator/redis/address.ts";
+import { Server } from "../../../operator/redis/server.ts";
+import { identify } from "../../../operator/redis/survey.ts";
+import { importBetween, readAll, startRedis, startTable } from "../../support/import-bench.ts";
+import { UsersCluster } from "../../support/users-cluster.ts";
+
+const table = { clientRouting: "standalone" } as const;
+
+/** Three nodes that announce their real ports. */
+async function startSpread() {
+  const cluster = await new UsersCluster().start();
+  onTestFinished(() => cluster.stop());
+  cluster.changeTable("default", { clientRouting: "Standalone" });
+  const { topology, nodes } = cluster.harness;
+  const announced = [...topology.value.nodes.values()].map((node, i) => ({
+    ...node,
+    announcePort: nodes[i]?.port ?? 0,
+  }));
+  topology.replace({ nodes: new Map(announced.map((node) => [node.id, node])) });
+  const ports = nodes.map(({ port }) => port);
+  return { ports, address: readAddress("target", { url: `redis://127.0.0.1:${ports[0]}` }) };
+}
+
+test("keys are imported into a Standalone table and out of it, but not into the same", async () => {
+  const [source, target, back] = await Promise.all([startRedis(), startTable({ table }), startRedis()]);
+  await source.send([
+    ["SET", "a", "1"],
+    ["HSET", "h", "f", "1"],
+  ]);
+  expect((await importBetween(source.url, target.url)).result).toBe(true);
+  expect((await importBetween(target.url, back.url)).result).toBe(true);
+  expect(await readAll(back)).toEqual(await readAll(source));
+  expect((await importBetween(target.url, target.url)).result).toBe("the source and the target are the same");
+});
+
+test("an import learns the other nodes, and recognizes each", async () => {
+  const { ports, address } = await startSpread();
+  const server = new Server(address, new SystemClock());
+  onTestFinished(() => server.close(new Error("the test is over")));
+  expect(await identify(server)).toMatchObject({ product: "Pika cluster", isSharded: false });
+  expect(server.otherNodes.map(({ port }) => port)).toEqual(ports);
+  for (const node of server.otherNodes) expect(String(await server.callAt(node, ["PING"]))).toBe("PONG");
+});
+
+test("a read-only user, who may not list the nodes, can be a source", async () => {
+  const cluster = await new UsersCluster().start();
+  onTestFinished(() => cluster.stop());
+  cluster.changeTable("orders", { clientRouting: "Standalone" });
+  cluster.declare("orders", "reader", "+@read +info ~*");
+  const url = `redis://orders_reader:pw@127.0.0.1:${cluster.node(0).port}`;
+  const server = new Server(readAddress("source", { url }), new SystemClock());
+  onTestFinished(() => server.close(new Error("the test is over")));
+  expect((await identify(server)).product).toBe("Pika cluster");
+});
+
+test("a restore sends each key to its leader, and waits for followers", async () => {
+  const { ports, address } = await startSpread();
+  const target = new Target(address, new SystemClock());
+  onTestFinished(() => target.close(new Error("the test is over")));
+  await target.survey(target.openLane());
+  expect(["b", "c", "d"].map((key) => target.leaderOf(Buffer.from(key)).port)).toEqual(ports);
+  expect(target.noWaitUntilMs).toBe(0);
+});
