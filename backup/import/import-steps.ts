@@ -6,10 +6,10 @@ import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
 import type { ImportDeps, Printer } from "../../operator/redis/patience.ts";
 import { type Server, unlessRefused } from "../../operator/redis/server.ts";
 import { countKeys, hasStaleCounts, type ServerFacts } from "../../operator/redis/survey.ts";
+import { formatKeys, formatNumber, Progress, quote } from "../writer/progress.ts";
 import type { FunctionsOutcome } from "./functions.ts";
 import type { Journal, Position } from "./journal.ts";
 import { type PassDeps, Passes } from "./passes.ts";
-import { formatKeys, formatNumber, Progress, quote } from "./progress.ts";
 
 /** The import of one database. */
 export interface DatabaseImport extends Omit<PassDeps, "clock"> {

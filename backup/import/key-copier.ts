@@ -7,11 +7,11 @@ import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { RDB_TYPE } from "../../node/base/rdb-payload.ts";
 import { cutsKeysAtZero } from "../../operator/redis/survey.ts";
+import { type CopyOutcome, type Expiry, type KeyTask, KeyWriter, toOtherWay } from "../writer/key-writer.ts";
+import type { PieceWriter } from "../writer/piece-writer.ts";
 import { ByteBudget } from "./byte-budget.ts";
-import { type CopyOutcome, type Expiry, type KeyTask, KeyWriter, toOtherWay } from "./key-writer.ts";
-import type { PieceWriter } from "./piece-writer.ts";
 import { type Ends, MEMORY_SAMPLES, type Plan } from "./preflight.ts";
-import { readStreamCommands } from "./stream-commands.ts";
+import { readStreamCommands } from "./stream-reader.ts";
 import { type Elements, PIECE_BYTES, type SourceValue, toPayload, ValueReader } from "./value-reader.ts";
 
 interface CopierDeps {

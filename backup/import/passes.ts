@@ -9,11 +9,11 @@ import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../node/base/errors.ts";
 import type { Patience } from "../../operator/redis/patience.ts";
 import type { Server } from "../../operator/redis/server.ts";
+import type { CopyOutcome, KeyTask } from "../writer/key-writer.ts";
+import { quote } from "../writer/progress.ts";
 import { type Position, START_OF_PASS } from "./journal.ts";
 import type { KeyCopier } from "./key-copier.ts";
 import type { KeyPages } from "./key-pages.ts";
-import type { CopyOutcome, KeyTask } from "./key-writer.ts";
-import { quote } from "./progress.ts";
 
 export interface PassDeps {
   readonly clock: Clock;

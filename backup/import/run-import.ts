@@ -7,14 +7,14 @@ import { findNamespaces } from "../../operator/redis/kvrocks.ts";
 import { type ImportDeps, Patience, type Printer } from "../../operator/redis/patience.ts";
 import { Server } from "../../operator/redis/server.ts";
 import { findDatabases } from "../../operator/redis/survey.ts";
+import { formatKeys } from "../writer/progress.ts";
+import { RoomWatch } from "../writer/target-room.ts";
 import { copyFunctions } from "./functions.ts";
 import { hasDatabase, importDatabase, inDatabase, introduce, noteLossesIn, reportFunctions } from "./import-steps.ts";
 import { Journal, type Position, START } from "./journal.ts";
 import { KeyCopier } from "./key-copier.ts";
 import { KeyPages } from "./key-pages.ts";
 import { type Ends, type Plan, preflight } from "./preflight.ts";
-import { formatKeys } from "./progress.ts";
-import { RoomWatch } from "./target-room.ts";
 
 interface Job extends Ends {
   readonly options: ImportOptions;

@@ -11,7 +11,7 @@ import { elementCursorOf } from "../../operator/redis/kvrocks.ts";
 import type { Reply } from "../../operator/redis/reply-parser.ts";
 import { itemsOf, type Server, stringsOf, unlessRefused } from "../../operator/redis/server.ts";
 import { isPikaBefore4, type ServerFacts } from "../../operator/redis/survey.ts";
-import { FieldExpiryReader, type HashPiece } from "./field-expiries.ts";
+import { FieldExpiryReader, type HashPiece } from "../writer/field-expiries.ts";
 import { OLDEST_RDB_VERSION } from "./preflight.ts";
 
 /** The commands that ask for the length of each type. */

@@ -15,20 +15,20 @@ import { RefusedPayload } from "../../node/datatypes/rdb-reader.ts";
 import { NEWEST_REDIS_VERSION, VALKEY_VERSION } from "../../node/datatypes/rdb-versions.ts";
 import type { Server } from "../../operator/redis/server.ts";
 import { ByteBudget } from "../import/byte-budget.ts";
-import { withoutExpired } from "../import/field-expiries.ts";
 import { WHOLE_BYTES } from "../import/key-copier.ts";
 import type { KeyPage, ScanPosition } from "../import/key-pages.ts";
-import { type CopyOutcome, type Expiry, type KeyTask, KeyWriter } from "../import/key-writer.ts";
-import type { PieceWriter } from "../import/piece-writer.ts";
 import type { TargetPlan } from "../import/preflight.ts";
-import { takesStreamCounters } from "../import/stream-commands.ts";
+import { takesStreamCounters } from "../import/stream-reader.ts";
 import { type Elements, toPayload, type ValueType } from "../import/value-reader.ts";
-import { isWorkKey } from "../import/work-keys.ts";
+import { withoutExpired } from "../writer/field-expiries.ts";
+import { type CopyOutcome, type Expiry, type KeyTask, KeyWriter } from "../writer/key-writer.ts";
+import type { PieceWriter } from "../writer/piece-writer.ts";
+import { isWorkKey } from "../writer/work-keys.ts";
 import { DamagedFile, FileCursor } from "./file-cursor.ts";
 import { type KeyRecord, RecordReader } from "./file-records.ts";
 import type { FileSurvey } from "./file-survey.ts";
 import type { InputFile } from "./input-file.ts";
-import { importStream } from "./stream-import.ts";
+import { importStream } from "./stream-reader.ts";
 import { readValuePieces } from "./value-pieces.ts";
 
 export interface FileDatabase {

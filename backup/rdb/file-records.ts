@@ -5,7 +5,7 @@
 
 import { RDB_TYPE } from "../../node/base/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../../node/base/steps.ts";
-import { quote } from "../import/progress.ts";
+import { quote } from "../writer/progress.ts";
 import { DamagedFile, damageAt, FileCursor } from "./file-cursor.ts";
 import type { ByteSource } from "./input-file.ts";
 import { OPCODE } from "./opcodes.ts";

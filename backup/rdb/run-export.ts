@@ -13,7 +13,7 @@ import { readLibraries } from "../import/functions.ts";
 import { inDatabase, introduce } from "../import/import-steps.ts";
 import { START_OF_PASS } from "../import/journal.ts";
 import { KeyPages, type ScanPosition } from "../import/key-pages.ts";
-import { formatKeys, formatNumber, Progress, quote } from "../import/progress.ts";
+import { formatKeys, formatNumber, Progress, quote } from "../writer/progress.ts";
 import { type ExportOutcome, KeyExporter } from "./key-exporter.ts";
 import { NameSet } from "./name-set.ts";
 import { OPCODE } from "./opcodes.ts";

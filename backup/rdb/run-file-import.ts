@@ -18,7 +18,7 @@ import {
 } from "../import/import-steps.ts";
 import { Journal, START } from "../import/journal.ts";
 import { preflightTarget, type TargetPlan } from "../import/preflight.ts";
-import { formatKeys, formatSeconds } from "../import/progress.ts";
+import { formatKeys, formatSeconds } from "../writer/progress.ts";
 import { DamagedFile } from "./file-cursor.ts";
 import { FileKeys } from "./file-keys.ts";
 import { type FileSurvey, surveyFile } from "./file-survey.ts";

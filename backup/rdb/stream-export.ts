@@ -11,7 +11,7 @@ import { RAW_ID_BYTES } from "../../node/datatypes/rdb-stream-reader.ts";
 import { writeId, writeRawId, writeStreamNodes } from "../../node/datatypes/rdb-stream-writer.ts";
 import { fieldsOf, itemsOf, type Server, stringsOf } from "../../operator/redis/server.ts";
 import { hasDisputedEntry } from "../import/key-copier.ts";
-import { readByIds, readGroups, toNumber } from "../import/stream-commands.ts";
+import { readByIds, readGroups, toNumber } from "../import/stream-reader.ts";
 import { LARGEST_REPLY_BYTES } from "../import/value-reader.ts";
 import type { OutputFile } from "./output-file.ts";
 import { TemporaryFile } from "./temporary-file.ts";

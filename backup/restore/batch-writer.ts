@@ -7,9 +7,9 @@ import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import type { Patience } from "../../operator/redis/patience.ts";
 import type { Reply } from "../../operator/redis/reply-parser.ts";
+import { interrupted, type Lane, type Target } from "../../operator/redis/routed-server.ts";
 import type { ClusterNode } from "../../operator/redis/server.ts";
-import { quote } from "../import/progress.ts";
-import { interrupted, type Lane, type Target } from "./target.ts";
+import { quote } from "../writer/progress.ts";
 
 const LANES = 4;
 const BATCH_COMMANDS = 1000;

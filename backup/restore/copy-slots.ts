@@ -5,6 +5,7 @@ import { OperatingError } from "../../node/base/errors.ts";
 import type { SnapshotEntry } from "../../node/shard/replica-log.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
+import type { Target } from "../../operator/redis/routed-server.ts";
 import { damagedObject } from "../archive/container.ts";
 import type { ArchiveReader, PlannedSlot, RestorePlan } from "./archive-reader.ts";
 import { BatchWriter } from "./batch-writer.ts";
@@ -14,7 +15,6 @@ import { LogSpool } from "./log-spool.ts";
 import type { Progress } from "./progress.ts";
 import { createScratchDirectory, removeScratch } from "./scratch-directory.ts";
 import { SlotRestorer } from "./slot-restorer.ts";
-import type { Target } from "./target.ts";
 
 export interface CopyJob {
   readonly archive: ArchiveReader;

@@ -16,8 +16,8 @@ import { OperatingError } from "../../node/base/errors.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import type { ImportDeps } from "../../operator/redis/patience.ts";
+import { interrupted, type Lane } from "../../operator/redis/routed-server.ts";
 import { errorReplyOf } from "../../operator/redis/server.ts";
-import { interrupted, type Lane } from "./target.ts";
 import { notEmptyError, readGate } from "./target-table.ts";
 
 export const JOURNAL_KEY: Buffer = Buffer.from("pika-restore:journal");

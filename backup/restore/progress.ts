@@ -3,7 +3,7 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { formatBytes } from "../../node/base/format-bytes.ts";
 import type { RestoreProgress } from "../../node/meta/backup-api.ts";
-import { formatKeys, formatSeconds } from "../import/progress.ts";
+import { formatKeys, formatSeconds } from "../writer/progress.ts";
 
 /** The rate is that of this much time before now. */
 const WINDOW_MS = 30_000;

@@ -2,8 +2,8 @@
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import type { RestoreProgress } from "../../node/meta/backup-api.ts";
+import type { Lane, Target } from "../../operator/redis/routed-server.ts";
 import { errorReplyOf, unlessRefused } from "../../operator/redis/server.ts";
-import type { Lane, Target } from "./target.ts";
 
 /** `ungated`: the target cannot keep clients out. */
 export type GateState = "none" | "restoring" | "restored" | "ungated";

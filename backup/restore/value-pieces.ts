@@ -14,7 +14,7 @@ import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_STREAM, RECORD_STRING } fr
 import type { View } from "../../node/engine/transaction.ts";
 import { MAX_COMMAND_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import { expectCount, type Pieces } from "./batch-writer.ts";
-import { buildStream } from "./stream-pieces.ts";
+import { buildStream } from "./stream-reader.ts";
 
 const PIECE_ARGUMENTS = 1000;
 const PIECE_BYTES = 256 * 1024;

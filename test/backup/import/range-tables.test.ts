@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { Target } from "../../../backup/restore/target.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { firstKeysOf } from "../../../node/meta/split-keys.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
+import { Target } from "../../../operator/redis/routed-server.ts";
 import { Server } from "../../../operator/redis/server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
 import {

@@ -1,9 +1,9 @@
 /** Our own tools on a table that denies being a cluster. They still find its nodes, and use what only this program has. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { Target } from "../../../backup/restore/target.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
+import { Target } from "../../../operator/redis/routed-server.ts";
 import { Server } from "../../../operator/redis/server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
 import { importBetween, readAll, startRedis, startTable } from "../../support/import-bench.ts";

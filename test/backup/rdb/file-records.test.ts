@@ -1,15 +1,15 @@
 /** The parser on truncated, changed and random files: it ends, reads only what the file has, and throws only its own errors. */
 
 import { expect, test } from "vitest";
-import { PieceWriter } from "../../../backup/import/piece-writer.ts";
 import type { TargetPlan } from "../../../backup/import/preflight.ts";
 import { DamagedFile, FileCursor } from "../../../backup/rdb/file-cursor.ts";
 import { HEADER_BYTES, RecordReader, readDialect } from "../../../backup/rdb/file-records.ts";
 import { surveyFile } from "../../../backup/rdb/file-survey.ts";
 import type { ByteSource } from "../../../backup/rdb/input-file.ts";
-import { importStream } from "../../../backup/rdb/stream-import.ts";
+import { importStream } from "../../../backup/rdb/stream-reader.ts";
 import { readStringPieces, STRING_PIECE_BYTES } from "../../../backup/rdb/string-pieces.ts";
 import { readValuePieces } from "../../../backup/rdb/value-pieces.ts";
+import { PieceWriter } from "../../../backup/writer/piece-writer.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { finishSteps } from "../../../node/base/steps.ts";
 import { measureLzf, unpackLzf } from "../../../node/datatypes/lzf.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { isWorkKey, workKeyOf } from "../../../backup/import/work-keys.ts";
+import { isWorkKey, workKeyOf } from "../../../backup/writer/work-keys.ts";
 import { KeyRanges } from "../../../node/meta/key-ranges.ts";
 import { redisSlotOf } from "../../../node/meta/slot.ts";
 import { budget } from "../../support/random-budget.ts";

@@ -10,9 +10,9 @@ import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import type { Server } from "../../operator/redis/server.ts";
 import { isAtLeast } from "../../operator/redis/survey.ts";
+import type { TargetPlan } from "../import/preflight.ts";
+import { type Elements, LENGTH_COMMANDS, type ValueType } from "../import/value-reader.ts";
 import { FieldExpiryWriter } from "./field-expiries.ts";
-import type { TargetPlan } from "./preflight.ts";
-import { type Elements, LENGTH_COMMANDS, type ValueType } from "./value-reader.ts";
 import { workKeyOf } from "./work-keys.ts";
 
 /** What an import that is never resumed leaves behind goes by itself after this time. */

@@ -7,9 +7,9 @@ import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { errorReplyOf, type Server, unlessRefused } from "../../operator/redis/server.ts";
 import { cutsKeysAtZero, isAtLeast, isPikaBefore4 } from "../../operator/redis/survey.ts";
+import type { TargetPlan } from "../import/preflight.ts";
+import type { ValueType } from "../import/value-reader.ts";
 import { PieceWriter, planWorkKey } from "./piece-writer.ts";
-import type { TargetPlan } from "./preflight.ts";
-import type { ValueType } from "./value-reader.ts";
 
 /** `kept`: the target had the key already. `gone`: it has expired or was deleted since it was listed. */
 export type CopyOutcome = "copied" | "kept" | "gone";

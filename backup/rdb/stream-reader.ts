@@ -7,8 +7,8 @@ import { refuseUnless } from "../../node/datatypes/rdb-reader.ts";
 import { readStreamNode } from "../../node/datatypes/rdb-stream-reader.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import type { Server } from "../../operator/redis/server.ts";
-import type { PieceWriter } from "../import/piece-writer.ts";
-import { createConsumer, createEmptyStream, reportPendingLosses } from "../import/stream-commands.ts";
+import { createConsumer, createEmptyStream, reportPendingLosses } from "../import/stream-reader.ts";
+import type { PieceWriter } from "../writer/piece-writer.ts";
 import { createReader, FileCursor } from "./file-cursor.ts";
 import { TIME_BYTES } from "./value-layouts.ts";
 

@@ -8,8 +8,8 @@ import type { Command } from "../../operator/redis/connection.ts";
 import type { Reply } from "../../operator/redis/reply-parser.ts";
 import { fieldsOf, itemsOf, type Server, stringsOf } from "../../operator/redis/server.ts";
 import { isAtLeast, type ServerFacts } from "../../operator/redis/survey.ts";
+import { quote } from "../writer/progress.ts";
 import type { Ends, Plan } from "./preflight.ts";
-import { quote } from "./progress.ts";
 import { LARGEST_REPLY_BYTES, Pacer } from "./value-reader.ts";
 
 interface StreamCopy extends Ends {

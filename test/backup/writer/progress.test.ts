@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Progress } from "../../../backup/import/progress.ts";
+import { Progress } from "../../../backup/writer/progress.ts";
 
 test("the rate is that of this run and this pass, and gives the time left", () => {
   const progress = new Progress(1_000_000, { atMs: 0, pass: "copy", keys: 100_000, bytes: 0 });

@@ -10,18 +10,11 @@ import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { KeyRanges } from "../../node/meta/key-ranges.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../node/meta/slot.ts";
-import type { Address } from "../../operator/redis/address.ts";
-import { type Command, Connection } from "../../operator/redis/connection.ts";
-import { ErrorReply, type Reply } from "../../operator/redis/reply-parser.ts";
-import {
-  type ClusterNode,
-  errorReplyOf,
-  isClusterDisabled,
-  itemsOf,
-  readNodeId,
-  unlessRefused,
-} from "../../operator/redis/server.ts";
-import { ASK_RANGES, parseRanges, parseReplicas, type TableRanges } from "../../operator/redis/table-ranges.ts";
+import type { Address } from "./address.ts";
+import { type Command, Connection } from "./connection.ts";
+import { ErrorReply, type Reply } from "./reply-parser.ts";
+import { type ClusterNode, errorReplyOf, isClusterDisabled, itemsOf, readNodeId, unlessRefused } from "./server.ts";
+import { ASK_RANGES, parseRanges, parseReplicas, type TableRanges } from "./table-ranges.ts";
 
 /** XINFO STREAM has two entries in its reply, and each may be as large as a command. */
 const REPLY_BYTES = 2 * 1024 * 1024 * 1024;
