@@ -1,4 +1,4 @@
-/** The messages by which a node relays ACL SETUSER and DELUSER to the managers (docs/formats/metadata.md, "Users"). */
+/** The messages that list a table's users, and that relay ACL SETUSER and DELUSER to the managers (docs/formats/metadata.md, "Users"). */
 
 import { z } from "zod";
 import { MAX_CHANGE_LENGTH } from "./acl/rules.ts";
@@ -32,3 +32,9 @@ export const changeUsersReplySchema = z.object({
   deletedCount: countSchema,
 });
 export type ChangeUsersReply = z.infer<typeof changeUsersReplySchema>;
+
+export const usersReplySchema = z.object({
+  /** By name, without password hashes. `rules` are as ACL LIST shows them. */
+  users: z.array(z.object({ name: userNameSchema, rules: z.string(), isDeclared: z.boolean() })),
+});
+export type UsersReply = z.infer<typeof usersReplySchema>;

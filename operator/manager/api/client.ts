@@ -85,6 +85,7 @@ import {
 import { ORDERED_KEYS_LEVEL } from "../../../node/meta/split-keys.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
 import { decodeTopology } from "../../../node/meta/topology-codec.ts";
+import { type UsersReply, usersReplySchema } from "../../../node/meta/users-api.ts";
 import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/verify-api.ts";
 import { describeLevelRefusal } from "../core/field-levels.ts";
 import { RereadSecret } from "./reread-secret.ts";
@@ -281,63 +282,74 @@ export class ManagerClient {
 
   /** Traffic by node and by table, and which nodes are down. Ask every second or two. */
   live(): Promise<LiveReply> {
-    return this.#watch("/v1/live", liveReplySchema, "live figures");
+    return this.#watch("/v1/live", liveReplySchema, { what: "live figures" });
   }
 
   tableSlots(name: string): Promise<SlotsReply> {
-    return this.#watch(`${tablePath(name)}/slots`, slotsReplySchema, "a table's slots");
+    return this.#watch(`${tablePath(name)}/slots`, slotsReplySchema, { what: "a table's slots" });
   }
 
   /** The hottest and the largest keys. Each call draws new samples, at most one every two seconds. */
   tableKeys(name: string): Promise<KeysReply> {
-    return this.#watch(`${tablePath(name)}/keys`, keysReplySchema, "hot and large keys");
+    return this.#watch(`${tablePath(name)}/keys`, keysReplySchema, { what: "hot and large keys" });
+  }
+
+  /** Names and rules, also of the users that ACL SETUSER created. */
+  tableUsers(name: string): Promise<UsersReply> {
+    return this.#watch(`${tablePath(name)}/users`, usersReplySchema, { what: "the rules of users", since: "0.4.0" });
   }
 
   tableRanges(name: string): Promise<RangesReply> {
-    return this.#watch(`${tablePath(name)}/ranges`, rangesReplySchema, "ranges or propose split keys");
+    return this.#watch(`${tablePath(name)}/ranges`, rangesReplySchema, { what: "ranges or propose split keys" });
   }
 
   /** Changes nothing. Each call has the nodes draw a sample, unless they have just done so. */
   proposeSplitKeys(name: string, { count, by }: ProposalQuery): Promise<ProposalReply> {
     const query = new URLSearchParams({ by, ...(count && { count: String(count) }) });
-    return this.#watch(`${tablePath(name)}/split-keys?${query}`, proposalReplySchema, "ranges or propose split keys");
+    return this.#watch(`${tablePath(name)}/split-keys?${query}`, proposalReplySchema, {
+      what: "ranges or propose split keys",
+    });
   }
 
   slowCommands(name: string): Promise<SlowCommandsReply> {
-    return this.#watch(`${tablePath(name)}/slow-commands`, slowCommandsReplySchema, "slow commands");
+    return this.#watch(`${tablePath(name)}/slow-commands`, slowCommandsReplySchema, { what: "slow commands" });
   }
 
   events({ table, limit }: { readonly table?: string; readonly limit?: number } = {}): Promise<EventsReply> {
     const query = new URLSearchParams({ ...(table && { table }), ...(limit && { limit: String(limit) }) });
-    return this.#watch(query.size === 0 ? "/v1/events" : `/v1/events?${query}`, eventsReplySchema, "events");
+    return this.#watch(query.size === 0 ? "/v1/events" : `/v1/events?${query}`, eventsReplySchema, { what: "events" });
   }
 
   /** Changes nothing. @param node id or name. */
   previewHandOver(node: string): Promise<HandOverPreview> {
-    return this.#watch(`${nodePath(node)}/hand-over/preview`, handOverPreviewSchema, "previews");
+    return this.#watch(`${nodePath(node)}/hand-over/preview`, handOverPreviewSchema, { what: "previews" });
   }
 
   /** Changes nothing. @param node id or name. */
   previewDrain(node: string): Promise<DrainPreview> {
-    return this.#watch(`${nodePath(node)}/drain/preview`, drainPreviewSchema, "previews");
+    return this.#watch(`${nodePath(node)}/drain/preview`, drainPreviewSchema, { what: "previews" });
   }
 
   /** What `cancelMoves` would answer. Changes nothing. */
   previewCancel(): Promise<CancelReply> {
-    return this.#watch("/v1/moves/cancel/preview", cancelReplySchema, "previews");
+    return this.#watch("/v1/moves/cancel/preview", cancelReplySchema, { what: "previews" });
   }
 
   close(): void {
     this.#caller.close();
   }
 
-  /** A call that came with 0.3.0. @throws OperatingError `ManagerTooOld` where the manager does not know its path. */
-  async #watch<T>(path: string, schema: z.ZodType<T>, what: string): Promise<T> {
+  /** A call that came with version `since`. @throws OperatingError `ManagerTooOld` where the manager does not know its path. */
+  async #watch<T>(
+    path: string,
+    schema: z.ZodType<T>,
+    { what, since = "0.3.0" }: { what: string; since?: string },
+  ): Promise<T> {
     try {
       return await this.#ask({ method: "GET", path }, schema);
     } catch (error) {
       if (codeOf(error) !== "NotFound" || !messageOf(error).includes("there is no /v1/")) throw error;
-      const text = `managers before version 0.3.0 cannot show ${what}: upgrade the cluster (docs/operations/upgrade.md)`;
+      const text = `managers before version ${since} cannot show ${what}: upgrade the cluster (docs/operations/upgrade.md)`;
       throw new OperatingError("ManagerTooOld", text, { cause: error });
     }
   }

@@ -1,10 +1,10 @@
-/** The ACL SETUSER and DELUSER commands that nodes relay (node/meta/users-api.ts). Each may be repeated. */
+/** The list of a table's users, and the ACL SETUSER and DELUSER commands that nodes relay (node/meta/users-api.ts). Each may be repeated. */
 
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
 import { measureUsers } from "../../../node/meta/table-users.ts";
-import type { ChangeUsersReply, ChangeUsersRequest } from "../../../node/meta/users-api.ts";
-import { memberIds } from "../core/cluster-state.ts";
+import type { ChangeUsersReply, ChangeUsersRequest, UsersReply } from "../../../node/meta/users-api.ts";
+import { findTable, memberIds } from "../core/cluster-state.ts";
 import { type RelayResult, relayChange } from "../core/table-users.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
@@ -14,6 +14,13 @@ type WaitingCall = Question & { readonly signal: AbortSignal };
 /** The reply waits at most so long for the other nodes. */
 const NODE_WAIT_MS = 1000;
 const POLL_MS = 5;
+
+export function answerUsers({ state }: Question, table: string): ApiReply {
+  const record = findTable(state, table);
+  if (record === undefined) return fault("NotFound", `there is no table ${table}`);
+  const users = (record.table.users ?? []).map(({ name, rules, isDeclared = false }) => ({ name, rules, isDeclared }));
+  return answer({ users } satisfies UsersReply);
+}
 
 export async function answerChangeUsers(call: WaitingCall, request: ChangeUsersRequest): Promise<ApiReply> {
   const { session, state, nowMs } = call;

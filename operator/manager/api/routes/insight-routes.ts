@@ -18,6 +18,7 @@ import {
 } from "../../../../node/meta/insight-relay.ts";
 import { cancelReplySchema } from "../../../../node/meta/moves-api.ts";
 import { proposalQuerySchema, proposalReplySchema, rangesReplySchema } from "../../../../node/meta/ranges-api.ts";
+import { usersReplySchema } from "../../../../node/meta/users-api.ts";
 import { answer } from "../api-reply.ts";
 import {
   answerEvents,
@@ -31,6 +32,7 @@ import { answerCancelPreview } from "../move-steps.ts";
 import { answerDrainPreview, answerHandOverPreview } from "../previews.ts";
 import { answerProposal, answerRanges } from "../range-answers.ts";
 import { redactSlowCommands } from "../read-only.ts";
+import { answerUsers } from "../user-steps.ts";
 import { type Route, route } from "./route.ts";
 
 export const INSIGHT_ROUTES: readonly Route[] = [
@@ -66,6 +68,14 @@ export const INSIGHT_ROUTES: readonly Route[] = [
     reply: slowCommandsReplySchema,
     readOnly: redactSlowCommands,
     run: (call) => answerSlowCommands(call, call.params.name ?? ""),
+  }),
+  route({
+    method: "GET",
+    path: "/v1/tables/{name}/users",
+    summary: "A table's users with their rules, without passwords.",
+    reply: usersReplySchema,
+    readOnly: "allowed",
+    run: (call) => answerUsers(call, call.params.name ?? ""),
   }),
   route({
     method: "GET",
