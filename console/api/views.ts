@@ -6,6 +6,7 @@
  *   POST /api/session          SessionRequest → SessionReply    exchanges the link's token, once
  *   GET  /api/overview         Overview
  *   GET  /api/tables/NAME      TableView
+ *   GET  /api/nodes/NAME       NodePageView
  *   GET  /api/events           EventsView
  *   POST /api/actions/preview  Action → Preview                 changes nothing
  *   POST /api/actions/confirm  Confirmation → Outcome
@@ -89,14 +90,18 @@ export interface History {
   readonly errorsPerSecond: readonly (number | null)[];
   readonly p50Ms: readonly (number | null)[];
   readonly p99Ms: readonly (number | null)[];
-  /** Of all nodes. In a table's history it is always null. */
+  /** Always null for a table. */
   readonly memoryBytes: readonly (number | null)[];
-  /** Of all nodes. In a table's history it is the table's size. */
+  /** For a table, this is its size. */
   readonly diskBytes: readonly (number | null)[];
+  /** Only tables have these three. `hitShare` is null while no key is read. */
+  readonly clients: readonly (number | null)[];
+  readonly hitShare: readonly (number | null)[];
+  readonly evictionsPerSecond: readonly (number | null)[];
 }
 
-/** `unreachable`: most of its peers have lost it, which is known before the managers call it `down`. */
-export type NodeCondition = "ready" | "starting" | "unreachable" | "down" | "unknown";
+/** `busy`: its main thread is blocked. `down`: most of its peers have lost it, or it sends no heartbeats. */
+export type NodeCondition = "ready" | "starting" | "busy" | "unreachable" | "down" | "unknown";
 
 export interface NodeView {
   readonly id: string;
@@ -106,6 +111,8 @@ export interface NodeView {
   readonly machine: string | null;
   readonly zone: string | null;
   readonly condition: NodeCondition;
+  /** For a busy node, such as `blocked for 4 s by LTRIM on table orders`. */
+  readonly blockage: string | null;
   readonly isDraining: boolean;
   /** It has handed over what it led, and leads nothing until that is undone or it restarts. */
   readonly areLeadersEvicted: boolean;
@@ -113,11 +120,14 @@ export interface NodeView {
   readonly engine: string | null;
   readonly leads: number;
   readonly replicas: number;
+  /** The commands that it executes. A node before 0.4.0 reports those of its own clients instead. */
   readonly opsPerSecond: number | null;
   readonly p99Ms: number | null;
   readonly clients: number | null;
   readonly busyPercent: number | null;
+  /** A node before 0.4.0 includes mapped files, and reports no limit. */
   readonly memoryBytes: number | null;
+  readonly memoryLimitBytes: number | null;
   /** What its data take, and that plus what it may still write. */
   readonly diskBytes: number | null;
   readonly diskLimitBytes: number | null;
@@ -130,6 +140,8 @@ export interface TableRow {
   readonly state: string;
   /** `asynchronous`, `consistent`, or `becoming` one of them. */
   readonly mode: string;
+  /** False: anybody who reaches a node can log in as the table. */
+  readonly hasPassword: boolean;
   readonly slots: number;
   readonly replicas: number;
   readonly keys: number;
@@ -141,6 +153,8 @@ export interface TableRow {
   readonly lagEntries: number | null;
   /** `bytes` over `quota.maxBytes`; null without that limit. */
   readonly quotaShare: number | null;
+  /** How alarming `quotaShare` is. A cache is meant to stay at its limit. */
+  readonly quotaLevel: Severity;
   readonly movingSlots: number;
 }
 
@@ -225,10 +239,22 @@ export interface QuotaView {
   readonly maxOpsPerSecond: number | null;
   readonly evictionPolicy: string;
   readonly usedBytes: number;
-  readonly opsPerSecond: number;
-  readonly evictedKeys: number;
+  readonly opsPerSecond: number | null;
+  /** Since each node started. */
+  readonly evictedKeys: number | null;
   readonly isFull: boolean;
   readonly isThrottled: boolean;
+}
+
+export interface UserView {
+  /** The name that AUTH takes. */
+  readonly login: string;
+  /** False: ACL SETUSER created it. */
+  readonly isDeclared: boolean;
+  /** As ACL LIST shows them, without passwords, and escaped like keys. null: not reported. */
+  readonly rules: string | null;
+  /** It is switched on, and accepts any password. */
+  readonly isOpen: boolean;
 }
 
 export interface SlowCommandView {
@@ -318,6 +344,10 @@ export interface TableView extends Frame {
   readonly ranges: RangesView;
   readonly moves: MovesView | null;
   readonly quota: QuotaView | null;
+  /** In the order of their logins. */
+  readonly users: readonly UserView[];
+  /** Keys that reads look up, which tells a table without reads from one whose hit rate is not reported. */
+  readonly lookupsPerSecond: number | null;
   /** null if the table is not archived. */
   readonly backup: BackupView | null;
   /** Each is null where it is not known; `limitations` then says why. */
@@ -331,7 +361,7 @@ export interface EventView {
   /** Stays the same from one reply to the next. */
   readonly id: string;
   readonly atMs: number;
-  readonly kind: "failover" | "election" | "move" | "backup" | "node" | "other";
+  readonly kind: "failover" | "election" | "move" | "backup" | "node" | "table" | "other";
   readonly severity: Severity;
   readonly text: string;
   /** The first few of the `tableCount` tables that it concerns. */
@@ -343,6 +373,29 @@ export interface EventView {
 export interface EventsView extends Frame {
   /** Newest first. */
   readonly events: readonly EventView[];
+}
+
+/** A node's slots of one table. A replica that is still being copied counts as followed. */
+export interface HoldingView {
+  readonly table: string;
+  readonly leads: number;
+  readonly follows: number;
+  /** Slots of which no other node has a replica. */
+  readonly unreplicated: number;
+}
+
+export interface NodePageView extends Frame {
+  readonly name: string;
+  /** null: it was retired, and only its events remain. */
+  readonly node: NodeView | null;
+  readonly health: Health;
+  readonly problems: readonly Problem[];
+  /** The 100 tables of which it has most replicas. null: not reported. */
+  readonly holdings: readonly HoldingView[] | null;
+  /** Newest first. null: not reported. */
+  readonly events: readonly EventView[] | null;
+  /** null for a retired node. */
+  readonly history: History | null;
 }
 
 /** `node` is a name. A backup without `tables` has all archived tables. */

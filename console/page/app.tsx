@@ -1,12 +1,14 @@
 /** The page as a whole: who may see it, which view the address names, and the open dialog. */
 
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
-import type { EventsView, Overview, TableView } from "../api/views.ts";
+import type { EventsView, NodePageView, Overview, TableView } from "../api/views.ts";
 import { ActionDialog } from "./actions/action-dialog.tsx";
 import { asked } from "./actions/buttons.tsx";
 import { ManifestDialog } from "./actions/manifest-dialog.tsx";
 import { capitalize } from "./core/format.ts";
+import type { Route } from "./core/route.ts";
 import { EventsPage } from "./events/events.tsx";
+import { NodePage } from "./node/node.tsx";
 import { OverviewPage } from "./overview/overview.tsx";
 import { TableList } from "./overview/table-list.tsx";
 import { Empty } from "./parts/elements.tsx";
@@ -25,6 +27,17 @@ const CLOSED = {
   noServer: ["The console does not answer", "Its process has ended, or it is too busy to reply."],
 } as const;
 
+const PARENTS: Readonly<Partial<Record<Route["view"], { readonly label: string; readonly href: string }>>> = {
+  table: { label: "Tables", href: "#/tables" },
+  node: { label: "Nodes", href: "#/" },
+};
+
+function titleOf(shown: Route): string {
+  if (shown.view === "table") return shown.table;
+  if (shown.view === "node") return shown.node;
+  return shown.view === "missing" ? "Not found" : capitalize(shown.view);
+}
+
 function AskedDialog({ subject }: { subject: NonNullable<typeof asked.value> }) {
   if ("action" in subject) return <ActionDialog action={subject.action} />;
   return "change" in subject ? (
@@ -37,7 +50,8 @@ function AskedDialog({ subject }: { subject: NonNullable<typeof asked.value> }) 
 export function App() {
   const main = useRef<HTMLElement>(null);
   const now = route.value;
-  const title = now.view === "table" ? now.table : now.view === "missing" ? "Not found" : capitalize(now.view);
+  const title = titleOf(now);
+  const parent = PARENTS[now.view];
   const place = `${now.view} ${title}`;
   const cluster = frame.value?.cluster.name;
   const shownPlace = useRef(place);
@@ -64,8 +78,8 @@ export function App() {
         {state === "granted" && (
           <>
             <ConnectionBanner />
-            <h1 class={now.view === "table" ? "crumbs" : "unseen"}>
-              {now.view === "table" && <a href="#/tables">Tables</a>} {title}
+            <h1 class={parent ? "crumbs" : "unseen"}>
+              {parent && <a href={parent.href}>{parent.label}</a>} {title}
             </h1>
             <View key={place} />
           </>
@@ -97,6 +111,12 @@ function View() {
       return (
         <Loaded<TableView> path={`/api/tables/${encodeURIComponent(now.table)}`}>
           {(view) => <TablePage view={view} />}
+        </Loaded>
+      );
+    case "node":
+      return (
+        <Loaded<NodePageView> path={`/api/nodes/${encodeURIComponent(now.node)}`}>
+          {(view) => <NodePage view={view} />}
         </Loaded>
       );
     case "tables":

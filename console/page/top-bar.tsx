@@ -9,7 +9,7 @@ import { access } from "./state/server.ts";
 import { THEMES, theme } from "./state/theme.ts";
 
 const TABS = [
-  { label: "Overview", href: "#/", views: ["overview"] },
+  { label: "Overview", href: "#/", views: ["overview", "node"] },
   { label: "Tables", href: "#/tables", views: ["tables", "table"] },
   { label: "Events", href: "#/events", views: ["events"] },
 ];

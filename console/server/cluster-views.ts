@@ -2,16 +2,34 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import type { EventsReply, KeysReply, LiveReply, SlotsReply, SlowCommandsReply } from "../../node/meta/insight-api.ts";
-import type { TableReply } from "../../node/meta/manager-api.ts";
+import type {
+  EventsReply,
+  KeysReply,
+  LiveReply,
+  MissingNode,
+  SlotsReply,
+  SlowCommandsReply,
+} from "../../node/meta/insight-api.ts";
+import type { NodeReply, TableReply } from "../../node/meta/manager-api.ts";
 import type { RangesReply } from "../../node/meta/ranges-api.ts";
 import type { Topology } from "../../node/meta/topology.ts";
+import type { UsersReply } from "../../node/meta/users-api.ts";
 import { isAtRest } from "../../operator/cli/move-wait.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
-import type { ClusterInfo, EventsView, Frame, Overview, SplitProposal, SplitRequest, TableView } from "../api/views.ts";
+import type {
+  ClusterInfo,
+  EventsView,
+  Frame,
+  NodePageView,
+  Overview,
+  SplitProposal,
+  SplitRequest,
+  TableView,
+} from "../api/views.ts";
 import { describeEvents, describeIncidents } from "./core/event-views.ts";
 import { HistoryBook } from "./core/history.ts";
 import { describeOutage, explainGaps, type Gap } from "./core/limitations.ts";
+import { viewNode } from "./core/node-page.ts";
 import { viewOverview, viewTable } from "./core/page-views.ts";
 import { viewProposal } from "./core/range-views.ts";
 import type { ClusterReplies, Snapshot, Target } from "./core/snapshot.ts";
@@ -21,14 +39,19 @@ import { presentValueOf, type Reading, SharedRead } from "./shared-read.ts";
 const LIVE_MS = 400;
 const STATE_MS = 900;
 const SAMPLES_MS = 2900;
-/** The tables whose last answers are kept. */
-const MAX_WATCHED_TABLES = 16;
+/** How many tables, and how many nodes, have their last answers kept. */
+const MAX_WATCHED = 16;
+
+interface Replies extends ClusterReplies {
+  readonly retiredNames: readonly string[];
+}
 
 interface TableReads {
   readonly slots: SharedRead<SlotsReply>;
   readonly ranges: SharedRead<RangesReply>;
   readonly keys: SharedRead<KeysReply>;
   readonly slowCommands: SharedRead<SlowCommandsReply>;
+  readonly users: SharedRead<UsersReply>;
 }
 
 export interface ViewOptions {
@@ -40,11 +63,12 @@ export class ClusterViews {
   readonly #options: ViewOptions;
   readonly #managers: ManagerClient;
   readonly #clock: Clock;
-  readonly #replies: SharedRead<ClusterReplies>;
+  readonly #replies: SharedRead<Replies>;
   readonly #live: SharedRead<LiveReply>;
   readonly #events: SharedRead<EventsReply>;
   readonly #topology: SharedRead<Topology>;
   readonly #tables = new Map<string, TableReads>();
+  readonly #nodes = new Map<string, SharedRead<NodeReply>>();
   readonly #history = new HistoryBook();
 
   constructor(options: ViewOptions, { managers, clock }: { readonly managers: ManagerClient; readonly clock: Clock }) {
@@ -65,11 +89,12 @@ export class ClusterViews {
   /** @throws OperatingError `NotFound`, or `ManagerUnavailable` if the managers have never answered. */
   async table(name: string): Promise<TableView> {
     const reads = this.#readsOf(name);
-    const [{ snapshot, frame }, slots, keys, slow] = await Promise.all([
+    const [{ snapshot, frame }, slots, keys, slow, users] = await Promise.all([
       this.#observe(),
       reads.slots.read(),
       reads.keys.read(),
       reads.slowCommands.read(),
+      reads.users.read(),
     ]);
     if (snapshot === undefined) throw new OperatingError("ManagerUnavailable", frame().outage?.reason ?? "");
     const table = findTable(snapshot, name);
@@ -80,15 +105,41 @@ export class ClusterViews {
       ...(ranges ? [gapOf("the figures of ranges", ranges)] : []),
       gapOf("hot and large keys", keys),
       gapOf("slow commands", slow),
+      ...(isTooOld(users) ? [] : [gapOf("the rules of created users", users)]),
     ];
     const shown = frame(...gaps);
     const latest = <T>(reading: Reading<T>) => (shown.outage ? reading.last?.value : presentValueOf(reading));
     const details = { table, topology, slots: latest(slots), keys: latest(keys), slowCommands: latest(slow) };
     return viewTable(
       snapshot,
-      { ...details, ranges: ranges && latest(ranges), frame: shown, history: this.#history.read(table.id) },
+      {
+        ...details,
+        users: latest(users),
+        ranges: ranges && latest(ranges),
+        frame: shown,
+        history: this.#history.read(table.id),
+      },
       this.#options.target,
     );
+  }
+
+  /** @throws OperatingError `NotFound`, or `ManagerUnavailable` if the managers have never answered. */
+  async node(name: string): Promise<NodePageView> {
+    const { target } = this.#options;
+    const [{ snapshot, frame }, timeline] = await Promise.all([this.#observe(), this.#events.read()]);
+    if (snapshot === undefined) throw new OperatingError("ManagerUnavailable", frame().outage?.reason ?? "");
+    const id = snapshot.nodes.find((node) => node.name === name)?.id;
+    const events = timeline.last?.value.events;
+    // The managers forget a retired node sooner than its events.
+    const isRetired =
+      snapshot.retiredNames.includes(name) || events?.some(({ kind, node }) => kind === "NodeRetired" && node === name);
+    if (id === undefined && !isRetired) throw new OperatingError("NotFound", `This cluster has no node ${name}.`);
+    const ask = () => new SharedRead(() => this.#managers.node(id ?? name), STATE_MS, this.#clock);
+    const reading = id && (await watch(this.#nodes, id, ask).read());
+    const shown = frame(gapOf("events", timeline), ...(reading ? [gapOf("slots by table", reading)] : []));
+    const history = id === undefined ? null : this.#history.read(id);
+    const details = { name, frame: shown, history, holdings: reading?.last?.value.tables };
+    return viewNode(snapshot, { ...details, events: events && describeEvents(events, target) }, target);
   }
 
   /** @throws the managers' OperatingError. */
@@ -108,12 +159,12 @@ export class ClusterViews {
 
   /** After an action, so that the next view shows it. */
   expire(): void {
-    for (const read of [this.#replies, this.#events, this.#topology]) read.expire();
+    for (const read of [this.#replies, this.#events, this.#topology, ...this.#nodes.values()]) read.expire();
     for (const { slots } of this.#tables.values()) slots.expire();
   }
 
   /** Every view passes through here, so the charts go on whichever view is open. */
-  async #observe(): Promise<{ snapshot: Snapshot | undefined; frame: (...gaps: Gap[]) => Frame }> {
+  async #observe(): Promise<{ snapshot: (Snapshot & Replies) | undefined; frame: (...gaps: Gap[]) => Frame }> {
     const { target, cluster } = this.#options;
     const [replies, live] = await Promise.all([this.#replies.read(), this.#live.read()]);
     const { last, failure } = replies;
@@ -129,20 +180,26 @@ export class ClusterViews {
   }
 
   #readsOf(name: string): TableReads {
-    const reads = this.#tables.get(name) ?? {
+    return watch(this.#tables, name, () => ({
       slots: new SharedRead(() => this.#managers.tableSlots(name), STATE_MS, this.#clock),
       ranges: new SharedRead(() => this.#managers.tableRanges(name), STATE_MS, this.#clock),
       keys: new SharedRead(() => this.#managers.tableKeys(name), SAMPLES_MS, this.#clock),
       slowCommands: new SharedRead(() => this.#managers.slowCommands(name), SAMPLES_MS, this.#clock),
-    };
-    this.#tables.delete(name);
-    this.#tables.set(name, reads);
-    for (const oldest of this.#tables.keys()) if (this.#tables.size > MAX_WATCHED_TABLES) this.#tables.delete(oldest);
-    return reads;
+      users: new SharedRead(() => this.#managers.tableUsers(name), SAMPLES_MS, this.#clock),
+    }));
   }
 }
 
-async function askCluster(managers: ManagerClient): Promise<ClusterReplies> {
+/** Finds or creates the entry, and drops the least recently used one beyond MAX_WATCHED. */
+function watch<T>(watched: Map<string, T>, key: string, create: () => T): T {
+  const entry = watched.get(key) ?? create();
+  watched.delete(key);
+  watched.set(key, entry);
+  for (const oldest of watched.keys()) if (watched.size > MAX_WATCHED) watched.delete(oldest);
+  return entry;
+}
+
+async function askCluster(managers: ManagerClient): Promise<Replies> {
   const [status, nodes, tables] = await Promise.all([managers.status(), managers.nodes(), managers.tables()]);
   // Listing the moves runs the planner, so it is left out at rest.
   const isMoving = status.moves !== undefined && !isAtRest(status.moves);
@@ -151,7 +208,8 @@ async function askCluster(managers: ManagerClient): Promise<ClusterReplies> {
     status.backup && managers.backups(),
   ]);
   const members = nodes.filter(({ state }) => state !== "retired");
-  return { status, nodes: members, tables, moves: moves?.moves ?? [], backups: backups?.backups ?? [] };
+  const retiredNames = nodes.filter(({ state }) => state === "retired").map(({ name }) => name);
+  return { status, nodes: members, retiredNames, tables, moves: moves?.moves ?? [], backups: backups?.backups ?? [] };
 }
 
 function ignoreSettling(error: unknown): undefined {
@@ -169,10 +227,6 @@ function isTooOld({ failure }: Reading<unknown>): boolean {
   return failure?.code === "ManagerTooOld";
 }
 
-function gapOf(
-  what: string,
-  reading: Reading<LiveReply | SlotsReply | RangesReply | KeysReply | SlowCommandsReply | EventsReply>,
-): Gap {
-  const value = presentValueOf(reading);
-  return { what, failure: reading.failure, missing: value && "missing" in value ? value.missing : [] };
+function gapOf(what: string, reading: Reading<object & { readonly missing?: readonly MissingNode[] }>): Gap {
+  return { what, failure: reading.failure, missing: presentValueOf(reading)?.missing ?? [] };
 }

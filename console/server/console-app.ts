@@ -12,7 +12,7 @@ import type { ContentfulStatusCode } from "hono/utils/http-status";
 import type { ZodType } from "zod";
 import { decodeJson, decodeWith } from "../../node/base/decode.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
-import { tableNameSchema } from "../../node/meta/schemas.ts";
+import { nodeNameSchema, tableNameSchema } from "../../node/meta/schemas.ts";
 import type { Refusal, SessionReply } from "../api/views.ts";
 import type { Actions } from "./actions.ts";
 import type { ClusterViews } from "./cluster-views.ts";
@@ -110,6 +110,11 @@ export function createApp(deps: AppDeps): Hono {
     const name = decodeWith(tableNameSchema, context.req.param("name"));
     if (!name.ok) throw new OperatingError("NotFound", `there is no such table: its name ${name.message}`);
     return context.json(await views.table(name.value));
+  });
+  app.get("/api/nodes/:name", async (context) => {
+    const name = decodeWith(nodeNameSchema, context.req.param("name"));
+    if (!name.ok) throw new OperatingError("NotFound", `there is no such node: its name ${name.message}`);
+    return context.json(await views.node(name.value));
   });
   app.post("/api/actions/preview", async (context) =>
     context.json(await actions.preview(await readBody(context, actionSchema), sessionOf(context))),

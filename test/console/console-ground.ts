@@ -8,6 +8,7 @@ import { PikaProcess } from "../support/pika-process.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const LINKS = /http:\/\/127\.0\.0\.1:\d+\/#token=[\w-]+/g;
+const PASSWORD = "for-tests-only";
 
 export interface Layout {
   readonly nodes: number;
@@ -15,25 +16,33 @@ export interface Layout {
   readonly spec?: object;
   /** The tables to archive. */
   readonly archived?: readonly string[];
+  /** The tables without a password. */
+  readonly open?: readonly string[];
   /** The specs by name. */
   readonly tables: Readonly<Record<string, object>>;
 }
 
-function manifestOf({ nodes, spec, archived, tables }: Layout, cluster: LocalClusterProcess): string {
+function manifestOf({ nodes, spec, archived, open, tables }: Layout, cluster: LocalClusterProcess): string {
   const object = (kind: string, name: string, spec: object) =>
     JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec });
   const backup = archived ? { backup: { url: cluster.archiveUrl, tables: archived } } : {};
   // A busy machine must not pass for a failed node. A killed process is noticed at once all the same.
   const failover = { detectionSeconds: 30 };
   const clusterRef = { name: cluster.cluster };
+  const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "shop" }, stringData: { password: PASSWORD } };
+  const passwordOf = (table: string) =>
+    !open?.includes(table) && { passwordSecretRef: { name: "shop", key: "password" } };
   return [
+    JSON.stringify(secret),
     object("PikaCluster", cluster.cluster, {
       nodes: { replicas: nodes, zones: ["a", "b", "c"].map((name) => ({ name })) },
       failover,
       ...backup,
       ...spec,
     }),
-    ...Object.entries(tables).map(([name, table]) => object("PikaTable", name, { clusterRef, ...table })),
+    ...Object.entries(tables).map(([name, table]) =>
+      object("PikaTable", name, { clusterRef, ...passwordOf(name), ...table }),
+    ),
   ].join("\n---\n");
 }
 
@@ -82,7 +91,7 @@ export class ConsoleGround {
       host: "127.0.0.1",
       port: this.cluster.clientPort(node),
       username: table,
-      password: "any",
+      password: PASSWORD,
     });
     this.#clients.push(redis.on("error", () => {}));
     return redis;

@@ -19,12 +19,12 @@ const CHART_SAMPLES = 50;
 const LOOKS = [
   { suffix: "light", colorScheme: "light", width: 1280 },
   { suffix: "dark", colorScheme: "dark", width: 1280 },
-  { suffix: "narrow", colorScheme: "light", width: 800 },
+  { suffix: "narrow", colorScheme: "light", width: 390 },
 ] as const;
 
 const NAMED = {
   orders: { slots: 16_384, quota: { maxBytes: "256Mi", maxOpsPerSecond: 20_000 } },
-  carts: { slots: 16, quota: { maxBytes: "64Mi", evictionPolicy: "allkeys-lru" } },
+  carts: { slots: 16, quota: { maxBytes: "64Ki", evictionPolicy: "allkeys-lru" } },
   inventory: { slots: 8 },
   ledger: { slots: 4, consistency: "Consistent" },
   media: { slots: 1 },
@@ -106,6 +106,7 @@ async function tourOne(page: Page, ground: ConsoleGround): Promise<void> {
 
 async function tourMany(page: Page, ground: ConsoleGround): Promise<void> {
   await ground.cluster.pika("backup", "create", "before-sale");
+  await ground.connect("orders").call("ACL", "SETUSER", "orders_reports", "on", ">example", "+@read", "~order:*");
   await ground.connect("media").set("video", randomBytes(24 * 2 ** 20));
   await visit(page, "#/tables/orders", "Slots");
   await waitForCharts(page);
@@ -117,6 +118,9 @@ async function tourMany(page: Page, ground: ConsoleGround): Promise<void> {
     .click();
   await page.getByRole("button", { name: "Load", exact: true }).click();
   await shoot(page, "many-table-zoomed");
+  await visit(page, "#/nodes/shop-nodes-1", "Resources");
+  await shoot(page, "many-node");
+  await shootForManual(page, "node", { card: "Slots" });
   await visit(page, "#/tables/carts", "Slots");
   await shoot(page, "many-table-archived");
   await visit(page, "#/tables?sort=ops", "Tables");
@@ -132,6 +136,8 @@ async function tourMany(page: Page, ground: ConsoleGround): Promise<void> {
   ground.kill("node-2");
   await nodeRowOf(page, "shop-nodes-2", /Down/).waitFor();
   await shoot(page, "many-failure");
+  await visit(page, "#/nodes/shop-nodes-2", "Resources");
+  await shoot(page, "many-node-failure");
   await visit(page, "#/tables/orders", "Slots");
   await shoot(page, "many-table-failure");
   ground.revive();
@@ -146,6 +152,7 @@ const TOURS: Readonly<Record<string, { layout: Layout; tour: typeof tourOne }>> 
   many: {
     layout: {
       nodes: 3,
+      open: ["sessions"],
       archived: ["carts", "inventory", "sessions"],
       spec: { placement: { bandwidthMiBps: 1, rebalance: "Manual" } },
       // The largest comes last, because each table is created in a topology that has all earlier ones.

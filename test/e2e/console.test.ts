@@ -28,7 +28,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     const tables = { default: { slots: 256 }, media: { slots: 1, replicas: 1 }, users: RANGE_TABLE };
     const spec = { placement: { bandwidthMiBps: 1, rebalance: "Manual" } };
     await Promise.all([
-      ConsoleGround.start({ nodes: 3, spec, tables }).then((started) => (ground = started)),
+      ConsoleGround.start({ nodes: 3, spec, tables, open: ["default"] }).then((started) => (ground = started)),
       launchBrowser().then((launched) => (browser = launched)),
     ]);
     link = await ground.nextLink();
@@ -154,6 +154,34 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     expect(await map.getAttribute("aria-valuetext")).toContain(`Leader shop-nodes-${leader}`);
   });
 
+  test("opens a node's page from its name, with its memory limit, engine and slots", async () => {
+    await cardOf(page, "Slots").getByRole("link", { name: "shop-nodes-1" }).first().click();
+    await cardOf(page, "Resources")
+      .getByText(/ of [\d.]+ [MG]iB \(/)
+      .first()
+      .waitFor();
+    expect(page.url()).toBe(`${origin}/#/nodes/shop-nodes-1`);
+    expect(await cardOf(page, "Resources").textContent()).not.toMatch(/not reported/i);
+    expect(await cardOf(page, "Details").textContent()).toMatch(/Engine(Rocks|Level)DBZoneb/);
+    await cardOf(page, "Slots").getByRole("link", { name: "default" }).waitFor();
+  });
+
+  test("shows a table's clients, its hit rate, and its users without their passwords", async () => {
+    const redis = ground.connect("media");
+    await redis.call("ACL", "SETUSER", "media_worker", "on", ">s3cret", "+get", "~<b>jobs</b>:*");
+    await redis.set("present", "v");
+    const replied = page.waitForResponse(/api\/tables\/media/);
+    await visit("tables/media");
+    expect(await (await replied).text()).not.toMatch(/s3cret|[0-9a-f]{64}/);
+    await cardOf(page, "Users").getByText("~<b>jobs</b>:*").waitFor();
+    expect(await page.locator("main").textContent()).not.toContain("no password");
+    const reading = (card: string) => cardOf(page, card).locator(".readings").textContent();
+    await waitFor(async () => {
+      await redis.mget("present", "present", "present", "absent");
+      return (await reading("Hit rate"))?.startsWith("75%") && (await reading("Clients")) === "1connected";
+    });
+  });
+
   test("lists a table's ranges as text, and proposes split keys as YAML", async () => {
     await ground.connect("users").mset(Array.from({ length: 200 }, (_, index) => [`user:${100 + index}`, "v"]).flat());
     await visit("tables/users");
@@ -184,6 +212,8 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     await expect.poll(names, { timeout: 20_000 }).toEqual(["users", "media", "default"]);
     await page.getByRole("button", { name: "Slots × replicas" }).click();
     await expect.poll(names).toEqual(["default", "users", "media"]);
+    await page.getByRole("searchbox").fill("no password");
+    await expect.poll(names).toEqual(["default"]);
     await page.getByRole("searchbox").fill("MED");
     await expect.poll(names).toEqual(["media"]);
 

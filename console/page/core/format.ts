@@ -1,6 +1,8 @@
 /** Figures and times as people read them. A figure that is not known is a dash, never a zero. */
 
 const UNKNOWN = "–";
+/** Where there is room for words, they replace the dash. */
+export const NOT_REPORTED = "Not reported";
 const WHOLE = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 const SHORT = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
@@ -54,13 +56,17 @@ export function formatSpan(ms: number): string {
   return seconds < 48 * 3600 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
 }
 
-/** This and the next two are in the browser's time zone. */
+/** This and the next three are in the browser's time zone. */
 export function formatClock(timeMs: number): string {
   return CLOCK.format(timeMs);
 }
 
 export function formatDay(timeMs: number): string {
   return DAY.format(timeMs);
+}
+
+export function formatDate(timeMs: number): string {
+  return DATE.format(timeMs);
 }
 
 export function formatMoment(timeMs: number): string {

@@ -1,13 +1,14 @@
 /**
  * The page's addresses. All of a view's state is in the fragment, so a link reopens the same view:
- * `#/`, `#/tables?sort=bytes`, `#/tables/orders?slot=12&color=load` and `#/events?kind=failover`.
+ * `#/`, `#/tables?sort=bytes`, `#/tables/orders?slot=12&color=load`, `#/nodes/demo-nodes-0` and `#/events?kind=failover`.
  */
 
 export type Params = Readonly<Record<string, string>>;
 
 export type Route =
   | { readonly view: "overview" | "tables" | "events" | "missing"; readonly params: Params }
-  | { readonly view: "table"; readonly table: string; readonly params: Params };
+  | { readonly view: "table"; readonly table: string; readonly params: Params }
+  | { readonly view: "node"; readonly node: string; readonly params: Params };
 
 /** Accepts any text. What names no view is `missing`. */
 export function parseRoute(fragment: string): Route {
@@ -15,11 +16,12 @@ export function parseRoute(fragment: string): Route {
   const params = Object.fromEntries(new URLSearchParams(query));
   if (path === "") return { view: "overview", params };
   if (path === "tables" || path === "events") return { view: path, params };
-  const table = /^tables\/([^/]+)$/.exec(path)?.[1];
+  const [, kind, name = ""] = /^(tables|nodes)\/([^/]+)$/.exec(path) ?? [];
   try {
-    if (table !== undefined) return { view: "table", table: decodeURIComponent(table), params };
+    if (kind === "tables") return { view: "table", table: decodeURIComponent(name), params };
+    if (kind === "nodes") return { view: "node", node: decodeURIComponent(name), params };
   } catch {
-    // A broken escape names no table.
+    // A broken escape names nothing.
   }
   return { view: "missing", params };
 }
@@ -27,8 +29,17 @@ export function parseRoute(fragment: string): Route {
 /** Leaves out empty parameters. */
 export function printRoute(route: Route): string {
   const query = new URLSearchParams(Object.entries(route.params).filter(([, value]) => value !== "")).toString();
-  const path = route.view === "table" ? `tables/${encodeURIComponent(route.table)}` : route.view;
-  return `#/${path === "overview" ? "" : path}${query === "" ? "" : `?${query}`}`;
+  return `#/${printPath(route)}${query === "" ? "" : `?${query}`}`;
+}
+
+function printPath(route: Route): string {
+  if (route.view === "table") return `tables/${encodeURIComponent(route.table)}`;
+  if (route.view === "node") return `nodes/${encodeURIComponent(route.node)}`;
+  return route.view === "overview" ? "" : route.view;
+}
+
+export function nodeLink(node: string): string {
+  return printRoute({ view: "node", node, params: {} });
 }
 
 export function tableLink(table: string, params: Params = {}): string {

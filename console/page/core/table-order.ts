@@ -44,10 +44,11 @@ export function sortTables(rows: readonly TableRow[], { key, isReversed }: Table
   });
 }
 
-/** Keeps the tables whose name, state or mode contains each word of the query. */
+/** Keeps the tables whose name, state, mode or mark `no password` contains each word of the query. */
 export function filterTables(rows: readonly TableRow[], query: string): TableRow[] {
   const words = query.toLowerCase().split(/\s+/);
-  return rows.filter((row) =>
-    words.every((word) => `${row.name} ${row.state} ${row.mode}`.toLowerCase().includes(word)),
-  );
+  return rows.filter(({ name, state, mode, hasPassword }) => {
+    const text = `${name} ${state} ${mode}${hasPassword ? "" : " no password"}`.toLowerCase();
+    return words.every((word) => text.includes(word));
+  });
 }

@@ -1,25 +1,19 @@
-/** Failovers, elections, moves and backups on one time line. The filters are in the address. */
+/** Failovers, elections, moves, backups and changes of nodes and tables on one time line. The filters are in the address. */
 
 import type { EventsView, EventView } from "../../api/views.ts";
 import { filterEvents, markEvents } from "../core/event-filter.ts";
-import { countOf, formatClock, formatDay, formatMoment, formatSpan, formatWhole } from "../core/format.ts";
-import { tableLink } from "../core/route.ts";
-import { Card, Empty, Prose, Search, Segments } from "../parts/elements.tsx";
-import { Icon } from "../parts/icon.tsx";
+import { countOf, formatClock, formatWhole } from "../core/format.ts";
+import { listTimeLabels } from "../core/time-axis.ts";
+import { Card, Empty, Search, Segments } from "../parts/elements.tsx";
 import { usePages } from "../parts/pages.tsx";
+import { useWidth } from "../parts/width.ts";
 import { route, setParams } from "../state/location.ts";
+import { EventList, KINDS } from "./event-list.tsx";
 
-const KINDS: Readonly<Record<EventView["kind"], readonly [one: string, many: string]>> = {
-  failover: ["Failover", "Failovers"],
-  election: ["Election", "Elections"],
-  move: ["Move", "Moves"],
-  backup: ["Backup", "Backups"],
-  node: ["Node", "Nodes"],
-  other: ["Other", "Other"],
-};
 const LEAST_SPAN_MS = 60_000;
-const LINKED_TABLES = 3;
-const DAY_MS = 86_400_000;
+/** The room for the label "now". */
+const NOW_PIXELS = 34;
+const MARK_PIXELS = 13;
 const NO_FILTERS = { kind: "", table: "", node: "", level: "", q: "" };
 
 export function EventsPage({ view: { events, nowMs } }: { view: EventsView }) {
@@ -47,16 +41,7 @@ export function EventsPage({ view: { events, nowMs } }: { view: EventsView }) {
         />
       )}
       {events.length > 0 && matching.length === 0 && <Empty title="No event matches the filters" />}
-      {[...Map.groupBy(shown, ({ atMs }) => formatDay(atMs))].map(([day, ofDay]) => (
-        <div key={day}>
-          <h3 class="day">{day}</h3>
-          <ol class="events">
-            {ofDay.map((event) => (
-              <EventRow key={event.id} event={event} nowMs={nowMs} />
-            ))}
-          </ol>
-        </div>
-      ))}
+      <EventList events={shown} nowMs={nowMs} />
       {pager}
     </Card>
   );
@@ -103,7 +88,9 @@ function Filters({ events }: { events: readonly EventView[] }) {
 
 /** Shows when things happened together. It repeats the list, so screen readers skip it. */
 function Strip({ events, fromMs, untilMs }: { events: readonly EventView[]; fromMs: number; untilMs: number }) {
-  const format = untilMs - fromMs > DAY_MS / 2 ? formatMoment : formatClock;
+  const [ref, width] = useWidth();
+  const labels = listTimeLabels({ fromMs, untilMs, widthPixels: width, endPixels: NOW_PIXELS });
+  const steps = Math.max(1, Math.floor(width / MARK_PIXELS));
   return (
     <div class="strip" aria-hidden="true">
       {Object.entries(KINDS).map(([kind, [, label]]) => {
@@ -113,7 +100,7 @@ function Strip({ events, fromMs, untilMs }: { events: readonly EventView[]; from
             <span class="muted">{label}</span>
             <span class="number">{ofKind.length > 0 && formatWhole(ofKind.length)}</span>
             <div>
-              {markEvents(ofKind, { fromMs, untilMs, steps: 80 }).map(({ position, count, event }) => (
+              {markEvents(ofKind, { fromMs, untilMs, steps }).map(({ position, count, event }) => (
                 <i
                   key={position}
                   class={`mark level-${event.severity}`}
@@ -125,39 +112,14 @@ function Strip({ events, fromMs, untilMs }: { events: readonly EventView[]; from
           </div>
         );
       })}
-      <p class="strip-axis muted">
-        {[0, 0.25, 0.5, 0.75].map((share) => (
-          <span key={share}>{format(fromMs + share * (untilMs - fromMs))}</span>
+      <div ref={ref} class="strip-axis muted">
+        {labels.map(({ atMs, text, position }) => (
+          <span key={atMs} style={{ left: `${position * 100}%` }}>
+            {text}
+          </span>
         ))}
-        <span>now</span>
-      </p>
+        <span class="now">now</span>
+      </div>
     </div>
-  );
-}
-
-function EventRow({ event, nowMs }: { event: EventView; nowMs: number }) {
-  // A planned change of leader shares the lane of failovers, and is no problem.
-  const isHandOver = event.kind === "failover" && event.severity === "info";
-  return (
-    <li class={`level-${event.severity}`}>
-      <time class="muted" dateTime={new Date(event.atMs).toISOString()}>
-        {formatClock(event.atMs)}
-      </time>
-      <span class="knot">
-        <Icon name={event.severity} />
-        <span class="unseen">{event.severity}</span>
-      </span>
-      <span class="strong">{isHandOver ? "Hand-over" : KINDS[event.kind][0]}</span>
-      <p>
-        <Prose text={event.text} />{" "}
-        {event.tables.slice(0, LINKED_TABLES).map((table) => (
-          <a key={table} class="chip" href={tableLink(table)}>
-            {table}
-          </a>
-        ))}
-        {event.tableCount > LINKED_TABLES && <span class="chip">+{formatWhole(event.tableCount - LINKED_TABLES)}</span>}
-      </p>
-      <span class="muted number wide-only">{formatSpan(nowMs - event.atMs)} ago</span>
-    </li>
   );
 }

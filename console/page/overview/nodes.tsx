@@ -1,20 +1,14 @@
 /** The nodes, grouped by zone and machine, so that what fails together stands together. */
 
 import type { ComponentChildren } from "preact";
-import type { HealthLevel, NodeCondition, NodeView } from "../../api/views.ts";
-import { ActionButton, ManifestButton } from "../actions/buttons.tsx";
+import type { NodeView, Severity } from "../../api/views.ts";
+import { ManifestButton } from "../actions/buttons.tsx";
 import { formatBytes, formatCount, formatLatency, formatShare, formatWhole } from "../core/format.ts";
-import { eventsLink } from "../core/route.ts";
+import { CONDITION_LEVELS, judgeDisk, judgeMemory } from "../core/node-levels.ts";
+import { NodeActions } from "../node/node-actions.tsx";
 import { Badge, Bar, Card, Empty } from "../parts/elements.tsx";
 import { Icon } from "../parts/icon.tsx";
-
-const LEVELS: Readonly<Record<NodeCondition, HealthLevel>> = {
-  ready: "ok",
-  starting: "warning",
-  unreachable: "error",
-  down: "error",
-  unknown: "unknown",
-};
+import { NodeLink } from "../parts/node-link.tsx";
 
 const FIGURES: readonly { readonly title: string; readonly look: string; readonly of: (node: NodeView) => string }[] = [
   { title: "Leads", look: "number", of: (node) => formatWhole(node.leads) },
@@ -22,11 +16,10 @@ const FIGURES: readonly { readonly title: string; readonly look: string; readonl
   { title: "Ops/s", look: "number", of: (node) => formatCount(node.opsPerSecond) },
   { title: "p99", look: "number wide-only", of: (node) => formatLatency(node.p99Ms) },
   {
-    title: "Busy",
+    title: "Thread",
     look: "number wide-only",
     of: (node) => formatShare(node.busyPercent === null ? null : node.busyPercent / 100),
   },
-  { title: "Memory", look: "number", of: (node) => formatBytes(node.memoryBytes) },
 ];
 
 export function Nodes({ nodes, desired }: { nodes: readonly NodeView[]; desired: number | null }) {
@@ -39,7 +32,7 @@ export function Nodes({ nodes, desired }: { nodes: readonly NodeView[]; desired:
       {nodes.length === 0 ? (
         <Empty title="No nodes">A node appears here once it has registered with the managers.</Empty>
       ) : (
-        <table class="grid node-list">
+        <table class="grid stacked node-list">
           <thead>
             <tr>
               {isPlaced && <th scope="col">Zone and machine</th>}
@@ -52,6 +45,9 @@ export function Nodes({ nodes, desired }: { nodes: readonly NodeView[]; desired:
                   {title}
                 </th>
               ))}
+              <th scope="col" class="number">
+                Memory
+              </th>
               <th scope="col" class="number">
                 Disk
               </th>
@@ -81,12 +77,12 @@ function Place({ node: { zone, machine }, rows }: { node: NodeView; rows: number
   return (
     <th scope="rowgroup" rowSpan={rows} class="place">
       {zone !== null && (
-        <p>
+        <p title={zone}>
           <Icon name="zone" /> Zone {zone}
         </p>
       )}
       {machine !== null && (
-        <p class="muted fine">
+        <p class="muted fine" title={machine}>
           <Icon name="machine" /> {machine}
         </p>
       )}
@@ -95,42 +91,46 @@ function Place({ node: { zone, machine }, rows }: { node: NodeView; rows: number
 }
 
 function NodeRow({ node, place }: { node: NodeView; place: ComponentChildren }) {
-  const { name, diskBytes, diskLimitBytes } = node;
-  const level = LEVELS[node.condition];
+  const level = CONDITION_LEVELS[node.condition];
   return (
     <tr class={level === "error" ? "failed" : ""}>
       {place}
-      <th scope="row">
-        <a href={eventsLink({ node: name })} title={`Listens on ${node.address}. Show its events.`}>
-          {name}
-        </a>
+      <th scope="row" class="name-cell">
+        <NodeLink name={node.name} />
         <p class="muted fine">{node.engine === null ? node.version : `${node.version} · ${node.engine}`}</p>
       </th>
-      <td>
+      <td data-label="State" title={node.blockage ?? undefined}>
         <Badge level={level} text={node.condition} />
         {node.isDraining && <p class="muted fine">draining</p>}
         {node.areLeadersEvicted && <p class="muted fine">leaders evicted</p>}
       </td>
       {FIGURES.map(({ title, look, of }) => (
-        <td key={title} class={look}>
+        <td key={title} class={look} data-label={title}>
           {of(node)}
         </td>
       ))}
-      <td class="number disk">
-        {formatBytes(diskBytes)}
-        {diskBytes !== null && diskLimitBytes ? (
-          <>
-            <span class="muted wide-only"> of {formatBytes(diskLimitBytes)}</span>
-            <Bar share={diskBytes / diskLimitBytes} isLimit />
-          </>
-        ) : null}
-      </td>
+      <Use label="Memory" bytes={node.memoryBytes} limit={node.memoryLimitBytes} level={judgeMemory(node)} />
+      <Use label="Disk" bytes={node.diskBytes} limit={node.diskLimitBytes} level={judgeDisk(node)} />
       <td class="row-tools">
         <div class="button-row">
-          <ActionButton action={{ kind: node.areLeadersEvicted ? "undoHandOver" : "handOver", node: name }} isSmall />
-          <ActionButton action={{ kind: node.isDraining ? "undoDrain" : "drain", node: name }} isSmall />
+          <NodeActions node={node} isSmall />
         </div>
       </td>
     </tr>
+  );
+}
+
+function Use(props: { label: string; bytes: number | null; limit: number | null; level: Severity }) {
+  const { bytes, limit } = props;
+  return (
+    <td class="number use" data-label={props.label}>
+      {formatBytes(bytes)}
+      {bytes !== null && limit ? (
+        <>
+          <p class="muted fine">of {formatBytes(limit)}</p>
+          <Bar share={bytes / limit} level={props.level} />
+        </>
+      ) : null}
+    </td>
   );
 }

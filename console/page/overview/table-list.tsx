@@ -4,7 +4,7 @@ import type { TableRow } from "../../api/views.ts";
 import { countOf, formatBytes, formatCount, formatLatency, formatShare, formatWhole } from "../core/format.ts";
 import { tableLink } from "../core/route.ts";
 import { filterTables, parseOrder, type SortKey, sortTables, type TableOrder } from "../core/table-order.ts";
-import { Badge, Card, Empty, Search, Share } from "../parts/elements.tsx";
+import { Badge, Card, Empty, NoPassword, Search, Share } from "../parts/elements.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { usePages } from "../parts/pages.tsx";
 import { route, setParams } from "../state/location.ts";
@@ -40,7 +40,7 @@ export function TableList({ tables, pageSize }: { tables: readonly TableRow[]; p
         </Empty>
       )}
       {rows.length > 0 && (
-        <table class="grid table-list">
+        <table class="grid stacked table-list">
           <thead>
             <tr>
               {COLUMNS.map((column) => (
@@ -78,20 +78,33 @@ function Row({ row }: { row: TableRow }) {
   return (
     <tr>
       <th scope="row">
-        <a href={tableLink(row.name)}>{row.name}</a>
-        {row.mode !== "asynchronous" && <span class="chip">{row.mode}</span>}
-        {row.movingSlots > 0 && <span class="chip">{formatWhole(row.movingSlots)} moving</span>}
+        <div class="chips">
+          <a href={tableLink(row.name)} title={row.name}>
+            {row.name}
+          </a>
+          {!row.hasPassword && <NoPassword />}
+          {row.mode !== "asynchronous" && <span class="chip">{row.mode}</span>}
+          {row.movingSlots > 0 && <span class="chip">{formatWhole(row.movingSlots)} moving</span>}
+        </div>
       </th>
-      <td>
+      <td data-label="State">
         <Badge level={row.level} text={row.state} />
       </td>
-      <td class={quietIfZero(row.opsPerSecond)}>{formatCount(row.opsPerSecond)}</td>
-      <td class={row.errorsPerSecond ? "number alarming" : "number muted"}>{formatCount(row.errorsPerSecond)}</td>
-      <td class={quietIfZero(row.p99Ms)}>{formatLatency(row.p99Ms)}</td>
+      <td class={quietIfZero(row.opsPerSecond)} data-label="Ops/s">
+        {formatCount(row.opsPerSecond)}
+      </td>
+      <td class={row.errorsPerSecond ? "number alarming" : "number muted"} data-label="Errors/s">
+        {formatCount(row.errorsPerSecond)}
+      </td>
+      <td class={quietIfZero(row.p99Ms)} data-label="p99">
+        {formatLatency(row.p99Ms)}
+      </td>
       <td class={`${quietIfZero(row.keys)} wide-only`}>{formatCount(row.keys)}</td>
-      <td class={quietIfZero(row.bytes)}>{formatBytes(row.bytes)}</td>
-      <td class={quietIfZero(row.quotaShare)}>
-        {row.quotaShare === null ? formatShare(null) : <Share share={row.quotaShare} isLimit />}
+      <td class={quietIfZero(row.bytes)} data-label="Size">
+        {formatBytes(row.bytes)}
+      </td>
+      <td class={row.quotaShare === null ? "number muted no-quota" : "number"} data-label="Quota">
+        {row.quotaShare === null ? formatShare(null) : <Share share={row.quotaShare} level={row.quotaLevel} />}
       </td>
       <td class="number wide-only muted">
         {formatWhole(row.slots)} × {row.replicas}

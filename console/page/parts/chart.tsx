@@ -2,14 +2,21 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
-import { formatClock } from "../core/format.ts";
+import { formatClock, NOT_REPORTED } from "../core/format.ts";
+import { listTimeLabels } from "../core/time-axis.ts";
 import { colorOf, scheme } from "../state/theme.ts";
 import { useWidth } from "./width.ts";
 
 const HEIGHT = 116;
 const LEAST_SPAN_SECONDS = 60;
-const TIME_STEPS_SECONDS = [15, 30, 60, 120, 300, 600, 1800, 3600, 6 * 3600, 24 * 3600];
-const BYTE_STEPS = Array.from({ length: 60 }, (_, power) => 2 ** power);
+const VALUE_AXIS_PIXELS = 62;
+const RIGHT_PIXELS = 4;
+/** The distances between grid lines. Others would give labels that round to the same text. */
+const STEPS = {
+  bytes: Array.from({ length: 60 }, (_, power) => 2 ** power),
+  whole: Array.from({ length: 10 }, (_, power) => [1, 2, 5].map((digit) => digit * 10 ** power)).flat(),
+  share: [0.5],
+};
 
 export interface Series {
   readonly label: string;
@@ -24,10 +31,18 @@ export interface ChartProps {
   /** The first is solid and filled, and the second is dashed. */
   readonly series: readonly [Series] | readonly [Series, Series];
   readonly format: (value: number | null) => string;
-  readonly isBytes?: boolean;
+  /** A `share` goes from 0 to 1. */
+  readonly scale?: keyof typeof STEPS;
+  /** Why the sample at that index has no figure; undefined if it was not reported. */
+  readonly whenNull?: (index: number) => string | undefined;
 }
 
-function optionsOf({ series, format, isBytes }: ChartProps, onPoint: (index: number | null) => void): uPlot.Options {
+function labelsOf({ scales: { x }, width }: uPlot) {
+  const [fromMs, untilMs] = [1000 * (x?.min ?? 0), 1000 * (x?.max ?? 0)];
+  return listTimeLabels({ fromMs, untilMs, widthPixels: width - VALUE_AXIS_PIXELS - RIGHT_PIXELS });
+}
+
+function optionsOf({ series, format, scale }: ChartProps, onPoint: (index: number | null) => void): uPlot.Options {
   const font = `11px ${getComputedStyle(document.body).fontFamily}`;
   const axis = { stroke: colorOf("muted"), font, ticks: { show: false } };
   const lines = series.map(({ color }, index): uPlot.Series => {
@@ -38,34 +53,29 @@ function optionsOf({ series, format, isBytes }: ChartProps, onPoint: (index: num
   return {
     width: 0,
     height: HEIGHT,
-    padding: [8, 4, 0, 0],
+    padding: [8, RIGHT_PIXELS, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, sync: { key: "charts" }, points: { size: 6 } },
     scales: {
       x: { range: (_, min, max) => [Math.min(min, max - LEAST_SPAN_SECONDS), max] },
-      y: { range: (_, __, max) => [0, max > 0 ? max * 1.15 : 1] },
+      y: { range: (_, __, max) => [0, max > 0 && scale !== "share" ? max * 1.15 : 1] },
     },
     axes: [
       {
         ...axis,
         size: 22,
-        space: ({ scales: { x } }) => ((x?.max ?? 0) - (x?.min ?? 0) < 150 ? 60 : 36),
-        incrs: TIME_STEPS_SECONDS,
         grid: { show: false },
-        values: (plot, ticks) => {
-          const isInside = (tick: number) => plot.valToPos(tick, "x") < plot.bbox.width / uPlot.pxRatio - 22;
-          const length = ticks.every((tick) => tick % 60 === 0) ? 5 : 8;
-          return ticks.map((tick) => (isInside(tick) ? formatClock(tick * 1000).slice(0, length) : ""));
-        },
+        splits: (plot) => labelsOf(plot).map(({ atMs }) => atMs / 1000),
+        values: (plot) => labelsOf(plot).map(({ text }) => text),
       },
       {
         ...axis,
-        size: 54,
+        size: VALUE_AXIS_PIXELS,
         gap: 6,
         space: 20,
         grid: { stroke: colorOf("line"), width: 1 },
         values: (_, ticks) => ticks.map((tick) => (tick === 0 ? "0" : format(tick))),
-        ...(isBytes ? { incrs: BYTE_STEPS } : {}),
+        ...(scale && { incrs: STEPS[scale] }),
       },
     ],
     series: [{}, ...lines],
@@ -92,6 +102,7 @@ export function Chart(props: ChartProps) {
   const at = pointed ?? timesMs.length - 1;
   const known = series[0].values.filter((value) => value !== null);
   const peak = known.length === 0 ? null : Math.max(...known);
+  const isAbsent = at >= 0 && series.every(({ values }) => values[at] === null);
   return (
     <section class="card chart" aria-label={title}>
       <header>
@@ -101,7 +112,8 @@ export function Chart(props: ChartProps) {
         </span>
       </header>
       <p class="readings">
-        {series.map(({ label, values, color }, index) => (
+        {isAbsent && <span class="reading absent">{props.whenNull?.(at) ?? NOT_REPORTED}</span>}
+        {(isAbsent ? [] : series).map(({ label, values, color }, index) => (
           <span key={label} class={index === 0 ? "reading" : "reading second"}>
             <b>{format(values[at] ?? null)}</b>
             {series.length > 1 && <i style={{ color: `var(--${color})` }} />}

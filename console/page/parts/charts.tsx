@@ -1,16 +1,23 @@
-/** The row of charts of a cluster or a table. */
+/** The charts of a cluster, a node or a table. */
 
-import type { History } from "../../api/views.ts";
-import { formatBytes, formatCount, formatLatency } from "../core/format.ts";
+import type { History, TableView } from "../../api/views.ts";
+import { formatBytes, formatCount, formatLatency, formatShare } from "../core/format.ts";
 import { Chart } from "./chart.tsx";
 
-export function Charts({ history, scope }: { history: History; scope: "cluster" | "table" }) {
+export function Charts({ history, scope }: { history: History; scope: "cluster" | "node" | "table" }) {
   const { timesMs } = history;
-  const bytes = (title: string, label: string, values: History["diskBytes"]) => (
-    <Chart title={title} timesMs={timesMs} series={[{ label, values, color: "teal" }]} format={formatBytes} isBytes />
+  const where = scope === "cluster" ? "on all nodes" : "";
+  const bytes = (title: string, values: History["diskBytes"]) => (
+    <Chart
+      title={title}
+      timesMs={timesMs}
+      series={[{ label: where, values, color: "teal" }]}
+      format={formatBytes}
+      scale="bytes"
+    />
   );
   return (
-    <div class={`charts of-${scope}`}>
+    <div class={scope === "table" ? "charts three" : "charts four"}>
       <Chart
         title="Throughput"
         timesMs={timesMs}
@@ -21,16 +28,50 @@ export function Charts({ history, scope }: { history: History; scope: "cluster" 
         ]}
       />
       <Chart
-        title="Latency"
+        title={scope === "node" ? "Latency of its clients" : "Latency"}
         timesMs={timesMs}
         format={formatLatency}
+        // Errors are counted wherever latency is.
+        whenNull={(index) => (history.errorsPerSecond[index] === null ? undefined : "No commands")}
         series={[
           { label: "p99", values: history.p99Ms, color: "violet" },
           { label: "p50", values: history.p50Ms, color: "muted" },
         ]}
       />
-      {scope === "cluster" && bytes("Memory", "on all nodes", history.memoryBytes)}
-      {scope === "cluster" ? bytes("Disk", "on all nodes", history.diskBytes) : bytes("Size", "", history.diskBytes)}
+      {scope !== "table" && bytes("Memory", history.memoryBytes)}
+      {bytes(scope === "table" ? "Size" : "Disk", history.diskBytes)}
+    </div>
+  );
+}
+
+export function UsageCharts({ view: { history, lookupsPerSecond, quota } }: { view: TableView }) {
+  const { timesMs } = history;
+  const isReported = lookupsPerSecond !== null;
+  return (
+    <div class="charts three">
+      <Chart
+        title="Clients"
+        timesMs={timesMs}
+        format={formatCount}
+        scale="whole"
+        series={[{ label: "connected", values: history.clients, color: "accent" }]}
+      />
+      <Chart
+        title="Hit rate"
+        timesMs={timesMs}
+        format={formatShare}
+        scale="share"
+        whenNull={() => (isReported ? "No reads" : undefined)}
+        series={[{ label: "of key lookups", values: history.hitShare, color: "violet" }]}
+      />
+      <Chart
+        title="Evictions"
+        timesMs={timesMs}
+        format={formatCount}
+        // A rate needs two samples.
+        whenNull={() => (quota?.evictedKeys === null ? undefined : "Measuring…")}
+        series={[{ label: "keys/s", values: history.evictionsPerSecond, color: "teal" }]}
+      />
     </div>
   );
 }

@@ -33,6 +33,15 @@ export function Badge({ level, text }: { level: HealthLevel | Severity; text: st
   );
 }
 
+export function NoPassword() {
+  return (
+    <span class="chip no-password">
+      <Icon name="unlocked" />
+      no password
+    </span>
+  );
+}
+
 export function Notice({ level, children }: Parent & { level: Severity | "ok" }) {
   return (
     <div class={`notice level-${level}`} role={level === "error" ? "alert" : "status"}>
@@ -67,9 +76,8 @@ export function Empty({ title, children }: Partial<Parent> & { title: string }) 
   );
 }
 
-/** A bar beside a figure that says the same. With `isLimit`, it warns as it fills up. */
-export function Bar({ share, isLimit = false }: { share: number; isLimit?: boolean }) {
-  const level = !isLimit || share < 0.8 ? "info" : share < 0.95 ? "warning" : "error";
+/** A bar beside a figure that says the same. */
+export function Bar({ share, level = "info" }: { share: number; level?: Severity }) {
   return (
     <span class={`bar level-${level}`} aria-hidden="true">
       <span style={{ width: `${Math.min(Math.max(share, 0), 1) * 100}%` }} />
@@ -77,10 +85,10 @@ export function Bar({ share, isLimit = false }: { share: number; isLimit?: boole
   );
 }
 
-export function Share({ share, isLimit = false }: { share: number; isLimit?: boolean }) {
+export function Share({ share, level = "info" }: { share: number; level?: Severity }) {
   return (
     <span class="share">
-      <Bar share={share} isLimit={isLimit} />
+      <Bar share={share} level={level} />
       <span>{formatShare(share)}</span>
     </span>
   );

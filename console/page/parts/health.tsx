@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import type { Health, Problem } from "../../api/views.ts";
 import { ActionButton } from "../actions/buttons.tsx";
 import { countOf } from "../core/format.ts";
-import { eventsLink, tableLink } from "../core/route.ts";
+import { nodeLink, tableLink } from "../core/route.ts";
 import { Prose } from "./elements.tsx";
 import { Icon } from "./icon.tsx";
 
@@ -16,6 +16,8 @@ export function HealthPanel(props: {
   health: Health;
   problems: readonly Problem[];
   facts: readonly string[];
+  /** Shown after the facts. */
+  mark?: ComponentChildren;
   tools: ComponentChildren;
 }) {
   const { health, problems } = props;
@@ -31,7 +33,9 @@ export function HealthPanel(props: {
           <p class="sentence" role="status">
             <Prose text={health.sentence} />
           </p>
-          <p class="muted">{props.facts.join(" · ")}</p>
+          <p class="muted">
+            {props.facts.join(" · ")} {props.mark}
+          </p>
         </div>
         <div class="tools">{props.tools}</div>
       </div>
@@ -55,8 +59,8 @@ export function HealthPanel(props: {
 
 function ProblemRow({ problem }: { problem: Problem }) {
   const links = [
-    ...problem.nodes.map((node) => ({ text: `Events of ${node}`, href: eventsLink({ node }) })).slice(0, 2),
-    ...problem.tables.map((table) => ({ text: table, href: tableLink(table) })),
+    ...problem.nodes.map((node) => ({ text: node, href: nodeLink(node) })).slice(0, FIRST_LINKS),
+    ...problem.tables.map((table) => ({ text: table, href: tableLink(table) })).slice(0, FIRST_LINKS),
   ];
   return (
     <li class={`problem level-${problem.severity}`}>
@@ -68,12 +72,13 @@ function ProblemRow({ problem }: { problem: Problem }) {
         </p>
         {links.length > 0 && (
           <p class="chips">
-            {links.slice(0, FIRST_LINKS).map(({ text, href }) => (
-              <a key={href} class="chip" href={href}>
+            {links.map(({ text, href }) => (
+              <a key={href} class="chip" href={href} title={text}>
                 {text}
               </a>
             ))}
-            {links.length > FIRST_LINKS && <a href="#/tables">More tables</a>}
+            {problem.nodes.length > FIRST_LINKS && <a href="#/">More nodes</a>}
+            {problem.tables.length > FIRST_LINKS && <a href="#/tables">More tables</a>}
           </p>
         )}
         <p class="muted">

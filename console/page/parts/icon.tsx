@@ -20,6 +20,7 @@ const PATHS = {
   descending: "M4.5 6.5L8 10l3.5-3.5",
   search: "M7 2.5a4.5 4.5 0 1 0 0 9a4.5 4.5 0 0 0 0-9M10.3 10.3L14 14",
   lock: "M3.5 7h9v7h-9zM5.5 7V4.7a2.5 2.5 0 0 1 5 0V7",
+  unlocked: "M3.5 7h9v7h-9zM5.5 7V4.7a2.5 2.5 0 0 1 4.8-1",
 };
 
 export type IconName = keyof typeof PATHS;

@@ -6,6 +6,7 @@ import { formatBytes, formatShare } from "../core/format.ts";
 import { tableLink } from "../core/route.ts";
 import { Card, Prose } from "./elements.tsx";
 import { Icon } from "./icon.tsx";
+import { NodeLink } from "./node-link.tsx";
 import { usePages } from "./pages.tsx";
 
 const STAGES: Readonly<Record<MoveView["stage"], string>> = {
@@ -47,8 +48,8 @@ function MoveRow({ move }: { move: MoveView }) {
     <li>
       <a href={tableLink(move.table, { slot: `${move.slot}`, zoom: "9" })}>{name}</a>
       <span class="path">
-        {move.from} <Icon name="arrow" />
-        <span class="unseen">to</span> {move.to ?? "removed"}
+        <NodeLink name={move.from} /> <Icon name="arrow" />
+        <span class="unseen">to</span> {move.to === null ? "removed" : <NodeLink name={move.to} />}
       </span>
       <span class="muted">{STAGES[move.stage]}</span>
       <progress aria-label={`Move of ${name}`} max={100} value={Math.floor(share * 100)} />

@@ -2,8 +2,9 @@
 
 import type { ComponentChildren } from "preact";
 import type { HotKeyView, KeyView, LargeKeyView, SlowCommandView } from "../../api/views.ts";
-import { formatArguments, formatBytes, formatLatency, formatMoment, formatRate } from "../core/format.ts";
+import { formatArguments, formatBytes, formatLatency, formatMoment, formatRate, NOT_REPORTED } from "../core/format.ts";
 import { Card, Empty, Share, Verbatim } from "../parts/elements.tsx";
+import { NodeLink } from "../parts/node-link.tsx";
 import { usePages } from "../parts/pages.tsx";
 import { openSlot } from "./slot-map.tsx";
 
@@ -22,10 +23,10 @@ function Listing<T>(props: {
   const { shown, pager } = usePages(props.items ?? [], PAGE_SIZE);
   return (
     <Card title={props.title} note={props.note}>
-      {props.items === null && <Empty title="Not available">A note at the end of this page says why.</Empty>}
+      {props.items === null && <Empty title={NOT_REPORTED}>A note at the end of this page says why.</Empty>}
       {props.items?.length === 0 && <Empty title="Nothing to show">{props.whenEmpty}</Empty>}
       {shown.length > 0 && (
-        <table class="grid">
+        <table class="grid stacked">
           <thead>
             <tr>
               {props.columns.map(([heading, look]) => (
@@ -57,7 +58,7 @@ function KeyCells({ item }: { item: KeyView }) {
           {item.database !== 0 && <span class="chip">db {item.database}</span>}
         </div>
       </td>
-      <td class="number">
+      <td class="number" data-label="Slot">
         <button type="button" class="link" aria-label={`Show slot ${item.slot}`} onClick={() => openSlot(item.slot)}>
           {item.slot}
         </button>
@@ -83,8 +84,10 @@ export function HotKeys({ keys }: { keys: readonly HotKeyView[] | null }) {
       {(item) => (
         <>
           <KeyCells item={item} />
-          <td class="number">{formatRate(item.opsPerSecond)}</td>
-          <td class="number">
+          <td class="number" data-label="Commands">
+            {formatRate(item.opsPerSecond)}
+          </td>
+          <td class="number" data-label="Share">
             <Share share={item.share} />
           </td>
         </>
@@ -105,8 +108,12 @@ export function LargeKeys({ keys }: { keys: readonly LargeKeyView[] | null }) {
       {(item) => (
         <>
           <KeyCells item={item} />
-          <td class="muted">{item.type}</td>
-          <td class="number">{formatBytes(item.bytes)}</td>
+          <td class="muted" data-label="Type">
+            {item.type}
+          </td>
+          <td class="number" data-label="Size">
+            {formatBytes(item.bytes)}
+          </td>
         </>
       )}
     </Listing>
@@ -135,8 +142,12 @@ export function SlowCommands({ commands }: { commands: readonly SlowCommandView[
           <td class="fill">
             <Verbatim text={formatArguments(item.args)} />
           </td>
-          <td class="muted">{item.node}</td>
-          <td class="muted wide-only">{item.client}</td>
+          <td class="name-cell" data-label="Node">
+            <NodeLink name={item.node} />
+          </td>
+          <td class="muted wide-only name-cell">
+            <Verbatim text={item.client} />
+          </td>
         </>
       )}
     </Listing>

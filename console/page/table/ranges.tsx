@@ -2,8 +2,9 @@
 
 import type { IndexView, RangesView, RangeView } from "../../api/views.ts";
 import { ProposalButton } from "../actions/buttons.tsx";
-import { countOf, formatBytes, formatCount, formatRate, formatShare } from "../core/format.ts";
+import { countOf, formatBytes, formatCount, formatRate, formatShare, NOT_REPORTED } from "../core/format.ts";
 import { Badge, Bar, Card, Empty, Verbatim } from "../parts/elements.tsx";
+import { NodeLink, NodeLinks } from "../parts/node-link.tsx";
 import { usePages } from "../parts/pages.tsx";
 import { openSlot } from "./slot-map.tsx";
 
@@ -28,18 +29,19 @@ export function Ranges({ table, slots, view }: { table: string; slots: number; v
   return (
     <Card title="Ranges" note={layout} tools={tools}>
       {index?.state === "building" && <IndexProgress index={index} />}
-      {ranges === null && <Empty title="Not available">A note at the end of this page says why.</Empty>}
+      {ranges === null && <Empty title={NOT_REPORTED}>A note at the end of this page says why.</Empty>}
       {ranges !== null && ranges.length > 0 && <RangeList ranges={ranges} />}
     </Card>
   );
 }
 
 function IndexProgress({ index }: { index: IndexView }) {
-  const silence = index.silentNodes.length > 0 ? `, no report from ${index.silentNodes.join(", ")}` : "";
   return (
     <div class="total-progress index-progress">
       <span class="muted">
-        {index.readyReplicas} of {countOf(index.replicas, "replica")} complete{silence}
+        {index.readyReplicas} of {countOf(index.replicas, "replica")} complete
+        {index.silentNodes.length > 0 && ", no report from "}
+        <NodeLinks names={index.silentNodes} />
       </span>
       <progress aria-label="Build of the ordered index" max={100} value={index.percent} />
       <b>{formatShare(index.percent / 100)}</b>
@@ -53,7 +55,7 @@ function RangeList({ ranges }: { ranges: readonly RangeView[] }) {
   const mostOps = Math.max(1, ...ranges.map(({ opsPerSecond }) => opsPerSecond));
   return (
     <>
-      <table class="grid ranges">
+      <table class="grid stacked ranges">
         <thead>
           <tr>
             {["From", "Below", "Slot", "Leader", "Keys", "Size", "Load"].map((heading) => (
@@ -66,9 +68,9 @@ function RangeList({ ranges }: { ranges: readonly RangeView[] }) {
         <tbody>
           {shown.map((range) => (
             <tr key={range.slot}>
-              <Bound text={range.firstKey} open="the start" />
-              <Bound text={range.endKey} open="the end" />
-              <td class="number">
+              <Bound text={range.firstKey} open="the start" label="From" />
+              <Bound text={range.endKey} open="the end" label="Below" />
+              <td class="number" data-label="Slot">
                 <button
                   type="button"
                   class="link"
@@ -78,14 +80,20 @@ function RangeList({ ranges }: { ranges: readonly RangeView[] }) {
                   {range.slot}
                 </button>
               </td>
-              <td class="muted">{range.leader ?? "none"}</td>
-              <td class="number">{formatCount(range.keys)}</td>
+              <td class="muted name-cell" data-label="Leader">
+                {range.leader === null ? "none" : <NodeLink name={range.leader} />}
+              </td>
+              <td class="number" data-label="Keys">
+                {formatCount(range.keys)}
+              </td>
               <Figure
+                label="Size"
                 text={formatBytes(range.bytes)}
                 share={range.bytes / mostBytes}
                 warning={range.isTooLarge && "too large"}
               />
               <Figure
+                label="Load"
                 text={formatRate(range.opsPerSecond)}
                 share={range.opsPerSecond / mostOps}
                 warning={range.isTooHot && "too hot"}
@@ -99,15 +107,29 @@ function RangeList({ ranges }: { ranges: readonly RangeView[] }) {
   );
 }
 
-/** @param props.open what stands for a bound that there is not. */
-export function Bound({ text, open }: { text: string | null; open: string }) {
-  return <td class="bound">{text ? <Verbatim text={text} /> : <span class="muted">{open}</span>}</td>;
+/** @param props.open the text for a range that has no such bound. */
+export function Bound({ text, open, label }: { text: string | null; open: string; label?: string }) {
+  return (
+    <td class="bound" data-label={label}>
+      {text ? <Verbatim text={text} /> : <span class="muted">{open}</span>}
+    </td>
+  );
 }
 
 /** The bar compares the figure with the highest of the table. */
-function Figure({ text, share, warning }: { text: string; share: number; warning: string | false }) {
+function Figure({
+  label,
+  text,
+  share,
+  warning,
+}: {
+  label: string;
+  text: string;
+  share: number;
+  warning: string | false;
+}) {
   return (
-    <td class="number">
+    <td class="number" data-label={label}>
       <div class="figure">
         {warning && <Badge level="warning" text={warning} />}
         <Bar share={share} />

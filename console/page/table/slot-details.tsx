@@ -4,6 +4,7 @@ import type { SlotMap } from "../../api/views.ts";
 import { formatBytes, formatEntries, formatRate, formatWhole } from "../core/format.ts";
 import { countStates, type SlotRange, summarizeFigures } from "../core/slot-grid.ts";
 import { Fact } from "../parts/elements.tsx";
+import { NodeLinks } from "../parts/node-link.tsx";
 
 const NAMED_LEADERS = 3;
 
@@ -11,26 +12,27 @@ export function nameRange({ first, end }: SlotRange): string {
   return end - first === 1 ? `Slot ${first}` : `Slots ${first}–${end - 1}`;
 }
 
-/** Pairs of a name and a value, for the panel and for a screen reader. */
-export function describeRange(map: SlotMap, range: SlotRange): [string, string][] {
+/** A name and its value. A list holds node names. */
+type RangeFact = [name: string, value: string | readonly string[]];
+
+/** The facts for the panel and for a screen reader. */
+export function describeRange(map: SlotMap, range: SlotRange): RangeFact[] {
   const isOne = range.end - range.first === 1;
   const figure = (figures: readonly number[] | null, format: (value: number | null) => string) =>
     format(figures === null ? null : summarizeFigures(figures, range).total);
   const states = Object.entries(countStates(map, range)).filter(([, count]) => count > 0);
   const lag = map.lagEntries === null ? "–" : formatEntries(summarizeFigures(map.lagEntries, range).highest);
   const leaders = [...new Set(map.leader.slice(range.first, range.end))].flatMap((index) => map.nodes[index] ?? []);
-  const followers = (map.followers[range.first] ?? []).map((index) => map.nodes[index]);
-  const facts: [string, string][] = [
+  const followers = (map.followers[range.first] ?? []).flatMap((index) => map.nodes[index] ?? []);
+  const orNone = (names: readonly string[]) => (names.length === 0 ? "none" : names);
+  const facts: RangeFact[] = [
     ["State", states.map(([state, count]) => (isOne ? state : `${formatWhole(count)} ${state}`)).join(", ")],
     ["Size", figure(map.bytes, formatBytes)],
     ["Load", figure(map.opsPerSecond, formatRate)],
     [isOne ? "Lag" : "Highest lag", lag],
-    [
-      isOne ? "Leader" : "Leaders",
-      leaders.length > NAMED_LEADERS ? `${leaders.length} nodes` : leaders.sort().join(", ") || "none",
-    ],
+    [isOne ? "Leader" : "Leaders", leaders.length > NAMED_LEADERS ? `${leaders.length} nodes` : orNone(leaders.sort())],
   ];
-  return isOne ? [...facts, ["Followers", followers.join(", ") || "none"]] : facts;
+  return isOne ? [...facts, ["Followers", orNone(followers)]] : facts;
 }
 
 export function SlotDetails({
@@ -59,7 +61,7 @@ export function SlotDetails({
       <dl class="facts">
         {describeRange(map, range).map(([name, value]) => (
           <Fact key={name} name={name}>
-            {value}
+            {typeof value === "string" ? value : <NodeLinks names={value} />}
           </Fact>
         ))}
         {top("Largest", map.bytes)}

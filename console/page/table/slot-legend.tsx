@@ -2,8 +2,10 @@
 
 import type { NodeView } from "../../api/views.ts";
 import { capitalize, formatWhole } from "../core/format.ts";
+import { CONDITION_LEVELS } from "../core/node-levels.ts";
 import { SHADES, type SlotGrid, slotsOfColumn } from "../core/slot-grid.ts";
 import { Badge } from "../parts/elements.tsx";
+import { NodeLink } from "../parts/node-link.tsx";
 import { MARKS, sizesOf } from "./paint-slots.ts";
 
 export function LaneLabels({ grid, nodes }: { grid: SlotGrid; nodes: readonly NodeView[] }) {
@@ -14,15 +16,15 @@ export function LaneLabels({ grid, nodes }: { grid: SlotGrid; nodes: readonly No
     <ul class="lanes" style={{ paddingTop: `${sizes.marks}px`, height: `${sizes.total}px` }}>
       {grid.lanes.map(({ node, leads, follows }) => {
         const { condition = "unknown", zone = null } = byName.get(node) ?? {};
-        const isLost = condition === "down" || condition === "unreachable";
+        const isTroubled = condition === "down" || condition === "busy";
         return (
           <li key={node} style={{ height: `${sizes.lane}px`, gridTemplateRows: rows }}>
-            <span class="strong" title={node}>
-              {node}
+            <span class="strong">
+              <NodeLink name={node} />
             </span>
             <span class="role">leads {formatWhole(leads)}</span>
-            {isLost ? (
-              <Badge level="error" text={condition} />
+            {isTroubled ? (
+              <Badge level={CONDITION_LEVELS[condition]} text={condition} />
             ) : (
               <span class="muted">{zone !== null && `zone ${zone}`}</span>
             )}
@@ -39,7 +41,9 @@ export function SlotAxis({ grid, width }: { grid: SlotGrid; width: number }) {
   const labelWidth = 14 + 8 * `${grid.range.end}`.length;
   const every = 2 ** Math.max(0, Math.ceil(Math.log2((labelWidth * columns) / Math.max(1, width))));
   const step = grid.slotsPerColumn > 1 ? Math.max(every, 8) : every;
-  const labelled = grid.states.map((_, column) => column).filter((column) => column % step === 0);
+  // The last label is left out if too few columns remain for it.
+  const hasRoom = (column: number) => ((columns - column) / columns) * width >= labelWidth - 8;
+  const labelled = grid.states.map((_, column) => column).filter((column) => column % step === 0 && hasRoom(column));
   return (
     <div class={step === 1 ? "slot-axis centered" : "slot-axis"} aria-hidden="true">
       {labelled.map((column) => (

@@ -19,6 +19,7 @@ import { LaneLabels, SlotAxis, SlotLegend } from "./slot-legend.tsx";
 /** More than any table needs to show single slots. */
 const FULL_ZOOM = 9;
 const WIDE_PIXELS = 860;
+const NARROW_PIXELS = 380;
 
 const MEASURES = {
   size: { label: "Size", field: "bytes", format: formatBytes },
@@ -33,6 +34,10 @@ export function openSlot(slot: number): void {
   document.querySelector<HTMLElement>(".slot-canvas")?.focus();
 }
 
+function countColumns(width: number): number {
+  return width >= WIDE_PIXELS ? 128 : width >= NARROW_PIXELS ? 64 : 32;
+}
+
 export function SlotMapCard({ map, nodes }: { map: SlotMap; nodes: readonly NodeView[] }) {
   const { params } = route.value;
   const [ref, width] = useWidth();
@@ -42,7 +47,7 @@ export function SlotMapCard({ map, nodes }: { map: SlotMap; nodes: readonly Node
   const { field, format } = MEASURES[measure];
   const slot = indexParam(params.slot, slotCount);
   const zoom = indexParam(params.zoom, FULL_ZOOM + 1) ?? 0;
-  const viewport = { slotCount, maxColumns: width < WIDE_PIXELS ? 64 : 128, zoom, slot: slot ?? 0 };
+  const viewport = { slotCount, maxColumns: countColumns(width), zoom, slot: slot ?? 0 };
   const { first, end } = visibleRange(viewport);
   const grid = useMemo(() => buildGrid(map, map[field], viewport), [map, field, first, end, viewport.maxColumns]);
   const selected = slot === null ? null : columnOf(grid, slot);
@@ -139,7 +144,8 @@ function SlotCanvas({ map, grid, width, slot, zoom, column, onPoint }: CanvasPro
     event.preventDefault();
   };
   const range = slotsOfColumn(grid, columnOf(grid, current));
-  const spoken = [nameRange(range), ...describeRange(map, range).map((fact) => fact.join(" "))].join(". ");
+  const facts = describeRange(map, range).map(([name, value]) => `${name} ${[value].flat().join(", ")}`);
+  const spoken = [nameRange(range), ...facts].join(". ");
   return (
     <div
       class={grid.slotsPerColumn > 1 ? "slot-canvas zoomable" : "slot-canvas"}

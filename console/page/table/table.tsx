@@ -2,17 +2,19 @@
 
 import type { QuotaView, SlotMap, TableRow, TableView } from "../../api/views.ts";
 import { ManifestButton } from "../actions/buttons.tsx";
-import { countOf, formatBytes, formatCount, formatRate, formatShare, formatWhole } from "../core/format.ts";
+import { countOf, formatBytes, formatCount, formatRate, formatWhole, NOT_REPORTED } from "../core/format.ts";
 import { eventsLink } from "../core/route.ts";
 import { countStates, summarizeFigures } from "../core/slot-grid.ts";
 import { Backup } from "../parts/backup.tsx";
-import { Charts } from "../parts/charts.tsx";
-import { Badge, Bar, Card, Empty, Fact } from "../parts/elements.tsx";
+import { Charts, UsageCharts } from "../parts/charts.tsx";
+import { Badge, Card, Empty, Fact, NoPassword } from "../parts/elements.tsx";
 import { HealthPanel } from "../parts/health.tsx";
+import { Limit } from "../parts/limit.tsx";
 import { Moves } from "../parts/moves.tsx";
 import { HotKeys, LargeKeys, SlowCommands } from "./keys.tsx";
 import { Ranges } from "./ranges.tsx";
 import { openSlot, SlotMapCard } from "./slot-map.tsx";
+import { Users } from "./users.tsx";
 
 export function TablePage({ view }: { view: TableView }) {
   const { table } = view;
@@ -30,8 +32,15 @@ export function TablePage({ view }: { view: TableView }) {
   );
   return (
     <>
-      <HealthPanel health={view.health} problems={view.problems} facts={facts} tools={tools} />
+      <HealthPanel
+        health={view.health}
+        problems={view.problems}
+        facts={facts}
+        mark={!table.hasPassword && <NoPassword />}
+        tools={tools}
+      />
       <Charts history={view.history} scope="table" />
+      <UsageCharts view={view} />
       {view.slots?.state.length ? (
         <SlotMapCard map={view.slots} nodes={view.nodes} />
       ) : (
@@ -48,6 +57,7 @@ export function TablePage({ view }: { view: TableView }) {
         <Quota table={table} quota={view.quota} />
         <Backup backup={view.backup} nowMs={view.nowMs} table={table.name} />
       </div>
+      <Users table={table} users={view.users} />
       <div class="columns">
         <HotKeys keys={view.hotKeys} />
         <LargeKeys keys={view.largeKeys} />
@@ -103,42 +113,42 @@ function Quota({ table, quota }: { table: TableRow; quota: QuotaView | null }) {
     evictionPolicy: quota?.maxBytes ? quota.evictionPolicy : undefined,
   } as const;
   // A quota counts commands only if it limits them.
-  const opsPerSecond = (quota?.maxOpsPerSecond ? quota.opsPerSecond : table.opsPerSecond) ?? 0;
+  const opsPerSecond = quota?.maxOpsPerSecond ? quota.opsPerSecond : table.opsPerSecond;
   const state = quota?.isFull ? "full" : quota?.isThrottled ? "throttled" : null;
   return (
     <Card
       title="Quota"
-      note={state && <Badge level="warning" text={state} />}
+      note={state && <Badge level={state === "full" ? "error" : "warning"} text={state} />}
       tools={<ManifestButton change={change} isSmall />}
     >
       {quota === null ? (
         <Empty title="This table has no quota">It can use all the disk and time of its nodes.</Empty>
       ) : (
         <div class="card-body">
-          <Limit name="Size" used={quota.usedBytes} limit={quota.maxBytes} format={formatBytes} />
-          <Limit name="Commands" used={opsPerSecond} limit={quota.maxOpsPerSecond} format={formatRate} />
+          <Limit
+            name="Size"
+            used={quota.usedBytes}
+            limit={quota.maxBytes}
+            level={table.quotaLevel}
+            format={formatBytes}
+            withoutLimit="no limit"
+          />
+          <Limit
+            name="Commands"
+            used={opsPerSecond}
+            limit={quota.maxOpsPerSecond}
+            level={quota.isThrottled ? "warning" : "info"}
+            format={formatRate}
+            withoutLimit="no limit"
+          />
           <dl class="facts">
             <Fact name="Eviction policy">{quota.evictionPolicy}</Fact>
-            <Fact name="Evicted keys">{formatWhole(quota.evictedKeys)}</Fact>
+            <Fact name="Evicted keys">
+              {quota.evictedKeys === null ? NOT_REPORTED : formatWhole(quota.evictedKeys)}
+            </Fact>
           </dl>
         </div>
       )}
     </Card>
-  );
-}
-
-function Limit(props: { name: string; used: number; limit: number | null; format: (value: number) => string }) {
-  const { used, limit, format } = props;
-  return (
-    <div class="limit">
-      <p class="ends">
-        <span class="muted">{props.name}</span>
-        <span>
-          {format(used)}
-          <span class="muted">{limit ? ` of ${format(limit)} (${formatShare(used / limit)})` : ", no limit"}</span>
-        </span>
-      </p>
-      {limit ? <Bar share={used / limit} isLimit /> : null}
-    </div>
   );
 }

@@ -1,11 +1,12 @@
 /**
  * The last minutes of a cluster's figures, for the charts. Pure.
  * Invariants: samples are in the order of time, at most MAX_SAMPLES and none older than KEPT_MS before the newest.
- * Each takes 40 bytes for a table.
+ * Each takes 36 bytes for a table or a node.
  */
 
-import type { TableId } from "../../../node/meta/ids.ts";
+import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { History } from "../../api/views.ts";
+import { EvictionMeter } from "./eviction-meter.ts";
 import { listNodeViews } from "./node-views.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { hasTraffic, indexRates, type Rates } from "./table-rows.ts";
@@ -17,19 +18,33 @@ const SPACING_MS = 900;
 /** Nothing is drawn between samples that are further apart. */
 const GAP_MS = 5000;
 
-/** Commands, errors, p50, p99 and size. NaN is a figure that is not known. */
-const WIDTH = 5;
+type Column = Exclude<keyof History, "timesMs">;
+type Figures = { readonly [column in Column]?: number | null | undefined };
+/** A table's id is a number, and a node's is 32 hex digits. */
+type Subject = "cluster" | TableId | NodeId;
+
+const COLUMNS = [
+  "opsPerSecond",
+  "errorsPerSecond",
+  "p50Ms",
+  "p99Ms",
+  "memoryBytes",
+  "diskBytes",
+  "clients",
+  "hitShare",
+  "evictionsPerSecond",
+] as const satisfies Column[];
 
 interface Sample {
   readonly atMs: number;
-  readonly memoryBytes: number;
-  /** The cluster's row, then one for each table. */
-  readonly rows: Float64Array;
-  /** Shared by samples while the tables stay the same. */
-  readonly rowOf: ReadonlyMap<TableId, number>;
+  /** One row of COLUMNS for each subject. NaN is a figure that is not known. */
+  readonly rows: Float32Array;
+  /** Shared by samples while the subjects stay the same. */
+  readonly rowOf: ReadonlyMap<Subject, number>;
 }
 
 export class HistoryBook {
+  readonly #evictions = new EvictionMeter();
   #samples: Sample[] = [];
 
   /** Ignores a snapshot that follows the last one too closely. */
@@ -38,53 +53,76 @@ export class HistoryBook {
     if (snapshot.status.isSettling || (last !== undefined && Math.abs(atMs - last.atMs) < SPACING_MS)) return;
     // Samples from the future are left over from before the clock was set back.
     const kept = this.#samples.filter((sample) => sample.atMs < atMs && atMs - sample.atMs <= KEPT_MS);
-    this.#samples = [...kept.slice(1 - MAX_SAMPLES), takeSample(snapshot, atMs, last)];
+    const figures = listFigures(snapshot, this.#evictions.measure(snapshot.nodes, atMs));
+    this.#samples = [...kept.slice(1 - MAX_SAMPLES), packSample(figures, atMs, last)];
   }
 
-  /** Of the table, or of the whole cluster. */
-  read(table?: TableId): History {
+  read(subject: Subject = "cluster"): History {
     const points = this.#samples.flatMap((sample, index) => {
       const previousMs = this.#samples[index - 1]?.atMs ?? sample.atMs;
       const point = { atMs: sample.atMs, sample };
       return sample.atMs - previousMs > GAP_MS ? [{ atMs: previousMs + 1000, sample: undefined }, point] : [point];
     });
-    const column = (field: number) =>
+    const readColumn = (field: number) =>
       points.map(({ sample }) => {
-        const row = table === undefined ? 0 : sample?.rowOf.get(table);
-        return round(row === undefined ? undefined : sample?.rows[row * WIDTH + field]);
+        const row = sample?.rowOf.get(subject);
+        return round(row === undefined ? undefined : sample?.rows[row * COLUMNS.length + field]);
       });
-    return {
-      timesMs: points.map(({ atMs }) => atMs),
-      opsPerSecond: column(0),
-      errorsPerSecond: column(1),
-      p50Ms: column(2),
-      p99Ms: column(3),
-      diskBytes: column(4),
-      memoryBytes: points.map(({ sample }) => round(table === undefined ? sample?.memoryBytes : undefined)),
-    };
+    const columns = Object.fromEntries(COLUMNS.map((column, field) => [column, readColumn(field)]));
+    return { timesMs: points.map(({ atMs }) => atMs), ...(columns as Record<(typeof COLUMNS)[number], number[]>) };
   }
 }
 
-function takeSample(snapshot: Snapshot, atMs: number, last: Sample | undefined): Sample {
+function listFigures(snapshot: Snapshot, evictions: ReadonlyMap<TableId, number>): [Subject, Figures][] {
   const { tables, live } = snapshot;
   const nodes = listNodeViews(snapshot);
-  const sum = (field: "opsPerSecond" | "memoryBytes" | "diskBytes") =>
-    nodes.reduce((total, node) => total + (node[field] ?? 0), 0);
   const ratesOf = indexRates(live);
-  const rows = new Float64Array((1 + tables.length) * WIDTH);
-  rows.set(toRow(hasTraffic(live) ? live.total : undefined, sum("diskBytes")));
-  // Nodes before 0.3.0 report this figure too.
-  rows[0] = sum("opsPerSecond");
-  for (const [index, { name, bytes }] of tables.entries()) rows.set(toRow(ratesOf(name), bytes), (1 + index) * WIDTH);
-  const isSame =
-    last?.rowOf.size === tables.length && tables.every(({ id }, index) => last.rowOf.get(id) === 1 + index);
-  const rowOf = isSame ? last.rowOf : new Map(tables.map(({ id }, index) => [id, 1 + index]));
-  return { atMs, memoryBytes: sum("memoryBytes"), rows, rowOf };
+  const traffic = new Map(live?.nodes.map((node) => [node.id as string, node.traffic ?? undefined]));
+  const loads = new Map(snapshot.nodes.map((node) => [node.id as string, node.load]));
+  // The cluster's throughput counts each command once, on its client's node. Heartbeats of every version have that rate.
+  const received = nodes
+    .filter(({ opsPerSecond }) => opsPerSecond !== null)
+    .map(({ id }) => traffic.get(id)?.commandsPerSecond ?? loads.get(id)?.opsPerSecond ?? null);
+  const cluster: Figures = {
+    ...readRates(hasTraffic(live) ? live.total : undefined),
+    opsPerSecond: sumKnown(received),
+    memoryBytes: sumKnown(nodes.map(({ memoryBytes }) => memoryBytes)),
+    diskBytes: sumKnown(nodes.map(({ diskBytes }) => diskBytes)),
+  };
+  return [
+    ["cluster", cluster],
+    ...nodes.map(({ id, opsPerSecond, memoryBytes, diskBytes }): [Subject, Figures] => [
+      id as NodeId,
+      { ...readRates(traffic.get(id)), opsPerSecond, memoryBytes, diskBytes },
+    ]),
+    ...tables.map(({ id, name, bytes, spec }): [Subject, Figures] => {
+      const rates = ratesOf(name);
+      const evictionsPerSecond = spec.quota === undefined ? 0 : evictions.get(id);
+      const hitShare = rates?.lookupsPerSecond ? rates.hitsPerSecond / rates.lookupsPerSecond : null;
+      return [id, { ...readRates(rates), diskBytes: bytes, clients: rates?.clients, hitShare, evictionsPerSecond }];
+    }),
+  ];
 }
 
-function toRow(rates: Rates | undefined, bytes: number): number[] {
-  const figures = [rates?.commandsPerSecond, rates?.errorsPerSecond, rates?.latencyMs?.p50, rates?.latencyMs?.p99];
-  return [...figures.map((figure) => figure ?? Number.NaN), bytes];
+function readRates(rates: Pick<Rates, "commandsPerSecond" | "errorsPerSecond" | "latencyMs"> | undefined): Figures {
+  return {
+    opsPerSecond: rates?.commandsPerSecond,
+    errorsPerSecond: rates?.errorsPerSecond,
+    p50Ms: rates?.latencyMs?.p50,
+    p99Ms: rates?.latencyMs?.p99,
+  };
+}
+
+function sumKnown(figures: readonly (number | null)[]): number | null {
+  const known = figures.filter((figure) => figure !== null);
+  return known.length === 0 ? null : known.reduce((sum, figure) => sum + figure);
+}
+
+function packSample(figures: readonly [Subject, Figures][], atMs: number, last: Sample | undefined): Sample {
+  const rows = Float32Array.from(figures.flatMap(([, row]) => COLUMNS.map((column) => row[column] ?? Number.NaN)));
+  const isSame =
+    last?.rowOf.size === figures.length && figures.every(([subject], index) => last.rowOf.get(subject) === index);
+  return { atMs, rows, rowOf: isSame ? last.rowOf : new Map(figures.map(([subject], index) => [subject, index])) };
 }
 
 function round(figure: number | undefined): number | null {

@@ -3,6 +3,7 @@
 import { hostPort } from "../../../node/base/host-port.ts";
 import { engineOf } from "../../../node/meta/engine-report.ts";
 import type { NodeReply } from "../../../node/meta/manager-api.ts";
+import { describeBusy } from "../../../node/meta/node-busy.ts";
 import type { NodeCondition, NodeView } from "../../api/views.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { compareNames } from "./wording.ts";
@@ -25,6 +26,7 @@ export function isDown(condition: NodeCondition): boolean {
 
 export function conditionOf(node: NodeReply, { nodes, live }: Snapshot): NodeCondition {
   if (node.isSettling) return "unknown";
+  if (node.busy !== undefined) return "busy";
   if (!node.isAlive) return "down";
   const state = live?.nodes.find(({ id }) => id === node.id)?.state;
   if (!node.isReady && state !== "down") return "starting";
@@ -43,6 +45,7 @@ function describeNode(node: NodeReply, snapshot: Snapshot): NodeView {
   // The last report of a node that is down is no longer true.
   const load = isDown(condition) ? null : node.load;
   const traffic = load && snapshot.live?.nodes.find(({ id }) => id === node.id)?.traffic;
+  const executed = load?.executedPerSecond ?? traffic?.commandsPerSecond ?? load?.opsPerSecond;
   return {
     id: node.id,
     name: node.name,
@@ -50,17 +53,19 @@ function describeNode(node: NodeReply, snapshot: Snapshot): NodeView {
     machine: node.machine ?? null,
     zone: node.zone || node.machineZone || null,
     condition,
+    blockage: node.busy === undefined ? null : describeBusy(node.busy),
     isDraining: node.state === "draining",
     areLeadersEvicted: node.isRelieved ?? false,
     version: node.programVersion,
     engine: engineOf(node.load) ?? null,
     leads: node.leads,
     replicas: node.replicas,
-    opsPerSecond: traffic?.commandsPerSecond ?? load?.opsPerSecond ?? null,
+    opsPerSecond: condition === "busy" ? null : (executed ?? null),
     p99Ms: traffic?.latencyMs?.p99 ?? null,
     clients: load?.connectedClients ?? null,
     busyPercent: load?.thread?.busyPercent ?? null,
-    memoryBytes: load?.memoryBytes ?? null,
+    memoryBytes: load?.memory?.usedBytes ?? load?.memoryBytes ?? null,
+    memoryLimitBytes: load?.memory?.limitBytes ?? null,
     diskBytes: load?.diskBytes ?? null,
     diskLimitBytes: load?.roomBytes === undefined ? null : load.diskBytes + load.roomBytes,
   };

@@ -12,6 +12,7 @@ import {
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import type { RangesReply } from "../../../node/meta/ranges-api.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
+import type { UsersReply } from "../../../node/meta/users-api.ts";
 import type { Frame, Health, History, KeyView, Overview, SlowCommandView, TableView } from "../../api/views.ts";
 import { listNodeViews } from "./node-views.ts";
 import { diagnoseCluster, diagnoseTable } from "./problems.ts";
@@ -20,6 +21,7 @@ import { viewRanges } from "./range-views.ts";
 import { mapSlots, mapTopology } from "./slot-map.ts";
 import type { Snapshot, Target } from "./snapshot.ts";
 import { describeQuota, describeTableRow, indexRates } from "./table-rows.ts";
+import { viewUsers } from "./user-views.ts";
 import { compareNames } from "./wording.ts";
 
 interface Surroundings {
@@ -33,11 +35,15 @@ interface TableDetails extends Surroundings {
   /** In place of `slots`, from managers before 0.3.0. */
   readonly topology: Topology | undefined;
   readonly ranges: RangesReply | undefined;
+  readonly users: UsersReply | undefined;
   readonly keys: KeysReply | undefined;
   readonly slowCommands: SlowCommandsReply | undefined;
 }
 
-const UNKNOWN: Health = { level: "unknown", sentence: "The managers do not answer, so the health is not known." };
+export const UNKNOWN_HEALTH: Health = {
+  level: "unknown",
+  sentence: "The managers do not answer, so the health is not known.",
+};
 
 /** @param snapshot undefined if the managers have never answered. */
 export function viewOverview(
@@ -47,14 +53,14 @@ export function viewOverview(
 ): Overview {
   if (snapshot === undefined) {
     const nothing = { problems: [], managers: [], nodes: [], tables: [], moves: null, backup: null };
-    return { ...frame, ...nothing, health: UNKNOWN, epoch: null, desiredNodes: null, history };
+    return { ...frame, ...nothing, health: UNKNOWN_HEALTH, epoch: null, desiredNodes: null, history };
   }
   const { status, tables } = snapshot;
   const ratesOf = indexRates(snapshot.live);
   return {
     ...frame,
     ...diagnoseCluster(snapshot, target),
-    ...(frame.outage && { health: UNKNOWN }),
+    ...(frame.outage && { health: UNKNOWN_HEALTH }),
     epoch: status.epoch,
     managers: status.managers.map((url) => ({ url, isLeader: url === status.leader.url })),
     nodes: listNodeViews(snapshot),
@@ -71,6 +77,7 @@ export function viewOverview(
 export function viewTable(snapshot: Snapshot, details: TableDetails, target: Target): TableView {
   const { frame, history, table, slots, topology, keys, slowCommands } = details;
   const nodes = listNodeViews(snapshot);
+  const rates = indexRates(snapshot.live)(table.name);
   const map = (slots ? mapSlots(slots, table) : topology && mapTopology(topology, table, nodes)) ?? null;
   const listed = snapshot.moves.filter((move) => move.table === table.name);
   const moves = slots ? [...slots.moves, ...listed.filter(({ stage }) => stage === "planned")] : listed;
@@ -79,9 +86,9 @@ export function viewTable(snapshot: Snapshot, details: TableDetails, target: Tar
   return {
     ...frame,
     ...diagnoseTable(snapshot, { table, holders: map?.nodes ?? nodes.map(({ name }) => name) }, target),
-    ...(frame.outage && { health: UNKNOWN }),
+    ...(frame.outage && { health: UNKNOWN_HEALTH }),
     table: {
-      ...describeTableRow(table, indexRates(snapshot.live)(table.name)),
+      ...describeTableRow(table, rates),
       lagEntries: map?.lagEntries?.reduce((most, lag) => Math.max(most, lag), 0) ?? null,
     },
     nodes,
@@ -93,6 +100,8 @@ export function viewTable(snapshot: Snapshot, details: TableDetails, target: Tar
       target,
     ),
     quota: describeQuota(table),
+    users: viewUsers(table, details.users),
+    lookupsPerSecond: rates?.lookupsPerSecond ?? null,
     backup: viewTableBackup(snapshot, table.name, target),
     slowCommands: slowCommands?.commands.map(viewSlowCommand) ?? null,
     hotKeys: keys?.hot.map((key) => ({ ...viewKey(key), opsPerSecond: key.opsPerSecond, share: key.share })) ?? null,

@@ -2,11 +2,30 @@
 
 import type { LiveReply, Traffic } from "../../../node/meta/insight-api.ts";
 import type { TableReply } from "../../../node/meta/manager-api.ts";
-import type { QuotaView, TableRow } from "../../api/views.ts";
+import type { QuotaView, Severity, TableRow } from "../../api/views.ts";
 
-export type Rates = Pick<Traffic, "commandsPerSecond" | "errorsPerSecond" | "latencyMs">;
+/** A table's traffic. null: not reported. */
+export interface Rates {
+  readonly commandsPerSecond: number | null;
+  readonly errorsPerSecond: number | null;
+  readonly clients: number | null;
+  /** Hits and misses together. */
+  readonly lookupsPerSecond: number | null;
+  readonly hitsPerSecond: number;
+  readonly latencyMs: Traffic["latencyMs"];
+}
 
-const IDLE: Rates = { commandsPerSecond: 0, errorsPerSecond: 0, latencyMs: null };
+const IDLE: Traffic = {
+  commandsPerSecond: 0,
+  errorsPerSecond: 0,
+  hitsPerSecond: 0,
+  missesPerSecond: 0,
+  clients: 0,
+  latencyMs: null,
+};
+
+const NEARLY_FULL_SHARE = 0.8;
+const FULL_SHARE = 0.95;
 
 /** False if no node has given its traffic, as when all run a version before 0.3.0. */
 export function hasTraffic(live: LiveReply | undefined): live is LiveReply {
@@ -16,17 +35,33 @@ export function hasTraffic(live: LiveReply | undefined): live is LiveReply {
 /** Looks up a table's rates by its name. They are undefined where they are not known. */
 export function indexRates(live: LiveReply | undefined): (table: string) => Rates | undefined {
   if (!hasTraffic(live)) return () => undefined;
-  const byName = new Map<string, Rates>(live.tables.map((table) => [table.name, table]));
-  return (table) => byName.get(table) ?? IDLE;
+  const byName = new Map<string, Traffic>(live.tables.map((table) => [table.name, table]));
+  // All of a table's clients may be on a node that runs and has not reported them.
+  const isComplete = live.missing.every(({ reason }) => reason === "down");
+  const known = (figure: number) => (figure > 0 || isComplete ? figure : null);
+  return (table) => {
+    const traffic = byName.get(table) ?? IDLE;
+    const commandsPerSecond = known(traffic.commandsPerSecond);
+    return {
+      commandsPerSecond,
+      errorsPerSecond: commandsPerSecond === null ? known(traffic.errorsPerSecond) : traffic.errorsPerSecond,
+      clients: known(traffic.clients),
+      lookupsPerSecond: known(traffic.hitsPerSecond + traffic.missesPerSecond),
+      hitsPerSecond: traffic.hitsPerSecond,
+      latencyMs: traffic.latencyMs,
+    };
+  };
 }
 
 export function describeTableRow(table: TableReply, rates: Rates | undefined): TableRow {
   const maxBytes = table.spec.quota?.maxBytes;
+  const quotaShare = maxBytes === undefined ? null : table.bytes / Math.max(1, maxBytes);
   const mode = table.spec.consistency.toLowerCase();
   return {
     name: table.name,
     ...judge(table),
     mode: table.presentConsistency === undefined ? mode : `becoming ${mode}`,
+    hasPassword: table.spec.passwordHashes.length > 0,
     slots: table.slots.total,
     replicas: table.replicas,
     keys: table.keys,
@@ -35,7 +70,8 @@ export function describeTableRow(table: TableReply, rates: Rates | undefined): T
     errorsPerSecond: rates?.errorsPerSecond ?? null,
     p99Ms: rates?.latencyMs?.p99 ?? null,
     lagEntries: null,
-    quotaShare: maxBytes === undefined ? null : table.bytes / Math.max(1, maxBytes),
+    quotaShare,
+    quotaLevel: judgeQuota(table, quotaShare ?? 0),
     movingSlots: table.slots.migrating ?? 0,
   };
 }
@@ -51,6 +87,13 @@ function judge({ isSettling, isReady, slots, quota, restore }: TableReply): Pick
   return quota?.isThrottled ? { level: "warning", state: "throttled" } : { level: "ok", state: "ready" };
 }
 
+/** A cache at its limit is healthy for as long as it finds keys to evict. */
+function judgeQuota({ spec, quota }: TableReply, share: number): Severity {
+  if (quota?.isFull) return "error";
+  const isCache = (spec.quota?.evictionPolicy ?? "noeviction") !== "noeviction";
+  return isCache || share < NEARLY_FULL_SHARE ? "info" : share < FULL_SHARE ? "warning" : "error";
+}
+
 export function describeQuota({ spec, quota, bytes }: TableReply): QuotaView | null {
   if (spec.quota === undefined) return null;
   return {
@@ -58,8 +101,8 @@ export function describeQuota({ spec, quota, bytes }: TableReply): QuotaView | n
     maxOpsPerSecond: spec.quota.maxOpsPerSecond ?? null,
     evictionPolicy: spec.quota.evictionPolicy ?? "noeviction",
     usedBytes: bytes,
-    opsPerSecond: quota?.opsPerSecond ?? 0,
-    evictedKeys: quota?.evictedKeys ?? 0,
+    opsPerSecond: quota?.opsPerSecond ?? null,
+    evictedKeys: quota?.evictedKeys ?? null,
     isFull: quota?.isFull ?? false,
     isThrottled: quota?.isThrottled ?? false,
   };

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { indexParam, parseRoute, tableLink } from "../../../console/page/core/route.ts";
+import { indexParam, nodeLink, parseRoute, tableLink } from "../../../console/page/core/route.ts";
 import { budget } from "../../support/random-budget.ts";
 
 test.each([
@@ -14,14 +14,17 @@ test.each([
   ["#/tables/a/b", "missing"],
   ["#/tables/%E0%A4%A", "missing"],
   ["#/nodes", "missing"],
+  ["#/nodes/tables", "node"],
+  ["#/nodes/%E0%A4%A", "missing"],
 ])("%j is the view %s", (fragment, view) => {
   expect(parseRoute(fragment).view).toBe(view);
 });
 
-test("a link reopens its table with its parameters, whatever their characters", () => {
+test("a link reopens its node, or its table with its parameters, whatever their characters", () => {
   const text = fc.string({ minLength: 1, unit: "grapheme" });
   const property = fc.property(text, text, (table, q) => {
     expect(parseRoute(tableLink(table, { q, empty: "" }))).toEqual({ view: "table", table, params: { q } });
+    expect(parseRoute(nodeLink(table))).toEqual({ view: "node", node: table, params: {} });
   });
   fc.assert(property, { numRuns: budget(300) });
 });

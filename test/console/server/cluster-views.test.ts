@@ -1,7 +1,7 @@
 /** The console's views and actions, with a real manager and nodes that only send heartbeats. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import type { EventsView, Manifest, Overview, TableView } from "../../../console/api/views.ts";
+import type { EventsView, Manifest, NodePageView, Overview, TableView } from "../../../console/api/views.ts";
 import type { ConsoleOptions } from "../../../console/server/run-console.ts";
 import type { ClusterSpec, NodeLoad } from "../../../node/meta/manager-api.ts";
 import { Playground, putTableRequest, SECRET, waitForLeader } from "../../support/managers.ts";
@@ -54,6 +54,34 @@ test("the views show a healthy cluster, and no secret", async () => {
   expect(events.events.map(({ kind }) => kind)).toContain("node");
   const all = JSON.stringify([overview, table, events, await client.preview({ kind: "drain", node: "n0" })]);
   for (const secret of [PASSWORD_HASH, SECRET, "secretIds", "hashSeed"]) expect(all).not.toContain(secret);
+});
+
+test("a node's view has its slots, memory, events and findings, until it is retired", async () => {
+  const { client, managers, loads, join } = await start();
+  loads.set("n1", { memory: { usedBytes: 300, limitBytes: 1000 } });
+  const view = await client.until<NodePageView>(({ node }) => node?.memoryLimitBytes, "/api/nodes/n1");
+  const { leads, replicas } = await managers.node("n1");
+  expect(view).toMatchObject({
+    node: { memoryBytes: 300, memoryLimitBytes: 1000 },
+    health: { level: "ok" },
+    holdings: [{ table: "orders", leads, follows: replicas - leads, unreplicated: 0 }],
+    events: [{ kind: "node", node: "n1" }],
+  });
+
+  loads.set("n1", { disk: { state: "Full", sizeBytes: 100, availableBytes: 0 } });
+  await client.until<NodePageView>(({ health }) => health.level === "error", "/api/nodes/n1");
+  expect(await client.ask("/api/nodes/n0")).toMatchObject({ problems: [], node: { memoryLimitBytes: null } });
+  loads.clear();
+
+  await expect(client.ask("/api/nodes/n3")).rejects.toThrow(/^404.*has no node n3/);
+  await expect(client.ask("/api/nodes/a%20b")).rejects.toThrow(/^404.*its name must be letters/);
+  const extra = await join("n3");
+  await client.until<NodePageView>(({ node }) => node, "/api/nodes/n3");
+  await extra.agent.stop();
+  await waitFor(async () => managers.retire("n3", { expectedEpoch: (await managers.status()).epoch, isForced: true }));
+  const retired = await client.until<NodePageView>(({ node }) => node === null, "/api/nodes/n3");
+  expect(retired).toMatchObject({ history: null, health: { sentence: expect.stringContaining("n3 was retired") } });
+  expect(retired.events).not.toEqual([]);
 });
 
 test("tabs share one poll, and nothing is asked before a tab asks", async () => {

@@ -3,8 +3,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { HistoryBook, MAX_SAMPLES } from "../../../../console/server/core/history.ts";
+import { tableSpec } from "../../../support/cluster-states.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { snapshotOf, tableReply } from "./snapshots.ts";
+import { IDLE_LOAD, nodeReply, snapshotOf, tableReply } from "./snapshots.ts";
 
 test("a time without a tab is a gap, and a table has no figures from before it existed", () => {
   const book = new HistoryBook();
@@ -42,4 +43,36 @@ test("times ascend and columns have one length, however the clock jumps", () => 
     for (const column of Object.values(history)) expect(column).toHaveLength(history.timesMs.length);
   });
   fc.assert(property, { numRuns: budget(50) });
+});
+
+test("a node's chart has what it executes, and the cluster's counts each command once", () => {
+  const book = new HistoryBook();
+  const memory = { usedBytes: 60, limitBytes: 90 };
+  const leader = nodeReply(0, { load: { ...IDLE_LOAD, opsPerSecond: 0, executedPerSecond: 700, memory } });
+  const old = nodeReply(1, { load: { ...IDLE_LOAD, opsPerSecond: 1000 } });
+  const down = nodeReply(2, { isAlive: false });
+  book.add(snapshotOf({ nodes: [leader, old, down] }), 1000);
+  expect(book.read(leader.id)).toMatchObject({ opsPerSecond: [700], memoryBytes: [60] });
+  expect(book.read(old.id)).toMatchObject({ opsPerSecond: [1000], memoryBytes: [100] });
+  expect(book.read(down.id)).toMatchObject({ opsPerSecond: [null], memoryBytes: [null] });
+  expect(book.read().opsPerSecond).toEqual([1000]);
+});
+
+test("the rate of evictions does not jump when a node restarts, goes or comes back", () => {
+  const book = new HistoryBook();
+  const table = tableReply(1, { spec: tableSpec({ quota: { maxBytes: 1, evictionPolicy: "allkeys-lru" } }) });
+  const evicting = (evictedKeys: number | null, number: number) => {
+    const quota = {
+      table: table.id,
+      isFull: false,
+      isThrottled: false,
+      opsPerSecond: 0,
+      evictedKeys: evictedKeys ?? 0,
+    };
+    return nodeReply(number, { isAlive: evictedKeys !== null, load: { ...IDLE_LOAD, quotas: [quota] } });
+  };
+  // Each of two nodes evicts ten keys a second. The second is down for a while, and then restarts.
+  for (const [second, count] of [5000, 5010, null, 5030, 0, 10].entries())
+    book.add(snapshotOf({ tables: [table], nodes: [10 * second, count].map(evicting) }), 1000 * second);
+  expect(book.read(table.id).evictionsPerSecond).toEqual([null, 20, 10, 20, 10, 20]);
 });

@@ -1,0 +1,35 @@
+/** A figure against its limit, in words and as a bar. */
+
+import type { Severity } from "../../api/views.ts";
+import { formatShare, NOT_REPORTED } from "../core/format.ts";
+import { Bar } from "./elements.tsx";
+
+export function Limit(props: {
+  name: string;
+  used: number | null;
+  limit: number | null;
+  level: Severity;
+  format: (value: number) => string;
+  /** What a `limit` of null means. */
+  withoutLimit: string;
+}) {
+  const { used, limit, format } = props;
+  const share = used === null || !limit ? null : used / limit;
+  const rest = limit
+    ? share === null
+      ? `, limit ${format(limit)}`
+      : ` of ${format(limit)} (${formatShare(share)})`
+    : "";
+  return (
+    <div class="limit">
+      <p class="ends">
+        <span class="muted">{props.name}</span>
+        <span>
+          {used === null ? NOT_REPORTED : format(used)}
+          <span class="muted">{rest || (used !== null && `, ${props.withoutLimit}`)}</span>
+        </span>
+      </p>
+      {share !== null && <Bar share={share} level={props.level} />}
+    </div>
+  );
+}

@@ -1,0 +1,44 @@
+/** The view of one node, from what the managers have said. Pure. */
+
+import type { TableHolding } from "../../../node/meta/manager-api.ts";
+import type { EventView, Frame, Health, History, HoldingView, NodePageView } from "../../api/views.ts";
+import { listNodeViews } from "./node-views.ts";
+import { UNKNOWN_HEALTH } from "./page-views.ts";
+import { diagnoseCluster } from "./problems.ts";
+import type { Snapshot, Target } from "./snapshot.ts";
+
+interface NodeDetails {
+  readonly name: string;
+  readonly frame: Frame;
+  readonly history: History | null;
+  readonly holdings: readonly TableHolding[] | undefined;
+  /** All events of the cluster. */
+  readonly events: readonly EventView[] | undefined;
+}
+
+/** A name that no member has is shown as a retired node. */
+export function viewNode(snapshot: Snapshot, details: NodeDetails, target: Target): NodePageView {
+  const { name, frame, history, holdings } = details;
+  const node = listNodeViews(snapshot).find((one) => one.name === name) ?? null;
+  const events = details.events?.filter((event) => event.node === name) ?? null;
+  const shown = { ...frame, name, node, events, history };
+  if (node === null) {
+    const health: Health = { level: "unknown", sentence: `${name} was retired, and is no longer part of the cluster.` };
+    return { ...shown, health, problems: [], holdings: [] };
+  }
+  const problems = diagnoseCluster(snapshot, target).problems.filter(({ nodes }) => nodes.includes(name));
+  const worst = problems.find(({ severity }) => severity !== "info");
+  return {
+    ...shown,
+    problems,
+    health: worst
+      ? { level: worst.severity === "error" ? "error" : "warning", sentence: `${worst.title}.` }
+      : { level: node.condition === "ready" ? "ok" : "unknown", sentence: `${name} is ${node.condition}.` },
+    ...(frame.outage && { health: UNKNOWN_HEALTH }),
+    holdings: holdings?.map(viewHolding) ?? null,
+  };
+}
+
+function viewHolding({ table, leads, replicas, only }: TableHolding): HoldingView {
+  return { table, leads, follows: replicas - leads, unreplicated: only };
+}

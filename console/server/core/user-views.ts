@@ -1,0 +1,24 @@
+/** A table's users as the page shows them. No password hash is copied. Pure. */
+
+import { escapeBytes } from "../../../node/base/escape-bytes.ts";
+import { parseStoredRules } from "../../../node/meta/acl/rules.ts";
+import type { TableReply } from "../../../node/meta/manager-api.ts";
+import { loginOf } from "../../../node/meta/table-users.ts";
+import type { UsersReply } from "../../../node/meta/users-api.ts";
+import type { UserView } from "../../api/views.ts";
+import { compareNames } from "./wording.ts";
+
+/** @param reply undefined from managers before 0.4.0, which report only the names of users that ACL SETUSER created. */
+export function viewUsers(table: TableReply, reply: UsersReply | undefined): UserView[] {
+  const users = reply?.users ?? [
+    ...(table.spec.users ?? []).map(({ name, rules }) => ({ name, rules, isDeclared: true })),
+    ...(table.dynamicUsers ?? []).map((name) => ({ name, rules: null, isDeclared: false })),
+  ];
+  return users
+    .map(({ name, rules, isDeclared }): UserView => {
+      const { isOn, isNoPass } = parseStoredRules(rules ?? "");
+      const escaped = rules === null ? null : escapeBytes(Buffer.from(rules));
+      return { login: loginOf(table.name, name), isDeclared, rules: escaped, isOpen: isOn && isNoPass };
+    })
+    .sort((a, b) => compareNames(a.login, b.login));
+}
