@@ -68,7 +68,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   ],
   "node/program": [...DATA, "node/options", "node/member", "node/storage", "node/node.ts"],
   "operator/api": ["node/base", "node/meta"],
-  "operator/manager": ["node/base", "node/meta", "operator/api"],
+  "operator/diagnosis": ["node/base", "node/meta", "operator/api"],
+  "operator/manager": ["node/base", "node/meta", "operator/api", "operator/diagnosis"],
   "operator/kube": ["node/base"],
   "operator/runtime": ["node/base", "operator/kube"],
   "operator/resources": ["node/base", "operator/api", "operator/kube"],
@@ -76,17 +77,27 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "node/base",
     "node/meta",
     "operator/api",
+    "operator/diagnosis",
     "operator/manager",
     "operator/kube",
     "operator/runtime",
     "operator/resources",
   ],
   "operator/redis": ["node/base", "node/meta"],
-  "operator/cli": ["node/base", "node/meta", "node/resp", "operator/api", "operator/manager", "operator/redis"],
+  "operator/cli": [
+    "node/base",
+    "node/meta",
+    "node/resp",
+    "operator/api",
+    "operator/diagnosis",
+    "operator/manager",
+    "operator/redis",
+  ],
   "operator/plugin": [
     "node/base",
     "node/meta",
     "operator/api",
+    "operator/diagnosis",
     "operator/manager",
     "operator/kube",
     "operator/resources",
@@ -97,6 +108,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "node/base",
     "node/meta",
     "operator/api",
+    "operator/diagnosis",
     "operator/manager",
     "operator/kube",
     "operator/runtime",
@@ -123,7 +135,15 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "backup/cli": [...ARCHIVE, "operator/cli"],
   "console/api": [],
   "console/page": ["console/api"],
-  "console/server": ["node/base", "node/meta", "operator/api", "operator/manager", "operator/cli", "console/api"],
+  "console/server": [
+    "node/base",
+    "node/meta",
+    "operator/api",
+    "operator/diagnosis",
+    "operator/manager",
+    "operator/cli",
+    "console/api",
+  ],
   bin: [
     "node/base",
     "node/limits",
@@ -138,7 +158,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Parts that are pure: no clock, timers, randomness, Node modules, logs or metrics. So is every `core/`. */
-const PURE = ["node/resp", "node/meta", "node/wire", "node/datatypes"];
+const PURE = ["node/resp", "node/meta", "node/wire", "node/datatypes", "operator/diagnosis"];
 const IMPURE_CODE =
   /\b(Date\.now|new Date\(\)|Math\.random|setTimeout|setInterval|setImmediate|queueMicrotask|performance\.|process\.|crypto\.|console\.)/;
 const IMPURE_IMPORT = /^node:|\/base\/(clock|log|metrics)\.ts$/;

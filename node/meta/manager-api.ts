@@ -10,6 +10,7 @@ import { clockReportSchema, slotsAheadSchema } from "./clock-report.ts";
 import { diskReportSchema } from "./disk-report.ts";
 import { engineReportSchema } from "./engine-report.ts";
 import { externalAccessSchema } from "./external-access.ts";
+import { findingSchema } from "./findings-api.ts";
 import { machineSchema, machineZonesSchema, replicaSpreadSchema } from "./machines-api.ts";
 import {
   clusterPlacementSchema,
@@ -392,7 +393,9 @@ export const tableReplySchema = z.object({
   unevenRanges: z.array(unevenRangeSchema).optional(),
   /** The names of the users that ACL SETUSER created; absent: none. The declared ones are in `spec`. */
   dynamicUsers: z.array(userNameSchema).max(MAX_USERS_OF_TABLE).optional(),
-  /** For people: what is being waited for, what will not happen by itself. */
+  /** What is wrong with the table or its nodes, the most harmful first. Absent from managers before 0.4.0. */
+  findings: z.array(findingSchema).optional(),
+  /** Some of the findings as sentences, for readers before 0.4.0. */
   notes: z.array(z.string()),
   ...settlingSchema,
 });
@@ -421,6 +424,11 @@ export const nodeReplySchema = z.object({
   /** Heard of within the last few heartbeats. */
   isAlive: z.boolean(),
   isReady: z.boolean(),
+  /**
+   * `up`, `starting`, `busy`, `down` or `unknown`. Unlike `isAlive`, it counts what the peers report.
+   * Given for members in the list of nodes, by managers from 0.4.0 on.
+   */
+  liveness: z.string().max(32).optional(),
   silentMs: countSchema.nullable(),
   knownEpoch: countSchema,
   leads: countSchema,
@@ -491,6 +499,9 @@ export const statusReplySchema = z.object({
   writeFaults: z.array(writeFaultSchema).optional(),
   /** All expected nodes are ready and have applied the desired state, every table is ready, and there is no write fault. */
   isReady: z.boolean(),
+  /** What is wrong, the most harmful first. Absent from managers before 0.4.0. */
+  findings: z.array(findingSchema).optional(),
+  /** Some of the findings as sentences, for readers before 0.4.0. */
   notes: z.array(z.string()),
   ...settlingSchema,
 });

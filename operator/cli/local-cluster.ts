@@ -22,7 +22,9 @@ import type { MoveSummary, MovesReply } from "../../node/meta/moves-api.ts";
 import { keyLayoutOf } from "../api/v1alpha1/distribution.ts";
 import { minInSyncOf } from "../api/v1alpha1/failover.ts";
 import { tablePlacementOf } from "../api/v1alpha1/placement.ts";
-import { describeBlockers, ENGINE_FIELD, LEVEL_OF_ENGINE } from "../api/v1alpha1/storage-engines.ts";
+import { ENGINE_FIELD, LEVEL_OF_ENGINE } from "../api/v1alpha1/storage-engines.ts";
+import { describeFinding } from "../diagnosis/finding.ts";
+import { findEngineBlockers } from "../diagnosis/rules/engines.ts";
 import { type DeferredField, putOrDefer, withoutDeferredTables } from "./deferred-fields.ts";
 import { isConverting, LocalEngines, needsRestart } from "./local-engines.ts";
 import type { LocalNode, LocalPlan, LocalTable } from "./local-plan.ts";
@@ -324,7 +326,8 @@ export class LocalCluster {
   /** Notes about the nodes that could not use the plan's engine. */
   async #listBlockers(plan: LocalPlan): Promise<string[]> {
     if (plan.engine === undefined) return [];
-    return describeBlockers(await findMembers(plan, this.#deps), () => "Run `pika apply` to try again");
+    const blockers = findEngineBlockers({ nodes: await findMembers(plan, this.#deps) });
+    return blockers.map(({ text }) => describeFinding({ text, remedy: "run `pika apply` to try again" }));
   }
 
   /**

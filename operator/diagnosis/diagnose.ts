@@ -75,10 +75,12 @@ export function diagnose(facts: ClusterFacts): Diagnosis {
       const leads = holders.get(node.name);
       return leads === undefined ? [] : [{ ...node, leads }];
     });
-    const concerns = ({ tables, nodes: names }: Finding) =>
-      tables.length > 0 ? tables.includes(table.name) : names.some((name) => holders.has(name));
-    const own = SHARED_RULES.flatMap((rule) => rule({ ...input, nodes, tables: [table] }));
-    return rank([...general.filter(concerns), ...own, ...findUnappliedPasswords(input, table)]);
+    const concerns = ({ reason, tables, nodes: names }: Finding) =>
+      reason === "ManagerSettling" ||
+      (tables.length > 0 ? tables.includes(table.name) : names.some((name) => holders.has(name)));
+    const inherited = general.filter(concerns);
+    const own = SHARED_RULES.flatMap((rule) => rule({ ...input, nodes, reported: inherited, tables: [table] }));
+    return rank([...inherited, ...own, ...findUnappliedPasswords(input, table)]);
   };
   return { ofCluster, ofTable };
 }

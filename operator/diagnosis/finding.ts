@@ -4,6 +4,9 @@ import type { Finding } from "../../node/meta/findings-api.ts";
 import { REASONS, type Reason } from "./reasons.ts";
 import { capitalize } from "./wording.ts";
 
+/** What is wrong, and what to do. */
+export type Explanation = Pick<Finding, "text" | "remedy">;
+
 export type FindingDetails = Pick<Finding, "title" | "text"> & Partial<Omit<Finding, "reason" | "manual">>;
 
 export function makeFinding(reason: Reason, details: FindingDetails): Finding {
@@ -12,7 +15,7 @@ export function makeFinding(reason: Reason, details: FindingDetails): Finding {
 }
 
 /** Text and remedy as one line, for a condition, an event, a note or an error. */
-export function describeFinding({ text, remedy }: Pick<Finding, "text" | "remedy">): string {
+export function describeFinding({ text, remedy }: Explanation): string {
   if (remedy === "") return text;
   // Two colons in one sentence are hard to read.
   return text.includes(": ") ? `${text}. ${capitalize(remedy)}` : `${text}: ${remedy}`;

@@ -6,14 +6,13 @@ import type { NodeReply } from "../../node/meta/manager-api.ts";
 export type NodeStateWord = "ready" | "starting" | "busy" | "down" | "unknown" | "retired";
 
 /** @param nodes all nodes of the cluster. */
-export function nodeStateOf(
-  node: NodeReply & { readonly liveness?: string | undefined },
-  nodes: readonly NodeReply[],
-): NodeStateWord {
+export function nodeStateOf(node: NodeReply, nodes: readonly NodeReply[]): NodeStateWord {
   if (node.state === "retired") return "retired";
+  // A blocked node sends no heartbeats, but its liveness probe answers.
+  if (node.busy !== undefined) return "busy";
   if (node.isSettling) return "unknown";
   if (!node.isAlive || node.liveness === "down") return "down";
-  if (!node.isReady || node.liveness === "starting") return "starting";
+  if (!node.isReady) return "starting";
   return node.liveness === undefined && isLostToPeers(node, nodes) ? "down" : "ready";
 }
 

@@ -9,12 +9,11 @@ import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager
 import { type Diagnosis, diagnose } from "./diagnose.ts";
 import { namesOf, type PreviousFinding, type TableFacts } from "./facts.ts";
 import { makeFinding } from "./finding.ts";
-
-/** A manager cuts the notes of its status off here. */
-export const MAX_NOTES = 100;
+import { MAX_NOTES } from "./released-fields.ts";
+import { describeSettling } from "./rules/control-plane.ts";
 
 export interface Replies {
-  readonly status: StatusReply & { readonly findings?: Finding[] | undefined };
+  readonly status: StatusReply;
   readonly nodes: readonly NodeReply[];
   readonly tables: readonly TableReply[];
   readonly backups?: readonly NamedBackup[] | undefined;
@@ -37,10 +36,7 @@ export function readFindings(replies: Replies): Finding[] {
 }
 
 /** The same for one table. Texts about the table itself leave out its name. */
-export function readTableFindings(
-  replies: Omit<Replies, "tables">,
-  table: TableReply & { readonly findings?: Finding[] | undefined },
-): Finding[] {
+export function readTableFindings(replies: Omit<Replies, "tables">, table: TableReply): Finding[] {
   if (table.findings !== undefined) return table.findings;
   const notes = table.notes.map((text) => showNote(text, table.isReady, [table.name]));
   return withNotes(diagnoseReplies({ ...replies, tables: [table] }).ofTable(table), notes);
@@ -76,11 +72,8 @@ function diagnoseReplies({ status, nodes, tables, backups = [], previous = [] }:
 /** What such a manager reports in fields of their own, and what no rule can find in its replies. */
 function listReported(status: StatusReply, tables: readonly TableReply[]): Finding[] {
   const unserved = namesOf(tables.filter(({ slots }) => slots.withLeader < slots.total));
-  const title = "The manager was just elected";
   return [
-    ...(status.isSettling
-      ? [makeFinding("ManagerSettling", { title, text: "it is waiting to hear from the nodes" })]
-      : []),
+    ...(status.isSettling ? [describeSettling("this manager was just elected")] : []),
     ...(status.failoverObstacles ?? []).map((text) =>
       makeFinding("NoFailoverCandidate", { title: "A failover is blocked", text, tables: unserved }),
     ),

@@ -43,7 +43,7 @@ export function observeFailovers(metrics: Metrics, current: () => LeaderSession 
   observe(
     "failovers_blocked_count",
     "Nodes whose slots wait for a node that is down or for a manual failover",
-    ({ state, leadership }) => (state === undefined ? 0 : leadership.notes(state).length),
+    ({ state, leadership }) => (state === undefined ? 0 : leadership.findings(state).length),
   );
   observe(
     "slots_refusing_writes_count",

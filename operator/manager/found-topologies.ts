@@ -7,10 +7,12 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import type { Logger } from "../../node/base/log.ts";
+import type { Finding } from "../../node/meta/findings-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { RegisterRequest, TellTopologyRequest } from "../../node/meta/manager-api.ts";
 import { MAX_NODES, MAX_TABLES } from "../../node/meta/schemas.ts";
 import { decodeTopology } from "../../node/meta/topology-codec.ts";
+import { makeFinding } from "../diagnosis/finding.ts";
 import { type ApiReply, answer, fault } from "./api/api-reply.ts";
 import { adoptTopology, isTooLarge, isUnknownEpoch } from "./core/adopt-topology.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
@@ -74,28 +76,36 @@ export class FoundTopologies {
     return this.#tellers(state).some(({ sinceMs }) => clock.monotonicMs() - sinceMs < patienceMs);
   }
 
-  /** For people: what could not be taken over. */
-  notes(state: ClusterState): string[] {
-    return [...this.#lateNotes(state), ...this.#displacedNotes(state)];
+  /** What could not be adopted. */
+  findings(state: ClusterState): Finding[] {
+    return [...this.#findLate(state), ...this.#findDisplaced(state)];
   }
 
-  #displacedNotes({ nodes }: ClusterState): string[] {
+  #findDisplaced({ nodes }: ClusterState): Finding[] {
     return [...nodes.values()].flatMap(({ node }) => {
       const tables = this.#deps.heartbeats.of(node.id)?.displacedTables ?? [];
       if (node.state === "retired" || tables.length === 0) return [];
       const text = `keeps data of tables whose ids now belong to other tables, and serves neither: ${tables.join(", ")}`;
-      return [`${node.name}: ${text} (docs/operations/restore.md)`];
+      return makeFinding("TablesDisplaced", {
+        title: `${node.name} keeps data of displaced tables`,
+        text: `${node.name}: ${text} (docs/operations/restore.md)`,
+        nodes: [node.name],
+      });
     });
   }
 
-  #lateNotes(state: ClusterState): string[] {
+  #findLate(state: ClusterState): Finding[] {
     const { clock, patienceMs } = this.#deps;
     const late = this.#tellers(state).filter(({ sinceMs }) => clock.monotonicMs() - sinceMs >= patienceMs);
     if (late.length === 0) return [];
-    const names = late.map(({ name }) => name).join(", ");
+    const nodes = late.map(({ name }) => name);
     return [
-      `${names}: has a newer topology than the restored metadata, and has not reported it; ` +
-        "a node of 0.1.0 does once it is upgraded (docs/operations/restore.md)",
+      makeFinding("TopologyNotReported", {
+        title: "Nodes have a newer topology than the metadata",
+        text: `${nodes.join(", ")}: has a newer topology than the restored metadata, and has not reported it`,
+        remedy: "a node of 0.1.0 does once it is upgraded (docs/operations/restore.md)",
+        nodes,
+      }),
     ];
   }
 

@@ -7,15 +7,18 @@ import { present } from "../../node/base/assert.ts";
 import type { Clock, Timer } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
+import type { Finding } from "../../node/meta/findings-api.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import type { GrantRequest, SteppedDownRequest } from "../../node/meta/leadership-api.ts";
 import { BOUND_MS, GRANT_MS, isBarred, mayHoldLease } from "../../node/meta/lease-rules.ts";
 import { REPLICA_IN_SYNC, type RegisterRequest } from "../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { SlotAssignment, TopologyNode } from "../../node/meta/topology.ts";
+import { makeFinding } from "../diagnosis/finding.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "./core/cluster-state.ts";
 import { explainObstacle, formerLeaderOf, isStranding, planFailover, type Replacement } from "./core/failover.ts";
 import { cancelHandOvers, finishHandOvers, planRelief, relieveUnfit, settleMarks } from "./core/hand-overs.ts";
+import { holdingsOf } from "./core/holdings.ts";
 import { spreadLeaders } from "./core/leader-spread.ts";
 import { isFenced, type NodeReports, planLeases } from "./core/leases.ts";
 import type { LossView } from "./core/loss-window.ts";
@@ -171,20 +174,27 @@ export class Leadership {
     return this.#deps.executor.mutateUrgently((state) => finishHandOvers(state, request, this.viewOf(state)));
   }
 
-  /** For people: which slots wait for a node that is down, and what to do. */
-  notes(state: ClusterState): string[] {
+  /** The slots that wait for a node that is down, and what to do. */
+  findings(state: ClusterState): Finding[] {
     const view = this.viewOf(state);
     return [...this.#explainFailed(state, view), ...(this.#isSettled ? explainWaitingLeaders(state, view) : [])];
   }
 
-  #explainFailed(state: ClusterState, view: LossView): string[] {
-    // One may have come back since the last look.
+  #explainFailed(state: ClusterState, view: LossView): Finding[] {
+    // A node may have come back since the last check.
     const failed = this.#failed.filter((node) => view.isAbsent(node) || !view.isAlive(node));
     return failed.flatMap((node) => {
-      const name = state.nodes.get(node)?.node.name;
-      const manual = isAutomatic(state) ? undefined : `failover.mode is Manual: run \`pika failover ${name}\``;
-      const obstacle = explainObstacle(state, { node }, view) ?? manual;
-      return obstacle === undefined ? [] : [`${name} is down and still leads slots; ${obstacle}`];
+      const name = state.nodes.get(node)?.node.name ?? node;
+      const manual = { text: "failover.mode is Manual", remedy: `run \`pika failover ${name}\`` };
+      const blocker = explainObstacle(state, { node }, view) ?? (isAutomatic(state) ? undefined : manual);
+      if (blocker === undefined) return [];
+      return makeFinding("NoFailoverCandidate", {
+        title: `The failover of ${name} is blocked`,
+        text: `${name} is down and still leads slots; ${blocker.text}`,
+        remedy: blocker.remedy,
+        nodes: [name],
+        tables: holdingsOf(state, node).flatMap(({ table, leads }) => (leads > 0 ? table : [])),
+      });
     });
   }
 

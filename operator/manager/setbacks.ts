@@ -1,17 +1,18 @@
 /**
- * Nodes that came back with less than they had: their volume was put back from a snapshot, or lost what was not synced, or
- * their disk gives errors.
- * Where others have the slot nothing is lost; of slots that nobody else has it is told, for a while. In memory only: a manager
- * that was elected since the node was last heard cannot know.
+ * Nodes that returned with less data than they had: a volume restored from a snapshot, writes that were not synced, or a
+ * disk with errors. Only slots without another replica lose anything. They are reported for an hour.
+ * This is kept in memory, so a manager that was elected after the node's last heartbeat does not know it.
  */
 
+import type { Finding } from "../../node/meta/findings-api.ts";
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
 import type { RegisterRequest } from "../../node/meta/manager-api.ts";
 import type { TopologyNode } from "../../node/meta/topology.ts";
+import { makeFinding } from "../diagnosis/finding.ts";
 import { type ClusterState, isRetired, type Observations } from "./core/cluster-state.ts";
 
-/** People look at the status in the meantime; the log has it for longer. */
-const TOLD_FOR_MS = 3600 * 1000;
+/** The log keeps it for longer. */
+const REPORTED_FOR_MS = 3600 * 1000;
 
 interface Setback {
   readonly name: string;
@@ -21,7 +22,7 @@ interface Setback {
 }
 
 interface Damage {
-  readonly text: string;
+  readonly finding: Finding;
   /** The node, if it was not replaced. Its remedy is out of date once it is retired. */
   readonly refused: NodeId | undefined;
   readonly untilMs: number;
@@ -44,9 +45,14 @@ export class Setbacks {
     else this.#damaged.add(id);
     const outcome = refusal === undefined ? "and is resyncing from the other nodes" : `and is not replaced: ${refusal}`;
     this.#damages.set(name, {
-      text: `${name} has damaged data (${damage}) ${outcome}; check its disk`,
+      finding: makeFinding("DamageReported", {
+        title: `${name} has found damaged data`,
+        text: `${name} has damaged data (${damage}) ${outcome}`,
+        remedy: "check its disk",
+        nodes: [name],
+      }),
       refused: refusal === undefined ? undefined : id,
-      untilMs: nowMs + TOLD_FOR_MS,
+      untilMs: nowMs + REPORTED_FOR_MS,
     });
   }
 
@@ -78,21 +84,26 @@ export class Setbacks {
       const isOnly = slots.filter(({ replicas: [one, other] }) => one && other === undefined && behind.has(one.id));
       if (isOnly.length > 0) tables.set(table, isOnly.length);
     }
-    if (tables.size > 0) this.#setbacks.set(nodeId, { name, tables, untilMs: nowMs + TOLD_FOR_MS });
+    if (tables.size > 0) this.#setbacks.set(nodeId, { name, tables, untilMs: nowMs + REPORTED_FOR_MS });
     return tables;
   }
 
-  /** For people. */
-  notes(state: ClusterState, nowMs: number): string[] {
+  findings(state: ClusterState, nowMs: number): Finding[] {
     const isCurrent = ({ refused, untilMs }: Damage) => nowMs < untilMs && !(refused && isRetired(state, refused));
-    const damages = [...this.#damages.values()].filter(isCurrent).map(({ text }) => text);
+    const damages = [...this.#damages.values()].filter(isCurrent).map(({ finding }) => finding);
     const setbacks = [...this.#setbacks.values()].flatMap(({ name, tables, untilMs }) => {
       const listed = [...tables].flatMap(([id, slots]) => {
         const table = state.tables.get(id)?.table.name;
-        return table === undefined ? [] : [`${table}: ${slots} slots`];
+        return table === undefined ? [] : [{ table, slots }];
       });
       if (nowMs >= untilMs || listed.length === 0) return [];
-      return [`${name} came back with missing data in slots that have no other replica: ${listed.join(", ")}`];
+      const counts = listed.map(({ table, slots }) => `${table}: ${slots} slots`).join(", ");
+      return makeFinding("DataRolledBack", {
+        title: `${name} came back with missing data`,
+        text: `${name} came back with missing data in slots that have no other replica: ${counts}`,
+        nodes: [name],
+        tables: listed.map(({ table }) => table),
+      });
     });
     return [...damages, ...setbacks];
   }

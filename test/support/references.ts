@@ -26,6 +26,7 @@ import { OperatorRuntime } from "../../operator/runtime/operator-runtime.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { cliText } from "./reference/cli-page.ts";
 import { conditionsText } from "./reference/conditions-page.ts";
+import { findingsText } from "./reference/findings-page.ts";
 import { GENERATED_NOTE as NOTE, table } from "./reference/markdown.ts";
 import { resourcesText } from "./reference/resources-page.ts";
 import { surfaceText } from "./surface.ts";
@@ -39,6 +40,7 @@ export function references(): ReadonlyMap<string, string> {
     ["docs/reference/metrics.md", metricsText()],
     ["docs/reference/resources.md", resourcesText()],
     ["docs/reference/conditions.md", conditionsText()],
+    ["docs/reference/findings.md", findingsText()],
     ["docs/reference/cli.md", cliText()],
     // The files in crds/ are links to these: a chart must hold its files itself to be copied or packaged.
     ...definitionTexts("charts/pika-operator/files/crds"),

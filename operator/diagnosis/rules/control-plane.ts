@@ -5,6 +5,10 @@ import type { RuleInput, TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { countOf, joinNames } from "../wording.ts";
 
+export function describeSettling(text: string): Finding {
+  return makeFinding("ManagerSettling", { title: "The manager is waiting to hear from the nodes", text });
+}
+
 export function findStoreFault({ status: { storeFault } }: RuleInput): Finding[] {
   if (storeFault === undefined) return [];
   return [makeFinding("EtcdNoSpace", { title: "The metadata store takes no writes", text: storeFault })];

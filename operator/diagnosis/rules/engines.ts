@@ -2,10 +2,10 @@
 
 import type { Finding } from "../../../node/meta/findings-api.ts";
 import { ENGINE_FIELD, LEVEL_OF_ENGINE } from "../../api/v1alpha1/storage-engines.ts";
-import type { RuleInput } from "../facts.ts";
+import type { ClusterFacts, RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 
-export function findEngineBlockers({ nodes }: RuleInput): Finding[] {
+export function findEngineBlockers({ nodes }: Pick<ClusterFacts, "nodes">): Finding[] {
   return nodes.flatMap(({ name, load }) => {
     const blocker = load?.storage?.blocker?.replace(/\s+/g, " ").replace(/\.? ?$/, "");
     if (!blocker) return [];

@@ -4,7 +4,7 @@ import { formatBytes } from "../../../node/base/format-bytes.ts";
 import type { Finding } from "../../../node/meta/findings-api.ts";
 import type { NodeLoad, NodeReply } from "../../../node/meta/manager-api.ts";
 import { listRunning, type RuleInput, type TableFacts } from "../facts.ts";
-import { makeFinding } from "../finding.ts";
+import { type Explanation, makeFinding } from "../finding.ts";
 
 /** The share of the disk, or of the thread's time, that is reported. The rest leaves time to act. */
 const FULL_PERCENT = 80;
@@ -91,11 +91,7 @@ export function findUnevenRanges({ tables }: RuleInput): Finding[] {
 }
 
 /** What is wrong and what to do, without a key. @param range the subject of the text. */
-export function explainUneven(
-  kind: "RangeTooLarge" | "RangeTooHot",
-  table: string,
-  range: string,
-): Pick<Finding, "text" | "remedy"> {
+export function explainUneven(kind: "RangeTooLarge" | "RangeTooHot", table: string, range: string): Explanation {
   const restore = "restore the table into a new one with those (docs/operations/ranges.md)";
   if (kind === "RangeTooLarge") {
     const remedy = `\`pika ranges ${table}\` proposes even split keys; ${restore}`;

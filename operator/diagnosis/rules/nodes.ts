@@ -1,12 +1,14 @@
 /** Nodes that do not serve, and states that a person has chosen and may have forgotten. Pure. */
 
 import type { Finding } from "../../../node/meta/findings-api.ts";
+import { describeBusy, describeBusyCause, type NodeBusy } from "../../../node/meta/node-busy.ts";
 import type { Member, RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { countOf } from "../wording.ts";
 
 export function findOutages({ nodes }: RuleInput): Finding[] {
   return nodes.flatMap((node) => {
+    if (node.busy !== undefined) return [describeBlocked(node.name, node.busy)];
     if (node.word === "down") return [describeDown(node)];
     return node.word === "starting" ? [describeStarting(node)] : [];
   });
@@ -24,10 +26,25 @@ function describeDown({ name, isAlive, isRelieved, leads }: Member): Finding {
   });
 }
 
+function describeBlocked(name: string, busy: NodeBusy): Finding {
+  const cause = describeBusyCause(busy);
+  const ofCommand = "wait for the command to end, and split it into smaller ones in future";
+  const ofOther = busy.isWritingLog
+    ? "check the speed of its disk"
+    : "if this repeats, check its CPU, its memory and its log";
+  return makeFinding("NodeBusy", {
+    title: `${name} is busy${cause === "" ? "" : `, blocked${cause}`}`,
+    text: `${name} is busy: its thread is blocked${cause}, so its other commands wait`,
+    remedy: busy.command === undefined || busy.isWritingLog ? ofOther : ofCommand,
+    nodes: [name],
+    figures: [describeBusy(busy)],
+  });
+}
+
 function describeStarting({ name }: Member): Finding {
   return makeFinding("NodeStarting", {
     title: `${name} is starting`,
-    text: `${name} is starting, and serves once it has loaded its data and reached its peers`,
+    text: `${name} is starting, and serves once it has loaded its data`,
     remedy: "if that does not end, check its log",
     nodes: [name],
   });

@@ -1,20 +1,13 @@
 /** The questions that the API answers, from a leader's session: status, nodes, tables, restart safety. */
 
-import type { RestoreStatus } from "../../../node/meta/backup-api.ts";
 import { engineOf } from "../../../node/meta/engine-report.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
-import type {
-  ClusterReply,
-  NodeReply,
-  SlotCounts,
-  StatusReply,
-  TableReply,
-  WriteFault,
-} from "../../../node/meta/manager-api.ts";
-import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { ClusterReply, NodeReply, SlotCounts, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { StatusFacts, TableFacts } from "../../diagnosis/facts.ts";
+import { deriveStatusFields, deriveTableNotes } from "../../diagnosis/released-fields.ts";
 import { type ClusterState, findNode, findTable, type NodeRecord, type TableRecord } from "../core/cluster-state.ts";
-import { listConsensusNotes } from "../core/consensus-notes.ts";
 import { holdingsOf } from "../core/holdings.ts";
 import { describeMachine } from "../core/locations.ts";
 import { describeOrderedKeys } from "../core/ordered-keys-status.ts";
@@ -26,10 +19,9 @@ import { viewOrderedKeys } from "../ordered-keys-view.ts";
 import { sumQuotas } from "../quota-status.ts";
 import { NO_LOAD } from "../table-load-book.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
-import { findWriteFaults, type LinkReports, listBrokenLinks } from "./write-faults.ts";
+import { listBrokenLinks } from "./broken-links.ts";
+import { diagnoseSession, linkReportsOf } from "./cluster-diagnosis.ts";
 
-/** Notes in one status; each table has its own in its answer. */
-const MAX_NOTES = 100;
 const MAX_TABLES_OF_NODE = 100;
 /** Twice the 30 s for which a Kubernetes commonly caches names. A link that stays broken must not hold up an update for ever. */
 const FOUND_WITHIN_MS = 60_000;
@@ -57,26 +49,20 @@ function sumReports({ session, state }: Question) {
   return { loads: session.loads(), quotas: sumQuotas(session, state), indexes: viewOrderedKeys(session.heartbeats) };
 }
 
-function tableOf(question: Question, record: TableRecord, reports = sumReports(question)): TableReply {
+function tableOf(question: Question, record: TableRecord, reports = sumReports(question)): TableFacts {
   const { loads, quotas, indexes } = reports;
-  const { session, state, wallMs } = question;
+  const { session, state } = question;
   const load = loads.get(record.table.id) ?? NO_LOAD;
   const knownEpochOf = knownEpochs(session);
-  const described = describeTable(state, record, { observed: session.shown, knownEpochOf, load, nowMs: wallMs });
-  if (session.settlingReason === undefined)
-    described.notes.unshift(...listConsensusNotes(state, record, session.shown));
-  for (const { table, text } of session.mover.summary?.obstacles ?? []) {
-    if (table === described.name) described.notes.push(text.replace(`table ${table}: `, ""));
-  }
+  const described = describeTable(state, record, { observed: session.shown, knownEpochOf, load });
   const restore = session.backups.restoreOf(record);
-  if (restore?.state === "restoring") described.notes.push(describeRestore(restore));
   const unevenRanges = session.insight.ranges.of(record);
-  if (unevenRanges.length > 0) described.unevenRanges = unevenRanges;
   const quota = quotas.get(record.table.id);
   const orderedKeys = describeOrderedKeys(state, record, indexes);
   const isSettling = session.settlingReason !== undefined;
   return {
     ...described,
+    ...(unevenRanges.length > 0 && { unevenRanges }),
     ...(restore && { restore }),
     ...(quota && { quota }),
     ...(orderedKeys && { orderedKeys }),
@@ -84,25 +70,30 @@ function tableOf(question: Question, record: TableRecord, reports = sumReports(q
   };
 }
 
-function describeRestore({ progress }: RestoreStatus): string {
-  const closed = "is closed to clients until its restore ends";
-  return progress?.problem === undefined ? closed : `${closed}; the restore has stopped: ${progress.problem.message}`;
-}
-
-function allTables(question: Question): TableReply[] {
+function allTables(question: Question): TableFacts[] {
   const reports = sumReports(question);
   return [...question.state.tables.values()]
     .toSorted((a, b) => a.table.id - b.table.id)
     .map((record) => tableOf(question, record, reports));
 }
 
+function withFindings(question: Question, tables: readonly TableFacts[]): TableReply[] {
+  const nodes = watchedNodes(question);
+  const { ofTable } = diagnoseSession(question, { status: statusFactsOf(question, nodes), nodes, tables });
+  return tables.map((table) => {
+    const findings = ofTable(table);
+    return { ...table, findings, notes: deriveTableNotes(findings) };
+  });
+}
+
 export function answerTables(question: Question): ApiReply {
-  return answer({ tables: allTables(question) });
+  return answer({ tables: withFindings(question, allTables(question)) });
 }
 
 export function answerTable(question: Question, name: string): ApiReply {
   const record = findTable(question.state, name);
-  return record === undefined ? fault("NotFound", `there is no table ${name}`) : answer(tableOf(question, record));
+  const [table] = record === undefined ? [] : withFindings(question, [tableOf(question, record)]);
+  return table === undefined ? fault("NotFound", `there is no table ${name}`) : answer(table);
 }
 
 interface Holdings {
@@ -168,8 +159,18 @@ function allNodes(question: Question): NodeReply[] {
     .map((record) => nodeOf(question, record, holdings.get(record.node.id)));
 }
 
+/** With the same liveness that the timeline and the live figures have. */
+function watchedNodes(question: Question): NodeReply[] {
+  const { session, state } = question;
+  const conditions = session.insight.nodes.watch(state, session.leadership.viewOf(state));
+  return allNodes(question).map((node) => {
+    const liveness = conditions.get(node.id);
+    return liveness === undefined ? node : { ...node, liveness };
+  });
+}
+
 export function answerNodes(question: Question): ApiReply {
-  return answer({ nodes: allNodes(question) });
+  return answer({ nodes: watchedNodes(question) });
 }
 
 /** One node with its tables; undefined where there is none. */
@@ -222,88 +223,58 @@ export function answerCluster({ state }: Question): ApiReply {
   return answer(reply);
 }
 
-function writeFaultsOf(question: Question, members: readonly NodeReply[]): WriteFault[] {
-  return findWriteFaults(members, linkReportsOf(question));
-}
-
 /** The links that the status reports as `PeerUnreachable`. */
 export function countBrokenLinks(question: Question): number {
   const members = allNodes(question).filter((node) => node.state !== "retired");
   return listBrokenLinks(members, linkReportsOf(question)).length;
 }
 
-function linkReportsOf({ session, nowMs }: Question): LinkReports {
+function statusFactsOf({ session, state }: Question, nodes: readonly NodeReply[]) {
+  const members = nodes.filter((node) => node.state !== "retired");
+  const { desired, alive } = countNodes(state, session.observed);
+  const ready = members.filter((node) => node.isAlive && node.isReady).length;
   return {
-    peersOf: (node) => session.heartbeats.of(node)?.peers ?? [],
-    readyForMs: (node) => nowMs - (session.heartbeats.of(node)?.readySinceMs ?? nowMs),
-  };
+    featureLevel: state.settings.featureLevel,
+    nodes: { desired, registered: members.length, alive, ready },
+    behind: listBehind(state, knownEpochs(session)),
+    moves: session.mover.summary,
+    spread: describeSpread(session.mover.machines.overlay(state)),
+    backup: session.backups.status(state),
+    ...(session.storeFault === undefined ? {} : { storeFault: session.storeFault }),
+    ...settling(session.settlingReason !== undefined),
+  } satisfies StatusFacts;
 }
 
 export function answerStatus(question: Question): ApiReply {
   const { session, state } = question;
   const tables = allTables(question);
-  const members = allNodes(question).filter((node) => node.state !== "retired");
-  const { desired, alive } = countNodes(state, session.observed);
-  const nodes = {
-    desired,
-    registered: members.length,
-    alive,
-    ready: members.filter((node) => node.isAlive && node.isReady).length,
-  };
+  const nodes = watchedNodes(question);
+  const status = statusFactsOf(question, nodes);
+  const findings = diagnoseSession(question, { status, nodes, tables }).ofCluster();
+  session.insight.lastFindings = findings;
+  const derived = deriveStatusFields(findings);
   const readyTables = tables.filter((table) => table.isReady).length;
-  const notes = tables.flatMap((table) => table.notes.map((note) => `table ${table.name}: ${note}`));
-  const behind = listBehind(state, knownEpochs(session));
-  for (const [what, names] of [
-    ["options", behind.config],
-    ["passwords", behind.credentials],
-  ] as const) {
-    if (names.length > 0) notes.unshift(`${names.slice(0, 3).join(", ")}: not all ${what} are applied yet`);
-  }
-  notes.push(
-    ...(session.mover.summary?.obstacles ?? []).filter(({ table }) => table === undefined).map(({ text }) => text),
-  );
-  const failoverObstacles = session.leadership.notes(state);
-  notes.unshift(...failoverObstacles, ...session.found.notes(state), ...session.setbacks.notes(state, question.nowMs));
-  if (state.settings.desired?.spec.failover && state.settings.featureLevel < FAILOVER_LEVEL)
-    notes.push(`spec.failover takes effect at feature level ${FAILOVER_LEVEL} (docs/operations/upgrade.md)`);
-  const writeFaults = writeFaultsOf(question, members);
-  notes.unshift(...writeFaults.map(({ text }) => text));
-  if (session.storeFault !== undefined) notes.unshift(session.storeFault);
-  if (nodes.registered < desired)
-    notes.unshift(`${desired - nodes.registered} of ${desired} nodes have not registered`);
-  if (nodes.registered > desired)
-    notes.unshift(`${nodes.registered} nodes are members, but the desired number is ${desired}`);
-  const { settlingReason } = session;
-  if (settlingReason !== undefined) notes.unshift(settlingReason);
   const reply: StatusReply = {
     clusterId: state.clusterId,
     epoch: state.epoch,
-    featureLevel: state.settings.featureLevel,
     maxFeatureLevel: MAX_FEATURE_LEVEL,
     leader: { id: session.options.selfId, url: session.options.selfUrl },
     secretIds: [...session.options.secretIds()],
     managers: [...(session.feed.current?.managers ?? [])],
-    nodes,
     tables: { total: tables.length, ready: readyTables },
     slots: sumSlots(tables.map((table) => table.slots)),
-    behind,
-    failoverObstacles,
-    moves: session.mover.summary,
-    spread: describeSpread(session.mover.machines.overlay(state)),
-    backup: session.backups.status(state),
+    ...status,
     incidents: session.incidents.recent,
-    ...(session.storeFault === undefined ? {} : { storeFault: session.storeFault }),
-    ...(writeFaults.length > 0 && { writeFaults }),
     isReady:
-      writeFaults.length === 0 &&
-      session.storeFault === undefined &&
-      settlingReason === undefined &&
-      nodes.ready >= desired &&
+      derived.writeFaults === undefined &&
+      status.storeFault === undefined &&
+      !status.isSettling &&
+      status.nodes.ready >= status.nodes.desired &&
       readyTables === tables.length &&
-      behind.config.length === 0 &&
-      behind.credentials.length === 0,
-    notes: notes.slice(0, MAX_NOTES),
-    ...settling(settlingReason !== undefined),
+      status.behind.config.length === 0 &&
+      status.behind.credentials.length === 0,
+    findings,
+    ...derived,
   };
   return answer(reply);
 }

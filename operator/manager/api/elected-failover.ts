@@ -8,8 +8,9 @@ import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { FailoverReply } from "../../../node/meta/leadership-api.ts";
+import { describeFinding } from "../../diagnosis/finding.ts";
 import type { ClusterState, Observations } from "../core/cluster-state.ts";
-import { explainStuck } from "../core/consensus-notes.ts";
+import { explainStuck } from "../core/consensus-findings.ts";
 import { canReplaceFormerLeader, type FailoverView, isMeant, type Replacement } from "../core/failover.ts";
 import { nameSuccessors } from "../core/hand-overs.ts";
 import { cannotElect, replaceMajorities } from "../core/lost-majority.ts";
@@ -121,8 +122,10 @@ export class ElectedFailover {
     const view = this.#session.leadership.viewOf(state);
     const slots = left.map(({ slot }) => slot);
     const stuck = slots.filter((slot) => cannotElect(slot, view));
-    if (stuck.length > 0 && !acceptsLoss)
-      return explainStuck(state, stuck, view) ?? "no replica with their data is left: see `pika status`";
+    if (stuck.length > 0 && !acceptsLoss) {
+      const cause = explainStuck(state, stuck, view);
+      return cause ? describeFinding(cause) : "no replica with their data is left: see `pika status`";
+    }
     if (stuck.some((slot) => !cannotElect(slot, withHearsay(state, view))))
       return "other nodes still reach the voters that the manager does not hear: stop those, and try again";
     if (stuck.length > 0) return `no surviving replica${to ? " on that node" : ""} could lead: see \`pika status\``;

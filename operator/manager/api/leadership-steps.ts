@@ -10,6 +10,7 @@ import type {
   HandOverRequest,
 } from "../../../node/meta/leadership-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { describeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/cluster-state.ts";
 import {
   explainObstacle,
@@ -157,9 +158,9 @@ async function replaceLeader(
   const ofLeader = isUnderWay
     ? "their followers are catching up, and will then take over"
     : `no follower${wish.to ? " on that node" : ""} is in sync and ready to lead${hasUnfitFollower ? "; a node with a full disk or a wrong clock is given no slot" : ""}`;
-  const reason = isThere
-    ? ofLeader
-    : (explainObstacle(now, wish, leadership.viewOf(now)) ?? "the other nodes did not answer in time: try again");
+  const blocker = isThere ? undefined : explainObstacle(now, wish, leadership.viewOf(now));
+  const ofAbsent = blocker ? describeFinding(blocker) : "the other nodes did not answer in time: try again";
+  const reason = isThere ? ofLeader : ofAbsent;
   const moved = Math.max(0, slots.length - left.length);
   return { moved, left: left.length, ...(left.length > 0 && { reason }) };
 }

@@ -10,6 +10,7 @@ import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../node/meta/manager-api.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import type { Explanation } from "../../diagnosis/finding.ts";
 import { type ClusterState, isRetired, memberIds, unfitnessOf } from "./cluster-state.ts";
 import { findCompleteFollowers, hearsEnough } from "./complete-followers.ts";
 import { hasElected } from "./elected.ts";
@@ -130,8 +131,12 @@ export function formerLeaderOf(state: ClusterState, slot: SlotAssignment): NodeI
   return leaderNodeOf(slot) ?? slot.replicas.find(({ node }) => isRetired(state, node))?.node;
 }
 
-/** Why some slots of the node get no successor, for people; undefined if nothing is in the way. */
-export function explainObstacle(state: ClusterState, replacement: Replacement, view: LossView): string | undefined {
+/** Why some slots of the node get no successor; undefined if nothing blocks the failover. */
+export function explainObstacle(
+  state: ClusterState,
+  replacement: Replacement,
+  view: LossView,
+): Explanation | undefined {
   const { node, acceptsLoss = false } = replacement;
   const choice = new SuccessorChoice(state, replacement, view);
   const slots = slotsToFailOver(state, replacement, view);
@@ -140,18 +145,27 @@ export function explainObstacle(state: ClusterState, replacement: Replacement, v
   const force = `\`pika failover ${isRetired(state, node) ? node : name} --accept-data-loss\``;
   if (stuck.length < slots.length && !canBeFenced(state, { node, isVouched: acceptsLoss }, view)) {
     if (isUnawareOfLeases(state, node, view)) {
-      return `${name} went down before it confirmed feature level 2, so it could restart and lead without a lease: bring it back, or, if it will not return, run ${force}`;
+      return {
+        text: `${name} went down before it confirmed feature level 2, so it could restart and lead without a lease`,
+        remedy: `bring it back, or, if it will not return, run ${force}`,
+      };
     }
-    return `too few nodes are left to make sure that ${name} has stopped: bring nodes back, or, if the unreachable ones have stopped, run ${force}`;
+    return {
+      text: `too few nodes are left to make sure that ${name} has stopped`,
+      remedy: `bring nodes back, or, if the unreachable ones have stopped, run ${force}`,
+    };
   }
   if (stuck.length === 0) return explainBar(state, node, view);
   const forced = new SuccessorChoice(state, { ...replacement, acceptsLoss: true }, view);
   return stuck.some((placed) => placed.slot.consensus !== undefined || forced.eligible(placed).length > 0)
-    ? `${stuck.length} slots have no follower that is known to have their last writes: bring ${name} back, or run ${force}`
-    : `${stuck.length} slots have no other replica that could lead: bring ${name} back`;
+    ? {
+        text: `${stuck.length} slots have no follower that is known to have their last writes`,
+        remedy: `bring ${name} back, or run ${force}`,
+      }
+    : { text: `${stuck.length} slots have no other replica that could lead`, remedy: `bring ${name} back` };
 }
 
-function explainBar(state: ClusterState, node: NodeId, view: FailoverView): string | undefined {
+function explainBar(state: ClusterState, node: NodeId, view: FailoverView): Explanation | undefined {
   if (!isBarred(state.settings.leases, node)) return undefined;
   const isLate = (by: NodeId) =>
     by !== node && view.isAlive(by) && !Number.isFinite(promiseOf(state, { node, by }, view));
@@ -159,7 +173,10 @@ function explainBar(state: ClusterState, node: NodeId, view: FailoverView): stri
     .filter(isLate)
     .map((late) => state.nodes.get(late)?.node.name);
   if (names.length === 0) return undefined;
-  return `the failover waits for ${names.slice(0, 3).join(", ")} to write the topology: if this persists, free disk space there or repair the disk`;
+  return {
+    text: `the failover waits for ${names.slice(0, 3).join(", ")} to write the topology`,
+    remedy: "if this persists, free disk space there or repair the disk",
+  };
 }
 
 /** Whether a node that does not reach the manager has a slot that nobody leads: it never heard of it, or has stepped down. */

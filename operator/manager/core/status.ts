@@ -1,20 +1,16 @@
-/**
- * Answers to questions: what is there, what is missing, what may be restarted. Pure functions of the state and of what
- * was heard; they change nothing.
- */
+/** The facts of a status: counts of slots and nodes, what nodes have applied, and which may be restarted. Pure. */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { RestartSafetyReply, SlotCounts, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { RestartSafetyReply, SlotCounts, StatusReply } from "../../../node/meta/manager-api.ts";
 import { uncountedOf } from "../../../node/meta/slot-moves.ts";
 import { listDynamic } from "../../../node/meta/table-users.ts";
 import type { Consistency, SlotAssignment } from "../../../node/meta/topology.ts";
 import { votersOf } from "../../../node/meta/voters.ts";
-import { nameBeforeLoss } from "./adopt-topology.ts";
-import { type ClusterState, type Observations, type TableRecord, usableNodes } from "./cluster-state.ts";
+import type { TableFacts } from "../../diagnosis/facts.ts";
+import type { ClusterState, Observations, TableRecord } from "./cluster-state.ts";
 import { isLost } from "./lost-slots.ts";
 import { canSpare, consensusOf, hasElectedLeader, isIntact, lacksMajority } from "./majorities.ts";
-import { isReplicaInSync, placementObstacle } from "./plan.ts";
+import { isReplicaInSync } from "./plan.ts";
 import { isInPlacement } from "./table-nodes.ts";
 import { areTogether } from "./together.ts";
 
@@ -125,9 +121,8 @@ export function describeTable(
     readonly observed: Observations;
     readonly knownEpochOf: KnownEpochs;
     readonly load: TableLoad;
-    readonly nowMs: number;
   },
-): TableReply {
+): TableFacts {
   const slots = countSlots(state, record, input.observed);
   const presentConsistency = findFormerMode(state, record);
   const dynamicUsers = listDynamic(record.table.users).map(({ name }) => name);
@@ -149,7 +144,6 @@ export function describeTable(
     }),
     ...(record.spec.placement && { misplaced: countMisplaced(state, record) }),
     ...(dynamicUsers.length > 0 && { dynamicUsers }),
-    notes: tableNotes(state, record, { slots, nowMs: input.nowMs }),
   };
 }
 
@@ -165,49 +159,6 @@ function countMisplaced(state: ClusterState, record: TableRecord): number | unde
   const outside = new Set([...state.nodes].filter(([, { node }]) => !isInPlacement(record, node)).map(([id]) => id));
   const slots = state.assignments.get(record.table.id);
   return slots?.flatMap(({ replicas }) => replicas.filter(({ node }) => outside.has(node))).length;
-}
-
-function tableNotes(
-  state: ClusterState,
-  record: TableRecord,
-  input: { readonly slots: SlotCounts; readonly nowMs: number },
-): string[] {
-  const notes: string[] = [];
-  const placed = state.assignments.get(record.table.id);
-  const obstacle = placed === undefined ? placementObstacle(state, record, input.nowMs) : undefined;
-  if (obstacle !== undefined) notes.push(obstacle);
-  const formerName = nameBeforeLoss(record.table.name);
-  if (formerName !== undefined) {
-    notes.push(
-      `has the data that ${formerName} had before the metadata was restored from a backup (docs/operations/restore.md)`,
-    );
-  }
-  const usable = usableNodes(state).length;
-  // At a later level the plan of moves tells of these.
-  const isFixed = placed !== undefined && state.settings.featureLevel < FAILOVER_LEVEL;
-  if (isFixed && record.table.replicas > usable) {
-    notes.push(`wants ${record.table.replicas} replicas of each slot, but there are ${usable} nodes`);
-  }
-  if (input.slots.lost > 0) {
-    notes.push(
-      `${input.slots.lost} slots have no replica left that has their data: it was on a node whose disk is lost; ` +
-        `\`pika accept-loss ${record.table.name}\` lets them start again empty`,
-    );
-  }
-  if (isFixed && nodesWithout(state, placed) > 0) {
-    notes.push(
-      `nodes without a replica of it: ${nodesWithout(state, placed)}; existing data is not moved to new nodes before feature level ${FAILOVER_LEVEL}`,
-    );
-  }
-  return notes;
-}
-
-/** Nodes that hold nothing of a table that has enough slots for all. */
-function nodesWithout(state: ClusterState, slots: readonly SlotAssignment[]): number {
-  const nodes = usableNodes(state);
-  if (slots.length < nodes.length) return 0;
-  const holding = new Set(slots.flatMap(({ replicas }) => replicas.map(({ node }) => node)));
-  return nodes.filter(({ id }) => !holding.has(id)).length;
 }
 
 /** Whether a node may be restarted: every slot that it holds would still take writes. */

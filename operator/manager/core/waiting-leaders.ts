@@ -3,9 +3,12 @@
  * the only copy of an acknowledged write (node/replication/core/candidacy.ts). Pure.
  */
 
+import type { Finding } from "../../../node/meta/findings-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { joiningOf } from "../../../node/meta/slot-moves.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { makeFinding } from "../../diagnosis/finding.ts";
+import { joinNames } from "../../diagnosis/wording.ts";
 import { type ClusterState, memberIds } from "./cluster-state.ts";
 import type { NodeReports } from "./leases.ts";
 import { leaderNodeOf } from "./slot-changes.ts";
@@ -16,23 +19,26 @@ export function isSuspect({ id, node }: Replica, reports: NodeReports): boolean 
   return reports.reportOf(node)?.suspectReplicas?.has(id) === true;
 }
 
-/** One line for each leader that waits, with the remedies. */
-export function explainWaitingLeaders(state: ClusterState, reports: NodeReports): string[] {
+/** One finding for each leader that waits. */
+export function explainWaitingLeaders(state: ClusterState, reports: NodeReports): Finding[] {
   if (memberIds(state).every(reports.isAlive)) return [];
   const waiting = [...state.assignments].flatMap(([table, slots]) => {
     const minInSync = state.tables.get(table)?.table.minInSyncReplicas ?? 0;
-    return minInSync === 0 || slots[0]?.consensus !== undefined
-      ? []
-      : slots.filter((slot) => isWaiting(slot, minInSync, reports));
+    if (minInSync === 0 || slots[0]?.consensus !== undefined) return [];
+    return slots.filter((slot) => isWaiting(slot, minInSync, reports)).map((slot) => ({ table, slot }));
   });
-  const nameOf = (node: NodeId | undefined) => node && state.nodes.get(node)?.node.name;
-  return [...Map.groupBy(waiting, leaderNodeOf)].map(([leader, slots]) => {
-    const nodes = new Set(slots.flatMap(({ replicas }) => replicas.map(({ node }) => node)));
+  const nameOf = (node: NodeId | undefined) => (node && state.nodes.get(node)?.node.name) ?? "";
+  return [...Map.groupBy(waiting, ({ slot }) => nameOf(leaderNodeOf(slot)))].map(([leader, placed]) => {
+    const nodes = new Set(placed.flatMap(({ slot }) => slot.replicas.map(({ node }) => node)));
     const down = [...nodes].filter((node) => !reports.isAlive(node)).map(nameOf);
-    return (
-      `${nameOf(leader)} does not serve ${slots.length} slots, because their last writes may exist only on ${down.join(", ")}: ` +
-      `bring ${down.length > 1 ? "those nodes" : "that node"} back, or run \`pika failover ${nameOf(leader)} --to ${nameOf(leader)} --accept-data-loss\``
-    );
+    return makeFinding("NoFailoverCandidate", {
+      title: `Slots of ${leader} wait for ${joinNames(down)}`,
+      text: `${leader} does not serve ${placed.length} slots, because their last writes may exist only on ${down.join(", ")}`,
+      remedy: `bring ${down.length > 1 ? "those nodes" : "that node"} back, or run \`pika failover ${leader} --to ${leader} --accept-data-loss\``,
+      nodes: [leader, ...down],
+      tables: [...new Set(placed.flatMap(({ table }) => state.tables.get(table)?.table.name ?? []))],
+      slots: placed.length,
+    });
   });
 }
 

@@ -2,6 +2,7 @@
 
 import type { BackupStatus } from "../../../node/meta/backup-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
+import type { PreviousFinding } from "../../diagnosis/facts.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import type { FailoverView } from "../core/failover.ts";
 import { BackupWatch } from "./backup-watch.ts";
@@ -26,6 +27,8 @@ export class Insight {
   readonly busy: BusyWatch;
   readonly nodes: NodeWatch;
   readonly ranges: RangeWatch;
+  /** The findings of the last status, for the hysteresis of the next diagnosis. */
+  lastFindings: readonly PreviousFinding[] = [];
   readonly #deps: InsightDeps;
   readonly #backup: BackupWatch;
   #backupWatchedMs = Number.NEGATIVE_INFINITY;

@@ -4,6 +4,7 @@ import { Prng } from "../../../node/base/prng.ts";
 import type { FailoverReply } from "../../../node/meta/leadership-api.ts";
 import { REPLICA_CATCHING_UP, type TableReply, type TableSpec } from "../../../node/meta/manager-api.ts";
 import { votersOf } from "../../../node/meta/voters.ts";
+import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { answerTable } from "../../../operator/manager/api/answers.ts";
 import { ConsensusKeeper } from "../../../operator/manager/consensus-keeper.ts";
 import type { ClusterState } from "../../../operator/manager/core/cluster-state.ts";
@@ -445,7 +446,9 @@ describe.each(LAYOUTS)("a change of mode with leaders: %s", (leaders) => {
     setPulse(play, "gone", [0]);
     await play.pass(10_000);
     expect([marksOf(play), play.leads[0]]).toEqual([["joining"], moved]);
-    expect(play.session.leadership.notes(play.state).join()).toContain("Manual: run `pika failover demo-nodes-0`");
+    expect(play.session.leadership.findings(play.state).map(describeFinding).join()).toContain(
+      "Manual: run `pika failover demo-nodes-0`",
+    );
     expect(await failOver(play, 0)).toMatchObject({ moved, left: 0 });
     await play.pass(3000);
     expect([marksOf(play), tableOf(play).slots.withLeader]).toEqual([["on"], 16]);

@@ -109,7 +109,7 @@ test("a manager that was just elected says that it does not know yet, until all 
   expect(statusOf(session)).toMatchObject({
     isSettling: true,
     isReady: false,
-    notes: [expect.stringContaining("2 of 2 members"), expect.anything()],
+    notes: [expect.stringContaining("2 of 2 members")],
   });
   expect(answerTables(ask(session)).body).toMatchObject({ tables: [{ isSettling: true }] });
   beat(session, 0);

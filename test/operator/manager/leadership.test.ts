@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { REPLICA_CATCHING_UP, REPLICA_COPYING, REPLICA_ORPHANED } from "../../../node/meta/manager-api.ts";
+import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { explainObstacle } from "../../../operator/manager/core/failover.ts";
 import { STEADY_MS } from "../../../operator/manager/core/leader-spread.ts";
 import { ScriptedNodes } from "../../support/scripted-nodes.ts";
@@ -8,7 +9,7 @@ import { ScriptedNodes } from "../../support/scripted-nodes.ts";
 const EVEN = [6, 5, 5];
 const FAILOVER = "/v1/nodes/demo-nodes-0/failover";
 const HAND_OVER = "/v1/nodes/demo-nodes-0/hand-over";
-const notesOf = (play: ScriptedNodes) => play.session.leadership.notes(play.state).join("\n");
+const notesOf = (play: ScriptedNodes) => play.session.leadership.findings(play.state).map(describeFinding).join("\n");
 const grant = (play: ScriptedNodes, epoch = play.state.epoch) =>
   play.session.leadership.grant(play.state, { ...play.node(0), epoch });
 
@@ -123,7 +124,7 @@ describe("a failover", () => {
     const leases = { ...(settings.leases as LeaseRules), formerGranters: [], sinceEpoch: play.state.epoch + 1 };
     const state = { ...play.state, settings: { ...settings, leases } };
     const obstacle = explainObstacle(state, { node: play.node(0).nodeId }, play.session.leadership.viewOf(state));
-    expect(obstacle).toContain("demo-nodes-0 went down before it confirmed feature level 2");
+    expect(obstacle?.text).toContain("demo-nodes-0 went down before it confirmed feature level 2");
   });
 
   test("chooses the follower that has most", async () => {

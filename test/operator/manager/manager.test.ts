@@ -154,7 +154,7 @@ describe("one manager on the embedded store", () => {
     expect(two.slots).toEqual({ total: 8, withLeader: 8, underReplicated: 0, lost: 0 });
     const one = await client.table("one");
     expect(one.slots).toMatchObject({ total: 8, withLeader: 4, lost: 4 });
-    expect(one.notes.join()).toContain("4 slots have no replica left");
+    expect(one.notes.join()).toContain("4 of 8 slots have no replica left");
     // The old disk turns up again: its id is no member any more.
     const back = await play.node([manager.url], { ...old, name: "a" });
     await waitFor(() => back.fatal[0]);

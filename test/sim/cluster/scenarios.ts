@@ -3,6 +3,7 @@
 import { present } from "../../../node/base/assert.ts";
 import { every } from "../../../node/base/clock.ts";
 import { GRANT_MS } from "../../../node/meta/lease-rules.ts";
+import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { LOSS_WINDOW_MS } from "../../../operator/manager/core/loss-window.ts";
 import { stageOf } from "../../../operator/manager/core/move-marks.ts";
 import { nodeOf, replicaOn } from "../../../operator/manager/core/together.ts";
@@ -161,7 +162,7 @@ async function cutThenDeath(cluster: Cluster): Promise<void> {
   await world.pass(REPLACED_MS + 1000);
   const isReplaced = cluster.leaderOf(cluster.slots[0]) !== leader;
   const { session } = cluster.managers;
-  const notes = session?.state ? session.leadership.notes(session.state).join() : "";
+  const notes = session?.state ? session.leadership.findings(session.state).map(describeFinding).join() : "";
   if (!isReplaced && (isIdle || cutMs < LOSS_WINDOW_MS)) world.fail("late: a follower that lacks little does not lead");
   if (!isReplaced && !notes.includes("--accept-data-loss")) world.fail("silent: nobody is told that a slot waits");
   world.count(isReplaced ? "followers promoted after a cut" : "slots that waited for their leader");
@@ -191,7 +192,7 @@ async function powerCutBesideDeath(cluster: Cluster): Promise<void> {
     await inflict(cluster, world.pick(["kill", "stop"]), { machine: dark, durationMs: 20 });
   await world.pass(8000);
   const { session } = cluster.managers;
-  const notes = session?.state ? session.leadership.notes(session.state).join() : "";
+  const notes = session?.state ? session.leadership.findings(session.state).map(describeFinding).join() : "";
   const read = clients.send(present(lagging.node, "its process"), 0, false);
   await world.pass(500);
   if (cluster.shape.fsync === "always" && !hasSucceeded(read)) world.fail("late: a synced log was not trusted");

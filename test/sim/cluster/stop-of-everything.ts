@@ -5,6 +5,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { every } from "../../../node/base/clock.ts";
+import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { hasSucceeded } from "./clients.ts";
 import type { Cluster, Shape } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
@@ -194,7 +195,8 @@ export async function stopOfEverything(cluster: Cluster, seed: number): Promise<
   await world.pass(TAKEN_OVER_MS, () => !isWaiting());
   await world.pass(3500);
   const { session } = cluster.managers;
-  const isTold = session?.state && session.leadership.notes(session.state).join().includes(absent.host);
+  const isTold =
+    session?.state && session.leadership.findings(session.state).map(describeFinding).join().includes(absent.host);
   if (isHealed && isWaiting()) world.fail(`late: the slots of ${absent.host} wait after ${name}`);
   if (isWaiting() && !isTold) world.fail("silent: nobody is told that a slot waits");
   world.count(`slots ${isWaiting() ? "that waited" : "taken over"} after ${name}`);

@@ -5,6 +5,8 @@
  */
 
 import type { UnevenKind } from "../../../../node/meta/ranges-api.ts";
+import { describeFinding } from "../../../diagnosis/finding.ts";
+import { explainUneven } from "../../../diagnosis/rules/load.ts";
 
 interface Limits {
   /** Times the mean of the other ranges. */
@@ -61,10 +63,5 @@ export function advanceUnevenness(before: Unevenness, { kind, figures, nowMs }: 
 
 /** What is wrong and what to do, without a key. */
 export function describeUneven(kind: UnevenKind, table: string, slot: number): string {
-  const range = `the range in slot ${slot} of table ${table}`;
-  const restore = "restore the table into a new one with those (docs/operations/ranges.md)";
-  if (kind === "RangeTooLarge")
-    return `${range} is far larger than the others: \`pika ranges ${table}\` proposes even split keys; ${restore}`;
-  const look = `\`pika status --table ${table}\` shows the hottest keys`;
-  return `${range} gets far more commands than the others: ${look}; if many keys share the load, choose split keys inside that range, and ${restore}`;
+  return describeFinding(explainUneven(kind, table, `the range in slot ${slot} of table ${table}`));
 }

@@ -1,7 +1,8 @@
 /** Problems, their remedies, and the sentence about health. */
 
 import { expect, test } from "vitest";
-import { diagnoseCluster, diagnoseTable } from "../../../../console/server/core/problems.ts";
+import { diagnoseCluster, diagnoseNode, diagnoseTable } from "../../../../console/server/core/problems.ts";
+import type { Finding } from "../../../../node/meta/findings-api.ts";
 import type { TableReply } from "../../../../node/meta/manager-api.ts";
 import { LOCAL, ON_KUBERNETES } from "../served-console.ts";
 import { IDLE_LOAD, nodeReply, snapshotOf, tableReply, WHOLE } from "./snapshots.ts";
@@ -16,14 +17,14 @@ test.each<[Partial<TableReply>, string, string]>([
   [{ slots: { ...WHOLE, underReplicated: 3 } }, "warning", "3 slots of table t2 are under-replicated."],
   [{ quota: { ...QUOTA, isFull: true } }, "error", "Table t2 is full."],
   [{ quota: { ...QUOTA, isThrottled: true } }, "warning", "Table t2 is throttled."],
-  [{ restore: { state: "restoring" }, notes: ["is closed to clients"] }, "warning", "Table t2 is not ready."],
+  [{ restore: { state: "restoring" } }, "warning", "Table t2 is being restored."],
 ])("%j is blamed on its table, and on no other", (fault, level, sentence) => {
   const [sound, table] = [tableReply(1), tableReply(2, fault)];
   const snapshot = snapshotOf({ tables: [sound, table] });
   const diagnosis = diagnoseCluster(snapshot, LOCAL);
   expect(diagnosis).toMatchObject({ health: { level, sentence }, problems: [{ tables: ["t2"] }] });
-  expect(diagnoseTable(snapshot, { table, holders: [] }, LOCAL)).toEqual(diagnosis);
-  expect(diagnoseTable(snapshot, { table: sound, holders: [] }, LOCAL).problems).toEqual([]);
+  expect(diagnoseTable(snapshot, { table }, LOCAL).health).toEqual(diagnosis.health);
+  expect(diagnoseTable(snapshot, { table: sound }, LOCAL).problems).toEqual([]);
 });
 
 test("a node that 1,000 tables miss makes two problems, the cause first", () => {
@@ -31,7 +32,7 @@ test("a node that 1,000 tables miss makes two problems, the cause first", () => 
   const tables = Array.from({ length: 1000 }, (_, index) => tableReply(index + 1, { slots, isReady: false }));
   const nodes = [nodeReply(0), nodeReply(1), nodeReply(2, { isAlive: false, leads: 0 })];
   const { health, problems } = diagnoseCluster(snapshotOf({ tables, nodes }), LOCAL);
-  expect(health).toEqual({ level: "warning", sentence: "demo-nodes-2 is down, and there is 1 more problem." });
+  expect(health).toEqual({ level: "error", sentence: "demo-nodes-2 is down, and there is 1 more problem." });
   expect(problems[1]).toMatchObject({
     title: "10000 slots of tables t1, t2, t3 and 997 more are under-replicated",
     remedy: expect.stringContaining("Bring demo-nodes-2 back."),
@@ -39,57 +40,49 @@ test("a node that 1,000 tables miss makes two problems, the cause first", () => 
   });
 });
 
-test("without live figures, a node is unreachable once most of its peers have lost it", () => {
+test("without live figures, a node is down once most of its peers have lost it", () => {
   const lost = { unreachablePeers: [nodeReply(2).id] };
   const titlesWith = (second: object) =>
     diagnoseCluster(snapshotOf({ nodes: [nodeReply(0, lost), nodeReply(1, second), nodeReply(2)] }), LOCAL).problems;
   expect(titlesWith({})).toEqual([]);
-  expect(titlesWith(lost)).toMatchObject([{ severity: "error", title: "demo-nodes-2 is unreachable" }]);
+  expect(titlesWith(lost)).toMatchObject([{ severity: "error", title: "demo-nodes-2 is down" }]);
 });
 
-test("a busy node names the table that keeps it busy", () => {
+test("an overloaded node names the table that keeps it busy", () => {
   const load = { ...IDLE_LOAD, thread: { busyPercent: 97, mainTable: tableReply(1).id } };
   const { health } = diagnoseCluster(snapshotOf({ nodes: [nodeReply(0, { load })] }), LOCAL);
-  expect(health.sentence).toBe("demo-nodes-0 is busy 97 % of the time, mostly with table t1.");
+  expect(health.sentence).toBe("demo-nodes-0 is overloaded, mostly with table t1.");
 });
 
-test("each note of the managers is shown once, with commands as the caller types them", () => {
-  const failover =
-    "demo-nodes-0 is down and still leads slots; failover.mode is Manual: run `pika failover demo-nodes-0`";
-  const obstacle = { reason: "NoRoom", text: "table t1: no room anywhere", table: "t1", nodes: [] };
-  const moves = { running: 0, pending: 0, bytes: 0, percent: 100, isBalanced: true, obstacles: [obstacle] };
-  const writeFaults = [{ reason: "FromTheFuture", text: "a new fault on demo-nodes-1" }];
-  const notes = [
-    failover,
-    obstacle.text,
-    "table t1: is odd",
-    "a new fault on demo-nodes-1",
-    "the store is full",
-    "1 of 4 nodes is late: wait",
-  ];
-  const snapshot = snapshotOf(
-    {
-      nodes: [nodeReply(0, { isAlive: false }), nodeReply(1)],
-      tables: [tableReply(1, { notes: ["no room anywhere", "is odd"] })],
-    },
-    { failoverObstacles: [failover], moves, writeFaults, storeFault: "the store is full", notes, isReady: false },
-  );
-  const { problems } = diagnoseCluster(snapshot, { ...ON_KUBERNETES, flags: ["--context", "a b"] });
-  const said = problems.map(({ title, remedy }) => `${title} ${remedy}`);
-  for (const part of [
-    "`kubectl pika failover demo-nodes-0 --context 'a b'`",
-    "no room",
-    "is odd",
-    "new fault",
-    "store is full",
-    "is late",
-  ])
-    expect(
-      said.filter((text) => text.includes(part)),
-      part,
-    ).toHaveLength(1);
-  expect(problems).toHaveLength(6);
-  expect(problems.find(({ title }) => title === "Writes fail")?.nodes).toEqual(["demo-nodes-1"]);
+test("a served finding is shown as it is, with commands as the caller types them, also if its reason is unknown", () => {
+  const finding: Finding = {
+    reason: "FromTheFuture",
+    severity: "error",
+    title: "Something new",
+    text: "a new fault: on demo-nodes-1",
+    remedy: "run `pika failover demo-nodes-1`",
+    nodes: ["demo-nodes-1"],
+    tables: [],
+    figures: ["7 of them"],
+    action: { kind: "unknownAction" },
+  };
+  const snapshot = snapshotOf({}, { findings: [finding], notes: ["a new fault: on demo-nodes-1"] });
+  const target = { ...ON_KUBERNETES, flags: ["--context", "a b"] };
+  const diagnosis = diagnoseCluster(snapshot, target);
+  expect(diagnosis).toEqual({
+    health: { level: "error", sentence: "Something new." },
+    problems: [
+      {
+        severity: "error",
+        title: "Something new",
+        remedy: "A new fault: on demo-nodes-1. 7 of them. Run `kubectl pika failover demo-nodes-1 --context 'a b'`.",
+        nodes: ["demo-nodes-1"],
+        tables: [],
+      },
+    ],
+  });
+  expect(diagnoseNode(snapshot, "demo-nodes-1", target)).toEqual(diagnosis);
+  expect(diagnoseNode(snapshot, "demo-nodes-0", target)).toMatchObject({ health: { level: "ok" }, problems: [] });
 });
 
 test("a manager that was just elected blames nobody", () => {

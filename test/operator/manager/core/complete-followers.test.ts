@@ -107,7 +107,7 @@ describe("a leader that does not return", () => {
   ])("keeps its slots and its data if %s", (_, scene) => {
     const { state, view } = setUp(scene);
     const remedy = "pika failover demo-nodes-0 --accept-data-loss";
-    expect(explainObstacle(state, { node: ABSENT }, view)).toContain(remedy);
+    expect(explainObstacle(state, { node: ABSENT }, view)?.remedy).toContain(remedy);
     expect(refusalOf(scene)).toContain(remedy);
   });
 });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { ClusterState, Observations } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
+import { findPlacementFaults } from "../../../../operator/manager/core/placement-findings.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
 import {
@@ -50,12 +51,9 @@ describe("status", () => {
 
   test("says what is waited for and what does not happen by itself", () => {
     const notesOf = (from: ClusterState) =>
-      describeTable(from, recordOf(from), {
-        observed: planContext(),
-        knownEpochOf: () => 0,
-        load: { keys: 3, bytes: 4 },
-        nowMs: 0,
-      }).notes.join("; ");
+      findPlacementFaults(from, recordOf(from), 0)
+        .map(({ text }) => text)
+        .join("; ");
     expect(notesOf(state)).toBe("");
     expect(notesOf(withTable({ ...clusterWith(["", ""]), nodes: new Map() }, "t"))).toContain(
       "waits for nodes: none of 2",

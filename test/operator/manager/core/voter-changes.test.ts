@@ -3,7 +3,8 @@ import { present } from "../../../../node/base/assert.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { REPLICA_ELECTED, REPLICA_IN_SYNC, REPLICA_SETTLED } from "../../../../node/meta/manager-api.ts";
 import type { Replica } from "../../../../node/meta/topology.ts";
-import { listConsensusNotes } from "../../../../operator/manager/core/consensus-notes.ts";
+import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
+import { findConsensusFaults } from "../../../../operator/manager/core/consensus-findings.ts";
 import type { FailoverView } from "../../../../operator/manager/core/failover.ts";
 import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
@@ -47,7 +48,12 @@ function arrange(letters: string, { elected = REPLICA_SETTLED, keptEpoch = EPOCH
   const next = planVoters(state, new VoterGate(state, trackAges(new Map(), state, 0), view), view);
   const after = findSlots(next, () => true).flatMap(({ slot }) => slot.replicas);
   const shown = after.map(({ node, isLearner }) => (isLearner ? "l" : letterOf(node)?.replace("l", "v"))).join("");
-  return { shown, notes: [...state.tables.values()].flatMap((record) => listConsensusNotes(state, record, view)) };
+  return {
+    shown,
+    notes: [...state.tables.values()]
+      .flatMap((record) => findConsensusFaults(state, record, view))
+      .map(describeFinding),
+  };
 }
 
 test.each([
@@ -72,9 +78,9 @@ test.each([
 });
 
 test.each([
-  ["dvr", /\(down: demo-nodes-0; retired: demo-nodes-2\): bring .* `pika failover demo-nodes-0 --accept-data-loss`/],
-  ["rvs", new RegExp(`old volume: demo-nodes-2; retired: demo-nodes-0\\): run \`pika failover ${nodeIdOf(0)} `)],
-  ["ddd", /: bring those nodes back$/],
+  ["dvr", /\(down: demo-nodes-0; retired: demo-nodes-2\)\. Bring .* `pika failover demo-nodes-0 --accept-data-loss`/],
+  ["rvs", new RegExp(`old volume: demo-nodes-2; retired: demo-nodes-0\\)\\. Run \`pika failover ${nodeIdOf(0)} `)],
+  ["ddd", /\. Bring those nodes back$/],
 ])("voters %s that cannot change get a note with the remedy", (letters, note) => {
   expect(arrange(letters).notes).toEqual([expect.stringMatching(note)]);
 });

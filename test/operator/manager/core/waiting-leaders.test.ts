@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { REPLICA_CATCHING_UP } from "../../../../node/meta/manager-api.ts";
+import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { explainObstacle } from "../../../../operator/manager/core/failover.ts";
 import type { LossView } from "../../../../operator/manager/core/loss-window.ts";
 import { explainWaitingLeaders } from "../../../../operator/manager/core/waiting-leaders.ts";
@@ -24,7 +25,7 @@ async function restartBesideDeath(): Promise<[ScriptedNodes, LossView, LossView]
 test("a suspect leader that waits for a dead node is named, with the command that ends the wait", async () => {
   const [{ state }, trusting, suspecting] = await restartBesideDeath();
   expect(explainWaitingLeaders(state, trusting)).toEqual([]);
-  expect(explainWaitingLeaders(state, suspecting)).toEqual([
+  expect(explainWaitingLeaders(state, suspecting).map(describeFinding)).toEqual([
     expect.stringMatching(
       /5 slots.*only on demo-nodes-0.*pika failover demo-nodes-1 --to demo-nodes-1 --accept-data-loss/,
     ),
@@ -35,7 +36,7 @@ test("a suspect follower does not count as heard when a dead leader is replaced"
   const [play, trusting, suspecting] = await restartBesideDeath();
   const replacement = { node: play.node(0).nodeId };
   expect(explainObstacle(play.state, replacement, trusting)).toBeUndefined();
-  expect(explainObstacle(play.state, replacement, suspecting)).toContain("demo-nodes-0 --accept-data-loss");
+  expect(explainObstacle(play.state, replacement, suspecting)?.remedy).toContain("demo-nodes-0 --accept-data-loss");
 });
 
 test.each([

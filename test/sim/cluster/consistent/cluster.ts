@@ -3,6 +3,7 @@
 import { present } from "../../../../node/base/assert.ts";
 import type { Consistency, SlotAssignment, Topology } from "../../../../node/meta/topology.ts";
 import type { SlotReplica } from "../../../../node/shard/slot-replica.ts";
+import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { tableSpec } from "../../../support/cluster-states.ts";
 import { Cluster, CONVERGE_MS, MAX_OPEN_COMMANDS, type Shape } from "../cluster.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
@@ -118,7 +119,10 @@ export class ConsistentCluster extends Cluster {
     }
     const { session } = this.managers;
     if (session?.state)
-      this.world.note("manager", { notes: session.leadership.notes(session.state), moves: session.mover.summary });
+      this.world.note("manager", {
+        notes: session.leadership.findings(session.state).map(describeFinding),
+        moves: session.mover.summary,
+      });
   }
 
   protected override resumeOrders(): void {

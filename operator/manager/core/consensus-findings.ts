@@ -1,8 +1,11 @@
-/** Tells people what a consistent table, or one that changes its mode, waits for, and what they can do. Pure. */
+/** The findings of a consistent table, or of one that changes its mode: what it waits for, and what to do. Pure. */
 
+import type { Finding } from "../../../node/meta/findings-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../node/meta/topology.ts";
 import { votersOf } from "../../../node/meta/voters.ts";
+import { type Explanation, makeFinding } from "../../diagnosis/finding.ts";
+import { countOf } from "../../diagnosis/wording.ts";
 import { type ClusterState, isRetired, type Observations, type TableRecord } from "./cluster-state.ts";
 import { awaitsFormerLeader } from "./lost-majority.ts";
 import { isLost } from "./lost-slots.ts";
@@ -13,22 +16,47 @@ import { leaderNodeOf } from "./slot-changes.ts";
 
 type Slots = readonly SlotAssignment[];
 
-export function listConsensusNotes(state: ClusterState, record: TableRecord, observed: Observations): string[] {
+interface Stuck extends Explanation {
+  readonly reason: "MajorityLost" | "WaitingForFormerLeader";
+  readonly slots: number;
+  readonly nodes: string[];
+}
+
+export function findConsensusFaults(state: ClusterState, record: TableRecord, observed: Observations): Finding[] {
   const slots = consensusOf(state, record.table.id) === undefined ? [] : (state.assignments.get(record.table.id) ?? []);
   const electing = slots.filter(
     (slot) => slot.consensus === "on" && !hasElectedLeader(slot, observed) && !lacksMajority(slot, observed),
   );
-  return [
-    explainStuck(state, slots, observed),
-    electing.length === 0
-      ? undefined
-      : `${electing.length} slots are electing a leader; if this lasts, check the links between their nodes`,
-    isChangingMode(state, record) ? explainMode(state, record, observed) : undefined,
-  ].filter((note) => note !== undefined);
+  const { name, consistency } = record.table;
+  const tables = [name];
+  const findings: Finding[] = [];
+  const stuck = explainStuck(state, slots, observed);
+  if (stuck !== undefined) {
+    const { reason, ...details } = stuck;
+    const fault = reason === "MajorityLost" ? "no majority" : "no leader yet";
+    const title = `${countOf(stuck.slots, "slot")} of table ${name} ${stuck.slots === 1 ? "has" : "have"} ${fault}`;
+    findings.push(makeFinding(reason, { ...details, title, tables }));
+  }
+  if (electing.length > 0) {
+    findings.push(
+      makeFinding("ElectingLeader", {
+        title: `Table ${name} is electing leaders`,
+        text: `${electing.length} slots are electing a leader`,
+        remedy: "if this lasts, check the links between their nodes",
+        tables,
+        slots: electing.length,
+      }),
+    );
+  }
+  if (isChangingMode(state, record)) {
+    const title = `Table ${name} is changing to ${consistency}`;
+    findings.push(makeFinding("ChangingConsistency", { title, text: explainMode(state, record, observed), tables }));
+  }
+  return findings;
 }
 
-/** Why some of the slots cannot elect a leader; undefined if all can. Slots without any data left have a note of their own. */
-export function explainStuck(state: ClusterState, slots: Slots, observed: Observations): string | undefined {
+/** Why some of the slots cannot elect a leader; undefined if all can. Slots without any data left have a finding of their own. */
+export function explainStuck(state: ClusterState, slots: Slots, observed: Observations): Stuck | undefined {
   const lacking = slots.filter((slot) => lacksMajority(slot, observed) && !isLost(state, slot, observed));
   if (lacking.length > 0) return explainLacking(state, lacking, observed);
   const waiting = slots.filter((slot) => awaitsFormerLeader(slot, observed));
@@ -37,13 +65,16 @@ export function explainStuck(state: ClusterState, slots: Slots, observed: Observ
     waiting.flatMap((slot) => leaderNodeOf(slot) ?? []).filter((node) => !isRetired(state, node)),
   );
   if (leaders.length === 0) return undefined;
-  return (
-    `the first election of ${waiting.length} slots waits for their former leader (${listNames(leaders)}), ` +
-    `which may have the last writes: if no failover replaces it, bring it back, or run ${remedy(leaders[0])}`
-  );
+  return {
+    reason: "WaitingForFormerLeader",
+    text: `the first election of ${waiting.length} slots waits for their former leader (${listNames(leaders)}), which may have the last writes`,
+    remedy: `if no failover replaces it, bring it back, or run ${remedy(leaders[0])}`,
+    slots: waiting.length,
+    nodes: leaders,
+  };
 }
 
-function explainLacking(state: ClusterState, slots: Slots, observed: Observations): string {
+function explainLacking(state: ClusterState, slots: Slots, observed: Observations): Stuck {
   const missing = slots.flatMap(votersOf).filter((voter) => !isIntact(voter, observed));
   const causeOf = (node: NodeId) => {
     if (isRetired(state, node)) return "retired";
@@ -53,17 +84,16 @@ function explainLacking(state: ClusterState, slots: Slots, observed: Observation
   const causes = [...byCause].map(([cause, nodes]) => `${cause}: ${listNames(namesOf(state, nodes))}`).sort();
   const [down] = namesOf(state, byCause.get("down") ?? []);
   const hasSurvivor = slots.some(({ replicas }) => replicas.some(({ node }) => observed.isAlive(node)));
-  const what = `${slots.length} slots have no majority of voters (${causes.join("; ")})`;
-  if (!hasSurvivor) return `${what}: bring those nodes back`;
+  const nodes = namesOf(
+    state,
+    missing.map(({ node }) => node),
+  );
+  const text = `${slots.length} slots have no majority of voters (${causes.join("; ")})`;
+  const what = { reason: "MajorityLost", text, slots: slots.length, nodes } as const;
+  if (!hasSurvivor) return { ...what, remedy: "bring those nodes back" };
   const back = down === undefined ? "" : "bring the nodes that are down back, or, if they have stopped for good, ";
-  return `${what}: ${back}run ${remedy(
-    down ??
-      byCause.get("retired")?.[0] ??
-      namesOf(
-        state,
-        missing.map(({ node }) => node),
-      )[0],
-  )}, which may lose acknowledged writes`;
+  const force = remedy(down ?? byCause.get("retired")?.[0] ?? nodes[0]);
+  return { ...what, remedy: `${back}run ${force}, which may lose acknowledged writes` };
 }
 
 function explainMode(state: ClusterState, record: TableRecord, observed: Observations): string {

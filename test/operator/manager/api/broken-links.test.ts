@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { NodeId } from "../../../../node/meta/ids.ts";
-import { findWriteFaults } from "../../../../operator/manager/api/write-faults.ts";
+import { findBrokenLinks } from "../../../../operator/manager/api/broken-links.ts";
 import { memberReply } from "../../../support/cluster-observations.ts";
 
 test.each([
@@ -10,18 +10,10 @@ test.each([
   ["a peer that leads nothing", 90_000, 90_000, 0, []],
 ])("%s", (_, silentMs, readyForMs, leads, reasons) => {
   const members = [memberReply("a", { isReady: true }), memberReply("b", { isReady: true, leads })];
-  const faults = findWriteFaults(members, {
+  const faults = findBrokenLinks(members, {
     peersOf: (node) => (node === "id of a" ? [{ node: "id of b" as NodeId, isReachable: false, silentMs }] : []),
     readyForMs: () => readyForMs,
   });
   expect(faults.map(({ reason }) => reason)).toEqual(reasons);
   for (const { text } of faults) expect(text).toContain("a cannot reach b");
-});
-
-test("a node that serves on with damaged data is a fault, with what it has found", () => {
-  const load = { storage: { engine: "RocksDB", damage: "checksum mismatch in 000011.sst" } } as never;
-  const members = [memberReply("a", { isReady: true }), memberReply("b", { isReady: true, load })];
-  expect(findWriteFaults(members, { peersOf: () => [], readyForMs: () => 0 })).toEqual([
-    { reason: "DataDamaged", text: expect.stringMatching(/^b has damaged data.*000011\.sst/) },
-  ]);
 });

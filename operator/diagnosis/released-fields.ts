@@ -1,0 +1,36 @@
+/** The fields in which managers said what is wrong before 0.4.0, derived from the findings. Pure. */
+
+import type { Finding } from "../../node/meta/findings-api.ts";
+import type { StatusReply } from "../../node/meta/manager-api.ts";
+import { describeFinding } from "./finding.ts";
+import { rowOf } from "./reasons.ts";
+
+/** A status has at most so many notes. Each table has all of its own. */
+export const MAX_NOTES = 100;
+
+const WRITE_FAULTS: ReadonlySet<string> = new Set(["DiskFull", "DiskWriteFailed", "DataDamaged", "PeerUnreachable"]);
+const MOVE_BLOCKERS: ReadonlySet<string> = new Set(["InsufficientCapacity", "MoveBlocked"]);
+
+export function deriveStatusFields(
+  findings: readonly Finding[],
+): Pick<StatusReply, "notes" | "failoverObstacles" | "writeFaults"> {
+  const writeFaults = findings
+    .filter(({ reason, severity }) => WRITE_FAULTS.has(reason) && severity === "error")
+    .map((finding) => ({ reason: finding.reason, text: describeFinding(finding) }));
+  return {
+    failoverObstacles: findings.filter(({ reason }) => reason === "NoFailoverCandidate").map(describeFinding),
+    ...(writeFaults.length > 0 && { writeFaults }),
+    notes: findings.filter(isNote).slice(0, MAX_NOTES).map(describeFinding),
+  };
+}
+
+/** A table's notes are about the table and its moves, and not about its nodes. */
+export function deriveTableNotes(findings: readonly Finding[]): string[] {
+  const isOwn = ({ reason, tables }: Finding) =>
+    rowOf(reason)?.about === "table" || (MOVE_BLOCKERS.has(reason) && tables.length > 0);
+  return findings.filter((finding) => isNote(finding) && isOwn(finding)).map(describeFinding);
+}
+
+function isNote({ reason }: Finding): boolean {
+  return rowOf(reason)?.isNote === true;
+}

@@ -1,0 +1,47 @@
+/** Links between running nodes that stay down. A node that cannot reach a leader answers CLUSTERDOWN for its slots. */
+
+import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
+import type { NodeReply, PeerReport } from "../../../node/meta/manager-api.ts";
+import { makeFinding } from "../../diagnosis/finding.ts";
+
+/** Longer than DNS caches keep the old address of a restarted pod. */
+const BROKEN_LINK_MS = 90_000;
+const MAX_LINKS = 5;
+
+export interface LinkReports {
+  readonly peersOf: (node: NodeId) => readonly PeerReport[];
+  /** For how long the node has been ready without interruption, in ms. */
+  readonly readyForMs: (node: NodeId) => number;
+}
+
+/** By the nodes' names. No failover follows while other nodes reach that leader. */
+export function listBrokenLinks(
+  members: readonly NodeReply[],
+  { peersOf, readyForMs }: LinkReports,
+): (readonly [from: string, to: string])[] {
+  const serving = members.filter(({ isAlive, isReady }) => isAlive && isReady);
+  const settled = serving.filter(({ id, leads }) => leads > 0 && readyForMs(id) >= BROKEN_LINK_MS);
+  const leaders = new Map(settled.map(({ id, name }) => [id, name]));
+  return serving.flatMap(({ id, name }) =>
+    peersOf(id).flatMap(({ node, isReachable, silentMs }) => {
+      const leader = isReachable || silentMs < BROKEN_LINK_MS ? undefined : leaders.get(node);
+      return leader === undefined ? [] : [[name, leader] as const];
+    }),
+  );
+}
+
+export function findBrokenLinks(members: readonly NodeReply[], reports: LinkReports): Finding[] {
+  const broken = listBrokenLinks(members, reports);
+  if (broken.length === 0) return [];
+  const more = broken.length > MAX_LINKS ? ` and ${broken.length - MAX_LINKS} more links are down` : "";
+  const links = broken.map(([from, to]) => `${from} cannot reach ${to}`).toSorted();
+  return [
+    makeFinding("PeerUnreachable", {
+      title: "Nodes cannot reach each other",
+      text: `${links.slice(0, MAX_LINKS).join(", ")}${more}: commands that must be forwarded there fail`,
+      remedy: "check DNS, network policies and the peer port",
+      nodes: [...new Set(broken.flat())].toSorted(),
+    }),
+  ];
+}

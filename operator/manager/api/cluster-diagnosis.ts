@@ -1,0 +1,86 @@
+/** Gives the diagnosis what only the leading manager knows: its own findings, and which nodes hold each table. */
+
+import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { NodeId, TableId } from "../../../node/meta/ids.ts";
+import type { NodeReply } from "../../../node/meta/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { type Diagnosis, diagnose } from "../../diagnosis/diagnose.ts";
+import type { ClusterFacts, TableFacts } from "../../diagnosis/facts.ts";
+import { makeFinding } from "../../diagnosis/finding.ts";
+import { describeSettling } from "../../diagnosis/rules/control-plane.ts";
+import type { ClusterState } from "../core/cluster-state.ts";
+import { findConsensusFaults } from "../core/consensus-findings.ts";
+import { findPlacementFaults } from "../core/placement-findings.ts";
+import type { LeaderSession } from "../leader-session.ts";
+import { findBrokenLinks, type LinkReports } from "./broken-links.ts";
+
+/** What an answer is made from. */
+interface Moment {
+  readonly session: LeaderSession;
+  readonly state: ClusterState;
+  readonly nowMs: number;
+  readonly wallMs: number;
+}
+
+export function diagnoseSession(moment: Moment, replies: Pick<ClusterFacts, "status" | "nodes" | "tables">): Diagnosis {
+  const { session, state } = moment;
+  const holders = new Map<TableId, Map<string, number>>();
+  const holdersOf = ({ id }: TableFacts) => {
+    const known = holders.get(id) ?? countLeads(state, id);
+    holders.set(id, known);
+    return known;
+  };
+  return diagnose({
+    ...replies,
+    backups: replies.status.backup === undefined ? [] : session.backups.listBackups(state),
+    reported: [...reportCluster(moment, replies.nodes), ...replies.tables.flatMap(({ id }) => reportTable(moment, id))],
+    previous: session.insight.lastFindings,
+    holdersOf,
+  });
+}
+
+export function linkReportsOf({ session, nowMs }: Moment): LinkReports {
+  return {
+    peersOf: (node) => session.heartbeats.of(node)?.peers ?? [],
+    readyForMs: (node) => nowMs - (session.heartbeats.of(node)?.readySinceMs ?? nowMs),
+  };
+}
+
+function reportCluster(moment: Moment, nodes: readonly NodeReply[]): Finding[] {
+  const { session, state, nowMs } = moment;
+  const members = nodes.filter((node) => node.state !== "retired");
+  const findings = [
+    ...session.leadership.findings(state),
+    ...session.found.findings(state),
+    ...session.setbacks.findings(state, nowMs),
+    ...findBrokenLinks(members, linkReportsOf(moment)),
+  ];
+  const { settlingReason } = session;
+  if (settlingReason !== undefined) findings.push(describeSettling(settlingReason));
+  if (state.settings.desired?.spec.failover && state.settings.featureLevel < FAILOVER_LEVEL) {
+    const text = `spec.failover takes effect at feature level ${FAILOVER_LEVEL} (docs/operations/upgrade.md)`;
+    findings.push(makeFinding("FeatureLevelTooLow", { title: "There is no failover yet", text }));
+  }
+  return findings;
+}
+
+function reportTable({ session, state, wallMs }: Moment, id: TableId): Finding[] {
+  const record = state.tables.get(id);
+  if (record === undefined) return [];
+  const ofConsensus = session.settlingReason === undefined ? findConsensusFaults(state, record, session.shown) : [];
+  return [...ofConsensus, ...findPlacementFaults(state, record, wallMs)];
+}
+
+/** By the name of each member that holds a replica. */
+function countLeads(state: ClusterState, table: TableId): Map<string, number> {
+  const leads = new Map<NodeId, number>();
+  for (const { replicas, leader } of state.assignments.get(table) ?? []) {
+    for (const [i, { node }] of replicas.entries()) leads.set(node, (leads.get(node) ?? 0) + Number(i === leader));
+  }
+  return new Map(
+    [...leads].flatMap(([id, count]) => {
+      const node = state.nodes.get(id)?.node;
+      return node === undefined || node.state === "retired" ? [] : [[node.name, count] as const];
+    }),
+  );
+}
