@@ -1,7 +1,7 @@
 /** What TLS between nodes costs: forwarded commands in a cluster with inner TLS, against the same in a plain one. */
 
 import { TestAuthority } from "../support/certificates.ts";
-import { type ClusterMember, ProcessCluster } from "../support/process-cluster.ts";
+import { type ClusterMember, type MemberOptions, ProcessCluster } from "../support/process-cluster.ts";
 import { runRedisBenchmark } from "./redis-benchmark.ts";
 import { RespClient } from "./resp-client.ts";
 import { cpuSecondsOf } from "./server-process.ts";
@@ -76,11 +76,11 @@ interface Asked {
   readonly other: ClusterMember;
 }
 
-type Identity = Parameters<ProcessCluster["startNode"]>[0];
+type Identity = MemberOptions["tls"];
 
 async function start(cluster: ProcessCluster, identity: (name: string) => Promise<Identity>): Promise<Asked> {
-  await cluster.startManager(await identity("manager"));
-  for (const name of ["node-0", "node-1"]) await cluster.startNode(await identity(name));
+  await cluster.startManager({ tls: await identity("manager") });
+  for (const name of ["node-0", "node-1"]) await cluster.startNode({ tls: await identity(name) });
   await cluster.create({ slots: 1, replicas: 1 });
   const { nodes } = cluster;
   const client = await RespClient.connect(nodes[0]?.port ?? 0);

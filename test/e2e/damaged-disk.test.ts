@@ -54,7 +54,7 @@ async function forAll(redis: Redis, ask: (redis: Redis, key: string) => Promise<
 }
 
 test("a node that a failing disk ended says so, and is replaced from the others", { timeout: 240_000 }, async () => {
-  await cluster.startManager(undefined);
+  await cluster.startManager();
   await cluster.ask((client) => client.putCluster(putClusterRequest(2)));
   await cluster.ask((client) => client.putTable("default", putTableRequest({ slots: 2, replicas: 2 })));
   const [first, second] = await Promise.all([startNode("a"), startNode("b")]);

@@ -13,7 +13,7 @@ const PATIENT = { timeout: 60_000 };
 const cluster = new WrittenCluster();
 
 beforeAll(async () => {
-  await cluster.create(PIKA);
+  await cluster.startAll(PIKA);
   const request = putClusterRequest(3);
   const spec = { ...request.spec, failover: { mode: "Manual", detectionSeconds: 2 } } as const;
   await cluster.ask((client) => client.putCluster({ ...request, generation: 2, spec }));
@@ -40,7 +40,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
       expect(await cluster.leadsOf(name)).toBe(0);
       await cluster.bringBack(name);
     };
-    expect(await cluster.underLoad(cluster.nodes.map(restart))).toEqual([]);
+    expect(await cluster.underLoad(cluster.names.map(restart))).toEqual([]);
   });
 
   test("hands over by pika handover, and by pika failover of a slot whose leader lives", async () => {
@@ -62,9 +62,9 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
 
   test("keeps a watch across a hand-over, at the old leader, the new one and a third node", async () => {
     const [key = ""] = cluster.keys;
-    const isLeading = async () => (await Promise.all(cluster.nodes.map(keysLedBy))).map((led) => led.includes(key));
+    const isLeading = async () => (await Promise.all(cluster.names.map(keysLedBy))).map((led) => led.includes(key));
     const [kept, changed] = [`{${key}} kept`, `{${key}} changed`];
-    const watches = cluster.nodes.flatMap((name) => [kept, changed].map((watched) => ({ name, watched })));
+    const watches = cluster.names.flatMap((name) => [kept, changed].map((watched) => ({ name, watched })));
     const handedOver = Promise.withResolvers<void>();
     let watchCount = 0;
     const results = watches.map(({ name, watched }) =>
@@ -140,7 +140,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     const write = (key: string) => cluster.at(node, (redis) => redis.set(key, "only here")).then(() => key);
     const key = await Promise.any(keys.map(write));
     await cluster.end("SIGKILL", [node]);
-    for (const name of others) await cluster.startNode(name, PIKA);
+    for (const name of others) await cluster.startNode({ name });
     await expect.poll(notes, PATIENT).toContain(`pika failover ${node} --accept-data-loss`);
     const refused = await pika("failover", node);
     expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("--accept-data-loss") });
@@ -160,8 +160,8 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
 
 function findLeaderOf(key: string): Promise<string> {
   return waitFor(async () => {
-    const led = await Promise.all(cluster.nodes.map(keysLedBy));
-    const leaders = cluster.nodes.filter((_, index) => led[index]?.includes(key));
+    const led = await Promise.all(cluster.names.map(keysLedBy));
+    const leaders = cluster.names.filter((_, index) => led[index]?.includes(key));
     return leaders.length === 1 ? leaders[0] : undefined;
   });
 }

@@ -53,7 +53,7 @@ async function fill(redis: Redis): Promise<void> {
 }
 
 async function startPair() {
-  await cluster.startManager(undefined);
+  await cluster.startManager();
   await cluster.ask((client) => client.putCluster(putClusterRequest(2)));
   await cluster.ask((client) => client.putTable("default", putTableRequest({ slots: 4, replicas: 2 })));
   const [a, b] = await Promise.all([startNode("a"), startNode("b")]);

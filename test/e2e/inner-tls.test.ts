@@ -26,8 +26,8 @@ let writers: ListWriter[] = [];
 beforeAll(async () => {
   [authority, other] = await Promise.all([TestAuthority.create("authority"), TestAuthority.create("other")]);
   cluster = new ProcessCluster();
-  await cluster.startManager(await authority.identity("manager"));
-  for (let i = 0; i < 3; i++) await cluster.startNode(await authority.identity(`node-${i}`));
+  await cluster.startManager({ tls: await authority.identity("manager") });
+  for (let i = 0; i < 3; i++) await cluster.startNode({ tls: await authority.identity(`node-${i}`) });
   await cluster.create({ slots: 16, replicas: 3 });
   writers = cluster.nodes.map(({ name, port }) => new ListWriter({ name, port, pauseMs: 20 }));
   for (const writer of writers) writer.start();
@@ -184,7 +184,7 @@ describe("a cluster with inner TLS", () => {
     };
     await renew(async (name) => ({ ...(await authority.issue(name)), ca: both }));
     // Its certificate is of the next authority, those of the others are of the one before.
-    const joined = await cluster.startNode({ ...(await other.issue("node-3")), ca: both });
+    const joined = await cluster.startNode({ tls: { ...(await other.issue("node-3")), ca: both } });
     await cluster.whenReady(4);
     const isLinked = async () => (await metric(joined, "pika_node_peers_linked")) === 3;
     await waitFor(isLinked, { what: "the node that joined to be linked" });

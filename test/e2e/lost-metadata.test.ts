@@ -93,9 +93,9 @@ test("`pika up` rebuilds its store under writes, and keeps passwords, users and 
 test.skipIf(!hasEtcd())(
   "a manager with --rebuild-cluster-id fills an empty etcd, and says which node it waits for",
   async () => {
-    const cluster = await RestoredCluster.create("etcd", 2);
+    const cluster = new RestoredCluster("etcd", 2);
     onTestFinished(() => cluster.remove());
-    await cluster.start();
+    await cluster.startAll();
     await cluster.putCluster();
     await cluster.putTable("orders");
     const { clusterId } = await cluster.whenReady();
@@ -104,17 +104,17 @@ test.skipIf(!hasEtcd())(
     await redis.set("old", "value");
     expect(await redis.wait(1, 60_000)).toBe(1);
 
-    await cluster.stopManager();
+    await cluster.stopStoreAndManager();
     cluster.loseMetadata();
-    await cluster.killNode("node-1");
-    await cluster.startManager(["--rebuild-cluster-id", clusterId]);
+    await cluster.end("SIGKILL", ["node-1"]);
+    await cluster.startStoreAndManager(["--rebuild-cluster-id", clusterId]);
     const notes = async () => (await cluster.ask((client) => client.status())).notes.join();
     await expect
       .poll(notes, { timeout: 30_000 })
       .toContain("rebuilding the metadata from the nodes: waiting for 1 of 2 nodes: node-1");
     await expect(cluster.putCluster()).rejects.toMatchObject({ code: "ManagerSettling" });
 
-    cluster.startNode("node-1");
+    await cluster.startNode({ name: "node-1" });
     await cluster.whenReady();
     expect(layoutOf(await cluster.ask((client) => client.topology()))).toEqual(layoutOf(before));
     const finish = startWriter(cluster.connect(1, "orders"));

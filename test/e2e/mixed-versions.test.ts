@@ -16,9 +16,9 @@ import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
 import { readAlone } from "../releases/release-set.ts";
 import { levelOf, releasesWith } from "../releases/releases.ts";
 import { writeFirstPart, writeSecondPart } from "../releases/sample-parts.ts";
-import { VersionedCluster } from "../releases/versioned-cluster.ts";
 import { PIKA, PIKA_FROM_SOURCES, run } from "../support/local-cluster.ts";
 import { putClusterRequest, putTableRequest } from "../support/managers.ts";
+import { ProcessCluster } from "../support/process-cluster.ts";
 import { WrittenCluster } from "../support/written-cluster.ts";
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key ${i}`);
@@ -26,7 +26,7 @@ const LARGE = "x".repeat(3_000_000);
 const NODES = ["old", "new"] as const;
 
 /** Each node asks for what the other one leads: reads, writes, transactions, watches, waiting for data, large values. */
-async function checkForwarding(cluster: VersionedCluster, round: string): Promise<void> {
+async function checkForwarding(cluster: ProcessCluster, round: string): Promise<void> {
   const [one, other] = NODES.map((name) => new Redis({ host: "127.0.0.1", port: cluster.portOf(name) })) as [
     Redis,
     Redis,
@@ -68,7 +68,7 @@ async function checkKey(writer: Redis, reader: Redis, key: string): Promise<void
 }
 
 /** What the old node could neither run nor replay is refused by the new one. */
-async function checkNewCommandsWait(cluster: VersionedCluster): Promise<void> {
+async function checkNewCommandsWait(cluster: ProcessCluster): Promise<void> {
   const redis = new Redis({ host: "127.0.0.1", port: cluster.portOf("new") });
   onTestFinished(() => redis.disconnect());
   for (const line of ["EVAL return 0", "XADD s * f v", "PUBLISH channel text", "SELECT 1", "CLIENT TRACKING ON"]) {
@@ -85,20 +85,20 @@ const LEVEL_THREE_FIELDS = {
   orderedKeys: true,
 } satisfies Partial<TableSpec>;
 
-function putFields(cluster: VersionedCluster, fields: Partial<TableSpec>): Promise<unknown> {
+function putFields(cluster: ProcessCluster, fields: Partial<TableSpec>): Promise<unknown> {
   const request = { ...putTableRequest({ slots: 16, replicas: 2, ...fields }), generation: 2 };
   return cluster.ask((client) => client.putTable("default", request));
 }
 
 /** A released manager would erase them, and a released node would ignore them or refuse the topology. */
-async function checkNewFieldsWait(cluster: VersionedCluster): Promise<void> {
+async function checkNewFieldsWait(cluster: ProcessCluster): Promise<void> {
   for (const [field, value] of Object.entries(LEVEL_THREE_FIELDS))
     await expect(putFields(cluster, { [field]: value })).rejects.toThrow(`${field} needs feature level 3`);
   await checkRangesWait(cluster);
 }
 
 /** Two ranges would pass for two hashed slots at a manager that drops `splitKeys`. */
-async function checkRangesWait(cluster: VersionedCluster): Promise<void> {
+async function checkRangesWait(cluster: ProcessCluster): Promise<void> {
   const request = putTableRequest({ slots: 2, splitKeys: ["g"] });
   const refusal = "distribution needs feature level 3";
   await expect(cluster.ask((client) => client.putTable("ranges", request))).rejects.toThrow(refusal);
@@ -106,24 +106,24 @@ async function checkRangesWait(cluster: VersionedCluster): Promise<void> {
 }
 
 /** Today's manager, which raises the level after two healthy seconds. The imported module changes a class of the sources. */
-async function startHastyManager(cluster: VersionedCluster): Promise<void> {
+async function startHastyManager(cluster: ProcessCluster): Promise<void> {
   vi.stubEnv("NODE_OPTIONS", `--import=${new URL("../support/hasty-level.ts", import.meta.url)}`);
-  await cluster.startManager(PIKA_FROM_SOURCES).finally(() => vi.unstubAllEnvs());
+  await cluster.startManager({ program: PIKA_FROM_SOURCES }).finally(() => vi.unstubAllEnvs());
 }
 
 /** The steps that restart the manager and then each node with this program. */
 function restartsWith(cluster: WrittenCluster, program: string): (() => Promise<unknown>)[] {
   const restartManager = async () => {
     await cluster.end("SIGTERM", ["manager"]);
-    await (program === PIKA ? startHastyManager(cluster) : cluster.startManager(program));
-    await cluster.whenReady(cluster.nodes.length);
+    await (program === PIKA ? startHastyManager(cluster) : cluster.startManager({ program }));
+    await cluster.whenReady();
   };
   const restartNode = (name: string) => async () => {
     await cluster.end("SIGTERM", [name]);
-    await cluster.startNode(name, program);
-    await cluster.whenReady(cluster.nodes.length);
+    await cluster.startNode({ name, program });
+    await cluster.whenReady();
   };
-  return [restartManager, ...cluster.nodes.map(restartNode)];
+  return [restartManager, ...cluster.names.map(restartNode)];
 }
 
 /**
@@ -132,7 +132,7 @@ function restartsWith(cluster: WrittenCluster, program: string): (() => Promise<
  */
 async function checkRollback(cluster: WrittenCluster, released: string, level: number): Promise<void> {
   const hold = (featureLevel: number | undefined, generation: number) => {
-    const request = putClusterRequest(cluster.nodes.length);
+    const request = putClusterRequest(cluster.names.length);
     return cluster.ask((client) =>
       client.putCluster({ ...request, generation, spec: { ...request.spec, featureLevel } }),
     );
@@ -152,20 +152,20 @@ async function checkRollback(cluster: WrittenCluster, released: string, level: n
   if (level < 3) await checkNewFieldsWait(cluster);
   await cluster.at("a", (redis) => writeSecondPart(redis, level, false));
   const written = await readSamples();
-  await cluster.whenReady(cluster.nodes.length);
+  await cluster.whenReady();
   await cluster.underLoad(restartsWith(cluster, released).toReversed());
   expect(await readSamples()).toEqual(written);
   await hold(undefined, 3);
   await cluster.end("SIGTERM");
   await startHastyManager(cluster);
-  await cluster.bringBack(...cluster.nodes);
+  await cluster.bringBack(...cluster.names);
 }
 
 /** A cluster of the release is upgraded under load, rises to today's level, and then outlives a node. */
 async function checkUpgrade(released: string, releasedLevel: number): Promise<void> {
   const cluster = new WrittenCluster();
   onTestFinished(() => cluster.remove());
-  await cluster.create(released);
+  await cluster.startAll(released);
   const level = async () => (await cluster.ask((client) => client.status())).featureLevel;
   const upgrades = restartsWith(cluster, PIKA).map((restart) => async () => {
     expect(await level()).toBe(releasedLevel);
@@ -175,7 +175,7 @@ async function checkUpgrade(released: string, releasedLevel: number): Promise<vo
   // At level 1 a node's slots wait for its restart, and commands may fail meanwhile.
   if (releasedLevel === 1) await cluster.underLoad([...upgrades, rise]);
   else await checkRollback(cluster, released, releasedLevel).then(() => cluster.underLoad([rise]));
-  await cluster.whenReady(cluster.nodes.length);
+  await cluster.whenReady();
   // A node that dies before it has confirmed the first lease rules could restart without them, so it cannot be replaced.
   const leases = async () => (await cluster.ask((client) => client.topology())).leases;
   await expect.poll(leases, { timeout: 60_000 }).toSatisfy((rules) => rules && rules.formerGranters === undefined);
@@ -192,7 +192,7 @@ const WHAT = "managers and nodes of a release beside today's";
 describe.each(releasesWith("surface.txt"))("%s and today's program", (release) => {
   describe.runIf(hasCommit(release, WHAT))("in one cluster", () => {
     const directory = mkdtempSync(join(tmpdir(), "pika-mixed-"));
-    const cluster = new VersionedCluster(directory);
+    const cluster = new ProcessCluster(directory);
     let copy: ProgramCopy;
     beforeAll(() => {
       copy = new ProgramCopy(release);
@@ -207,9 +207,9 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
       cluster.ask((client) => client.putTable("default", { ...putTableRequest({ slots: 16, replicas }), generation }));
 
     test("nodes forward and replicate under the old manager", async () => {
-      await cluster.startManager(copy.program);
-      await cluster.startNode("old", copy.program);
-      await cluster.startNode("new", PIKA);
+      await cluster.startManager({ program: copy.program });
+      await cluster.startNode({ name: "old", program: copy.program });
+      await cluster.startNode({ name: "new" });
       await cluster.ask((client) => client.putCluster(putClusterRequest(NODES.length)));
       await wantReplicas(1, 1);
       await cluster.whenReady(NODES.length);
@@ -225,7 +225,7 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
 
     test("they go on under today's manager", async () => {
       await cluster.end("SIGTERM", ["manager"]);
-      await cluster.startManager(PIKA);
+      await cluster.startManager();
       await cluster.whenReady(NODES.length);
       await checkForwarding(cluster, "new manager");
       if (levelOf(release) === 1) await checkNewCommandsWait(cluster);
@@ -237,7 +237,7 @@ describe.each(releasesWith("surface.txt"))("%s and today's program", (release) =
 
     test("and the old node's data go on under today's program", async () => {
       await cluster.end("SIGTERM", ["old"]);
-      await cluster.startNode("old", PIKA);
+      await cluster.startNode({ name: "old" });
       await cluster.whenReady(NODES.length);
       const redis = new Redis({ host: "127.0.0.1", port: cluster.portOf("old") });
       for (const key of KEYS) expect(await redis.lrange(`{${key}} copied`, 0, -1)).toEqual(KEYS);

@@ -22,7 +22,7 @@ test("more idle clients than files may be open", async () => {
   const redis = new Redis({ port: placed.port, host: "127.0.0.1", retryStrategy: () => null });
   const room = openFileBudget(LIMIT).clients;
   expect(await redis.config("GET", "maxclients")).toEqual(["maxclients", String(room)]);
-  expect(placed.log).toMatch(new RegExp(`"wanted":10000,"maxClients":${room},"openFileLimit":${LIMIT}.*ulimit -n`));
+  expect(placed.output).toMatch(new RegExp(`"wanted":10000,"maxClients":${room},"openFileLimit":${LIMIT}.*ulimit -n`));
   await redis.config("SET", "maxclients", "5000");
   expect(await redis.info("clients")).toContain(`maxclients:${room}\r\n`);
   let closedCount = 0;

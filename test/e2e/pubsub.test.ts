@@ -25,8 +25,8 @@ async function listen(index: number, channel: string): Promise<RawClient> {
 }
 
 beforeAll(async () => {
-  await cluster.startManager(undefined);
-  for (let i = 0; i < 3; i++) await cluster.startNode(undefined);
+  await cluster.startManager();
+  for (let i = 0; i < 3; i++) await cluster.startNode();
   await cluster.create({ slots: 8, replicas: 2 });
   for (let i = 0; i < 3; i++) {
     const knowsPubSub = () => ask(open(i), "pubsub numpat", ":0\r\n").then(() => true);

@@ -13,7 +13,6 @@ import { releasesWith } from "../releases/releases.ts";
 import { USER_PASSWORD } from "../releases/sample-level-three.ts";
 import { importKeys } from "../releases/stored-keys.ts";
 import { type Etcd, hasEtcd, startEtcd } from "../support/etcd.ts";
-import { PIKA } from "../support/local-cluster.ts";
 
 /** A cluster is started twice, and all its tables are read. */
 const TIMEOUT_MS = 300_000;
@@ -29,8 +28,8 @@ afterEach(async () => {
 /** @param store where the manager finds the metadata; undefined: beside the nodes' directories */
 async function check({ cluster, contents, level }: OpenedRelease, store?: readonly string[]): Promise<void> {
   const start = async () => {
-    await cluster.startManager(PIKA, store);
-    for (const name of NODES) await cluster.startNode(name, PIKA);
+    await cluster.startManager({ store });
+    for (const name of NODES) await cluster.startNode({ name });
     await cluster.whenReady(NODES.length);
   };
   await start();

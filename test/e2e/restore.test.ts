@@ -38,8 +38,8 @@ async function expectOwn(table: string): Promise<void> {
 }
 
 async function restoreAfter(kind: StoreKind, order: readonly string[]): Promise<void> {
-  cluster = await RestoredCluster.create(kind, 2);
-  await cluster.start();
+  cluster = new RestoredCluster(kind, 2);
+  await cluster.startAll();
   await cluster.putCluster();
   await cluster.putTable("before");
   await cluster.whenReady();
@@ -47,9 +47,9 @@ async function restoreAfter(kind: StoreKind, order: readonly string[]): Promise<
   for (const table of ["alpha", "beta"]) await cluster.putTable(table);
   await cluster.whenReady();
   for (const table of ["before", "alpha", "beta"]) await fill(table);
-  await cluster.stop();
+  await cluster.stopAll();
   cluster.restoreMetadata("copy");
-  await cluster.start();
+  await cluster.startAll();
   for (const table of order) await cluster.putTable(table);
   await cluster.whenReady();
   for (const table of ["before", "alpha", "beta"]) await expectOwn(table);
@@ -72,8 +72,8 @@ test.skipIf(!hasEtcd())(
 );
 
 test("a node whose volume was put back takes from the others what it lacks; what nobody else has is told of", async () => {
-  cluster = await RestoredCluster.create("embedded", 2);
-  await cluster.start();
+  cluster = new RestoredCluster("embedded", 2);
+  await cluster.startAll();
   // The node stays the leader of its slots, so it has to fetch from its followers.
   await cluster.putCluster("Manual");
   await cluster.putTable("doubled", 2);

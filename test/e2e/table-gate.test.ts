@@ -14,8 +14,8 @@ test("only the restore uses a table until it ends, and a closed table needs no m
 }, async () => {
   const cluster = new ProcessCluster();
   onTestFinished(() => cluster.remove());
-  await cluster.startManager(undefined);
-  for (let i = 0; i < 2; i++) await cluster.startNode(undefined);
+  await cluster.startManager();
+  for (let i = 0; i < 2; i++) await cluster.startNode();
   await cluster.create({ slots: 4 });
   await cluster.ask((client) => client.putTable("clone", putTableRequest({ slots: 4, restore: true })));
   await cluster.whenReady(2);

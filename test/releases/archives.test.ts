@@ -7,11 +7,11 @@ import { pathToFileURL } from "node:url";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { PIKA, run } from "../support/local-cluster.ts";
+import { ProcessCluster } from "../support/process-cluster.ts";
 import { type ReleaseContents, readAlone, unpackSet } from "./release-set.ts";
 import { levelOf, releasePath, releasesWith } from "./releases.ts";
 import { ARCHIVED_TABLES } from "./sample-archive.ts";
 import type { KeyContents } from "./table-contents.ts";
-import { VersionedCluster } from "./versioned-cluster.ts";
 
 const FILE = "archive.tar.br";
 const MOMENTS = { first: ["--backup", "first"], latest: [] };
@@ -34,7 +34,7 @@ test.each(releasesWith(FILE))(
   "the archive of %s is intact, and restores its tables at two moments",
   async (release) => {
     const directory = mkdtempSync(join(tmpdir(), "pika-archive-"));
-    const target = new VersionedCluster(directory);
+    const target = new ProcessCluster(directory);
     onTestFinished(() => target.end("SIGKILL").finally(() => rmSync(directory, { recursive: true, force: true })));
     const expected = unpackSet(releasePath(release, FILE), join(directory, "archive"));
     const archive = ["--url", pathToFileURL(join(directory, "archive")).href];

@@ -5,22 +5,12 @@
  * commit. The set `none` makes no data.
  */
 
-import {
-  copyFileSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Redis } from "ioredis";
 import { hasEtcd, startEtcd } from "../support/etcd.ts";
 import { putClusterRequest, putTableRequest } from "../support/managers.ts";
+import { ProcessCluster } from "../support/process-cluster.ts";
 import { conditionLines } from "../support/surface-conditions.ts";
 import { readFormatRows } from "./format-rows.ts";
 import { ProgramCopy } from "./program-copy.ts";
@@ -30,7 +20,6 @@ import { makeArchive } from "./sample-archive.ts";
 import { writeUsers } from "./sample-level-three.ts";
 import { writeFirstPart, writeSecondPart } from "./sample-parts.ts";
 import { exportKeys } from "./stored-keys.ts";
-import { VersionedCluster } from "./versioned-cluster.ts";
 
 type End = "SIGTERM" | "SIGKILL";
 
@@ -41,19 +30,17 @@ interface Release {
 }
 
 /** Runs `make` over a cluster's directory of its own, and keeps what that leaves there. */
-async function keep(file: string, make: (cluster: VersionedCluster) => Promise<ReleaseContents>) {
-  const directory = mkdtempSync(join(tmpdir(), "pika-release-"));
-  const cluster = new VersionedCluster(directory);
+async function keep(file: string, make: (cluster: ProcessCluster) => Promise<ReleaseContents>) {
+  const cluster = new ProcessCluster();
   try {
-    packSet(directory, await make(cluster), file);
+    packSet(cluster.directory, await make(cluster), file);
   } finally {
-    await cluster.end("SIGKILL");
-    rmSync(directory, { recursive: true, force: true });
+    await cluster.remove();
   }
 }
 
 /** A node on its own: a first life that ends in order, and a second one that ends by `end`. */
-async function fillAlone(cluster: VersionedCluster, { program, level }: Release, end: End) {
+async function fillAlone(cluster: ProcessCluster, { program, level }: Release, end: End) {
   const withRedis = async <T>(use: (redis: Redis) => Promise<T>): Promise<T> => {
     await cluster.startAlone(program);
     return await cluster.atAlone(use);
@@ -72,14 +59,14 @@ async function fillAlone(cluster: VersionedCluster, { program, level }: Release,
 
 /** The same with three nodes and several tables. @param store where the manager keeps its metadata; undefined: beside them */
 async function fillCluster(
-  cluster: VersionedCluster,
+  cluster: ProcessCluster,
   { program, level }: Release,
   how: { end: End; store?: readonly string[] },
 ) {
   const tables = tablesAt(level);
   const start = async () => {
-    await cluster.startManager(program, how.store);
-    for (const name of NODES) await cluster.startNode(name, program);
+    await cluster.startManager({ program, store: how.store });
+    for (const name of NODES) await cluster.startNode({ name, program });
   };
   const writeAll = async (write: (redis: Redis, isTogether: boolean) => Promise<void>) => {
     for (const [table, { leaders }] of Object.entries(tables)) {
@@ -110,7 +97,7 @@ async function fillCluster(
 }
 
 /** A cluster whose metadata are in etcd, and leave it as `etcd.json`. */
-async function fillWithEtcd(cluster: VersionedCluster, release: Release) {
+async function fillWithEtcd(cluster: ProcessCluster, release: Release) {
   if (!hasEtcd()) throw new Error("its metadata in etcd cannot be made");
   const etcd = await startEtcd();
   try {
@@ -123,7 +110,7 @@ async function fillWithEtcd(cluster: VersionedCluster, release: Release) {
 }
 
 /** What is kept, and who makes it. */
-const SETS: Readonly<Record<string, (cluster: VersionedCluster, release: Release) => Promise<ReleaseContents>>> = {
+const SETS: Readonly<Record<string, (cluster: ProcessCluster, release: Release) => Promise<ReleaseContents>>> = {
   "alone-stopped": (cluster, release) => fillAlone(cluster, release, "SIGTERM"),
   "alone-killed": (cluster, release) => fillAlone(cluster, release, "SIGKILL"),
   "cluster-stopped": (cluster, release) => fillCluster(cluster, release, { end: "SIGTERM" }),

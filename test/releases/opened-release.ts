@@ -1,19 +1,19 @@
 /** A copy of what a release left, for one test: opened by today's program, compared, changed, and removed at its end. */
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Redis } from "ioredis";
+import { ProcessCluster } from "../support/process-cluster.ts";
 import { type ReleaseContents, unpackSet } from "./release-set.ts";
 import { levelOf, releasePath } from "./releases.ts";
 import { type KeyContents, readKey } from "./table-contents.ts";
-import { VersionedCluster } from "./versioned-cluster.ts";
 
 export class OpenedRelease {
   readonly directory = mkdtempSync(join(tmpdir(), "pika-released-"));
   /** What the release itself said is in it. */
   readonly contents: ReleaseContents;
-  readonly cluster: VersionedCluster;
+  readonly cluster: ProcessCluster;
   /** The release's feature level. */
   readonly level: number;
 
@@ -21,12 +21,11 @@ export class OpenedRelease {
   constructor(release: string, set: string) {
     this.contents = unpackSet(releasePath(release, `${set}.tar.br`), this.directory);
     this.level = levelOf(release);
-    this.cluster = new VersionedCluster(this.directory);
+    this.cluster = new ProcessCluster(this.directory);
   }
 
   async remove(): Promise<void> {
-    await this.cluster.end("SIGKILL");
-    rmSync(this.directory, { recursive: true, force: true });
+    await this.cluster.remove();
   }
 }
 

@@ -11,9 +11,9 @@ import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { Redis } from "ioredis";
 import { sha256 } from "../../node/base/mac.ts";
 import type { TableSpec } from "../../node/meta/manager-api.ts";
+import type { ProcessCluster } from "../support/process-cluster.ts";
 import { USER_PASSWORD } from "./sample-level-three.ts";
 import { type KeyContents, readLibraries, readTable, readUsers } from "./table-contents.ts";
-import type { VersionedCluster } from "./versioned-cluster.ts";
 
 const PASSWORD = "only for tests";
 /** SHA-256 of PASSWORD. */
@@ -72,7 +72,7 @@ export interface ReleaseContents {
 }
 
 /** A connection for all commands of a table of the cluster. */
-export async function connectTable(cluster: VersionedCluster, table: string): Promise<Redis> {
+export async function connectTable(cluster: ProcessCluster, table: string): Promise<Redis> {
   const user = table === "default" ? {} : { username: table, password: PASSWORD };
   const open = (port: number) => new Redis({ host: "127.0.0.1", port, ...user, maxRetriesPerRequest: 0 });
   const first = open(cluster.portOf("node-0"));
@@ -88,7 +88,7 @@ export async function connectTable(cluster: VersionedCluster, table: string): Pr
 
 /** What a running cluster holds, by default in all tables. @param level the feature level of the release that made it. */
 export async function readCluster(
-  cluster: VersionedCluster,
+  cluster: ProcessCluster,
   level: number,
   names: readonly string[] = Object.keys(tablesAt(level)),
 ): Promise<ReleaseContents> {
@@ -115,7 +115,7 @@ export async function readAlone(redis: Redis, level: number): Promise<ReleaseCon
   return { tables, libraries, users: { default: await readUsers(redis, level) } };
 }
 
-async function readFacts(cluster: VersionedCluster): Promise<ClusterFacts> {
+async function readFacts(cluster: ProcessCluster): Promise<ClusterFacts> {
   return await cluster.ask(async (client) => {
     const { clusterId, owner, generation, spec } = await client.cluster();
     const tables = await client.tables();

@@ -1,16 +1,16 @@
-/** A node as a process of its own, over a data directory that outlives it: started, killed, started again. */
+/** A node as a child process, with options that need not have a flag. Its data directory outlives it, so it can start again. */
 
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { readOptions } from "../../node/base/options.ts";
 import { type NodeOptions, nodeOptions } from "../../node/options/node-options.ts";
+import { PikaProcess } from "./pika-process.ts";
 
 const MAIN = fileURLToPath(new URL("./node-main.ts", import.meta.url));
+const READY = /^ready (\d+)\n/m;
 
 export class NodeProcess {
   readonly #options: NodeOptions;
-  #child: ChildProcess | undefined;
+  #process: PikaProcess | undefined;
   port = 0;
 
   constructor(options: Partial<NodeOptions>) {
@@ -18,32 +18,16 @@ export class NodeProcess {
     this.#options = { ...defaults, host: "127.0.0.1", port: 0, httpPort: 0, logLevel: "warn", ...options };
   }
 
-  /** Starts it; resolves when it serves. Rejects with what it said where it does not. */
+  /** Resolves when it serves. @throws Error with its output, if it does not. */
   async start(): Promise<void> {
-    const child = spawn(process.execPath, [MAIN, JSON.stringify(this.#options)], { stdio: ["ignore", "pipe", "pipe"] });
-    this.#child = child;
-    let said = "";
-    child.stderr.on("data", (chunk: Buffer) => {
-      said = (said + chunk).slice(-10_000);
-    });
-    const { promise, resolve, reject } = Promise.withResolvers<number>();
-    let out = "";
-    child.stdout.on("data", (chunk: Buffer) => {
-      out += chunk;
-      const match = /ready (\d+)\n/.exec(out);
-      if (match) resolve(Number(match[1]));
-    });
-    child.on("exit", (code, signal) => reject(new Error(`the node ended (${code ?? signal}): ${said}`)));
-    this.port = await promise;
+    const node = new PikaProcess([JSON.stringify(this.#options)], { program: [process.execPath, MAIN] });
+    this.#process = node;
+    await node.says(READY, 120_000);
+    this.port = Number(READY.exec(node.output)?.[1]);
   }
 
-  /** Ends it with a signal; resolves when it is gone. */
+  /** Resolves when the process has exited. */
   async end(signal: "SIGKILL" | "SIGTERM"): Promise<void> {
-    const child = this.#child;
-    this.#child = undefined;
-    if (!child || child.exitCode !== null || child.signalCode !== null) return;
-    const gone = once(child, "exit");
-    child.kill(signal);
-    await gone;
+    await this.#process?.stop(signal);
   }
 }

@@ -1,20 +1,30 @@
-/** The program as a process of its own, beside a running cluster: what it says, how it ends. */
+/** The program as a child process, with its output and its exit. Harnesses that start a node or a manager use this. */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { PIKA } from "./local-cluster.ts";
 import { waitFor } from "./wait-for.ts";
 
+const SHOWN_CHARACTERS = 2000;
+
+export interface ProcessOptions {
+  /** The command line before the arguments. The default is today's launcher. */
+  readonly program?: readonly [string, ...string[]];
+  /** Added to this process's environment. */
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
 export class PikaProcess {
   readonly #child: ChildProcess;
   readonly #ended: Promise<number | string>;
-  /** All that it wrote. */
+  /** Standard output and standard error so far. */
   output = "";
-  /** And said all that it had to say. */
-  #hasEnded = false;
+  #isOutputComplete = false;
 
-  constructor(args: readonly string[]) {
-    const child = spawn(PIKA, args, { stdio: ["ignore", "pipe", "pipe"] });
+  constructor(args: readonly string[], { program = [PIKA], environment }: ProcessOptions = {}) {
+    const [command, ...leading] = program;
+    const env = { ...process.env, ...environment };
+    const child = spawn(command, [...leading, ...args], { stdio: ["ignore", "pipe", "pipe"], env });
     this.#child = child;
     for (const stream of [child.stdout, child.stderr]) {
       stream.on("data", (chunk: Buffer) => {
@@ -22,7 +32,7 @@ export class PikaProcess {
       });
     }
     child.once("close", () => {
-      this.#hasEnded = true;
+      this.#isOutputComplete = true;
     });
     this.#ended = once(child, "exit").then(([code, signal]) => (code as number | null) ?? (signal as string));
   }
@@ -31,26 +41,36 @@ export class PikaProcess {
     return this.#child.pid as number;
   }
 
+  get hasEnded(): boolean {
+    return this.#child.exitCode !== null || this.#child.signalCode !== null;
+  }
+
+  /** The end of its output, for error messages. */
+  get lastOutput(): string {
+    return this.output.slice(-SHOWN_CHARACTERS);
+  }
+
   /** Its exit code, or the signal that ended it. */
   ended(): Promise<number | string> {
     return this.#ended;
   }
 
-  /** Waits until it says this. @throws Error with what it says where it ends before, or the time is over. */
-  async says(text: string | RegExp, timeoutMs = 20_000): Promise<void> {
+  /** Waits until its output has the text. @throws Error with the output, if the process ends first or the time is over. */
+  async says(text: string | RegExp, timeoutMs = 25_000): Promise<void> {
     const isSaid = () => (typeof text === "string" ? this.output.includes(text) : text.test(this.output));
-    await waitFor(() => isSaid() || this.#hasEnded, { timeoutMs, what: `${text}` }).catch((error: Error) => {
-      throw new Error(`${error.message}; it says: ${this.output.slice(-2000)}`);
+    await waitFor(() => isSaid() || this.#isOutputComplete, { timeoutMs, what: `${text}` }).catch((error: Error) => {
+      throw new Error(`${error.message}; it says: ${this.lastOutput}`);
     });
-    if (!isSaid()) throw new Error(`it ended without saying ${text}; it said: ${this.output.slice(-2000)}`);
+    if (!isSaid()) throw new Error(`it ended without saying ${text}; it said: ${this.lastOutput}`);
   }
 
   signal(signal: NodeJS.Signals): void {
     this.#child.kill(signal);
   }
 
-  async stop(): Promise<number | string> {
-    if (this.#child.exitCode === null && this.#child.signalCode === null) this.#child.kill("SIGTERM");
+  /** Sends the signal if the process still runs, and waits for its exit. */
+  async stop(signal: "SIGTERM" | "SIGKILL" = "SIGTERM"): Promise<number | string> {
+    if (!this.hasEnded) this.#child.kill(signal);
     return await this.#ended;
   }
 }

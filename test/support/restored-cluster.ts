@@ -1,83 +1,45 @@
 /**
- * A manager and nodes as processes that are stopped and started again on their ports and directories, and whose metadata
- * are put back from a copy in between: of the embedded store or of an etcd with one member.
+ * A ProcessCluster whose volumes and metadata are copied and restored. The metadata are in the embedded store, or in an
+ * etcd with one member.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { cpSync, rmSync } from "node:fs";
 import { Redis } from "ioredis";
 import { SystemClock } from "../../node/base/clock.ts";
 import type { StatusReply } from "../../node/meta/manager-api.ts";
-import { connectManagers } from "../../operator/connect-managers.ts";
-import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { askEtcd, etcdProgram } from "./etcd.ts";
 import { freePort } from "./free-port.ts";
 import { putClusterRequest, putTableRequest } from "./managers.ts";
-import { PikaProcess } from "./pika-process.ts";
+import { ProcessCluster } from "./process-cluster.ts";
 import { waitFor } from "./wait-for.ts";
 
 export type StoreKind = "embedded" | "etcd";
 
-interface NodePorts {
-  readonly name: string;
-  readonly port: number;
-  readonly others: readonly string[];
-}
-
-export class RestoredCluster {
-  readonly directory = mkdtempSync(join(tmpdir(), "pika-restored-"));
+export class RestoredCluster extends ProcessCluster {
   readonly #clock = new SystemClock();
   readonly #kind: StoreKind;
-  readonly #ports: readonly [manager: number, etcd: number, etcdPeer: number];
-  readonly nodes: readonly NodePorts[];
-  readonly #running = new Map<string, PikaProcess>();
+  readonly #names: readonly string[];
   readonly #connections: Redis[] = [];
+  #etcdUrls: readonly [client: string, peer: string] | undefined;
   #etcd: ChildProcess | undefined;
 
-  private constructor(kind: StoreKind, ports: readonly [number, number, number], nodes: readonly NodePorts[]) {
+  constructor(kind: StoreKind, nodeCount: number) {
+    super();
     this.#kind = kind;
-    this.#ports = ports;
-    this.nodes = nodes;
-    writeFileSync(this.#secretFile, `${"5e".repeat(32)}\n`);
+    this.#names = Array.from({ length: nodeCount }, (_, index) => `node-${index}`);
   }
 
-  static async create(kind: StoreKind, nodeCount: number): Promise<RestoredCluster> {
-    const nodes: NodePorts[] = [];
-    for (let i = 0; i < nodeCount; i++) {
-      const others = ["--peer-port", `${await freePort()}`, "--http-port", `${await freePort()}`];
-      nodes.push({ name: `node-${i}`, port: await freePort(), others });
-    }
-    return new RestoredCluster(kind, [await freePort(), await freePort(), await freePort()], nodes);
+  /** Starts etcd too, if the metadata are there. */
+  async startStoreAndManager(flags: readonly string[] = []): Promise<void> {
+    const store = this.#kind === "etcd" ? ["--etcd", await this.#startEtcd()] : ["--data-dir", this.dataOf("metadata")];
+    await this.startManager({ store: [...store, ...flags] });
   }
 
-  get #secretFile(): string {
-    return join(this.directory, "secret");
-  }
-
-  get #managerUrl(): string {
-    return `http://127.0.0.1:${this.#ports[0]}`;
-  }
-
-  get #metadata(): string {
-    return join(this.directory, "metadata");
-  }
-
-  async startManager(flags: readonly string[] = []): Promise<void> {
-    const [port, etcdPort] = this.#ports;
-    if (this.#kind === "etcd") await this.#startEtcd();
-    const store = this.#kind === "etcd" ? ["--etcd", `http://127.0.0.1:${etcdPort}`] : ["--data-dir", this.#metadata];
-    const own = ["--host", "127.0.0.1", "--port", `${port}`, "--secret-file", this.#secretFile];
-    const process = new PikaProcess(["manager", ...own, ...store, ...flags]);
-    this.#running.set("manager", process);
-    await process.says("manager listens", 60_000);
-  }
-
-  async stopManager(): Promise<void> {
-    await this.#stop("manager");
+  async stopStoreAndManager(): Promise<void> {
+    await this.manager.process.stop();
     const etcd = this.#etcd;
     this.#etcd = undefined;
     if (etcd === undefined) return;
@@ -86,74 +48,43 @@ export class RestoredCluster {
     await ended;
   }
 
-  /** The process, which may not be ready yet. */
-  startNode(name: string): PikaProcess {
-    const node = this.nodes.find((one) => one.name === name);
-    if (node === undefined) throw new Error(`there is no ${name}`);
-    const where = ["--host", "127.0.0.1", "--name", name, "--port", `${node.port}`, ...node.others];
-    const cluster = ["--managers", this.#managerUrl, "--secret-file", this.#secretFile];
-    const process = new PikaProcess(["node", ...where, "--data-dir", this.dataOf(name), ...cluster]);
-    this.#running.set(name, process);
-    return process;
+  async startAll(): Promise<void> {
+    await this.startStoreAndManager();
+    for (const name of this.#names) await this.startNode({ name });
+    await Promise.all(this.nodes.map(({ process }) => process.says("node ready", 90_000)));
   }
 
-  dataOf(name: string): string {
-    return join(this.directory, name);
+  async stopAll(): Promise<void> {
+    await this.end("SIGTERM", this.#names);
+    await this.stopStoreAndManager();
   }
 
-  async start(): Promise<void> {
-    await this.startManager();
-    const processes = this.nodes.map(({ name }) => this.startNode(name));
-    await Promise.all(processes.map((process) => process.says("node ready", 90_000)));
+  copyVolume(name: string, copy: string): Promise<void> {
+    return this.#whileKilled(name, () => this.#copy(name, copy));
   }
 
-  async stop(): Promise<void> {
-    await Promise.all(this.nodes.map(({ name }) => this.#stop(name)));
-    await this.stopManager();
+  restoreVolume(name: string, copy: string): Promise<void> {
+    return this.#whileKilled(name, () => this.#copy(copy, name));
   }
 
-  /** Copies a node's volume as it is, with the node ended meanwhile. */
-  async copyVolume(name: string, copy: string): Promise<void> {
-    await this.killNode(name);
-    cpSync(this.dataOf(name), join(this.directory, copy), { recursive: true });
-    await this.startNode(name).says("node ready", 90_000);
-  }
-
-  async restoreVolume(name: string, copy: string): Promise<void> {
-    await this.killNode(name);
-    rmSync(this.dataOf(name), { recursive: true });
-    cpSync(join(this.directory, copy), this.dataOf(name), { recursive: true });
-    await this.startNode(name).says("node ready", 90_000);
-  }
-
-  /** Copies the metadata as they are, with the manager stopped meanwhile. */
+  /** The manager is stopped meanwhile. */
   async copyMetadata(copy: string): Promise<void> {
-    await this.stopManager();
-    cpSync(this.#metadata, join(this.directory, copy), { recursive: true });
-    await this.startManager();
+    await this.stopStoreAndManager();
+    this.#copy("metadata", copy);
+    await this.startStoreAndManager();
   }
 
-  /** Puts a copy back; whoever uses the metadata was stopped. */
+  /** The manager and its store must be stopped. */
   restoreMetadata(copy: string): void {
-    rmSync(this.#metadata, { recursive: true, force: true });
-    cpSync(join(this.directory, copy), this.#metadata, { recursive: true });
+    this.#copy(copy, "metadata");
   }
 
   loseMetadata(): void {
-    rmSync(this.#metadata, { recursive: true });
-  }
-
-  async ask<T>(question: (client: ManagerClient) => Promise<T>): Promise<T> {
-    const client = connectManagers({ urls: [this.#managerUrl], secretFile: this.#secretFile }, this.#clock);
-    try {
-      return await question(client);
-    } finally {
-      client.close();
-    }
+    rmSync(this.dataOf("metadata"), { recursive: true });
   }
 
   async putCluster(mode: "Automatic" | "Manual" = "Automatic"): Promise<void> {
-    const request = putClusterRequest(this.nodes.length);
+    const request = putClusterRequest(this.#names.length);
     const spec = { ...request.spec, failover: { mode, detectionSeconds: 2 } };
     await this.ask((client) => client.putCluster({ ...request, spec }));
   }
@@ -165,16 +96,12 @@ export class RestoredCluster {
     await waitFor(() => this.ask((client) => client.putTable(name, request)), { timeoutMs: 60_000 });
   }
 
-  async whenReady(): Promise<StatusReply> {
-    const look = async () => {
-      const status = await this.ask((client) => client.status());
-      if (!status.isReady || status.isSettling === true) throw new Error(JSON.stringify(status));
-      return status;
-    };
-    return await waitFor(look, { timeoutMs: 90_000, what: "a cluster that is ready" });
+  /** Also waits until the manager has settled after its start. */
+  override whenReady(): Promise<StatusReply> {
+    return this.whenStatus("a ready and settled cluster", ({ isReady, isSettling }) => isReady && isSettling !== true);
   }
 
-  /** Waits until the manager has heard how a node is now: its reports come twice a second. */
+  /** Waits until the manager has a current report of the node, which reports twice a second. */
   async whenHeard(name: string): Promise<void> {
     const sinceMs = this.#clock.monotonicMs();
     const isHeard = async () => {
@@ -184,45 +111,45 @@ export class RestoredCluster {
     await waitFor(isHeard, { what: `a report of ${name}` });
   }
 
-  /** A client of a table at one node; it tries nothing again. */
+  /** A client of a table at one node. It does not retry. */
   connect(node: number, table: string): Redis {
-    const port = this.nodes[node]?.port;
     const login = { username: table, password: table };
     const once = { maxRetriesPerRequest: 0, retryStrategy: () => null, enableReadyCheck: false };
-    const redis = new Redis({ host: "127.0.0.1", port: port as number, ...login, ...once });
+    const redis = new Redis({ host: "127.0.0.1", port: this.portOf(`node-${node}`), ...login, ...once });
     redis.on("error", () => undefined);
     this.#connections.push(redis);
     return redis;
   }
 
-  async remove(): Promise<void> {
+  override async remove(): Promise<void> {
     for (const connection of this.#connections) connection.disconnect();
-    for (const process of this.#running.values()) process.signal("SIGKILL");
     this.#etcd?.kill("SIGKILL");
-    await Promise.all([...this.#running.values()].map((process) => process.ended()));
-    rmSync(this.directory, { recursive: true, force: true });
+    await super.remove();
   }
 
-  /** A node that is stopped would hand its slots over first. */
-  async killNode(name: string): Promise<void> {
-    this.#running.get(name)?.signal("SIGKILL");
-    await this.#stop(name);
+  /** The node is killed, because on SIGTERM it would hand its slots over first. */
+  async #whileKilled(name: string, change: () => void): Promise<void> {
+    await this.end("SIGKILL", [name]);
+    change();
+    await (await this.startNode({ name })).process.says("node ready", 90_000);
   }
 
-  async #stop(name: string): Promise<void> {
-    await this.#running.get(name)?.stop();
-    this.#running.delete(name);
+  #copy(from: string, to: string): void {
+    rmSync(this.dataOf(to), { recursive: true, force: true });
+    cpSync(this.dataOf(from), this.dataOf(to), { recursive: true });
   }
 
-  async #startEtcd(): Promise<void> {
-    const [, port, peerPort] = this.#ports;
-    const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${peerPort}`];
+  /** Returns its client URL. */
+  async #startEtcd(): Promise<string> {
+    this.#etcdUrls ??= [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+    const [client, peer] = this.#etcdUrls;
     const args = [
-      ["--name", "test", "--data-dir", this.#metadata, "--log-level", "error"],
+      ["--name", "test", "--data-dir", this.dataOf("metadata"), "--log-level", "error"],
       ["--listen-client-urls", client, "--advertise-client-urls", client],
       ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", `test=${peer}`],
     ];
     this.#etcd = spawn(etcdProgram(), args.flat(), { stdio: "ignore" });
     await waitFor(async () => (await askEtcd(`${client}/health`)).includes('"true"'), { what: "etcd to be healthy" });
+    return client;
   }
 }

@@ -1,51 +1,43 @@
-/** Three nodes and a manager that nothing starts again, with a pipelining writer for each table at each node. */
+/** A ProcessCluster of three nodes, with a pipelining writer for each table at each node. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { Redis } from "ioredis";
 import { expect } from "vitest";
 import { keysOf } from "../chaos/load.ts";
-import { VersionedCluster } from "../releases/versioned-cluster.ts";
 import { ListWriter } from "./list-writers.ts";
-import { PIKA } from "./local-cluster.ts";
 import { putClusterRequest, putTableRequest } from "./managers.ts";
+import { ProcessCluster } from "./process-cluster.ts";
 import { waitFor } from "./wait-for.ts";
 
 const SLOTS = 16;
 
-export class WrittenCluster extends VersionedCluster {
-  readonly nodes = ["a", "b", "c"];
+export class WrittenCluster extends ProcessCluster {
+  readonly names = ["a", "b", "c"];
   /** One in each slot. */
   readonly keys = keysOf("default", SLOTS);
   /** The tables beside `default`. */
   readonly #tables: string[] = [];
   #writerCount = 0;
 
-  constructor() {
-    super(mkdtempSync(join(tmpdir(), "pika-written-")));
-  }
-
-  async create(program: string): Promise<void> {
-    await this.startManager(program);
-    await this.ask((client) => client.putCluster(putClusterRequest(this.nodes.length)));
+  async startAll(program: string): Promise<void> {
+    await this.startManager({ program });
+    await this.ask((client) => client.putCluster(putClusterRequest(this.names.length)));
     await this.ask((client) => client.putTable("default", putTableRequest({ slots: SLOTS, replicas: 2 })));
-    for (const name of this.nodes) await this.startNode(name, program);
-    await this.whenReady(this.nodes.length);
+    for (const name of this.names) await this.startNode({ name, program });
+    await this.whenReady();
   }
 
   /** Later loads write to it too. */
   async addConsistentTable(): Promise<void> {
     const request = putTableRequest({ slots: 4, replicas: 3, consistency: "Consistent" });
     await this.ask((client) => client.putTable("consistent", request));
-    await this.whenReady(this.nodes.length);
+    await this.whenReady();
     this.#tables.push("consistent");
   }
 
   /** Starts nodes of today's program, and waits until the cluster is ready. */
   async bringBack(...names: readonly string[]): Promise<void> {
-    for (const name of names) await this.startNode(name, PIKA);
-    await this.whenReady(this.nodes.length);
+    for (const name of names) await this.startNode({ name });
+    await this.whenReady();
   }
 
   async leadsOf(name: string): Promise<number> {
@@ -81,7 +73,7 @@ export class WrittenCluster extends VersionedCluster {
 
   /** Takes the steps while all nodes are written to, and expects no append lost, doubled or out of order. Gives the error replies. */
   async underLoad(steps: readonly (() => Promise<unknown>)[]): Promise<string[]> {
-    const writers = this.nodes.flatMap((node) =>
+    const writers = this.names.flatMap((node) =>
       [{}, ...this.#tables.map((table) => ({ table }))].map((login) => {
         const name = `w${this.#writerCount++}`;
         return new ListWriter({ name, port: this.portOf(node), tags: this.keys, pauseMs: 5, ...login });
@@ -98,10 +90,5 @@ export class WrittenCluster extends VersionedCluster {
     } finally {
       for (const writer of writers) writer.close();
     }
-  }
-
-  async remove(): Promise<void> {
-    await this.end("SIGKILL");
-    rmSync(this.directory, { recursive: true, force: true });
   }
 }
