@@ -1,0 +1,91 @@
+/** Stories of faults while a table changes between Asynchronous and Consistent. */
+
+import { LOSS_WINDOW_MS } from "../../../../operator/manager/core/loss-window.ts";
+import { FAULTS } from "../faults.ts";
+import type { Machine } from "../machine.ts";
+import type { ConsistentCluster } from "./cluster.ts";
+import {
+  expectWrites,
+  FAILED_OVER_MS,
+  type FaultName,
+  finishUnnoticed,
+  inflictSome,
+  type Story,
+  UNTIL_THE_END_MS,
+  votersOfFirst,
+} from "./story-steps.ts";
+
+/** @param kinds one of these faults comes at each change of the table's mark. */
+export function changingModes(kinds: readonly FaultName[]): Story {
+  return async (cluster) => {
+    const { world } = cluster;
+    const markNow = () => cluster.slots[0]?.consensus;
+    for (let count = 0; count < 2; count++) {
+      const mark = markNow();
+      cluster.changeMode(mark === undefined ? "Consistent" : "Asynchronous");
+      await world.pass(10_000, () => markNow() !== mark);
+      await world.pass(world.random.nextBelow(world.pick([10, 300])));
+      if (kinds.length > 0) await inflictSome(cluster, kinds, 1);
+      await world.pass(20_000, () => markNow() === (mark === undefined ? "on" : undefined));
+      await world.pass(world.pick([0, 1000]));
+    }
+    await (kinds.length > 0 ? cluster.finish() : finishUnnoticed(cluster));
+  };
+}
+
+/** Orders the other mode, and returns soon after the manager has taken so many steps of the change. */
+async function reachStepOfChange(cluster: ConsistentCluster, stepCount: number): Promise<void> {
+  const { world, managers } = cluster;
+  const isJoining = cluster.slots[0]?.consensus === undefined;
+  const markNow = () => managers.session?.state?.assignments.values().next().value?.[0]?.consensus;
+  const marks = isJoining ? ["joining", "on"] : ["leaving", undefined];
+  cluster.sendCommandsEvery(5);
+  cluster.changeMode(isJoining ? "Consistent" : "Asynchronous");
+  for (const mark of marks.slice(0, stepCount)) await world.pass(10_000, () => markNow() === mark);
+  await world.pass(world.random.nextFloat() * world.pick([2, 10, 30]));
+  cluster.sendCommandsEvery(200);
+}
+
+/** The table serves again without those that have just died, and loses at most what an asynchronous table may lose. */
+async function finishWithoutTheDead(cluster: ConsistentCluster, dead: Machine | undefined): Promise<void> {
+  const { world, users, shape } = cluster;
+  const keptUntilMs = shape.minInSyncReplicas > 0 ? Number.POSITIVE_INFINITY : world.nowMs - LOSS_WINDOW_MS;
+  await world.pass(100);
+  await expectWrites(
+    cluster,
+    cluster.serving.filter(({ machine }) => machine !== dead),
+    FAILED_OVER_MS,
+  );
+  await cluster.finish();
+  if (users.firstLossMs < keptUntilMs) world.fail(`lost write: one that was acknowledged at ${users.firstLossMs}`);
+}
+
+/** A leader dies before the first election of its table, which needs its promise. */
+export async function joiningWithoutLeader(cluster: ConsistentCluster): Promise<void> {
+  const [leader] = votersOfFirst(cluster);
+  await reachStepOfChange(cluster, 1);
+  cluster.world.note(`FAULT ${leader.host} dies`);
+  FAULTS[cluster.world.pick(["kill", "powerCut", "isolate"] as const)](cluster, leader, UNTIL_THE_END_MS);
+  await finishWithoutTheDead(cluster, leader);
+}
+
+/** In any step of a change of mode, a leader, a follower, the leading manager, or a node and that manager die. */
+export async function modesAmidDeaths(cluster: ConsistentCluster): Promise<void> {
+  const { world, managers } = cluster;
+  const [leader, follower] = votersOfFirst(cluster);
+  await reachStepOfChange(cluster, world.pick([0, 1, 1, 1, 2]));
+  const victims = world.pick([[leader], [leader], [follower], []]);
+  const host = managers.leadingHost;
+  if (host !== undefined && (victims.length === 0 || world.pick([true, false, false]))) {
+    world.note(`FAULT kill ${host}`);
+    managers.running.get(host)?.kill();
+    managers.running.delete(host);
+    cluster.repairAfter(UNTIL_THE_END_MS, () => managers.start(host));
+  }
+  for (const victim of victims) {
+    const name = world.pick(["kill", "powerCut"] as const);
+    world.note(`FAULT ${name} ${victim.host}`);
+    FAULTS[name](cluster, victim, world.pick([20, UNTIL_THE_END_MS, UNTIL_THE_END_MS]));
+  }
+  await finishWithoutTheDead(cluster, victims[0]);
+}

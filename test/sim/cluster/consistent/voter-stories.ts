@@ -1,0 +1,84 @@
+/** Stories of faults while the voters of a slot change. */
+
+import { present } from "../../../../node/base/assert.ts";
+import { votersOf } from "../../../../node/meta/voters.ts";
+import type { Machine } from "../machine.ts";
+import { MANAGER_HOSTS } from "../managers.ts";
+import type { ConsistentCluster } from "./cluster.ts";
+import { cutLinks, ELECTED_MS, inflict, inflictSome, nodeOn, UNTIL_THE_END_MS, votersOfFirst } from "./story-steps.ts";
+
+/** A leader reaches only a learner, and dies. What only these two have was never committed. */
+export async function onlyLearner(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  cluster.putTable(4);
+  await world.pass(10_000, () => cluster.slots[0]?.replicas.length === 4);
+  await world.pass(3);
+  await inflict(cluster, "killManagers", { durationMs: 4000 });
+  await world.pass(500);
+  const [leader, ...followers] = votersOfFirst(cluster);
+  cutLinks(cluster, [leader, followers], 3000);
+  users.write(nodeOn(leader), 0);
+  await world.pass(50);
+  await inflict(cluster, "powerCut", { machine: leader, durationMs: 3000 });
+  await world.pass(3000);
+  await cluster.finish();
+}
+
+/** Until the faults stop, these machines reach only each other. */
+function cutOff(cluster: ConsistentCluster, machines: readonly Machine[]): void {
+  const others = cluster.machines.filter((one) => !machines.includes(one)).map(({ host }) => host);
+  for (const { host } of machines)
+    for (const other of [...others, ...MANAGER_HOSTS])
+      for (const heal of [cluster.network.cut(host, other), cluster.network.cut(other, host)])
+        cluster.repairAfter(UNTIL_THE_END_MS, heal);
+}
+
+function areAllVoters({ slots, machines }: ConsistentCluster): boolean {
+  return votersOf(present(slots[0], "a slot")).length === machines.length;
+}
+
+/**
+ * Two of three voters never hear that there are to be five, and are then cut off. They can elect a leader, so the other three
+ * nodes must not commit.
+ */
+export async function unawareVoters(cluster: ConsistentCluster): Promise<void> {
+  const { world, users } = cluster;
+  const [leader, ...followers] = votersOfFirst(cluster);
+  cluster.sendCommandsEvery(200);
+  cluster.putTable(5);
+  await world.pass(10_000, () => cluster.slots[0]?.replicas.length !== 3);
+  for (const machine of followers) await inflict(cluster, "cutFromManagers", { machine });
+  await world.pass(3000, () => areAllVoters(cluster));
+  await world.pass(world.random.nextBelow(200));
+  cutOff(cluster, followers);
+  users.write(nodeOn(leader), 0);
+  await world.pass(ELECTED_MS);
+  await cluster.finish();
+}
+
+/** Two voters are cut off one after the other and replaced. Together they are a majority of voters that are long outdated. */
+export async function outdatedVoters(cluster: ConsistentCluster): Promise<void> {
+  const { world } = cluster;
+  const [, first, second] = votersOfFirst(cluster);
+  cluster.sendCommandsEvery(200);
+  cluster.putTable(5);
+  await world.pass(world.pick([0, 200]));
+  await inflict(cluster, "cutFromManagers", { machine: first });
+  await world.pass(10_000, () => areAllVoters(cluster));
+  await world.pass(500);
+  cutOff(cluster, [first, second]);
+  await world.pass(ELECTED_MS);
+  await cluster.finish();
+}
+
+export async function movesAmidFaults(cluster: ConsistentCluster): Promise<void> {
+  for (let count = 0; count < 3; count++) {
+    await inflict(cluster, cluster.world.pick(["drain", "drain", "changeReplicas", "join"]), { durationMs: 6000 });
+    await inflictSome(
+      cluster,
+      ["kill", "powerCut", "cutFromManagers", "partition", "cutFromPeers", "dropLog", "slowDisk"],
+      3,
+    );
+  }
+  await cluster.finish();
+}
