@@ -4,10 +4,11 @@ import { existsSync } from "node:fs";
 import { condaProgramPath, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "./conda.ts";
 import { startProgram, type TestEnd } from "./import-bench.ts";
 import { canRun } from "./not-run.ts";
+import { RELEASES } from "./redis-releases.ts";
 
 export const NEWER_SERVERS = {
-  redis74: { name: "redis-server", version: "7.4.7" },
-  redis8: { name: "redis-server", version: "8.8.0" },
+  redis74: { name: "redis-server", version: RELEASES["7.4"] },
+  redis8: { name: "redis-server", version: RELEASES["8"] },
   valkey9: { name: "valkey-server", version: "9.1.0" },
 } as const;
 

@@ -1,6 +1,7 @@
 /** A client that sends many commands in pipelines and only counts their replies, which must be of one line each. */
 
 import { connect, type Socket } from "node:net";
+import { encodeText } from "./resp-client.ts";
 
 const LF = 10;
 const PIPELINED = 200;
@@ -37,7 +38,7 @@ export class LoadClient {
     for (let from = 0; from < count; from += pipelined) {
       const to = Math.min(count, from + pipelined);
       const texts: string[] = [];
-      for (let i = from; i < to; i++) texts.push(encode(make(i)));
+      for (let i = from; i < to; i++) texts.push(encodeText(make(i)));
       let left = to - from;
       await this.#exchange(texts.join(""), (chunk) => {
         for (const byte of chunk) if (byte === LF) left--;
@@ -62,7 +63,7 @@ export class LoadClient {
     let lines = 0;
     let head = "";
     let wanted = Number.POSITIVE_INFINITY;
-    await this.#exchange(encode(["KEYS", "*"]), (chunk) => {
+    await this.#exchange(encodeText(["KEYS", "*"]), (chunk) => {
       if (wanted === Number.POSITIVE_INFINITY) {
         head += chunk.toString("latin1");
         const count = /^\*(\d+)\r\n/.exec(head)?.[1];
@@ -80,7 +81,7 @@ export class LoadClient {
     let sizeBytes = 0;
     let wanted = Number.POSITIVE_INFINITY;
     let headBytes = 0;
-    await this.#exchange(encode(command), (chunk) => {
+    await this.#exchange(encodeText(command), (chunk) => {
       chunks.push(chunk);
       sizeBytes += chunk.length;
       if (wanted === Number.POSITIVE_INFINITY) {
@@ -102,8 +103,4 @@ export class LoadClient {
     this.#socket.write(text, "latin1");
     return promise;
   }
-}
-
-function encode(command: readonly (string | number)[]): string {
-  return `*${command.length}\r\n${command.map((part) => `$${String(part).length}\r\n${part}\r\n`).join("")}`;
 }

@@ -7,6 +7,7 @@
 import { createRequire } from "node:module";
 import { connect, type Socket } from "node:net";
 import { Prng } from "../../node/base/prng.ts";
+import { encodeText } from "./resp-client.ts";
 
 const PIPELINE = 16;
 const KEYS_OF_EACH_KIND = 4;
@@ -169,7 +170,7 @@ export class ModelWriter {
       for (let k = 1; k < group.length; k++) this.#awaited.push(undefined);
       this.#awaited.push(state);
     }
-    this.#socket?.write(encode(commands));
+    this.#socket?.write(commands.map(encodeText).join(""));
   }
 
   #acknowledge(reply: Reply): void {
@@ -181,15 +182,6 @@ export class ModelWriter {
     }
     if (this.#isWriting && this.#awaited.length === 0) this.#send();
   }
-}
-
-function encode(commands: readonly (readonly (string | number)[])[]): string {
-  let out = "";
-  for (const parts of commands) {
-    out += `*${parts.length}\r\n`;
-    for (const part of parts) out += `$${Buffer.byteLength(String(part))}\r\n${part}\r\n`;
-  }
-  return out;
 }
 
 function open(port: number): Promise<Socket> {
@@ -212,7 +204,7 @@ async function ask(port: number, commands: readonly (readonly (string | number)[
   socket.on("data", (chunk: Buffer) => parser.execute(chunk));
   socket.on("error", reject);
   socket.on("close", () => reject(new Error("the node closed the connection")));
-  socket.write(encode(commands));
+  socket.write(commands.map(encodeText).join(""));
   try {
     return await promise;
   } finally {

@@ -3,7 +3,7 @@
 import { installCondaProgram } from "./conda.ts";
 import type { RedisVersion } from "./random-commands/family.ts";
 
-const RELEASES = { "7.4": "7.4.7", "8": "8.8.0" } as const;
+export const RELEASES = { "7.4": "7.4.7", "8": "8.8.0" } as const;
 
 /** The redis-server of a version. It is installed if it is not in the cache. */
 export function findRedisServer(version: RedisVersion): string {

@@ -7,6 +7,7 @@ import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
+import { encode } from "./resp-client.ts";
 
 const START_ATTEMPTS = 200;
 const RETRY_MS = 25;
@@ -27,7 +28,7 @@ export class ReplySocket {
 
   /** Sends commands at once and answers their replies as RESP bytes, one for each. */
   async pipeline(commands: readonly (readonly string[])[]): Promise<Buffer[]> {
-    this.#socket.write(Buffer.concat(commands.map(encodeCommand)));
+    this.#socket.write(Buffer.concat(commands.map(encode)));
     const replies: Buffer[] = [];
     let pending: Buffer = Buffer.alloc(0);
     while (replies.length < commands.length) {
@@ -103,11 +104,6 @@ export class RedisServer {
     await isGone;
     await rm(this.#folder, { recursive: true, force: true });
   }
-}
-
-/** A command as RESP; its parts are latin1. */
-function encodeCommand(parts: readonly string[]): Buffer {
-  return Buffer.from(`*${parts.length}\r\n${parts.map((part) => `$${part.length}\r\n${part}\r\n`).join("")}`, "latin1");
 }
 
 /** Where the reply that begins at `at` ends; -1 when it is not there wholly. */

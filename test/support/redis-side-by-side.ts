@@ -1,11 +1,12 @@
-/** Commands of connections sent to a node and to a redis-server 7.0 of this machine, to compare their replies byte by byte. */
+/** Sends the same commands to a node with a real data plane and to this machine's redis-server 7.0, to compare the replies. */
 
 import { spawnSync } from "node:child_process";
-import { present } from "../../node/base/assert.ts";
+import { afterAll, beforeAll, expect, vi } from "vitest";
+import { LiveNode } from "./live-node.ts";
 import { canRun } from "./not-run.ts";
-import { RedisServer } from "./redis-server.ts";
-import { command, Harness, type RawClient } from "./server-harness.ts";
-import { waitFor } from "./wait-for.ts";
+import { type CommandFamily, RandomSource } from "./random-commands/family.ts";
+import { RedisServer, ReplySocket } from "./redis-server.ts";
+import { type Decoded, decodeReplies } from "./reply-decoder.ts";
 
 const version = /v=(\S+)/.exec(spawnSync("redis-server", ["--version"], { encoding: "utf8" }).stdout ?? "")?.[1];
 
@@ -16,37 +17,74 @@ export const hasRedis = canRun(
     : `redis-server is ${version ?? "not there"}, wanted is 7.0: make redis-tools`,
 );
 
-const MARK = "the end of the replies";
+interface Replies<T> {
+  readonly ours: T;
+  readonly theirs: T;
+}
 
-export class SideBySide {
-  readonly #redis: RedisServer;
-  readonly #harness: Harness;
-  readonly #client: RawClient;
+/** Returns the decoded replies, and in `raw` their bytes as latin1. */
+type Ask = (...command: readonly string[]) => Promise<Replies<Decoded> & { readonly raw: Replies<string> }>;
 
-  private constructor(redis: RedisServer, harness: Harness, client: RawClient) {
-    this.#redis = redis;
-    this.#harness = harness;
-    this.#client = client;
-  }
+/** Starts both before the suite that calls it, and stops them after it. Returns a function that sends one command to both. */
+export function startBesideRedis(): Ask {
+  let redis: RedisServer;
+  let node: LiveNode;
+  let client: ReplySocket;
+  beforeAll(async () => {
+    redis = await RedisServer.start();
+    node = await LiveNode.start({ slots: 1 });
+    client = await ReplySocket.connect(node.port);
+  });
+  afterAll(async () => {
+    client.close();
+    await Promise.all([redis.stop(), node.stop()]);
+  });
 
-  static async start(): Promise<SideBySide> {
-    const harness = await new Harness({ tables: [{ name: "default", slots: 1 }] }).start();
-    return new SideBySide(await RedisServer.start(), harness, await harness.raw());
-  }
+  return async (...command) => {
+    const replies = await Promise.all([client.pipeline([command]), redis.pipeline([command])]);
+    const [ours, theirs] = replies.flat() as [Buffer, Buffer];
+    const decode = (bytes: Buffer) => decodeReplies(bytes)[0] as Decoded;
+    const raw = { ours: ours.toString("latin1"), theirs: theirs.toString("latin1") };
+    return { ours: decode(ours), theirs: decode(theirs), raw };
+  };
+}
 
-  async stop(): Promise<void> {
-    await this.#harness.stop();
-    await this.#redis.stop();
-  }
+const BATCH_COMMANDS = 50;
+const SHOWN_CHARACTERS = 400;
 
-  /** What both answer to one command, given by its words. */
-  async ask(...words: readonly string[]): Promise<{ readonly ours: string; readonly theirs: string }> {
-    const [reply] = await this.#redis.pipeline([words]);
-    const client = this.#client;
-    const end = `$${MARK.length}\r\n${MARK}\r\n`;
-    client.received = "";
-    client.send(command(...words) + command("ECHO", MARK));
-    await waitFor(() => client.received.endsWith(end));
-    return { ours: client.received.slice(0, -end.length), theirs: present(reply, "a reply").toString("latin1") };
+export interface Comparison {
+  readonly seed: number;
+  readonly count: number;
+  /** Gives what is compared of a reply; all its bytes by default. */
+  readonly normalize?: (reply: string, command: readonly string[]) => string;
+}
+
+/** Compares random commands of a family, and then replays the node's log. An even seed uses RESP3. */
+export async function expectSameAsRedis(family: CommandFamily, { seed, count, normalize }: Comparison): Promise<void> {
+  // Redis orders texts by the locale.
+  vi.stubEnv("LC_ALL", "C");
+  const redis = await RedisServer.start();
+  vi.unstubAllEnvs();
+  const node = await LiveNode.start({ slots: 1, cacheBytes: 128 * 1024 });
+  const client = await ReplySocket.connect(node.port);
+  try {
+    const random = new RandomSource(seed);
+    await Promise.all([client, redis].map((server) => server.pipeline([["hello", seed % 2 === 0 ? "3" : "2"]])));
+    for (let sent = 0; sent < count; sent += BATCH_COMMANDS) {
+      const commands = Array.from({ length: BATCH_COMMANDS }, () => family.generate(random));
+      const replies = await Promise.all([client.pipeline(commands), redis.pipeline(commands)]);
+      for (const [i, command] of commands.entries()) {
+        const [ours, theirs] = replies.map((all) => (all[i] as Buffer).toString("latin1")) as [string, string];
+        if (ours === theirs) continue;
+        const what = `command ${sent + i}: ${JSON.stringify(command).slice(0, SHOWN_CHARACTERS)}`;
+        expect(normalize?.(ours, command) ?? ours, what).toBe(normalize?.(theirs, command) ?? theirs);
+      }
+    }
+    const { live, replayed } = await node.digests();
+    expect(replayed).toEqual(live);
+    expect(node.complaints).toEqual([]);
+  } finally {
+    client.close();
+    await Promise.all([redis.stop(), node.stop()]);
   }
 }

@@ -88,8 +88,11 @@ export class RespClient {
   }
 }
 
-/** RESP of a command whose words are latin1. */
-export function encode(command: readonly string[]): Buffer {
-  const words = command.map((word) => `$${word.length}\r\n${word}\r\n`);
-  return Buffer.from(`*${command.length}\r\n${words.join("")}`, "latin1");
+/** A command as RESP text. Its words are latin1: one character for each byte. */
+export function encodeText(command: readonly (string | number)[]): string {
+  return `*${command.length}\r\n${command.map((word) => `$${String(word).length}\r\n${word}\r\n`).join("")}`;
+}
+
+export function encode(command: readonly (string | number)[]): Buffer {
+  return Buffer.from(encodeText(command), "latin1");
 }

@@ -17,6 +17,7 @@ import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../.
 import type { TopologySource } from "../../node/meta/topology-source.ts";
 import { type HarnessLinkOptions, HarnessLinks } from "./harness-links.ts";
 import { MapExecutors } from "./map-executors.ts";
+import { encodeText } from "./resp-client.ts";
 import { createCalls } from "./test-calls.ts";
 
 export interface HarnessTable {
@@ -322,5 +323,5 @@ export class RawClient {
 
 /** RESP of a command. */
 export function command(...parts: readonly (string | number)[]): string {
-  return `*${parts.length}\r\n${parts.map((part) => `$${String(part).length}\r\n${part}\r\n`).join("")}`;
+  return encodeText(parts);
 }

@@ -4,11 +4,10 @@ import { codeOf } from "../../../node/base/errors.ts";
 import { RdbWriter } from "../../../node/base/rdb-payload.ts";
 import { createLibrary, decodeLibrary, encodeLibrary } from "../../../node/scripts/catalog.ts";
 import { readFunctionDump } from "../../../node/scripts/function-list.ts";
-import { startBesideRedis } from "../../support/beside-redis.ts";
 import { LiveNode } from "../../support/live-node.ts";
 import { budget } from "../../support/random-budget.ts";
 import { ReplySocket } from "../../support/redis-server.ts";
-import { hasRedis } from "../../support/redis-side-by-side.ts";
+import { hasRedis, startBesideRedis } from "../../support/redis-side-by-side.ts";
 
 const library = (name: string, body: string) => `#!lua name=${name}\n${body}`;
 const simple = (name: string, of = name) =>
@@ -84,7 +83,8 @@ describe.runIf(hasRedis)("beside redis-server", () => {
 
   it("each restores the other's dump, by every policy", async () => {
     await compare(["function", "flush"], ["function", "load", simple("a")], ["function", "load", simple("b")]);
-    const dumps = Object.values(await ask("function", "dump")) as string[];
+    const { ours, theirs } = await ask("function", "dump");
+    const dumps = [ours, theirs] as string[];
     for (const payload of dumps) {
       const restore = (...policy: string[]) => ["function", "restore", payload, ...policy];
       await compare(["function", "flush"], ["function", "load", simple("c", "b")], restore("replace"), [

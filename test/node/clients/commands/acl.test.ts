@@ -1,19 +1,14 @@
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it } from "vitest";
 import { sessionCommands } from "../../../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import { hasRedis, SideBySide } from "../../../support/redis-side-by-side.ts";
+import { hasRedis, startBesideRedis } from "../../../support/redis-side-by-side.ts";
 import { decodeReplies } from "../../../support/reply-decoder.ts";
 import { command, Harness, type RawClient } from "../../../support/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 describe.runIf(hasRedis)("as on redis-server 7.0", () => {
-  let both: SideBySide;
-  beforeAll(async () => {
-    both = await SideBySide.start();
-  });
-  afterAll(async () => {
-    await both.stop();
-  });
+  const askBoth = startBesideRedis();
+  const ask = async (...words: readonly string[]) => (await askBoth(...words)).raw;
 
   it.each(
     [
@@ -30,7 +25,7 @@ describe.runIf(hasRedis)("as on redis-server 7.0", () => {
       ["LOG", "LOG x", "LOG -1", "LOG 1 2", "LOG reset", "DELUSER default", "DELUSER nobody", "DELUSER", "SETUSER"],
     ].flat(),
   )("ACL %s", async (line) => {
-    const { ours, theirs } = await both.ask("ACL", ...line.split(" ").filter((word) => word !== ""));
+    const { ours, theirs } = await ask("ACL", ...line.split(" ").filter((word) => word !== ""));
     expect(ours).toBe(theirs);
   });
 
@@ -56,19 +51,19 @@ describe.runIf(hasRedis)("as on redis-server 7.0", () => {
     ["CLIENT", "KILL", "USER", "nobody"],
     ["CLIENT", "KILL", "TYPE", "nope"],
   ])("%s %s %s %s %s", async (...words) => {
-    const { ours, theirs } = await both.ask(...words.filter((word) => word !== undefined));
+    const { ours, theirs } = await ask(...words.filter((word) => word !== undefined));
     expect(ours).toBe(theirs);
   });
 
   it("ACL LOG has the same fields, but for the client's", async () => {
     // Redis shows the command as it was typed.
-    await both.ask("auth", "somebody", "wrong");
-    await both.ask("hello", "2", "AUTH", "somebody", "wrong");
+    await ask("auth", "somebody", "wrong");
+    await ask("hello", "2", "AUTH", "somebody", "wrong");
     const fieldsOf = (reply: string) => {
       const [entries] = decodeReplies(Buffer.from(reply, "latin1")) as [string[][]];
       return entries.map((entry) => [...entry.slice(0, 11), ...entry.slice(12, 13)]);
     };
-    const { ours, theirs } = await both.ask("ACL", "LOG", "2");
+    const { ours, theirs } = await ask("ACL", "LOG", "2");
     expect(fieldsOf(ours)).toEqual(fieldsOf(theirs));
     expect(ours).toMatch(/ addr=127\.0\.0\.1:\d+ .* cmd=hello user=default /);
   });
@@ -77,7 +72,7 @@ describe.runIf(hasRedis)("as on redis-server 7.0", () => {
     const ours: Record<string, readonly string[]> = {};
     const theirs: Record<string, readonly string[]> = {};
     for (const known of [...dataCommands, ...sessionCommands]) {
-      const reply = await both.ask("COMMAND", "INFO", known.name);
+      const reply = await ask("COMMAND", "INFO", known.name);
       const [[info]] = decodeReplies(Buffer.from(reply.theirs, "latin1")) as unknown as [[readonly string[][] | null]];
       if (info === null) continue;
       theirs[known.name] = (info[6] as string[]).toSorted();

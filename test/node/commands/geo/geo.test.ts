@@ -1,10 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { checkCollections } from "../../../support/collection-invariants.ts";
-import { expectSameAsRedis } from "../../../support/family-beside-redis.ts";
 import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
 import { geoFamily } from "../../../support/random-commands/geo.ts";
-import { hasRedis } from "../../../support/redis-side-by-side.ts";
+import { expectSameAsRedis, hasRedis } from "../../../support/redis-side-by-side.ts";
 import { CommandRunner } from "../../../support/run-command.ts";
 import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
 import { callOf, elements, outcomeOf, runWhole } from "../../../support/test-run.ts";

@@ -1,10 +1,9 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { replyLimit } from "../../../../node/resp/limits.ts";
-import { expectSameAsRedis } from "../../../support/family-beside-redis.ts";
 import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
 import { sortFamily } from "../../../support/random-commands/sort.ts";
-import { hasRedis } from "../../../support/redis-side-by-side.ts";
+import { expectSameAsRedis, hasRedis } from "../../../support/redis-side-by-side.ts";
 import { CommandRunner } from "../../../support/run-command.ts";
 import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
 import { elements } from "../../../support/test-run.ts";
