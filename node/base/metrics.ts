@@ -8,8 +8,8 @@
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
 import { assert } from "./assert.ts";
 import { DURATION_BOUNDS_MS, type Durations } from "./durations.ts";
-import { finishInTurns } from "./finish-in-turns.ts";
-import type { Steps } from "./steps.ts";
+import { finishSteps, type Steps } from "./steps.ts";
+import type { Pace } from "./time/pace.ts";
 
 /** About 500 lines. */
 export const STEP_CHARACTERS = 32 * 1024;
@@ -32,6 +32,8 @@ export interface DescribedMetric extends MetricOptions {
 export class Metrics {
   /** What was made here, in order; without the process's own (`observeProcess`). */
   readonly described: DescribedMetric[] = [];
+  /** Without it, a reading is formatted in one go. */
+  pace: Pace | undefined;
   readonly #registry = new Registry();
   readonly #families: (readonly [DescribedMetric, lines: () => Iterable<string>])[] = [];
   readonly #preparations: (() => Promise<void>)[] = [];
@@ -124,7 +126,8 @@ export class Metrics {
 
   async #read(): Promise<string> {
     for (const prepare of this.#preparations) await prepare();
-    return (await this.#registry.metrics()) + (await finishInTurns(this.#formatFamilies()));
+    const steps = this.#formatFamilies();
+    return (await this.#registry.metrics()) + (await (this.pace?.finish(steps) ?? finishSteps(steps)));
   }
 
   /** Each step joins its own lines. Appending them to one string would leave all the copying to the last step. */

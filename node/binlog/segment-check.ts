@@ -3,6 +3,7 @@
 import { open } from "node:fs/promises";
 import { crc32 } from "../base/crc32.ts";
 import { codeOf } from "../base/errors.ts";
+import type { Pace } from "../base/time/pace.ts";
 import type { Segment } from "./log-index.ts";
 import { corruptRecordError } from "./reader.ts";
 import { decodeSegmentHeader, RECORD_HEADER_BYTES, SEGMENT_HEADER_BYTES } from "./segment.ts";
@@ -12,11 +13,13 @@ const PART_BYTES = 256 * 1024;
 /**
  * Checks the records that the segment has now. A segment that is deleted meanwhile has no damage.
  * @param pause is awaited after each part, with its size.
+ * @param pace gives the time to check each part.
  * @throws OperatingError `BinlogCorrupt`, or the disk's error.
  */
 export async function checkSegment(
   { path, sizeBytes }: Segment,
   pause: (sizeBytes: number) => Promise<void>,
+  pace: Pace,
 ): Promise<void> {
   await using file = await open(path, "r").catch((error: unknown) => {
     if (codeOf(error) !== "ENOENT") throw error;
@@ -30,6 +33,7 @@ export async function checkSegment(
     const { bytesRead } = await file.read(part, 0, Math.min(PART_BYTES, sizeBytes - at), at);
     if (bytesRead < wantedBytes) throw corruptRecordError(path, record);
     [start, end] = [at, at + bytesRead];
+    if (pace.isOver()) await pace.nextSlice();
   };
   if (sizeBytes < SEGMENT_HEADER_BYTES) return;
   await load(0, SEGMENT_HEADER_BYTES, 0);

@@ -1,14 +1,16 @@
 /**
- * How the engine works in the background: in short rounds of turns, each turn short enough for a client to wait for.
+ * The engine's maintenance. A round takes turns until no work is left, at the pace that the node's time account allows.
+ * An idle worker polls for new work.
  * Invariants
- * - A round that left something to do is soon followed by the next, but behind a pause as long as itself: half of the
- *   time and more is the clients' alone. So the work keeps up with what makes it, however much that is.
  * - No slot has a second turn before all that have work had one.
  * - A slot whose work meets damage is passed over for a while, so that it does not hold up the others.
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
+import { Pace } from "../base/time/pace.ts";
+import type { TimeAccount } from "../base/time/time-account.ts";
+import type { WorkKind } from "../base/time/work-kinds.ts";
 import type { RecordCache } from "./record-cache.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import {
@@ -20,8 +22,6 @@ import {
   type StoreRange,
 } from "./store.ts";
 
-/** Turns are taken for this long in a row. */
-const ROUND_MS = 10;
 /** How long a slot is passed over after its work has met damage. An I/O error may have passed by then. */
 const DAMAGE_PAUSE_MS = 60_000;
 
@@ -29,6 +29,7 @@ export interface BackgroundDeps {
   readonly store: Store;
   readonly cache: RecordCache;
   readonly clock: Clock;
+  readonly account: TimeAccount;
   readonly spaces: () => Iterable<SlotSpace>;
   readonly fatal: (error: unknown) => void;
 }
@@ -36,18 +37,22 @@ export interface BackgroundDeps {
 export abstract class BackgroundRounds<Deps extends BackgroundDeps> {
   protected readonly deps: Deps;
   protected isStopped = false;
-  readonly #restMs: number;
+  protected readonly pace: Pace;
+  readonly #pollMs: number;
   #timer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
 
-  /** @param restMs between rounds while there is nothing to do; no pause is longer. */
-  constructor(deps: Deps, restMs: number) {
+  /** @param pollMs the time between two rounds. */
+  constructor(deps: Deps, kind: WorkKind, pollMs: number) {
     this.deps = deps;
-    this.#restMs = restMs;
+    this.pace = new Pace(deps.account, kind);
+    this.#pollMs = pollMs;
   }
 
   start(): void {
-    this.#runAfter(this.#restMs);
+    this.#timer = this.deps.clock.after(this.#pollMs, () => {
+      this.#running = this.#poll();
+    });
   }
 
   /** Ends after the turn under way. */
@@ -57,12 +62,11 @@ export abstract class BackgroundRounds<Deps extends BackgroundDeps> {
     await this.#running;
   }
 
-  /** Answers whether there is nothing left that can be done now. */
-  async runRound(): Promise<boolean> {
-    const { clock } = this.deps;
-    const startedMs = clock.monotonicMs();
-    while (!this.isStopped && clock.monotonicMs() - startedMs <= ROUND_MS) {
+  /** True when nothing is left that can be done now. False if it was stopped first, or has taken `maxTurns` turns. */
+  async runRound(maxTurns = Number.POSITIVE_INFINITY): Promise<boolean> {
+    for (let count = 0; count < maxTurns && !this.isStopped; count++) {
       if (!(await this.turn())) return true;
+      if (this.pace.isOver()) await this.pace.nextSlice();
     }
     return false;
   }
@@ -70,38 +74,29 @@ export abstract class BackgroundRounds<Deps extends BackgroundDeps> {
   /** Does a little; false where there was nothing to do. */
   protected abstract turn(): Promise<boolean>;
 
-  /** A turn has failed, so the next one must look for its work anew. */
+  /** A turn has failed, so the next one must search for its work again. */
   protected abstract forgetProgress(): void;
 
-  /** The first entries of a range. */
+  /** The first entries of a range. Resolves when there is time to work on them. */
   protected async read(range: StoreRange, limit: number, maxBytes?: number): Promise<readonly StoreEntry[]> {
     const iterator = this.deps.store.iterate({ ...range, limit });
     try {
       return await iterator.next(limit, maxBytes);
     } finally {
       await iterator.close();
+      if (this.pace.isOver()) await this.pace.nextSlice();
     }
   }
 
-  #runAfter(delayMs: number): void {
-    this.#timer = this.deps.clock.after(delayMs, () => {
-      this.#running = this.#runAndPause();
-    });
-  }
-
-  async #runAndPause(): Promise<void> {
-    const { clock, fatal } = this.deps;
-    const startedMs = clock.monotonicMs();
-    let pauseMs = this.#restMs;
+  async #poll(): Promise<void> {
     try {
-      const isDone = await this.runRound();
-      if (!isDone) pauseMs = Math.min(pauseMs, clock.monotonicMs() - startedMs);
+      await this.runRound();
     } catch (error) {
       this.forgetProgress();
-      // Other errors pass: after a full disk the database is not open until the flusher has opened it anew.
-      if (!(error instanceof OperatingError) || isStoreDamage(error)) fatal(error);
+      // Other errors pass: after a full disk the database is not open until the flusher has opened it again.
+      if (!(error instanceof OperatingError) || isStoreDamage(error)) this.deps.fatal(error);
     }
-    if (!this.isStopped) this.#runAfter(pauseMs);
+    if (!this.isStopped) this.start();
   }
 }
 

@@ -15,6 +15,8 @@ import { assert } from "../base/assert.ts";
 import { readU64, writeU64 } from "../base/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
+import { Pace } from "../base/time/pace.ts";
+import { TimeAccount } from "../base/time/time-account.ts";
 import type { BackgroundDeps } from "./background-rounds.ts";
 import type { DirtyList } from "./dirty-list.ts";
 import { DirtyTracker } from "./dirty-tracker.ts";
@@ -59,6 +61,8 @@ const OPEN_SLICE = 1024;
 export interface EngineDeps {
   readonly store: Store;
   readonly clock: Clock;
+  /** The node's. Absent: one of its own. */
+  readonly account?: TimeAccount;
   readonly log: LogGate;
   readonly fatal: FlusherDeps["fatal"];
   /** Damage does not end the node if this is given. It is told when the database takes no more writes because of damage. */
@@ -97,6 +101,7 @@ export interface StoredSlot {
 }
 
 export class Engine {
+  readonly account: TimeAccount;
   readonly flusher: Flusher;
   readonly garbage: GarbageCollector;
   readonly keyspaces: KeyspaceCollector;
@@ -107,7 +112,6 @@ export class Engine {
   readonly indexBuilder: IndexBuilder;
   readonly indexMerger: IndexMerger;
   readonly #store: Store;
-  readonly #clock: Clock;
   readonly #cache: RecordCache;
   readonly #reads: ReadPath;
   readonly #transaction: OverlayTransaction;
@@ -123,16 +127,16 @@ export class Engine {
   readonly #closed = new Map<string, SlotSpace>();
 
   constructor(options: EngineOptions, deps: EngineDeps) {
-    const { store, clock } = deps;
+    const { store, clock, account = new TimeAccount(clock) } = deps;
     const slab = new Slab(chunkBytesFor(options.cacheBytes));
     const dirty = new DirtyTracker(slab);
     const cache = new RecordCache(options, { slab, dirty, spaces: this.#byGeneration });
     const readFailed = (error: unknown): void => {
       if (deps.onUnwritable === undefined || !isStoreDamage(error)) deps.fatal(error);
     };
-    const reads = new ReadPath(options, { store, cache, clock, fatal: readFailed });
+    const reads = new ReadPath(options, { store, cache, clock, account, fatal: readFailed });
     this.#store = store;
-    this.#clock = clock;
+    this.account = account;
     this.sampler = new RecordSampler(store, cache);
     this.#cache = cache;
     this.#reads = reads;
@@ -152,6 +156,7 @@ export class Engine {
       cache,
       reads,
       clock,
+      pace: new Pace(account, "flush"),
       log: deps.log,
       counters: () => this.#encodeCounters(),
       commitIndexOf: deps.commitIndexOf,
@@ -172,7 +177,7 @@ export class Engine {
       },
       onDiscarded: () => this.garbage.noteDropped(),
     });
-    const background = { store, cache, clock, spaces: () => this.#spaces.values(), fatal: readFailed };
+    const background = { store, cache, clock, account, spaces: () => this.#spaces.values(), fatal: readFailed };
     this.garbage = new GarbageCollector({ ...background, runAlone: (work) => this.flusher.runAlone(work) });
     const begin = (space: SlotSpace, nowMs: number, seed: number) => this.begin(space, nowMs, seed);
     this.keyspaces = new KeyspaceCollector({ ...background, begin, isBehind: () => this.flusher.writeDelayMs() > 0 });
@@ -372,6 +377,7 @@ export class Engine {
     return new ValueDraft(space, origin, {
       cache: this.#cache,
       tx: this.#transaction,
+      pace: new Pace(this.account, "command", origin.table),
       forget: () => this.#byGeneration.delete(space.generation | 0),
       fail: (error) => this.flusher.fail(error),
     });
@@ -408,7 +414,8 @@ export class Engine {
   /** Checks the slot's size against what the database has: see size-check.ts. */
   verifySize(space: SlotSpace, signal: AbortSignal): Promise<void> {
     const runAlone = (work: () => Promise<void>) => this.flusher.runAlone(work);
-    return verifySize(space, { store: this.#store, clock: this.#clock, dirty: this.#cache.dirty, runAlone }, signal);
+    const pace = new Pace(this.account, "check", space.table);
+    return verifySize(space, { store: this.#store, pace, dirty: this.#cache.dirty, runAlone }, signal);
   }
 
   /** What of the slot's log the database has durably: entries up to here are not needed for recovery. */

@@ -18,13 +18,12 @@ import { findDueDirty } from "./dirty-expiry.ts";
 import { EXPIRY_KEY_OFFSET, expiryKeyHash, expiryKeyTime, expiryRange } from "./key-codec.ts";
 import { keyspaceOf } from "./keyspace-salt.ts";
 import type { OverlayTransaction } from "./overlay-transaction.ts";
-import { Pace } from "./pace.ts";
 import { endsWithLastField, isRecordExpired, recordDueMs, recordEndMs, recordTreeIds } from "./record-format.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import { ignoreDamage, isStoreDamage } from "./store.ts";
 import { MISS, View } from "./transaction.ts";
 
-const REST_MS = 100;
+const POLL_MS = 100;
 /** Entries of the expiry index looked at in one turn, and as many records that the database does not have. */
 const TURN_ENTRIES = 512;
 /** Records visited together: those that are not cached are read at once. */
@@ -67,7 +66,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   readonly #postponed = new Map<SlotSpace, number>();
 
   constructor(deps: ExpirerDeps) {
-    super(deps, REST_MS);
+    super(deps, "expiry", POLL_MS);
     this.#turns = new SlotTurns(deps, hasDue);
   }
 
@@ -75,6 +74,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     if (this.#postponed.size > 0) this.#resumePostponed();
     const space = this.isEnabled ? this.#turns.next() : undefined;
     if (space === undefined) return false;
+    this.pace.chargeTo(space.table);
     if (space.dirtyExpiryMs <= space.nowMs) await this.#expireDirty(space);
     if (space.nextExpiryMs <= space.nowMs) await this.#turns.blame(space, this.#expireIndexed(space));
     return true;
@@ -118,22 +118,23 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
 
   /** Visits the records of due index entries. False where the slot has moved on meanwhile. */
   async #visitAll(space: SlotSpace, generation: number, keys: readonly Buffer[]): Promise<boolean> {
-    const pace = new Pace(this.deps.clock);
+    const { pace } = this;
     for (let at = 0; at < keys.length; at += GROUP_ENTRIES) {
+      if (pace.isOver()) await pace.nextSlice();
       const group = keys.slice(at, at + GROUP_ENTRIES);
       const visits = await Promise.all(group.map((key) => this.#visit(space, generation, key)));
       if (visits.includes(false)) return false;
       for (const visit of visits)
-        if (typeof visit === "object") await this.#removeFields(space, visit, pace).catch(ignoreDamage);
-      if (pace.isDue(at + GROUP_ENTRIES - 1)) await pace.nextTurn();
+        if (typeof visit === "object") await this.#removeFields(space, visit).catch(ignoreDamage);
     }
     // A cursor into the old generation would lead the next search through other slots' keys.
     return space.generation === generation;
   }
 
   /** A hash with more expired fields than a turn takes is dirty then, and is found again among the dirty records. */
-  async #removeFields(space: SlotSpace, key: DatabaseKey, pace: Pace): Promise<void> {
+  async #removeFields(space: SlotSpace, key: DatabaseKey): Promise<void> {
     for (let total = 0; total < TURN_FIELDS && !this.isStopped; ) {
+      if (this.pace.isOver()) await this.pace.nextSlice();
       const count = await this.fields?.removeSome(space, key);
       if (count === undefined && !this.#postponed.has(space)) {
         this.#postponed.set(space, this.deps.clock.monotonicMs() + RETRY_MS);
@@ -141,7 +142,6 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
       if (count === undefined || count === 0) return;
       total += count;
       this.expiredFieldCount += count;
-      if (pace.isOver()) await pace.nextTurn();
     }
   }
 

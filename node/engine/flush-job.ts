@@ -6,13 +6,12 @@
  * encoded, the batch is thrown away and made again without that slot.
  */
 
-import type { Clock } from "../base/clock.ts";
+import type { Pace } from "../base/time/pace.ts";
 import { PAGE_KEY_BYTES } from "./cache-entry.ts";
 import { KeyPack, SORTED_TOGETHER } from "./dirty-list.ts";
 import { encodeEntry } from "./entry-encoder.ts";
 import { countersKey, droppedGenerationKey, droppedTreeKey, incomingGenerationKey, slotKey } from "./key-codec.ts";
 import { putIndexState, writeRun } from "./ordered/index-flush.ts";
-import { Pace } from "./pace.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { encodeSlotRecord } from "./slot-record.ts";
 import type { FrozenSet, SlotSpace } from "./slot-space.ts";
@@ -30,7 +29,7 @@ export interface FlushPart {
 export interface FlushJobDeps {
   readonly store: Store;
   readonly cache: RecordCache;
-  readonly clock: Clock;
+  readonly pace: Pace;
   /** Encodes the node's counters. */
   readonly counters: () => Buffer;
 }
@@ -59,7 +58,7 @@ export async function assembleBatch(
 }
 
 /** Answers the bytes of the pages that it has left out because their trees were dropped. */
-async function encodeEntries({ frozen }: FlushPart, batch: StoreBatch, deps: FlushJobDeps): Promise<number> {
+async function encodeEntries({ space, frozen }: FlushPart, batch: StoreBatch, deps: FlushJobDeps): Promise<number> {
   const { slab } = deps.cache;
   const { list } = frozen;
   const target = { frozen, out: batch };
@@ -71,13 +70,15 @@ async function encodeEntries({ frozen }: FlushPart, batch: StoreBatch, deps: Flu
     erase(key);
   };
   const dropped = { frozen, out: { put: erasePage, delete: erase } };
-  const pace = new Pace(deps.clock);
+  const { pace } = deps;
   frozen.phase = "encoding";
+  pace.chargeTo(space.table);
+  if (pace.isOver()) await pace.nextSlice();
   // Before the puts: a record may have an earlier expiry again.
   for (let step = 0; step < frozen.staleExpiryKeys.count; step++) {
     if (frozen.isAbandoned) return 0;
     batch.delete(frozen.staleExpiryKeys.at(step));
-    if (pace.isDue(step)) await pace.nextTurn();
+    if (pace.isDue(step)) await pace.nextSlice();
   }
   let order = list.order(0);
   for (let step = 0; step < list.count && !frozen.isAbandoned; step++) {
@@ -86,7 +87,7 @@ async function encodeEntries({ frozen }: FlushPart, batch: StoreBatch, deps: Flu
     const position = order[at] as number;
     const ref = frozen.writtenAhead?.[position] ? 0 : (list.refs[position] as number);
     if (ref !== 0) encodeEntry(slab, ref, deps.cache.isOfTrees(ref, frozen.droppedTrees) ? dropped : target);
-    if (pace.isDue(step)) await pace.nextTurn();
+    if (pace.isDue(step)) await pace.nextSlice();
   }
   if (frozen.index !== undefined && !frozen.isAbandoned) frozen.index.runs = await writeRun(frozen.index, batch, pace);
   return erasedBytes;

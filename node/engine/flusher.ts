@@ -18,9 +18,9 @@
 
 import { type Clock, delay, every, nextTurn, type Timer } from "../base/clock.ts";
 import { codeOf, OperatingError } from "../base/errors.ts";
+import type { Pace } from "../base/time/pace.ts";
 import { assembleBatch, type FlushPart } from "./flush-job.ts";
 import { slotKey } from "./key-codec.ts";
-import { Pace } from "./pace.ts";
 import { isLargePart, writePagesAhead } from "./pages-ahead.ts";
 import type { ReadPath } from "./read-path.ts";
 import type { RecordCache } from "./record-cache.ts";
@@ -62,6 +62,7 @@ export interface FlusherDeps {
   readonly cache: RecordCache;
   readonly reads: ReadPath;
   readonly clock: Clock;
+  readonly pace: Pace;
   readonly log: LogGate;
   /** Encodes the node's counters; part of every batch. */
   readonly counters: () => Buffer;
@@ -468,7 +469,7 @@ export class Flusher {
 
   /** The database has a slot's frozen set: what has not changed since is clean. */
   async #settle({ space, frozen }: FlushPart): Promise<void> {
-    const { cache, clock, onDroppedMarked } = this.#deps;
+    const { cache, pace, onDroppedMarked } = this.#deps;
     space.flushed = frozen.record;
     space.settleCount++;
     frozen.index?.index.settle(frozen.index.runs);
@@ -479,10 +480,11 @@ export class Flusher {
       space.nextExpiryMs = frozen.nextExpiryMs;
       space.expiryCursor = undefined;
     }
-    const pace = new Pace(clock);
+    pace.chargeTo(space.table);
+    if (pace.isOver()) await pace.nextSlice();
     for (let position = 0; position < frozen.list.count && !frozen.isAbandoned; position++) {
       cache.settle(space, frozen, position);
-      if (pace.isDue(position)) await pace.nextTurn();
+      if (pace.isDue(position)) await pace.nextSlice();
     }
     cache.dirty.endFrozen(space, frozen);
   }

@@ -6,7 +6,6 @@
  * other.
  */
 
-import { nextTurn } from "../base/clock.ts";
 import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "./background-rounds.ts";
 import { PAGE_KEY_BYTES } from "./cache-entry.ts";
 import {
@@ -22,7 +21,7 @@ import { encodeSlotRecord, type SlotRecord } from "./slot-record.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import { isStoreDamage, type StoreBatch, type StoreEntry, type StoreRange } from "./store.ts";
 
-const REST_MS = 500;
+const POLL_MS = 500;
 /** Keys deleted at a time, marks included. */
 const TURN_KEYS = 1024;
 /** And their values at most, but for the last: one element of a collection may have any size. */
@@ -58,7 +57,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   #sweepHand: { chunk: number; item: number } | undefined;
 
   constructor(deps: GarbageDeps) {
-    super(deps, REST_MS);
+    super(deps, "garbage", POLL_MS);
     this.#turns = new SlotTurns(deps, (space) => space.mayHaveDroppedTrees);
   }
 
@@ -79,6 +78,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   }
 
   protected async turn(): Promise<boolean> {
+    this.pace.chargeTo(undefined);
     await this.#sweep();
     const hadGenerations = await this.#deleteGenerations();
     const space = this.#turns.next();
@@ -114,6 +114,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
 
   async #deleteTrees(space: SlotSpace): Promise<void> {
     const { generation } = space;
+    this.pace.chargeTo(space.table);
     space.mayHaveDroppedTrees = false;
     const found = await this.read(droppedTreeRange(generation, TURN_KEYS), TURN_KEYS, TURN_BYTES);
     const marks = this.#intact(found.map(({ key }) => key));
@@ -195,7 +196,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   async #sweep(): Promise<void> {
     while (this.#sweepHand !== undefined && !this.isStopped) {
       if (this.deps.cache.sweep(this.#sweepHand, SWEEP_ITEMS)) this.#sweepHand = undefined;
-      await nextTurn();
+      await this.pace.nextSlice();
     }
   }
 

@@ -14,13 +14,12 @@ import { type DatabaseMap, NO_DATABASE } from "./database-map.ts";
 import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "./garbage.ts";
 import { type Generation, KEYSPACES, keyspacesRange, recordKeyOffset, recordKeyspace } from "./key-codec.ts";
 import type { OverlayTransaction } from "./overlay-transaction.ts";
-import { Pace } from "./pace.ts";
 import { recordTreeIds } from "./record-format.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import type { StoreEntry, StoreRange } from "./store.ts";
 import { MISS, View } from "./transaction.ts";
 
-const REST_MS = 500;
+const POLL_MS = 500;
 /** Records read in one turn, and their values at most. */
 const TURN_RECORDS = 1024;
 const TURN_BYTES = 1024 * 1024;
@@ -54,7 +53,7 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
   readonly #value = new View();
 
   constructor(deps: KeyspaceCollectorDeps) {
-    super(deps, REST_MS);
+    super(deps, "garbage", POLL_MS);
     this.#turns = new SlotTurns(deps, (space) => this.#hasWork(space));
   }
 
@@ -76,6 +75,7 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
   protected async turn(): Promise<boolean> {
     const space = this.deps.isBehind() ? undefined : this.#turns.next();
     if (space?.databases === undefined) return false;
+    this.pace.chargeTo(space.table);
     let pass = this.#passOf(space);
     if (pass?.compaction !== undefined) {
       const { range } = pass.compaction;
@@ -104,10 +104,9 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
   /** Deletes the next records of a run. */
   async #workOff(space: SlotSpace, pass: Pass, run: StoreRange): Promise<void> {
     const entries = await this.read(run, TURN_RECORDS, TURN_BYTES);
-    const pace = new Pace(this.deps.clock);
     for (let at = 0; at < entries.length; at += GROUP_RECORDS) {
       await this.#remove(space, pass.generation, entries.slice(at, at + GROUP_RECORDS));
-      if (pace.isDue(at + GROUP_RECORDS - 1)) await pace.nextTurn();
+      if (this.pace.isOver()) await this.pace.nextSlice();
     }
     const last = entries.at(-1);
     pass.run = last && { gte: keyBehind(last.key), lt: run.lt };

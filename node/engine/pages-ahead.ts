@@ -14,7 +14,6 @@ import { FLAG_ABSENT, FLAG_PAGE } from "./cache-entry.ts";
 import { encodeEntry } from "./entry-encoder.ts";
 import type { FlushJobDeps, FlushPart } from "./flush-job.ts";
 import { countersKey, incomingGenerationKey, rawPageKey, slotKey, treeRange } from "./key-codec.ts";
-import { Pace } from "./pace.ts";
 import { decodeSlotRecord } from "./slot-record.ts";
 import type { FrozenSet, SlotSpace } from "./slot-space.ts";
 import type { Store, StoreBatch } from "./store.ts";
@@ -35,14 +34,14 @@ export function isLargePart({ frozen }: FlushPart): boolean {
 
 /** Notes the pages that it wrote in `frozen.writtenAhead` and answers their bytes. Rejects as the store does. */
 export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJobDeps): Promise<number> {
-  const { store, cache } = deps;
+  const { store, cache, pace } = deps;
   const { list, record } = frozen;
   const [value] = await store.getMany([slotKey(space.table, space.slot)]);
   const stored = value && decodeSlotRecord(value);
   const isNamed = stored?.generation === record.generation;
   const firstNewTree = isNamed ? stored.nextTreeId : 0;
   const written = new Uint8Array(list.count);
-  const pace = new Pace(deps.clock);
+  pace.chargeTo(space.table);
   let sizeBytes = 0;
   for (let from = 0; from < list.count && !frozen.isAbandoned; ) {
     const batch = store.newBatch();
@@ -53,7 +52,7 @@ export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJ
         encodeEntry(cache.slab, ref, { frozen, out: batch });
         written[position] = 1;
       }
-      if (pace.isDue(GROUP_ENTRIES - 1)) await pace.nextTurn();
+      if (pace.isOver()) await pace.nextSlice();
     }
     if (!isNamed) {
       space.markedGenerations = new Set(space.markedGenerations).add(record.generation);

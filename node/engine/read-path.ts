@@ -9,6 +9,7 @@
 import { crc32 } from "node:zlib";
 import type { Clock } from "../base/clock.ts";
 import { hash32 } from "../base/hash.ts";
+import type { TimeAccount } from "../base/time/time-account.ts";
 import type { Keyspace } from "../meta/databases.ts";
 import { type KeyBytes, recordKey, recordKeyOffset, recordRange } from "./key-codec.ts";
 import { saltOf } from "./keyspace-salt.ts";
@@ -59,11 +60,12 @@ export class ReadPath {
   readonly pieces = new PieceLoader({
     read: (reads) => this.#readRanges(reads),
     tick: () => this.#cache.dirty.tick,
-    clock: () => this.#clock,
+    account: () => this.#account,
   });
   readonly #store: Store;
   readonly #cache: RecordCache;
   readonly #clock: Clock;
+  readonly #account: TimeAccount;
   readonly #fatal: (error: unknown) => void;
   readonly #poolReads: number;
   #isStopped = false;
@@ -87,6 +89,7 @@ export class ReadPath {
       readonly store: Store;
       readonly cache: RecordCache;
       readonly clock: Clock;
+      readonly account: TimeAccount;
       /** The database failed: ends the node. */
       readonly fatal: (error: unknown) => void;
     },
@@ -95,6 +98,7 @@ export class ReadPath {
     this.#store = deps.store;
     this.#cache = deps.cache;
     this.#clock = deps.clock;
+    this.#account = deps.account;
     this.#fatal = deps.fatal;
   }
 

@@ -5,7 +5,7 @@
  * Invariant: the count is of the moment of one stored slot record. Its difference from that record holds for all later states.
  */
 
-import { type Clock, delay } from "../base/clock.ts";
+import type { Pace } from "../base/time/pace.ts";
 import { PAGE_KEY_BYTES } from "./cache-entry.ts";
 import type { DirtyTracker } from "./dirty-tracker.ts";
 import { KEYSPACES, keyspacesRange, recordKeyOffset, treeRange } from "./key-codec.ts";
@@ -18,7 +18,7 @@ const SLICE_BYTES = 1024 * 1024;
 
 export interface SizeCheckDeps {
   readonly store: Store;
-  readonly clock: Clock;
+  readonly pace: Pace;
   readonly dirty: DirtyTracker;
   /** See Flusher. */
   readonly runAlone: (work: () => Promise<void>) => Promise<void>;
@@ -35,7 +35,7 @@ export function verifyNewSize(space: SlotSpace): void {
 }
 
 /**
- * Sets `isSizeVerified`, unless the slot has moved on meanwhile. It reads for at most half of the time.
+ * Sets `isSizeVerified`, unless the slot has moved on meanwhile.
  * Rejects as the store does, and with the signal's reason.
  */
 export async function verifySize(space: SlotSpace, deps: SizeCheckDeps, signal: AbortSignal): Promise<void> {
@@ -49,7 +49,7 @@ export async function verifySize(space: SlotSpace, deps: SizeCheckDeps, signal: 
     });
     if (record.generation !== space.generation) return;
     let storedBytes = 0;
-    for (const part of parts) storedBytes += await countPart(part, deps.clock, signal);
+    for (const part of parts) storedBytes += await countPart(part, deps.pace, signal);
     if (record.generation !== space.generation || space.isDropped) return;
     space.sizeBytes += storedBytes - record.sizeBytes;
     space.isSizeVerified = true;
@@ -73,17 +73,13 @@ async function openParts({ generation, nextTreeId }: SlotRecord, store: Store, p
   }
 }
 
-async function countPart({ iterator, keyBytesOf }: Part, clock: Clock, signal: AbortSignal): Promise<number> {
+async function countPart({ iterator, keyBytesOf }: Part, pace: Pace, signal: AbortSignal): Promise<number> {
   let sizeBytes = 0;
-  for (let busyMs = 0; ; ) {
+  for (;;) {
     signal.throwIfAborted();
-    const fromMs = clock.monotonicMs();
     const entries = await iterator.next(SLICE_ENTRIES, SLICE_BYTES);
     if (entries.length === 0) return sizeBytes;
+    if (pace.isOver()) await pace.nextSlice();
     for (const { key, value } of entries) sizeBytes += keyBytesOf(key) + value.length;
-    busyMs += clock.monotonicMs() - fromMs;
-    if (busyMs < 2) continue;
-    await delay(clock, Math.min(busyMs, 100), signal);
-    busyMs = 0;
   }
 }

@@ -11,7 +11,7 @@
  */
 
 import { readU32, readU48, writeU48 } from "../base/bytes.ts";
-import { nextTurn } from "../base/clock.ts";
+import type { Pace } from "../base/time/pace.ts";
 import { FLAG_PAGE, PageKey } from "./cache-entry.ts";
 import type { OverlayTransaction } from "./overlay-transaction.ts";
 import type { RecordCache } from "./record-cache.ts";
@@ -28,6 +28,7 @@ const STEP_PAGES = 256;
 export interface ValueDraftDeps {
   readonly cache: RecordCache;
   readonly tx: OverlayTransaction;
+  readonly pace: Pace;
   /** Makes the draft's generation unknown to the cache. */
   readonly forget: () => void;
   /** The slot has half of the draft: ends the node without a flush. */
@@ -97,7 +98,8 @@ export class ValueDraft {
   }
 
   async #moveInTurns(): Promise<void> {
-    for (await nextTurn(); this.#isArriving; await nextTurn()) this.#moveSome(STEP_PAGES);
+    const { pace } = this.#deps;
+    for (await pace.nextSlice(); this.#isArriving; await pace.nextSlice()) this.#moveSome(STEP_PAGES);
   }
 
   /** The entries that wait stay in the draft's dirty list, where the cache neither evicts nor loses them. */

@@ -4,7 +4,6 @@
  */
 
 import type { Clock } from "../base/clock.ts";
-import { finishInTurns } from "../base/finish-in-turns.ts";
 import type { Steps } from "../base/steps.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { Topology } from "../meta/topology.ts";
@@ -87,11 +86,7 @@ export class SlotCensus {
     this.#deps = deps;
   }
 
-  take(): Promise<Census> {
-    return finishInTurns(this.#steps());
-  }
-
-  *#steps(): Steps<Census> {
+  *take(): Steps<Census> {
     const { clock, replicas, replication } = this.#deps;
     const census = new Census();
     let nowMs = clock.monotonicMs();

@@ -2,13 +2,13 @@
  * Evicts keys of one table from the slots that this node leads, while its ledger shows an excess.
  *
  * Invariants
- * 1. It runs between commands, in slices of about 2 ms, and reads the disk on other threads.
+ * 1. It runs between commands, in slices of the node's time account, and reads the disk on other threads.
  * 2. It leaves alone a table that a long script holds, and keys that a command in steps has locked.
  */
 
 import { assert } from "../base/assert.ts";
-import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
+import { Pace } from "../base/time/pace.ts";
 import { countEvictable } from "../engine/record-sampler.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
@@ -19,7 +19,6 @@ import { EvictionCommand } from "./eviction-command.ts";
 import type { KeyRanking } from "./key-ranking.ts";
 import { type QuotaWorld, spaceOf } from "./quota-world.ts";
 
-const SLICE_MS = 2;
 /** A sample reads so many slots side by side. */
 const SLOTS_AT_ONCE = 4;
 /** Victims are chosen again after so long, since other keys may be colder by then. */
@@ -41,13 +40,14 @@ export interface EvictorOwner {
 }
 
 export class Evictor {
-  /** Of its next victims, as `coldnessStep` gives it. 0 before the first sample, and without victims. */
+  /** The coldness of its next victims, as `coldnessStep` gives it. 0 before the first sample, and without victims. */
   coldness = 0;
   readonly ranking: KeyRanking;
   readonly #owner: EvictorOwner;
   readonly #world: QuotaWorld;
   readonly #pool = new VictimPool();
   readonly #command: EvictionCommand;
+  readonly #pace: Pace;
   #running: Promise<void> | undefined;
   #isStopped = false;
   #sampledMs = Number.NEGATIVE_INFINITY;
@@ -59,6 +59,7 @@ export class Evictor {
     this.ranking = ranking;
     this.#owner = owner;
     this.#world = world;
+    this.#pace = new Pace(world.engine.account, "eviction", owner.table);
     this.#command = new EvictionCommand(ranking.among !== "all");
   }
 
@@ -106,9 +107,8 @@ export class Evictor {
   async #run(): Promise<void> {
     const { clock, engine } = this.#world;
     const { ledger } = this.#owner;
-    await nextTurn();
+    await this.#pace.nextSlice();
     if (this.#wantsSample || clock.monotonicMs() - this.#sampledMs > SAMPLE_LIFE_MS) await this.#sample();
-    let sliceEndMs = clock.monotonicMs() + SLICE_MS;
     for (let fruitlessCount = 0; ledger.excessBytes > 0 && !this.#isPaused; ) {
       if (this.#pool.isEmpty) {
         if (fruitlessCount++ === MAX_FRUITLESS_SAMPLES || !(await this.#sample())) return this.#noteFailure();
@@ -117,9 +117,9 @@ export class Evictor {
         this.#failingSinceMs = undefined;
         this.#isStuck = false;
       }
-      if (clock.monotonicMs() < sliceEndMs) continue;
-      await (engine.flusher.relief() ?? nextTurn());
-      sliceEndMs = clock.monotonicMs() + SLICE_MS;
+      const relief = engine.flusher.relief();
+      if (relief !== undefined) await relief;
+      if (this.#pace.isOver()) await this.#pace.nextSlice();
     }
   }
 
@@ -159,7 +159,7 @@ export class Evictor {
     for (let at = 0; at < draws.length && !this.#isStopped; at += SLOTS_AT_ONCE) {
       const results = await Promise.allSettled(draws.slice(at, at + SLOTS_AT_ONCE).map(take));
       for (const result of results) if (result.status === "rejected") throw result.reason;
-      await nextTurn();
+      await this.#pace.nextSlice();
     }
     this.#pool.refill(sample, ranking.rankOf, ranking.sketch !== undefined);
     this.#sampledMs = clock.monotonicMs();

@@ -3,9 +3,10 @@
  * verified. No manager takes part. Without a quota it has no timer and sends nothing.
  */
 
-import { every, nextTurn, type Timer } from "../base/clock.ts";
+import { every, type Timer } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
+import { Pace } from "../base/time/pace.ts";
 import type { Topic } from "../calls/bus.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
@@ -153,6 +154,7 @@ export class Quotas implements Service {
     const { signal } = this.#stopped;
     const isDue = (shard: SlotShard) => shard.quota !== undefined && !shard.isClosed && !spaceOf(shard).isSizeVerified;
     const sized = this.tables.filter(({ size }) => size !== undefined);
+    const pace = new Pace(engine.account, "check");
     let pauseMs = VERIFY_PAUSE_MS.usual;
     const due = sized.flatMap(({ view }) => [...shards.ofTable(view.id)].filter(isDue));
     // Eviction waits for the leaders' counts.
@@ -162,7 +164,7 @@ export class Quotas implements Service {
         if (!(error instanceof OperatingError)) fatal(error);
         pauseMs = VERIFY_PAUSE_MS.afterFailure;
       });
-      await nextTurn();
+      await pace.nextSlice();
     }
     return pauseMs;
   }

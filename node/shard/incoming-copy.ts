@@ -8,8 +8,8 @@
  */
 
 import { writeU64 } from "../base/bytes.ts";
-import { nextTurn } from "../base/clock.ts";
 import { ScratchBuffer } from "../base/scratch-buffer.ts";
+import type { Pace } from "../base/time/pace.ts";
 import { type Generation, generationRange, KIND_DROPPED_TREE, KIND_PAGE } from "../engine/key-codec.ts";
 import type { Store, StoreIterator } from "../engine/store.ts";
 import { describeRange, isRangeFull, sizeOfEntries } from "./copy-ranges.ts";
@@ -26,6 +26,7 @@ const MAX_STALE_KEYS = 1024;
 export interface IncomingCopyDeps {
   readonly store: Store;
   readonly write: Store["write"];
+  readonly pace: Pace;
   /** Ends the reading of what was left, of which there may be gigabytes between two keys of the snapshot. */
   readonly signal: AbortSignal | undefined;
 }
@@ -120,13 +121,14 @@ export class IncomingCopy {
   }
 
   async #readAhead(): Promise<void> {
-    const { store, signal } = this.#deps;
+    const { store, pace, signal } = this.#deps;
     signal?.throwIfAborted();
     if (this.#staleKeys.length >= MAX_STALE_KEYS) await this.#writeBatch([]);
     this.#iterator ??= store.iterate(generationRange(this.generation));
     this.#ahead = (await readSlice(this.#iterator)).reverse();
     this.#isAllRead = this.#ahead.length === 0;
     if (this.#isAllRead) await this.#closeIterator();
+    else if (pace.isOver()) await pace.nextSlice();
   }
 
   #markStale(entries: readonly SnapshotEntry[]): void {
@@ -134,7 +136,9 @@ export class IncomingCopy {
   }
 
   async #writeBatch(entries: Iterable<SnapshotEntry>): Promise<void> {
-    const batch = this.#deps.store.newBatch();
+    const { store, pace } = this.#deps;
+    if (pace.isOver()) await pace.nextSlice();
+    const batch = store.newBatch();
     // A resumed copy compares whatever it finds, so half a batch does no harm. A stale key may be put again, though.
     const mayBeSplit = this.#staleKeys.length === 0;
     for (const key of this.#staleKeys.splice(0)) batch.delete(this.#storeKey(key));
@@ -144,7 +148,7 @@ export class IncomingCopy {
       batch.put(this.#storeKey(key), value);
       if (batch.operationCount % SLICE_ENTRIES > 0 && batch.sizeBytes < sliceEndBytes) continue;
       sliceEndBytes = batch.sizeBytes + SLICE_BYTES;
-      await nextTurn();
+      await pace.nextSlice();
     }
     await this.#written.catch((error: unknown) => {
       batch.discard();

@@ -4,8 +4,8 @@
  */
 
 import { Argv } from "../base/argv.ts";
-import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
+import type { Pace } from "../base/time/pace.ts";
 import {
   commandSizeBytes,
   ENTRY_HEADER_BYTES,
@@ -33,8 +33,6 @@ import { MAX_ENTRY_BYTES } from "./slot-data.ts";
 
 const READ_RECORDS = 256;
 const READ_BYTES = 256 * 1024;
-/** About two milliseconds of work. */
-const STEPS_PER_TURN = 20;
 /** A value is in memory as a payload, as a command and as an entry. */
 const COPY_COUNT = 3;
 
@@ -44,21 +42,22 @@ export interface KeySource {
   readonly generation: number;
   /** Pages are read from here, so nothing may be written to the slot meanwhile. */
   readonly store: Pick<Store, "getSync">;
+  readonly pace: Pace;
 }
 
 /** All entries have the slot's term, index and time. Closes `stored`. @throws OperatingError ValueTooLarge */
 export async function* readKeyEntries(stored: StoredSlot, source: KeySource): AsyncGenerator<Buffer> {
-  const { table, slot, generation, store } = source;
+  const { table, slot, generation, store, pace } = source;
   const { position, nowMs, hashKey } = stored;
   const { term, index } = position;
   const header = Object.assign(new EntryHeader(), { table, slot, term, index, nowMs, level: 1, count: 1 });
   const pages: PageSource = { hashKey, readPage: (tree, page) => store.getSync(pageKey(generation, tree, page)) };
-  const pace = { stepCount: 0 };
   try {
     for (const [database, records] of stored.databases.entries()) {
       const read = () => records.next(READ_RECORDS, READ_BYTES);
       for (let entries = await read(); entries.length > 0; entries = await read()) {
         for (const { key, value } of entries) {
+          if (pace.isOver()) await pace.nextSlice();
           if (isRecordExpired(value, 0, nowMs)) continue;
           const record = { key: key.subarray(recordKeyOffset(key)), value };
           const text = inlineStringOf(value);
@@ -72,7 +71,7 @@ export async function* readKeyEntries(stored: StoredSlot, source: KeySource): As
   }
 }
 
-async function dump(record: StoredRecord, pages: PageSource, pace: { stepCount: number }): Promise<Buffer> {
+async function dump(record: StoredRecord, pages: PageSource, pace: Pace): Promise<Buffer> {
   const opened = openStoredKey(record, pages);
   const sizeBytes = treeBytesOf(opened.record);
   if (sizeBytes > MAX_ENTRY_BYTES || (sizeBytes > READ_BYTES && !replyLimit.hasRoom(COPY_COUNT * sizeBytes))) {
@@ -84,7 +83,7 @@ async function dump(record: StoredRecord, pages: PageSource, pace: { stepCount: 
   for (const steps = dumpAsRdb(opened); ; ) {
     const step = steps.next();
     if (step.done) return step.value;
-    if (++pace.stepCount % STEPS_PER_TURN === 0) await nextTurn();
+    if (pace.isOver()) await pace.nextSlice();
   }
 }
 

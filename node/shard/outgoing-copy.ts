@@ -1,5 +1,6 @@
 /** The entries of a slot's snapshot in the order of their keys. The database reads the next slice while the last one is sent. */
 
+import type { Pace } from "../base/time/pace.ts";
 import type { SlotRecord } from "../engine/slot-record.ts";
 import type { StoreIterator } from "../engine/store.ts";
 import { readSlice } from "./incoming-copy.ts";
@@ -14,12 +15,13 @@ export class OutgoingCopy implements SnapshotSource {
   readonly expiringCount: number;
   readonly sizeBytes: number;
   readonly #iterator: StoreIterator | undefined;
+  readonly #pace: Pace;
   /** Read and not given out yet, the highest key first. */
   #slice: SnapshotEntry[] = [];
   #reading: Promise<SnapshotEntry[]> | undefined;
 
-  /** Both are undefined where the slot has never had data. */
-  constructor(iterator: StoreIterator | undefined, record: SlotRecord | undefined) {
+  /** `iterator` and `record` are undefined where the slot has never had data. */
+  constructor(iterator: StoreIterator | undefined, record: SlotRecord | undefined, pace: Pace) {
     this.position = record?.applied ?? { term: 0, index: 0, crc: 0 };
     this.termEnds = record?.termEnds;
     this.databases = record?.databases;
@@ -28,6 +30,7 @@ export class OutgoingCopy implements SnapshotSource {
     this.expiringCount = record?.expiringCount ?? 0;
     this.sizeBytes = record?.sizeBytes ?? 0;
     this.#iterator = iterator;
+    this.#pace = pace;
   }
 
   async next(maxBytes: number): Promise<readonly SnapshotEntry[]> {
@@ -53,5 +56,6 @@ export class OutgoingCopy implements SnapshotSource {
     this.#reading = readSlice(this.#iterator);
     // A failure is thrown when that slice is wanted.
     this.#reading.catch(() => undefined);
+    if (this.#pace.isOver()) await this.#pace.nextSlice();
   }
 }

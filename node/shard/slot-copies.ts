@@ -11,6 +11,7 @@
 import { assert } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
+import { Pace } from "../base/time/pace.ts";
 import type { Engine } from "../engine/engine.ts";
 import { generationDataRange, generationRange, slotKey } from "../engine/key-codec.ts";
 import { decodeSlotRecord, type SlotRecord } from "../engine/slot-record.ts";
@@ -63,7 +64,7 @@ export class EngineSlotCopies implements SlotCopies {
     const rangeOf = skipsIndex ? generationDataRange : generationRange;
     return await this.#freeze(shard, (snapshot, record) => {
       const iterator = record && room.sources.guard(() => store.iterate(rangeOf(record.generation), snapshot));
-      return new OutgoingCopy(iterator, record);
+      return new OutgoingCopy(iterator, record, this.#paceOf(shard));
     });
   }
 
@@ -73,7 +74,7 @@ export class EngineSlotCopies implements SlotCopies {
     const kept = engine.incoming.take(shard);
     const generation = kept ?? (await engine.incoming.create(isResumable ? shard : undefined));
     const write = engine.flusher.write.bind(engine.flusher);
-    const copy = new IncomingCopy(generation, kept !== undefined, { store, write, signal });
+    const copy = new IncomingCopy(generation, kept !== undefined, { store, write, pace: this.#paceOf(shard), signal });
     return new EngineSnapshotSink(this.#deps, { shard, state, copy, isResumable });
   }
 
@@ -106,7 +107,12 @@ export class EngineSlotCopies implements SlotCopies {
   async *readKeys(shard: SlotShard): AsyncIterable<Buffer> {
     const { engine, store } = this.#deps;
     const { generation } = spaceOf(engine, shard);
-    yield* readKeyEntries(await this.openStored(shard), { table: shard.table, slot: shard.slot, generation, store });
+    const source = { table: shard.table, slot: shard.slot, generation, store, pace: this.#paceOf(shard) };
+    yield* readKeyEntries(await this.openStored(shard), source);
+  }
+
+  #paceOf({ table }: SlotShard): Pace {
+    return new Pace(this.#deps.engine.account, "copy", table);
   }
 
   /** Lets `open` use a snapshot briefly. The record is undefined where the slot has never had data. */

@@ -1,7 +1,7 @@
 /** The figures of a node that take a while to gather. They are refreshed before each reading of the metrics, between commands. */
 
 import type { Clock } from "../base/clock.ts";
-import { finishInTurns } from "../base/finish-in-turns.ts";
+import { Pace } from "../base/time/pace.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
 import type { DiskStore } from "../engine/disk-store.ts";
@@ -25,6 +25,8 @@ export class NodeFigures {
   /** The last ones that the engine gave. */
   store: StoreStatistics = NO_STATISTICS;
   readonly series: TableSeries;
+  /** For all the work of one reading. */
+  readonly pace: Pace;
   readonly #deps: NodeFiguresDeps;
   readonly #slots: SlotCensus;
   #storeReading: Promise<void> | undefined;
@@ -32,14 +34,15 @@ export class NodeFigures {
   constructor(deps: NodeFiguresDeps) {
     this.#deps = deps;
     this.series = deps.series;
+    this.pace = new Pace(deps.plane.engine.account, "monitoring");
     this.#slots = new SlotCensus({ ...deps, replicas: deps.plane.replicas });
   }
 
   /** Calls must not overlap. */
   async refresh(): Promise<void> {
     await this.#readStore();
-    this.census = await this.#slots.take();
-    await finishInTurns(this.series.update(this.#sampleTables(), this.#deps.clock.monotonicMs()));
+    this.census = await this.pace.finish(this.#slots.take());
+    await this.pace.finish(this.series.update(this.#sampleTables(), this.#deps.clock.monotonicMs()));
   }
 
   *#sampleTables(): Iterable<TableSample> {

@@ -3,6 +3,8 @@
 import type { Durations } from "../base/durations.ts";
 import type { Metrics } from "../base/metrics.ts";
 import { measureAnonymousBytes } from "../base/process-memory.ts";
+import type { WorkKind } from "../base/time/work-kinds.ts";
+import { WORK_KINDS } from "../base/time/work-kinds.ts";
 import { measureBusyMs } from "../clients/admin/event-loop-use.ts";
 import type { DataPlane } from "../data-plane.ts";
 import type { NodeStorage } from "../storage/node-storage.ts";
@@ -26,6 +28,15 @@ export function observeResources(metrics: Metrics, node: ObservedResources): voi
     () => [[[], node.eventLoopDelays]],
   );
   observe("event_loop_busy_seconds_total", "time that the command thread was not idle", () => measureBusyMs() / 1000);
+  metrics.pace = figures.pace;
+  metrics.observeEach(
+    {
+      name: "pika_node_background_seconds_total",
+      help: "time of the command thread that background work took, by kind of work",
+      labels: ["kind"],
+    },
+    () => (Object.keys(WORK_KINDS) as WorkKind[]).map((kind) => [[kind], plane.engine.account.totalMsOf(kind) / 1000]),
+  );
   observe(
     "memory_used_bytes",
     "resident memory without mapped files, which the kernel can drop",

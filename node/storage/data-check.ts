@@ -13,6 +13,8 @@ import { type Clock, delay } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { Pace } from "../base/time/pace.ts";
+import type { TimeAccount } from "../base/time/time-account.ts";
 import type { Segment } from "../binlog/log-index.ts";
 import { checkSegment } from "../binlog/segment-check.ts";
 import type { DiskStore } from "../engine/disk-store.ts";
@@ -35,6 +37,8 @@ export interface DataCheckDeps {
   readonly store: Pick<DiskStore, "check">;
   readonly engine: () => StorageEngine;
   readonly segments: () => readonly Segment[];
+  /** Is asked only if there are segments. The database checks itself on other threads. */
+  readonly account: () => TimeAccount;
   readonly onDamage: (error: unknown) => void;
 }
 
@@ -97,10 +101,12 @@ export class DataCheck implements Service {
   }
 
   async #pass(): Promise<void> {
-    const { clock, log, store, segments, engine } = this.#deps;
+    const { clock, log, store, segments, engine, account } = this.#deps;
     const startedMs = this.#progress.position === undefined ? clock.wallMs() : this.#progress.startedMs;
     if (this.#progress.position === undefined) {
-      for (const segment of [...segments()]) await checkSegment(segment, (sizeBytes) => this.#throttle(sizeBytes, 0));
+      for (const segment of [...segments()]) {
+        await checkSegment(segment, (sizeBytes) => this.#throttle(sizeBytes, 0), new Pace(account(), "check"));
+      }
     }
     do {
       const { next, sizeBytes, share } = await store.check(this.#progress.position);

@@ -6,6 +6,7 @@
  *   for (const part of storage.keepers(plane)) await part.start()
  */
 
+import { present } from "../base/assert.ts";
 import { statfsSync } from "node:fs";
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
@@ -71,6 +72,7 @@ export class NodeStorage {
       store: { check: (from) => this.store.check(from) },
       engine: () => directory.identity.engine,
       segments: () => this.#plane?.log.index.segments ?? [],
+      account: () => present(this.#plane, "the data plane that has the segments").engine.account,
       onDamage: this.damage.report,
     });
   }

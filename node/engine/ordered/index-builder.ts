@@ -13,7 +13,6 @@ import { INTERNAL_DATABASE } from "../../meta/databases.ts";
 import { BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
 import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "../garbage.ts";
 import { indexStateKey, recordKeyOffset, recordKeyspace, wholeIndexRange } from "../key-codec.ts";
-import { Pace } from "../pace.ts";
 import { sliceBytes, sliceKey } from "../range-slice.ts";
 import { recordEndMs, recordType } from "../record-format.ts";
 import type { SlotSpace } from "../slot-space.ts";
@@ -26,7 +25,7 @@ import { KeyBlock } from "./key-block.ts";
 import type { PieceLoader } from "./piece-loader.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
-const REST_MS = 250;
+const POLL_MS = 250;
 /** What a turn reads. Small slots share a turn, and with it a sync. */
 export const TURN = { entryCount: 4096, sizeBytes: 4 * 1024 * 1024, slotCount: 64 };
 
@@ -54,7 +53,7 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
   readonly #turns: SlotTurns;
 
   constructor(deps: IndexBuilderDeps) {
-    super(deps, REST_MS);
+    super(deps, "index", POLL_MS);
     this.#turns = new SlotTurns(deps, (space) => this.#hasWork(space));
   }
 
@@ -89,23 +88,24 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
 
   /** Adds to `emptied` the ranges that are worth a compaction. */
   async #work(steps: readonly Step[], emptied: StoreRange[]): Promise<void> {
-    const { store, clock, write } = this.deps;
+    const { store, write } = this.deps;
     const slices = await this.#turns.readTogether(steps.map(({ space, read }) => ({ space, reads: [read] })));
     const batch = store.newBatch();
-    const pace = new Pace(clock);
+    const { pace } = this;
     const ends: StepEnd[] = [];
     for (const [i, step] of steps.entries()) {
+      pace.chargeTo(step.space.table);
+      if (pace.isOver()) await pace.nextSlice();
       const { index } = step;
       const slice = slices[i] as RangeSlice;
       const block = new KeyBlock();
       for (let position = 0; position < slice.count; position++) {
         if (index.isMaintained) indexRecord(block, slice, position);
         else batch.delete(sliceKey(slice, position));
-        if (pace.isDue(position)) await pace.nextTurn();
+        if (pace.isDue(position)) await pace.nextSlice();
       }
       const runs = await writeRun({ index, blocks: [block] }, batch, pace);
       ends.push({ runs, next: endStep(batch, step, { slice, runs }) });
-      if (pace.isOver()) await pace.nextTurn();
     }
     await write(batch).catch((error: unknown) => {
       for (const { space } of steps) this.deps.indexes.distrust(space);

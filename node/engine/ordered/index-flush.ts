@@ -1,8 +1,8 @@
 /** What a flush writes of a slot's ordered index, in the batch of its records: a run of the changed keys, and the index's state. */
 
 import { assert } from "../../base/assert.ts";
+import type { Pace } from "../../base/time/pace.ts";
 import { indexStateKey } from "../key-codec.ts";
-import type { Pace } from "../pace.ts";
 import type { SlotRecord } from "../slot-record.ts";
 import type { StoreBatch } from "../store.ts";
 import { encodeIndexState, NO_TYPE, REMOVING, type StoredRuns } from "./index-format.ts";
@@ -27,7 +27,7 @@ export async function writeRun({ index, blocks }: NewRun, batch: StoreBatch, pac
   for (let step = 0, first = merge.first; first !== undefined; first = merge.first) {
     if (first.type !== NO_TYPE || runs.list.length > 0) writer.add(first);
     merge.skip();
-    if (pace.isDue(step++)) await pace.nextTurn();
+    if (pace.isDue(step++)) await pace.nextSlice();
   }
   writer.endBlock();
   if (writer.entryCount === 0) return runs;

@@ -9,7 +9,6 @@
 import { assert } from "../../base/assert.ts";
 import { type BackgroundDeps, BackgroundRounds, SlotTurns } from "../background-rounds.ts";
 import { indexStateKey } from "../key-codec.ts";
-import { Pace } from "../pace.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import type { StoreBatch } from "../store.ts";
 import { encodeIndexState, type StoredRuns } from "./index-format.ts";
@@ -19,7 +18,7 @@ import { type MergeStep, planReads, type RunMerge, type StepResult, takeStep } f
 import { BLOCK } from "./run-format.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
-const REST_MS = 250;
+const POLL_MS = 250;
 /** What a turn reads. A busy flusher lets it have only a few turns a second. */
 export const MERGE_TURN = { blockCount: 1024, sizeBytes: 2 * 1024 * 1024, slotCount: 128 };
 /** While the disk is low, a slot may have so many runs. */
@@ -46,7 +45,7 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
   readonly #turns: SlotTurns;
 
   constructor(deps: IndexWorkDeps) {
-    super(deps, REST_MS);
+    super(deps, "index", POLL_MS);
     this.#turns = new SlotTurns(deps, (space) => this.#findStep(space) !== undefined);
   }
 
@@ -91,7 +90,7 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
 
   async #work(steps: readonly SlotStep[]): Promise<void> {
     if (steps.length === 0) return;
-    const { store, clock, write, indexes } = this.deps;
+    const { store, write, indexes } = this.deps;
     const allCount = steps.reduce((sum, { entryCount }) => sum + entryCount, 0);
     const parts = steps.map((step) => {
       const share = step.entryCount / allCount;
@@ -99,9 +98,11 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
       return { space: step.space, reads };
     });
     const slices = [...(await this.#turns.readTogether(parts))];
-    const out = { batch: store.newBatch(), pace: new Pace(clock) };
+    const out = { batch: store.newBatch(), pace: this.pace };
     const results: StepResult[] = [];
     for (const step of steps) {
+      this.pace.chargeTo(step.space.table);
+      if (this.pace.isOver()) await this.pace.nextSlice();
       const result = await this.#turns.blame(
         step.space,
         takeStep(step, slices.splice(0, step.merge.inputs.length), out),
@@ -110,7 +111,6 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
       const state = encodeIndexState({ isMaintained, buildFrom, runs: result.runs }, step.space.flushed);
       out.batch.put(indexStateKey(generation), state);
       results.push(result);
-      if (out.pace.isOver()) await out.pace.nextTurn();
     }
     const written = write(out.batch).then(
       () => {

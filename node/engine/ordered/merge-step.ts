@@ -5,8 +5,8 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import type { Pace } from "../../base/time/pace.ts";
 import { BLOCK_KEY_OFFSET, type Generation, indexRunRange } from "../key-codec.ts";
-import type { Pace } from "../pace.ts";
 import { sliceKey } from "../range-slice.ts";
 import type { RangeRead, RangeSlice, StoreBatch } from "../store.ts";
 import { NO_TYPE, type Run, type StoredRuns } from "./index-format.ts";
@@ -66,7 +66,7 @@ export async function takeStep(
     const before = sources.sources.length;
     sources.skip();
     if (sources.sources.length < before && unfinished.some((cursor) => !sources.sources.includes(cursor))) break;
-    if (pace.isDue(step++)) await pace.nextTurn();
+    if (pace.isDue(step++)) await pace.nextSlice();
   }
   writer.endBlock();
   const changes = new Map([[output, writer.entryCount]]);

@@ -6,10 +6,11 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { type Clock, nextTurn } from "../../base/clock.ts";
+import { nextTurn } from "../../base/clock.ts";
+import { Pace } from "../../base/time/pace.ts";
+import type { TimeAccount } from "../../base/time/time-account.ts";
 import type { Keyspace } from "../../meta/databases.ts";
 import type { KeySpan } from "../key-span.ts";
-import { Pace } from "../pace.ts";
 import { SlicePacker, sliceBytes, unpackSlices } from "../range-slice.ts";
 import { isStoreDamage, type RangeRead, type RangeSlice } from "../store.ts";
 import { IndexPiece } from "./index-piece.ts";
@@ -42,7 +43,7 @@ export interface PieceLoaderDeps {
   /** Gives undefined if the database was closed meanwhile. */
   readonly read: (reads: readonly RangeRead[]) => Promise<readonly RangeSlice[] | undefined>;
   readonly tick: () => number;
-  readonly clock: () => Clock;
+  readonly account: () => TimeAccount;
 }
 
 interface Trip {
@@ -157,14 +158,14 @@ export class PieceLoader {
     if (slices === undefined) return [];
     const isSteady = plans.map(({ index, moveCount }) => index.moveCount === moveCount);
     const packer = new SlicePacker();
-    const pace = new Pace(this.#deps.clock());
+    const pace = new Pace(this.#deps.account(), "command");
     const ends: (Buffer | undefined)[] = [];
     for (let i = 0, at = 0; i < plans.length; i++) {
+      if (pace.isOver()) await pace.nextSlice();
       const { reader } = plans[i] as (typeof plans)[number];
       ends.push(isSteady[i] ? reader.pack(slices.slice(at, at + reader.reads.length), packer) : undefined);
       at += reader.reads.length;
       packer.endSlice(ends[i] === undefined);
-      if (pace.isOver()) await pace.nextTurn();
     }
     for (const [i, slice] of unpackSlices(packer.take()).entries()) {
       if (isSteady[i]) this.#keep(pieces[i] as IndexPiece, slice, ends[i]);

@@ -3,7 +3,7 @@
  * It needs no ordered index. It reads a bounded number of records, on other threads, and yields after each few hundred.
  */
 
-import { nextTurn } from "../../base/clock.ts";
+import { Pace } from "../../base/time/pace.ts";
 import { countEvictable } from "../../engine/record-sampler.ts";
 import { type AnswerOf, MAX_SAMPLE_KEYS, type QuestionOf, type SlotSample } from "../../meta/insight-relay.ts";
 import { MAX_SPLIT_KEY_BYTES } from "../../meta/split-keys.ts";
@@ -36,6 +36,7 @@ export async function drawKeys(
   });
   const { strata, reads } = planDraw(sizes, question, random);
   const found = new Map(strata.map(({ slot }): [number, Found] => [slot, new Map()]));
+  const pace = new Pace(engine.account, "monitoring", question.table);
   let keyBytes = 0;
   for (const { slot, count, offset } of reads) {
     signal.throwIfAborted();
@@ -47,7 +48,7 @@ export async function drawKeys(
       found.get(slot)?.set(nameOf(record), [shorten(record.key), record.sizeBytes]);
       keyBytes += Math.min(record.key.length, MAX_SPLIT_KEY_BYTES);
     }
-    await nextTurn();
+    await pace.nextSlice();
   }
   const large = await measureLarge(world, question, untilMs + LIMIT_MS / 4);
   let room = MAX_SAMPLE_KEYS;
@@ -62,15 +63,16 @@ export async function drawKeys(
 
 /** A draw would miss one huge key among millions, so the large keys that commands have come across are added. */
 async function measureLarge(
-  { clock, shards }: SurveyWorld,
+  world: SurveyWorld,
   { table }: QuestionOf<"sample">,
   untilMs: number,
 ): Promise<Candidate[]> {
+  const { clock, shards } = world;
   const large: Candidate[] = [];
   for (const candidate of [...shards.sampler.largeOf(table).candidates]) {
     if (candidate.sizeBytes < LARGE_BYTES || clock.monotonicMs() > untilMs) break;
     const shard = shards.find(table, candidate.slot);
-    const { sizeBytes = 0 } = (await measureKey(clock, shard, candidate)) ?? {};
+    const { sizeBytes = 0 } = (await measureKey(world, shard, candidate)) ?? {};
     if (sizeBytes >= LARGE_BYTES) large.push({ ...candidate, sizeBytes });
   }
   return large;

@@ -4,9 +4,10 @@
  * It reads a bounded number of records, on other threads, and yields after each slot and each key.
  */
 
-import { type Clock, nextTurn } from "../../base/clock.ts";
+import type { Clock } from "../../base/clock.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { escapeBytes } from "../../base/escape-bytes.ts";
+import { Pace } from "../../base/time/pace.ts";
 import { typeName } from "../../commands/keys/type-name.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { isRecordExpired, recordType } from "../../engine/record-format.ts";
@@ -38,7 +39,7 @@ export interface SurveyWorld {
 type KeysAnswer = AnswerOf<"keys">;
 
 export async function surveyKeys(world: SurveyWorld, table: TableId, signal: AbortSignal): Promise<KeysAnswer> {
-  const { shards, clock } = world;
+  const { shards } = world;
   const led = [...shards.leading(table)].filter(({ recordCount, isLeading }) => isLeading && recordCount > 0);
   const drawn = await drawRecords(world, led, signal);
   const known = shards.sampler.largeOf(table);
@@ -47,7 +48,7 @@ export async function surveyKeys(world: SurveyWorld, table: TableId, signal: Abo
   for (const candidate of [...known.candidates, ...others]) {
     signal.throwIfAborted();
     const { slot, database } = candidate;
-    const measured = await measureKey(clock, shards.find(table, slot), candidate);
+    const measured = await measureKey(world, shards.find(table, slot), candidate);
     known.correct(candidate, measured?.sizeBytes ?? 0);
     if (measured === undefined) continue;
     const key = escapeBytes(Buffer.from(candidate.key.slice(0, MAX_KEY_BYTES), "latin1"));
@@ -83,6 +84,7 @@ async function drawRecords(
   const chosen = [...led.slice(first), ...led.slice(0, first)].slice(0, DRAW.slots);
   const share = DRAW.records / chosen.reduce((sum, { recordCount }) => sum + recordCount, 0);
   const untilMs = clock.monotonicMs() + DRAW.limitMs;
+  const pace = new Pace(engine.account, "monitoring", chosen[0]?.table);
   let largest: Candidate[] = [];
   let drawnCount = 0;
   for (const shard of chosen) {
@@ -102,19 +104,19 @@ async function drawRecords(
       .sort(bySize)
       .slice(0, MAX_SHOWN_KEYS)
       .filter((one, i, all) => all.findIndex((other) => isSameKey(one, other)) === i);
-    await nextTurn();
+    await pace.nextSlice();
   }
   return { largest, count: drawnCount };
 }
 
 /** Undefined where the key is gone or damaged, or this node does not lead its slot. */
 export async function measureKey(
-  clock: Clock,
+  { clock, engine }: SurveyWorld,
   shard: SlotShard | undefined,
   { database, key }: Candidate,
 ): Promise<{ readonly type: string; readonly sizeBytes: number } | undefined> {
   const [bytes, value] = [Buffer.from(key, "latin1"), new View()];
-  await nextTurn();
+  await new Pace(engine.account, "monitoring", shard?.table).nextSlice();
   for (let loadCount = 0; shard?.isLeading && loadCount <= MAX_LOADS; loadCount++) {
     const { data } = shard;
     const nowMs = Math.max(Math.floor(clock.wallMs()), shard.state.nowMs);

@@ -2,6 +2,9 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { DurationHistogram } from "../../../node/base/durations.ts";
 import { Metrics, STEP_CHARACTERS } from "../../../node/base/metrics.ts";
+import { Pace } from "../../../node/base/time/pace.ts";
+import { TimeAccount } from "../../../node/base/time/time-account.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 test("what is observed is asked for at each reading; a name that ends with _total is a counter", async () => {
   const metrics = new Metrics();
@@ -61,6 +64,7 @@ test("observed durations are cumulative, in seconds, and a bound belongs to its 
 
 test("many series are formatted in steps, and readings do not overlap, also after one has failed", async () => {
   const metrics = new Metrics();
+  metrics.pace = new Pace(new TimeAccount(new VirtualClock()), "monitoring");
   const events: string[] = [];
   let [count, mostCount] = [0, 0];
   metrics.beforeReading(async () => {

@@ -3,11 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, inject, onTestFinished, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
+import { Pace } from "../../../node/base/time/pace.ts";
+import { TimeAccount } from "../../../node/base/time/time-account.ts";
 import type { Segment } from "../../../node/binlog/log-index.ts";
 import { checkSegment } from "../../../node/binlog/segment-check.ts";
 import { flipBit } from "../../support/disk-stores.ts";
 import { budget } from "../../support/random-budget.ts";
 import { appendSet, TestLog } from "../../support/test-log.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 test("every flipped bit of a segment is found, in small records and in those longer than a read", async () => {
   const random = new Prng(inject("seed"));
@@ -22,7 +25,7 @@ test("every flipped bit of a segment is found, in small records and in those lon
   const directory = mkdtempSync(join(tmpdir(), "pika-segment-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const segment = { ...written, path: join(directory, "segment") };
-  const check = () => checkSegment(segment, async () => {});
+  const check = () => checkSegment(segment, async () => {}, new Pace(new TimeAccount(new VirtualClock()), "check"));
   await expect(check()).resolves.toBeUndefined();
   writeFileSync(segment.path, bytes);
   await expect(check()).resolves.toBeUndefined();

@@ -200,11 +200,9 @@ test("a slot that always has more due holds up no other", async () => {
   await harness.runOn(other, (tx) => writeExpiring(tx, "k", { expireAtMs: 1000 }));
   await engine.flusher.flushAll();
   for (const each of [space, other]) each.advanceTime(2000);
-  harness.store.faults.delayRead = async () => harness.clock.advance(5);
-  expect(await engine.expirer.runRound()).toBe(false);
+  expect(await engine.expirer.runRound(2)).toBe(false);
   expect(other.keyCount).toBe(0);
   expect(space.keyCount).toBeGreaterThan(0);
-  harness.store.faults.delayRead = async () => {};
   engine.expirer.start();
   await harness.clock.advanceAsync(100);
   await harness.clock.advanceAsync(100);
@@ -229,8 +227,8 @@ for (const when of ["while the index is read", "between two rounds"]) {
       await harness.run((tx) => writeExpiring(tx, "late", { expireAtMs: 2000 }));
       await engine.flusher.flushAll();
     };
-    store.faults.delayRead = isBetween ? async () => harness.clock.advance(100) : writeLate;
-    expect(await engine.expirer.runRound()).toBe(!isBetween);
+    if (!isBetween) store.faults.delayRead = writeLate;
+    expect(await engine.expirer.runRound(isBetween ? 1 : undefined)).toBe(!isBetween);
     if (isBetween) await writeLate();
     while (!(await engine.expirer.runRound()));
     expect(space.keyCount).toBe(0);

@@ -17,11 +17,6 @@ function writeTree(tx: Transaction, pageCount: number): number {
   return tree;
 }
 
-/** Makes rounds short: with reads that take time a large tree needs several. */
-function slowDown(harness: EngineHarness): void {
-  harness.store.faults.delayRead = async () => harness.clock.advance(1);
-}
-
 test("a discarded tree is deleted in rounds, also after a crash in the middle", async () => {
   const harness = await EngineHarness.open();
   const tree = await harness.run((tx) => writeTree(tx, 6000));
@@ -29,8 +24,7 @@ test("a discarded tree is deleted in rounds, also after a crash in the middle", 
   const sizeBytes = harness.space.sizeBytes;
   await harness.run((tx) => tx.discardTree(tree));
   await harness.engine.flusher.flushAll();
-  slowDown(harness);
-  expect(await harness.engine.garbage.runRound()).toBe(false);
+  expect(await harness.engine.garbage.runRound(2)).toBe(false);
   const left = await storedCount(harness);
   expect(left).toBeGreaterThan(100);
   expect(left).toBeLessThan(5000);
@@ -151,9 +145,8 @@ test("neither another slot nor what FLUSHDB left waits for a large tree, which i
   await harness.runOn(other, (tx) => tx.discardTree(small));
   await harness.runOn(emptied, (tx) => tx.flushAll());
   await engine.flusher.flushAll();
-  slowDown(harness);
   const reads = vi.spyOn(store, "iterate");
-  expect(await engine.garbage.runRound()).toBe(false);
+  expect(await engine.garbage.runRound(2)).toBe(false);
   expect(other.sizeBytes).toBe(0);
   expect(await store.iterate(generationRange(generation)).next(1)).toEqual([]);
   while (!(await engine.garbage.runRound()));
@@ -191,9 +184,8 @@ test("a crash while a tree is deleted leaves the slot's size as it is, and no pa
   await harness.engine.flusher.flushAll();
   await harness.run((tx) => tx.discardTree(tree));
   await harness.engine.flusher.flushAll();
-  slowDown(harness);
   write.mockClear();
-  expect(await harness.engine.garbage.runRound()).toBe(false);
+  expect(await harness.engine.garbage.runRound(2)).toBe(false);
   // A later batch may be there after a loss of power, and an earlier one not, unless that was synced.
   expect(write.mock.calls.map(([, { sync }]) => sync)).not.toContain(false);
   const left = harness.space.sizeBytes;

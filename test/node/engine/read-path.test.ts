@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
+import { TimeAccount } from "../../../node/base/time/time-account.ts";
 import { DirtyTracker } from "../../../node/engine/dirty-tracker.ts";
 import { engineOptions } from "../../../node/engine/engine-options.ts";
 import { ReadPath } from "../../../node/engine/read-path.ts";
@@ -14,7 +15,10 @@ function readPathOver({ store, clock }: EngineHarness): { reads: ReadPath; dirty
   const dirty = new DirtyTracker(slab);
   const cache = new RecordCache(engineOptions(1024 * 1024), { slab, dirty, spaces: new Map() });
   const fatal = (error: unknown) => expect.unreachable(String(error));
-  return { reads: new ReadPath({ poolReads: 1 }, { store, clock, cache, fatal }), dirty };
+  return {
+    reads: new ReadPath({ poolReads: 1 }, { store, clock, account: new TimeAccount(clock), cache, fatal }),
+    dirty,
+  };
 }
 
 test("the flusher holds a slot back until its records are read for a scan, however long that takes", async () => {

@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { Pace } from "../../../node/base/time/pace.ts";
+import { TimeAccount } from "../../../node/base/time/time-account.ts";
 import { generationRange, pageKey } from "../../../node/engine/key-codec.ts";
 import { MemoryStore } from "../../../node/engine/memory-store.ts";
 import { cutIntoRanges, describeRange } from "../../../node/shard/copy-ranges.ts";
 import { IncomingCopy } from "../../../node/shard/incoming-copy.ts";
 import type { SnapshotEntry } from "../../../node/wire/snapshot.ts";
 import { budget } from "../../support/random-budget.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const GENERATION = 5;
 
@@ -14,10 +17,12 @@ function pageOf(tree: number, value: Buffer): SnapshotEntry {
   return { key: pageKey(GENERATION, tree, 1).subarray(8), value };
 }
 
+const pace = new Pace(new TimeAccount(new VirtualClock()), "copy");
+
 async function resume(left: readonly SnapshotEntry[], signal?: AbortSignal) {
   const store = new MemoryStore();
   await store.open();
-  const deps = { store, write: store.write.bind(store), signal };
+  const deps = { store, write: store.write.bind(store), pace, signal };
   const first = new IncomingCopy(GENERATION, false, deps);
   await first.write(left);
   await first.close();
@@ -79,7 +84,7 @@ test("a batch that fails after its call has returned fails the copy, and nothing
   const { store } = await resume([]);
   let writeCount = 0;
   const write = () => Promise.reject(new Error(`write ${++writeCount} failed`));
-  const copy = new IncomingCopy(GENERATION, false, { store, write, signal: undefined });
+  const copy = new IncomingCopy(GENERATION, false, { store, write, pace, signal: undefined });
   await copy.write([pageOf(1, Buffer.alloc(1))]);
   await expect(copy.write([pageOf(2, Buffer.alloc(1))])).rejects.toThrow("write 1 failed");
   await expect(copy.finish()).rejects.toThrow("write 1 failed");

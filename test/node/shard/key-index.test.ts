@@ -106,9 +106,7 @@ test("the receiver of a snapshot finishes the build or makes its own, and replic
   const early = await copyOf(leader, true);
   switchIndex(leader, true);
   await flushed(leader);
-  const round = leader.plane.engine.indexBuilder.runRound();
-  leader.clock.advance(20);
-  await round;
+  await leader.plane.engine.indexBuilder.runRound(1);
   const late = await copyOf(leader, true);
   expect(await flushed(late)).toEqual({ phase: "building", entryCount: KEY_COUNT - 1 });
   expect(await late.replica(0).digest()).toBe(digest);

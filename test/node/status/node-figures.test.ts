@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
+import { TimeAccount } from "../../../node/base/time/time-account.ts";
 import { TableView } from "../../../node/calls/tables.ts";
 import { NO_STATISTICS, type StoreStatistics } from "../../../node/engine/store-statistics.ts";
 import { STEP_REPLICAS } from "../../../node/member/slot-census.ts";
@@ -37,10 +38,11 @@ function setUp(shape: { tableCount: number; replicaCount: number; limit: number 
   const clock = new VirtualClock();
   const store = { statistics: async () => NO_STATISTICS };
   const server = { tables: { all: () => views }, clients: { countByTable: () => new Map() } };
-  const plane = { replicas: { all }, executors: { keyspaceOf } };
+  const plane = { replicas: { all }, executors: { keyspaceOf }, engine: { account: new TimeAccount(clock) } };
   const series = new TableSeries(limit);
   const figures = new NodeFigures({ clock, store, server, plane, series } as unknown as NodeFiguresDeps);
   const metrics = new Metrics();
+  metrics.pace = figures.pace;
   metrics.beforeReading(() => figures.refresh());
   observeTables(metrics, series);
   return { metrics, figures, views, work, clock, store };

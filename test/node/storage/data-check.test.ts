@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { silentLogger } from "../../../node/base/log.ts";
+import { TimeAccount } from "../../../node/base/time/time-account.ts";
 import { DataCheck } from "../../../node/storage/data-check.ts";
 import { HastyClock } from "../../support/hasty-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -32,6 +33,7 @@ async function start(directory: string, periodMs: number, onStep: (step: number)
   const service = new DataCheck(periodMs, {
     ...deps,
     engine: () => "RocksDB",
+    account: () => new TimeAccount(clock),
     onDamage: (error) => seen.damage.push(error),
   });
   await service.start();

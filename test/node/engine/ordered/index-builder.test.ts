@@ -22,10 +22,8 @@ async function settle({ engine }: EngineHarness): Promise<void> {
   while (!(await engine.indexBuilder.runRound()));
 }
 
-async function takeOneTurn({ engine, clock }: EngineHarness): Promise<void> {
-  const round = engine.indexBuilder.runRound();
-  clock.advance(100);
-  await round;
+async function takeOneTurn({ engine }: EngineHarness): Promise<void> {
+  await engine.indexBuilder.runRound(1);
 }
 
 test("an empty slot has its index at once, and stores nothing for it", async () => {

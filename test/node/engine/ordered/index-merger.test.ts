@@ -37,10 +37,8 @@ async function mergeAll({ engine }: EngineHarness): Promise<void> {
 }
 
 /** Also lets go of the pieces that scans have read. */
-async function takeOneTurn({ engine, clock, space }: EngineHarness): Promise<void> {
-  const round = engine.indexMerger.runRound();
-  clock.advance(100);
-  await round;
+async function takeOneTurn({ engine, space }: EngineHarness): Promise<void> {
+  await engine.indexMerger.runRound(1);
   space.index?.close();
 }
 

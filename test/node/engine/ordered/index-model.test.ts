@@ -95,10 +95,9 @@ class IndexScenario {
     await flushing;
   }
 
-  /** A round ends after its first turn if that takes long. */
   #takeStep(worker: "indexBuilder" | "indexMerger" = "indexBuilder"): Promise<unknown> {
     const { engine, clock } = this.scenario.harness;
-    const round = engine[worker].runRound();
+    const round = engine[worker].runRound(1);
     clock.advance(100);
     return round.catch(expectFullOrClosed);
   }

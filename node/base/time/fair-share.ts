@@ -1,0 +1,31 @@
+/** Divides time among competitors in proportion to their weights: the one that is least ahead of the others goes next. */
+
+/** A lead beyond this is forgotten, so that one very long step does not keep its owner waiting for seconds. */
+export const MAX_LEAD_MS = 10;
+
+export class Share {
+  /** The time that it has had more than the competitor that was chosen last, divided by its weight. */
+  leadMs = 0;
+  readonly #weight: number;
+
+  constructor(weight = 1) {
+    this.#weight = weight;
+  }
+
+  charge(elapsedMs: number): void {
+    this.leadMs = Math.min(MAX_LEAD_MS, this.leadMs + elapsedMs / this.#weight);
+  }
+}
+
+/** The ready competitor with the smallest lead, the first if several have it. Those that are not ready save up no credit. */
+export function chooseNext<Competitor extends { readonly share: Share }>(
+  all: readonly Competitor[],
+  isReady: (competitor: Competitor) => boolean,
+): Competitor | undefined {
+  let next: Competitor | undefined;
+  for (const one of all) if (isReady(one) && (next === undefined || one.share.leadMs < next.share.leadMs)) next = one;
+  if (next === undefined) return undefined;
+  const { leadMs } = next.share;
+  for (const { share } of all) share.leadMs = Math.max(0, share.leadMs - leadMs);
+  return next;
+}

@@ -1,0 +1,74 @@
+/**
+ * How one piece of background work takes its time from the node's account. It asks between its steps, and after each wait:
+ *
+ *   for (const item of items) {
+ *     if (pace.isOver()) await pace.nextSlice();
+ *     …
+ *   }
+ *
+ * It is charged from the start of a slice until it gives the thread back. Time that it waits for the disk is not charged.
+ */
+
+import type { Steps } from "../steps.ts";
+import type { TimeAccount, Work } from "./time-account.ts";
+import type { WorkKind } from "./work-kinds.ts";
+
+/** Small steps between two readings of the clock. A power of two. */
+const STEPS = 32;
+
+export class Pace {
+  readonly #account: TimeAccount;
+  readonly #work: Work & { table: number | undefined };
+
+  /** @param table the id of the table that is charged, if the work is for one table. */
+  constructor(account: TimeAccount, kind: WorkKind, table?: number) {
+    this.#account = account;
+    this.#work = { kind, table, tick: -1, usedMs: 0 };
+  }
+
+  /** When its slice ends, in monotonic ms. Valid while that slice runs. */
+  get endMs(): number {
+    return this.#account.sliceEndMs;
+  }
+
+  /** Whether the work must wait for its next slice before it takes another step. */
+  isOver(): boolean {
+    return !this.#account.admit(this.#work);
+  }
+
+  /** As `isOver`, after step number `step` of steps that take no longer than reading the clock. */
+  isDue(step: number): boolean {
+    return (step & (STEPS - 1)) === STEPS - 1 && this.isOver();
+  }
+
+  /** Resolves at the start of a new slice, in a later tick. */
+  nextSlice(): Promise<void> {
+    return new Promise((resolve) => this.onNextSlice(resolve));
+  }
+
+  onNextSlice(run: () => void): void {
+    this.#account.enqueue(this.#work, run);
+  }
+
+  /** Charges the following steps to this table, or to none. */
+  chargeTo(table: number | undefined): void {
+    if (table === this.#work.table) return;
+    this.#account.settle(this.#work);
+    this.#work.table = table;
+  }
+
+  /** Ends the slice now. Only needed by work that returns to a caller which goes on with something else. */
+  end(): void {
+    this.#account.release(this.#work);
+  }
+
+  /** Does all the work, one step in each slice. */
+  async finish<Result>(steps: Steps<Result>): Promise<Result> {
+    if (this.isOver()) await this.nextSlice();
+    for (;;) {
+      const next = steps.next();
+      if (next.done) return next.value;
+      await this.nextSlice();
+    }
+  }
+}

@@ -1,0 +1,306 @@
+/**
+ * The account of the command thread's time, from which all background work of a node takes its slices (see pace.ts).
+ * A tick is one iteration of the event loop, so it has one poll of the sockets.
+ *
+ * Invariants
+ * 1. No slice begins or continues once the tick has spent `TICK_MS`. Work checks between its steps, so a tick overruns by
+ *    one step at most. Only replay has an allowance beyond that, which grows with the time that commands take.
+ * 2. Work that waits gets a new tick's time before work that has just arrived, and after the replies that are due.
+ * 3. No kind starves. High and low priority share a contended tick 3 to 1, the kinds of one priority share equally, and
+ *    the work of one kind is served in the order of its arrival.
+ * 4. While clients are being served, low-priority work takes at most half of the time. Otherwise nothing pauses.
+ * 5. Without work, the account sets no timer and no immediate.
+ */
+
+import { assert, present } from "../assert.ts";
+import type { Clock, Timer } from "../clock.ts";
+import { Rests } from "../rests.ts";
+import { chooseNext, Share } from "./fair-share.ts";
+import { type Priority, WORK_KINDS, type WorkKind } from "./work-kinds.ts";
+
+export const TICK_MS = 5;
+/**
+ * Nothing slows a leader down when its follower's replay falls behind. With three replicas, a node replays about two writes
+ * for each one that it executes, so replay may take twice the time that the last tick spent outside the account.
+ */
+export const REPLAY_ALLOWANCE = { factor: 2, mostMs: 50 } as const;
+const HIGH_WEIGHT = 3;
+/** Clients count as being served for so long after a reply. */
+const SERVING_MS = 100;
+/** What low-priority work may take in a row before its first pause. */
+const LOW_BURST_MS = 2;
+
+/** One piece of background work. Only the account writes `tick` and `usedMs`. */
+export interface Work {
+  readonly kind: WorkKind;
+  /** The id of the table that is charged, if the work is for one table. */
+  readonly table: number | undefined;
+  /** The tick of its last slice, and how much of that slice it has used. */
+  tick: number;
+  usedMs: number;
+}
+
+/** The commands that background work must leave room for. */
+export interface Foreground {
+  /** Grows whenever clients are answered. */
+  readonly answeredCount: number;
+  /** Sets the immediate that sends the replies of this tick, unless it is set. */
+  schedule(): void;
+}
+
+interface KindQueue {
+  readonly share: Share;
+  readonly waiters: { readonly work: Work; readonly run: () => void }[];
+  /** How many of the first waiters were there when this tick began. The others wait for the next one. */
+  dueCount: number;
+  totalMs: number;
+}
+
+class PriorityQueue {
+  readonly share: Share;
+  readonly kinds: KindQueue[] = [];
+  waitingCount = 0;
+  dueCount = 0;
+
+  constructor(weight: number) {
+    this.share = new Share(weight);
+  }
+}
+
+export class TimeAccount {
+  /** The throttling pauses between the steps of long commands, on leaders and followers. */
+  readonly rests: Rests;
+  readonly #clock: Clock;
+  readonly #priorities: Readonly<Record<Priority, PriorityQueue>> = {
+    high: new PriorityQueue(HIGH_WEIGHT),
+    low: new PriorityQueue(1),
+  };
+  readonly #queues = Object.values(this.#priorities);
+  readonly #kinds = {} as Record<WorkKind, KindQueue>;
+  readonly #tableMs = new Map<number, number>();
+  #foreground: Foreground | undefined;
+
+  #tick = 0;
+  #spentMs = 0;
+  #allowanceMs = 0;
+  /** Since when the next tick is scheduled, moved on by what was charged since. */
+  #scheduledMs: number | undefined;
+  /** Immediates that are set and will each start one slice. */
+  #starterCount = 0;
+
+  #running: Work | undefined;
+  #chargedUntilMs = 0;
+  #sliceEndMs = 0;
+  #isEndWatched = false;
+
+  #answeredCount = 0;
+  #answeredMs = Number.NEGATIVE_INFINITY;
+  /** Low-priority work has had its half of the time up to this moment. */
+  #lowResumeMs = Number.NEGATIVE_INFINITY;
+  #lowPause: Timer | undefined;
+
+  /** @param coreWaitMs how long this thread has waited for a core since its start. */
+  constructor(clock: Clock, coreWaitMs = (): number => 0) {
+    this.#clock = clock;
+    this.rests = new Rests(clock, coreWaitMs);
+    for (const kind of Object.keys(WORK_KINDS) as WorkKind[]) {
+      this.#kinds[kind] = { share: new Share(), waiters: [], dueCount: 0, totalMs: 0 };
+      this.#priorityOf(kind).kinds.push(this.#kinds[kind]);
+    }
+  }
+
+  /** When the running slice ends, in monotonic ms. */
+  get sliceEndMs(): number {
+    return this.#sliceEndMs;
+  }
+
+  /** What a kind of work was charged since the start. */
+  totalMsOf(kind: WorkKind): number {
+    return this.#kinds[kind].totalMs;
+  }
+
+  /** What a table was charged since the start. */
+  tableMsOf(table: number): number {
+    return this.#tableMs.get(table) ?? 0;
+  }
+
+  /** Forgets the totals of tables that no longer exist. */
+  keepTables(exists: (table: number) => boolean): void {
+    for (const table of this.#tableMs.keys()) if (!exists(table)) this.#tableMs.delete(table);
+  }
+
+  /** Undefined when the node serves no more clients. That ends a pause, whose timer would not keep the process alive. */
+  useForeground(foreground: Foreground | undefined): void {
+    this.#foreground = foreground;
+    this.#answeredCount = foreground?.answeredCount ?? 0;
+    this.#answeredMs = Number.NEGATIVE_INFINITY;
+    this.#resumeLow();
+  }
+
+  /** Whether the work may take another step now. If it has no slice, it gets one from what the tick has left. */
+  admit(work: Work): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#running === work) return nowMs < this.#sliceEndMs;
+    this.#charge(nowMs);
+    if (work.tick !== this.#tick) work.usedMs = 0;
+    const isPaused = this.#isPaused(this.#priorityOf(work.kind));
+    if (isPaused || this.#leftMsOf(work) <= 0 || this.#queues.some(this.#isDue)) return false;
+    this.#beginSlice(work, nowMs);
+    return true;
+  }
+
+  /** Calls `run` at the start of a new slice, in a later tick and in a callback of its own. */
+  enqueue(work: Work, run: () => void): void {
+    this.release(work);
+    this.#kinds[work.kind].waiters.push({ work, run });
+    this.#priorityOf(work.kind).waitingCount++;
+    this.#scheduleWaiters();
+  }
+
+  /** Charges what the work has used so far, if its slice is running. */
+  settle(work: Work): void {
+    if (this.#running === work) this.#charge(this.#clock.monotonicMs());
+  }
+
+  /** Ends the work's slice, if it is running. */
+  release(work: Work): void {
+    if (this.#running !== work) return;
+    this.settle(work);
+    this.#running = undefined;
+  }
+
+  #priorityOf(kind: WorkKind): PriorityQueue {
+    return this.#priorities[WORK_KINDS[kind].priority];
+  }
+
+  #isPaused(priority: PriorityQueue): boolean {
+    return this.#lowPause !== undefined && priority === this.#priorities.low;
+  }
+
+  readonly #isDue = (priority: PriorityQueue): boolean => priority.dueCount > 0 && !this.#isPaused(priority);
+
+  #leftMsOf({ kind, usedMs }: Work): number {
+    const tickMs = Math.max(0, TICK_MS - this.#spentMs) + (kind === "replay" ? this.#allowanceMs : 0);
+    return Math.min(tickMs, WORK_KINDS[kind].sliceMs - usedMs);
+  }
+
+  #beginSlice(work: Work, nowMs: number): void {
+    const leftMs = this.#leftMsOf(work);
+    assert(leftMs > 0, "a slice begins only while the tick has time for it");
+    work.tick = this.#tick;
+    this.#running = work;
+    this.#chargedUntilMs = nowMs;
+    this.#sliceEndMs = nowMs + leftMs;
+    this.#scheduleTick();
+    if (this.#isEndWatched) return;
+    this.#isEndWatched = true;
+    queueMicrotask(this.#watchEnd);
+  }
+
+  /**
+   * Work that waits for the disk or ends does not say so. A `nextTick` callback that a microtask sets runs when no microtask
+   * is left, which is when the work has given the thread back.
+   */
+  readonly #watchEnd = (): void => process.nextTick(this.#endSlice);
+
+  readonly #endSlice = (): void => {
+    this.#isEndWatched = false;
+    if (this.#running !== undefined) this.release(this.#running);
+  };
+
+  #charge(nowMs: number): void {
+    const work = this.#running;
+    if (work === undefined) return;
+    const elapsedMs = nowMs - this.#chargedUntilMs;
+    assert(elapsedMs >= 0, "the monotonic clock does not go back");
+    const { kind, table } = work;
+    const priority = this.#priorityOf(kind);
+    const allowedMs = kind === "replay" ? Math.min(elapsedMs, this.#allowanceMs) : 0;
+    this.#chargedUntilMs = nowMs;
+    this.#allowanceMs -= allowedMs;
+    this.#spentMs += elapsedMs - allowedMs;
+    if (this.#scheduledMs !== undefined) this.#scheduledMs += elapsedMs;
+    work.usedMs += elapsedMs;
+    priority.share.charge(elapsedMs - allowedMs);
+    this.#kinds[kind].share.charge(elapsedMs - allowedMs);
+    this.#kinds[kind].totalMs += elapsedMs;
+    if (table !== undefined) this.#tableMs.set(table, this.tableMsOf(table) + elapsedMs);
+    if (priority === this.#priorities.low) this.#limitLow(nowMs, elapsedMs);
+  }
+
+  #limitLow(nowMs: number, elapsedMs: number): void {
+    const answeredCount = this.#foreground?.answeredCount ?? 0;
+    if (answeredCount !== this.#answeredCount) this.#answeredMs = nowMs;
+    this.#answeredCount = answeredCount;
+    if (nowMs - this.#answeredMs >= SERVING_MS) return;
+    const fromMs = Math.max(this.#lowResumeMs, nowMs - elapsedMs - LOW_BURST_MS);
+    this.#lowResumeMs = Math.min(fromMs + 2 * elapsedMs, nowMs + SERVING_MS);
+    // A timer cannot wait less than a millisecond, so a shorter pause is added to the next one.
+    const pauseMs = this.#lowResumeMs - nowMs;
+    if (pauseMs >= 1) this.#lowPause ??= this.#clock.after(pauseMs, this.#resumeLow);
+  }
+
+  readonly #resumeLow = (): void => {
+    this.#lowPause?.cancel();
+    this.#lowPause = undefined;
+    this.#scheduleWaiters();
+  };
+
+  #scheduleTick(): void {
+    if (this.#scheduledMs !== undefined) return;
+    this.#scheduledMs = this.#clock.monotonicMs();
+    // Immediates run in the order in which they were set, so the replies leave first.
+    this.#foreground?.schedule();
+    setImmediate(this.#beginTick);
+  }
+
+  /** Each slice needs an immediate of its own, because the promises of one slice must have run before the next begins. */
+  #scheduleWaiters(): void {
+    let count = 0;
+    for (const priority of this.#queues) if (!this.#isPaused(priority)) count += priority.waitingCount;
+    if (count > 0) this.#scheduleTick();
+    for (; this.#starterCount < count; this.#starterCount++) setImmediate(this.#startNext);
+  }
+
+  readonly #beginTick = (): void => {
+    const outsideMs = Math.max(0, this.#clock.monotonicMs() - present(this.#scheduledMs, "a scheduled tick"));
+    const isContended = this.#queues.some(({ waitingCount }) => waitingCount > 0);
+    this.#scheduledMs = undefined;
+    this.#tick++;
+    this.#spentMs = 0;
+    this.#allowanceMs = Math.min(REPLAY_ALLOWANCE.mostMs, REPLAY_ALLOWANCE.factor * outsideMs);
+    for (const priority of this.#queues) {
+      priority.dueCount = priority.waitingCount;
+      if (!isContended) priority.share.leadMs = 0;
+      for (const kind of priority.kinds) {
+        kind.dueCount = kind.waiters.length;
+        if (!isContended) kind.share.leadMs = 0;
+      }
+    }
+  };
+
+  readonly #startNext = (): void => {
+    this.#starterCount--;
+    const queue = this.#chooseQueue();
+    if (queue === undefined) {
+      this.#scheduleWaiters();
+      return;
+    }
+    const { work, run } = present(queue.waiters.shift(), "the waiter that is due");
+    const priority = this.#priorityOf(work.kind);
+    queue.dueCount--;
+    priority.dueCount--;
+    priority.waitingCount--;
+    assert(priority.dueCount >= 0 && priority.dueCount <= priority.waitingCount, "only work that waits is due");
+    work.usedMs = 0;
+    this.#beginSlice(work, this.#clock.monotonicMs());
+    run();
+  };
+
+  #chooseQueue(): KindQueue | undefined {
+    const { replay } = this.#kinds;
+    if (this.#spentMs >= TICK_MS) return this.#allowanceMs > 0 && replay.dueCount > 0 ? replay : undefined;
+    const priority = chooseNext(this.#queues, this.#isDue);
+    return priority && chooseNext(priority.kinds, ({ dueCount }) => dueCount > 0);
+  }
+}

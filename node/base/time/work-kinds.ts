@@ -1,0 +1,38 @@
+/** The kinds of background work on the command thread. */
+
+/** `high`: clients wait for the work, or it protects the node. `low`: maintenance. */
+export type Priority = "high" | "low";
+
+export interface WorkKindRow {
+  readonly priority: Priority;
+  /** The longest slice that one piece of work gets. */
+  readonly sliceMs: number;
+}
+
+/** The names are the label values of `pika_node_background_seconds_total`. Of two equal claims, the earlier row wins. */
+export const WORK_KINDS = {
+  /** The backlog: heavy commands, steps of long commands, and what they read or leave to do. */
+  command: { priority: "high", sliceMs: 3 },
+  /** A script or an EXEC that holds its table. */
+  script: { priority: "high", sliceMs: 5 },
+  /** Executing the log, on a follower or at startup, and reading or preparing its large entries. */
+  replay: { priority: "high", sliceMs: 2 },
+  flush: { priority: "high", sliceMs: 1 },
+  eviction: { priority: "high", sliceMs: 2 },
+  /** Sending and receiving snapshots, and saving lost writes. */
+  copy: { priority: "high", sliceMs: 1 },
+  /** Removing expired keys and fields. */
+  expiry: { priority: "low", sliceMs: 1 },
+  /** Deleting the records of dropped values, databases and slots. */
+  garbage: { priority: "low", sliceMs: 1 },
+  /** Building, merging and removing ordered indexes. */
+  index: { priority: "low", sliceMs: 1 },
+  /** Hashing replicas for `pika verify`. */
+  verify: { priority: "low", sliceMs: 2 },
+  /** The background check of the binlog, and counting a slot's size for its quota. */
+  check: { priority: "low", sliceMs: 1 },
+  /** Gathering metrics and sampling keys. */
+  monitoring: { priority: "low", sliceMs: 1 },
+} as const satisfies Record<string, WorkKindRow>;
+
+export type WorkKind = keyof typeof WORK_KINDS;
