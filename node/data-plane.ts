@@ -18,6 +18,7 @@ import type { HashKey } from "./base/hash.ts";
 import type { Service } from "./base/lifecycle.ts";
 import type { Logger } from "./base/log.ts";
 import type { Prng } from "./base/prng.ts";
+import { TimeAccount } from "./base/time/time-account.ts";
 import { Binlog } from "./binlog/binlog.ts";
 import type { FileSystem } from "./binlog/file-system.ts";
 import { isBehind } from "./binlog/local-record.ts";
@@ -84,7 +85,7 @@ export interface DataPlaneDeps {
   readonly clock: Clock;
   readonly store: Store;
   readonly files: FileSystem;
-  /** See ShardNodeDeps. */
+  /** See TimeAccount. Without it, long commands never pause. */
   readonly coreWaitMs?: () => number;
   /** See ShardNodeDeps. */
   readonly activity?: Activity | undefined;
@@ -154,6 +155,7 @@ export class DataPlane implements Service {
     this.engine = new Engine(engineOptions(options.cacheBytes, options.poolThreads), {
       store,
       clock,
+      account: new TimeAccount(clock, deps.coreWaitMs),
       log: this.#gate,
       fatal,
       ...(deps.onDamage && { onUnwritable: () => this.#room.refuseAll(UNWRITABLE) }),
@@ -344,6 +346,7 @@ export class DataPlane implements Service {
         files,
         clock,
         fatal,
+        account: this.engine.account,
         onDamage: this.#deps.onDamage,
         unstoredPositions: () => this.replicas.unstoredPositions(),
       },
@@ -361,7 +364,7 @@ export class DataPlane implements Service {
       clock,
       time: this.time,
       seeds,
-      coreWaitMs: this.#deps.coreWaitMs,
+      account: this.engine.account,
       activity: this.#deps.activity,
       resolve,
       level,

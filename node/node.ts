@@ -252,7 +252,6 @@ class PikaNode implements RunningNode {
       topology,
       waitFollowers: (question) => this.#waitFollowers(plane, question),
       writeDelayMs: () => plane.writeDelayMs(),
-      coreWaitMs: measureCoreWaitMs,
       seed: randomBytes(4).readUInt32LE(),
       fatal: this.#fatal,
     });

@@ -3,6 +3,8 @@
  * Everything here runs on the main thread; only background syncs and the removal of segments do not.
  */
 
+import { Pace } from "../base/time/pace.ts";
+import { TimeAccount } from "../base/time/time-account.ts";
 import type { FileSystem } from "./file-system.ts";
 import { LargeBodies } from "./large-bodies.ts";
 import type { LogPlace, SlotPositionRecord } from "./local-record.ts";
@@ -30,6 +32,8 @@ export interface BinlogOptions extends RecoveryOptions {
 
 export interface BinlogDeps extends SyncerDeps {
   readonly files: FileSystem;
+  /** The node's. Absent: one of its own. */
+  readonly account?: TimeAccount;
   /** Is told of a damaged record, before its reader gets the error. */
   readonly onDamage?: ((error: unknown) => void) | undefined;
   /** See StartSource. */
@@ -54,11 +58,11 @@ export class Binlog {
    * @throws OperatingError as recovery.ts says.
    */
   constructor(options: BinlogOptions, deps: BinlogDeps) {
-    const { files } = deps;
+    const { files, account = new TimeAccount(deps.clock) } = deps;
     prepareLogDirectory(files, options.directory);
     const recovered = recoverLog(options, files);
     const tail = new LogTail(options.tailBytes ?? DEFAULT_TAIL_BYTES);
-    const largeBodies = new LargeBodies(files);
+    const largeBodies = new LargeBodies(files, new Pace(account, "replay"));
     this.#staging = new Staging(options.directory, files, deps.clock);
     this.#files = files;
     this.#directory = options.directory;

@@ -3,8 +3,8 @@
  * body at a time. A body is found again only for as long as the collector leaves it, so this keeps no memory of its own.
  */
 
-import { nextTurn } from "../base/clock.ts";
 import { crc32 } from "../base/crc32.ts";
+import type { Pace } from "../base/time/pace.ts";
 import type { FileSystem } from "./file-system.ts";
 import type { Segment } from "./log-index.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
@@ -26,11 +26,13 @@ export interface LargeRecord extends RecordPlace {
 
 export class LargeBodies {
   readonly #files: FileSystem;
+  readonly #pace: Pace;
   readonly #known = new WeakMap<Segment, Map<number, WeakRef<Buffer>>>();
   #loading: Promise<void> | undefined;
   #failed: RecordPlace | undefined;
 
-  constructor(files: FileSystem) {
+  constructor(files: FileSystem, pace: Pace) {
+    this.#pace = pace;
     this.#files = files;
   }
 
@@ -50,7 +52,8 @@ export class LargeBodies {
    */
   load(record: LargeRecord): Promise<void> | undefined {
     if (this.#failed?.segment === record.segment && this.#failed.offset === record.offset) return undefined;
-    this.#loading ??= this.#readInTurns(record)
+    this.#loading ??= this.#pace
+      .finish(this.#read(record))
       .catch(() => undefined)
       .then((body) => {
         this.#loading = undefined;
@@ -64,13 +67,6 @@ export class LargeBodies {
   /** Reads the body in one go. Undefined where it is damaged. */
   readNow(record: LargeRecord): Buffer | undefined {
     for (const steps = this.#read(record); ; ) {
-      const step = steps.next();
-      if (step.done) return step.value;
-    }
-  }
-
-  async #readInTurns(record: LargeRecord): Promise<Buffer | undefined> {
-    for (const steps = this.#read(record); ; await nextTurn()) {
       const step = steps.next();
       if (step.done) return step.value;
     }

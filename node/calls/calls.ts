@@ -7,7 +7,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { Prng } from "../base/prng.ts";
-import { Rests } from "../base/rests.ts";
+import { TimeAccount } from "../base/time/time-account.ts";
 import { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology-source.ts";
@@ -49,8 +49,6 @@ export interface CallsDeps {
   readonly waitFollowers: WaitFollowers;
   /** By how much the next write is to be put off because the database is behind, ms. */
   readonly writeDelayMs: () => number;
-  /** How long this thread has waited for a core since its start. */
-  readonly coreWaitMs: () => number;
   /** Seed of what need not be unpredictable (RANDOMKEY over slots, SCAN's cursors). */
   readonly seed: number;
   /** The end of a turn has failed: the node must stop. */
@@ -65,6 +63,7 @@ export class Calls implements Service {
   readonly lease: Executors["lease"];
   readonly changes: KeyChanges;
   readonly turn: Turn;
+  readonly account: TimeAccount;
   readonly backlog: Backlog;
   readonly blocked: BlockedCalls;
   readonly split: SplitCalls;
@@ -86,10 +85,12 @@ export class Calls implements Service {
     const held = new HeldReplies(clock, routes, executors.lease);
     const turn = new Turn(() => this.#append(), deps.fatal, new ReplyGate(held, executors, this.tables));
     executors.endTurnsBy?.(() => turn.schedule());
-    const backlog = new Backlog(clock, turn);
+    const { account = new TimeAccount(clock) } = executors;
+    account.useForeground(turn);
+    const backlog = new Backlog(turn, account);
     const blocked = new BlockedCalls(clock, executors);
     const scripting = new Scripting({
-      ...{ clock, log, executors, backlog, routes, bus: this.bus, tables: this.tables },
+      ...{ clock, log, executors, account, backlog, routes, bus: this.bus, tables: this.tables },
       attempt: (call, pace, reply) => local.attempt(call, pace, reply),
       ask: (call) => this.ask(call),
     });
@@ -106,7 +107,7 @@ export class Calls implements Service {
       writeDelayMs,
       ...ofScripts,
     });
-    const longRuns = new LongRuns({ clock, backlog, blocked, rests: new Rests(clock, deps.coreWaitMs) });
+    const longRuns = new LongRuns({ clock, backlog, blocked, rests: account.rests });
     const asker = new Asker(clock, turn, () => routes.brokenLinkCount++);
     const world = { clock, log, turn, backlog, routes, local, blocked, longRuns, scripting, asker, held, writeDelayMs };
     this.#deps = deps;
@@ -118,6 +119,7 @@ export class Calls implements Service {
     this.lease = executors.lease;
     this.changes = executors.changes;
     this.turn = turn;
+    this.account = account;
     this.backlog = backlog;
     this.blocked = blocked;
     this.asker = asker;
@@ -136,6 +138,7 @@ export class Calls implements Service {
 
   async stop(): Promise<void> {
     for (const forget of this.#subscriptions.splice(0)) forget();
+    this.account.useForeground(undefined);
   }
 
   /** Names who takes what scripts and keyspace notifications publish. */
@@ -199,6 +202,7 @@ export class Calls implements Service {
     const topology = this.#deps.topology.current();
     if (topology === undefined) return;
     this.tables.update(topology);
+    this.account.keepTables((table) => topology.tables.has(table as TableId));
     const deposed = this.routes.table === undefined ? undefined : findDeposed(this.routes.topology, topology);
     this.asker.apply(topology.leases, this.routes.update(topology));
     if (deposed !== undefined) this.asker.giveUpOn(deposed);

@@ -50,7 +50,7 @@ export class FollowerReads {
     if (session.hasWaited && !this.freshness?.hasExecutedAll(table.id, slot)) return undefined;
     if (!command.isQuick && !backlog.admits(false)) {
       session.missCount = missCount;
-      backlog.add(() => reader.wake());
+      backlog.add(() => reader.wake(), table.id);
       return "retry";
     }
     const fromMs = command.isQuick ? 0 : clock.monotonicMs();

@@ -36,7 +36,7 @@ export class KeyRangeWalk {
   readonly #page: KeyPage;
 
   constructor(world: CallWorld, { table, protocol, argv }: Omit<CallTarget, "slot"> & { argv: Argv }, range: KeyRange) {
-    this.#calls = new WalkCalls(world);
+    this.#calls = new WalkCalls(world, table.id);
     this.#target = { table, protocol };
     this.#argv = argv;
     this.#range = range;

@@ -116,7 +116,7 @@ export class LongRuns {
         this.#step(entry, progress);
       else this.#awaitMemory(entry, progress);
     };
-    rests.after(() => backlog.add(job));
+    rests.after(() => backlog.add(job, entry.call.table.id));
   }
 
   #step(entry: Entry, progress: Progress): void {

@@ -326,7 +326,7 @@ export class OpenCall implements AskedCall {
     else if (attempt === "block") this.#block(this.call as CommandCall);
     else if (attempt === "long") this.#runLong(this.call as CommandCall);
     else if (attempt === "fewFollowers") this.#awaitFollowers();
-    else if (attempt === "backlog") world.backlog.add(lane.suspend());
+    else if (attempt === "backlog") world.backlog.add(lane.suspend(), this.call.table.id);
     else if (attempt === "held") world.scripting.holds.wait(this.call.table.id, lane.suspend());
     else if (attempt === "locked") void Promise.resolve(world.local.findLock(this.call)?.released).then(lane.suspend());
     else if (attempt === "overQuota") this.call.table.limits?.whenRoom(lane.suspend());

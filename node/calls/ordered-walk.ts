@@ -56,7 +56,7 @@ export class OrderedWalk {
     this.#world = world;
     this.#cursors = cursors;
     this.#asked = asked;
-    this.#calls = new WalkCalls(world);
+    this.#calls = new WalkCalls(world, asked.table.id);
   }
 
   /** Makes the reply for the client. @param withoutIndex begins the command as in a table that has no index. */

@@ -45,6 +45,8 @@ export class Turn {
   claims = new TurnClaims();
   /** Counts the turns that have ended. */
   number = 0;
+  /** Counts the turns that had replies. */
+  answeredCount = 0;
   #spare = new ReplyWriter();
   #spareClaims = new TurnClaims();
   readonly #gate: TurnGate | undefined;
@@ -169,6 +171,7 @@ export class Turn {
     const { reply, claims } = this;
     const participants = this.#participants;
     const gate = this.#gate;
+    if (participants.length > 0) this.answeredCount++;
     this.claims = this.#spareClaims;
     this.reply = this.#spare;
     this.#besideBytes = 0;

@@ -8,6 +8,7 @@ import type { Steps } from "../base/steps.ts";
 import { encodeBulk, type KeyList } from "../commands/keys/key-list.ts";
 import { bytesOf } from "../commands/keys/key-search.ts";
 import { commandNamed } from "../commands/registry.ts";
+import type { TableId } from "../meta/ids.ts";
 import { slotOf } from "../meta/slot.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { isErrorReply, isNilReply } from "../resp/reply-scan.ts";
@@ -28,9 +29,11 @@ const WRONG_TYPE = errorReply(ERRORS.wrongType);
 export class WalkCalls {
   isStopped = false;
   readonly #world: CallWorld;
+  readonly #table: TableId;
   readonly #stops = new Set<() => void>();
 
-  constructor(world: CallWorld) {
+  constructor(world: CallWorld, table: TableId) {
+    this.#table = table;
     this.#world = world;
   }
 
@@ -67,7 +70,7 @@ export class WalkCalls {
 
   /** Does `work` as a job of the backlog. */
   inTurn<Result>(work: () => Result | Promise<Result>): Promise<Result> {
-    return new Promise((resolve) => this.#world.backlog.add(() => resolve(Promise.try(work))));
+    return new Promise((resolve) => this.#world.backlog.add(() => resolve(Promise.try(work)), this.#table));
   }
 
   /** Makes a reply: a small one at once, a large one in the backlog. */

@@ -15,7 +15,7 @@
 
 import { assert } from "../base/assert.ts";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
-import { type Clock, nextTurn, type Timer } from "../base/clock.ts";
+import type { Clock, Timer } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { isGrouped } from "../binlog/group-link.ts";
@@ -270,7 +270,8 @@ export class FollowerStream {
   async #prepareAndAppend(entries: readonly Buffer[]): Promise<void> {
     const prepared = this.log.prepareAppend(entries.at(-1) as Buffer);
     this.#preparing = entries;
-    while (this.#preparing === entries && !prepared.step()) await nextTurn();
+    const pace = this.log.createPace("replay");
+    while (this.#preparing === entries && !prepared.step()) await pace.nextSlice();
     if (this.#preparing === entries) this.#append(entries, prepared);
     prepared.discard();
   }

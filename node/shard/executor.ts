@@ -8,6 +8,7 @@
 
 import type { Activity } from "../base/activity.ts";
 import type { Argv } from "../base/argv.ts";
+import type { TimeAccount } from "../base/time/time-account.ts";
 import type { DataCommand } from "../commands/table/command.ts";
 import type { TableReach } from "../commands/table/key-slots.ts";
 import type { DatabaseKey } from "../meta/databases.ts";
@@ -126,6 +127,8 @@ export interface Executors {
   /** Absent where no table can be consistent. */
   readonly leaderships?: Pick<Leaderships, "replicaCount" | "unsettled">;
   readonly changes: KeyChanges;
+  /** Absent where the replicas do no background work. */
+  readonly account?: TimeAccount;
   /** Absent where no liveness probe is answered. */
   readonly activity?: Activity;
   /** How many records and pages were read from the database since the start. */

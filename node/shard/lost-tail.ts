@@ -8,7 +8,6 @@
  * Nothing may change the replica while `save` runs.
  */
 
-import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import { KIND_COMMANDS } from "../binlog/entry.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
@@ -91,8 +90,9 @@ export class LostTail {
     const log = this.#log;
     let path: string | undefined;
     let isWhole = true;
+    const pace = log.createPace("copy");
     for (let next = from; next < end; ) {
-      if (next > from) await nextTurn();
+      if (next > from) await pace.nextSlice();
       signal?.throwIfAborted();
       // Old segments may go at any time.
       isWhole &&= next >= log.firstIndex;

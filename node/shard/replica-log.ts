@@ -8,6 +8,8 @@
  * 3. The log of a follower changes only by `appendFromLeader`, `cutBehind` and an installed snapshot.
  */
 
+import type { Pace } from "../base/time/pace.ts";
+import type { WorkKind } from "../base/time/work-kinds.ts";
 import type { GroupLink } from "../binlog/group-link.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { SlotRecord } from "../engine/slot-record.ts";
@@ -206,6 +208,8 @@ export interface ReplicaLog extends ConsistentLog {
   appendAsOne(append: () => void): void;
   /** The work on a large body that can be done in steps before it is appended. It changes nothing in the log. */
   prepareAppend(body: Buffer): PreparedCommands;
+  /** For background work on this replica, which is charged to its table. */
+  createPace(kind: WorkKind): Pace;
   /** Sets the entries behind `position` aside (a divergent tail) and goes on from there. */
   cutBehind(position: Pick<LogPosition, "index">): Promise<CutResult>;
   readHistory(): TermHistory;

@@ -7,7 +7,7 @@ import { Activity } from "../base/activity.ts";
 import { Argv } from "../base/argv.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Prng } from "../base/prng.ts";
-import { Rests } from "../base/rests.ts";
+import { TimeAccount } from "../base/time/time-account.ts";
 import type { Binlog } from "../binlog/binlog.ts";
 import { EntryHeader } from "../binlog/entry.ts";
 import type { ScanCursors } from "../commands/keys/scan-cursors.ts";
@@ -58,8 +58,8 @@ export interface ShardNodeDeps {
   readonly clock: Clock;
   /** Absent: one that no other machine corrects. */
   readonly time?: NodeTime;
-  /** How long this thread has waited for a core since its start; without it the replay never rests. */
-  readonly coreWaitMs?: (() => number) | undefined;
+  /** The node's. Absent: one of its own. */
+  readonly account?: TimeAccount;
   /** If it is absent, no other thread reads which command runs. */
   readonly activity?: Activity | undefined;
   /** Seeds of entries that draw random numbers. */
@@ -81,8 +81,7 @@ export interface ShardNodeDeps {
 export class ShardNode {
   readonly deps: ShardNodeDeps;
   readonly log: Binlog;
-  /** Between the steps of a large entry that a follower replays. */
-  readonly rests: Rests;
+  readonly account: TimeAccount;
   readonly lease: Lease;
   readonly activity: Activity;
   /** Data commands executed here since the start, including those inside scripts and EXEC. Replays do not count. */
@@ -151,7 +150,7 @@ export class ShardNode {
     this.#nodeTime = deps.time ?? new NodeTime();
     this.lease = new Lease(deps.clock);
     this.lease.onRegained(() => this.tellServing());
-    this.rests = new Rests(deps.clock, deps.coreWaitMs ?? (() => 0));
+    this.account = deps.account ?? new TimeAccount(deps.clock);
   }
 
   /** The same object for as long as the node runs, also after the table's replicas have moved away. */

@@ -49,6 +49,10 @@ export class Shards implements Executors {
     return this.#node.leaderships;
   }
 
+  get account(): ShardNode["account"] {
+    return this.#node.account;
+  }
+
   get changes(): ShardNode["changes"] {
     return this.#node.changes;
   }

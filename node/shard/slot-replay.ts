@@ -1,12 +1,12 @@
 /**
- * Executes a slot's log behind its state, with turns of the event loop in between: small entries in slices, a large write
+ * Executes a slot's log behind its state, in slices of the node's time account: small entries in batches, a large write
  * in steps. A node replays one large write at a time, whatever the number of its slots, and one more for slots
  * that it is to lead, since clients wait for those.
  */
 
 import { REPLAY_CODE } from "../base/activity.ts";
 import { assert } from "../base/assert.ts";
-import { nextTurn } from "../base/clock.ts";
+import { Pace } from "../base/time/pace.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
 import { LONG } from "../commands/steps/reply-part.ts";
@@ -31,7 +31,6 @@ const SLICE_ENTRIES = 200;
 const SLICE_BYTES = 256 * 1024;
 /** An entry of this size may have hundreds of elements, so the clock is read after it. */
 const TIMED_ENTRY_BYTES = 1024;
-const SLICE_MS = 2;
 
 export interface ReplayedSlot {
   readonly log: SlotLog;
@@ -55,13 +54,19 @@ interface SliceEnd {
 /** Executes what is written in the log, up to the index that `limit` gives before each slice. */
 export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () => number): Promise<void> {
   const { state, data } = slot;
+  const pace = new Pace(node.account, "replay", slot.log.table);
+  const findEnd = () => Math.min(limit(), node.log.writer.writtenIndex(slot.log));
   let place: QueuePlace | undefined;
   try {
-    for (let missCount = 0; ; ) {
-      const to = Math.min(limit(), node.log.writer.writtenIndex(slot.log));
+    for (let missCount = 0, isJustLoaded = false; !slot.isClosed && state.index < findEnd(); ) {
+      // Only a weak reference keeps a body that was just loaded, so it is used at once.
+      if (pace.isOver() && !isJustLoaded) await pace.nextSlice();
+      const to = findEnd();
       if (slot.isClosed || state.index >= to) return;
-      const end = replaySlice(node, slot, { to, missCount });
+      const end = replaySlice(node, slot, { to, missCount, pace });
+      if (end.long === undefined) pace.end();
       missCount = end.missCount;
+      isJustLoaded = end.loading !== undefined && place !== undefined;
       if ((end.long || end.loading) && place === undefined) {
         // The entry is read again when its turn has come, so that slots that wait hold no memory.
         end.long = undefined;
@@ -70,11 +75,13 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
       } else if (end.loading) await end.loading;
       else {
         if (end.long)
-          await ("bytes" in end.long ? replayBatch(node, slot, end.long) : replayLong(node, slot, end.long));
+          await ("bytes" in end.long
+            ? replayBatch(node, slot, { batch: end.long, pace })
+            : replayLong(node, slot, { entry: end.long, pace }));
         end.long = undefined;
         const pause = missCount > 0 ? data.loaded() : data.relief();
         if (pause !== undefined) await pause;
-        else if (state.index < to || place !== undefined) await nextTurn();
+        else if (state.index < to || place !== undefined) await pace.nextSlice();
         place?.leave();
         place = undefined;
       }
@@ -87,13 +94,12 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
 function replaySlice(
   node: ShardNode,
   slot: ReplayedSlot,
-  { to, missCount }: { readonly to: number; readonly missCount: number },
+  { to, missCount, pace }: { readonly to: number; readonly missCount: number; readonly pace: Pace },
 ): SliceEnd {
-  const { log, clock } = node.deps;
+  const { log } = node.deps;
   const end: SliceEnd = { missCount };
   let count = 0;
   let sizeBytes = 0;
-  let untilMs = 0;
   const onLoading = (loaded: Promise<void>) => {
     end.loading = loaded;
   };
@@ -102,7 +108,6 @@ function replaySlice(
     if (isTimed) {
       end.long = readLongEntry(node, entry);
       if (end.long !== undefined) return false;
-      untilMs ||= clock.monotonicMs() + SLICE_MS;
     }
     try {
       end.missCount = slot.replay(entry, end.missCount < MAX_MISSES, true) ? 0 : end.missCount + 1;
@@ -113,24 +118,26 @@ function replaySlice(
       return false;
     }
     sizeBytes += entry.end - entry.start;
-    if (end.missCount > 0 || (isTimed && clock.monotonicMs() > untilMs)) return false;
+    if (end.missCount > 0 || (isTimed && pace.isOver())) return false;
     return ++count < SLICE_ENTRIES && sizeBytes < SLICE_BYTES;
   });
   assert(isHeld, "the log holds what the database lacks");
   return end;
 }
 
-async function replayBatch(node: ShardNode, slot: ReplayedSlot, batch: LongBatch): Promise<void> {
+async function replayBatch(
+  node: ShardNode,
+  slot: ReplayedSlot,
+  { batch, pace }: { readonly batch: LongBatch; readonly pace: Pace },
+): Promise<void> {
   const { data, state } = slot;
-  const { clock } = node.deps;
   const commands = replayLongBatch(node, { data, state, mayMiss: false }, batch);
   const advance = () => showReplay(node, batch, () => commands.next());
   try {
-    for (; !slot.isClosed; await nextTurn()) {
+    for (; !slot.isClosed; await pace.nextSlice()) {
       slot.touchAll();
-      const untilMs = clock.monotonicMs() + SLICE_MS;
       let next = advance();
-      while (!next.done && clock.monotonicMs() < untilMs) next = advance();
+      while (!next.done && !pace.isOver()) next = advance();
       if (next.done) return next.value ? undefined : await data.loaded();
     }
   } finally {
@@ -138,24 +145,28 @@ async function replayBatch(node: ShardNode, slot: ReplayedSlot, batch: LongBatch
   }
 }
 
-async function replayLong(node: ShardNode, slot: ReplayedSlot, entry: LongEntry): Promise<void> {
+async function replayLong(
+  node: ShardNode,
+  slot: ReplayedSlot,
+  { entry, pace }: { readonly entry: LongEntry; readonly pace: Pace },
+): Promise<void> {
   const { data, state } = slot;
   const { slices } = entry;
   const { clock } = node.deps;
   const drafted = slices ? new DraftedWrite({ ...entry, slices }, data, clock) : new SteppedReplay(entry, data, clock);
   try {
     for (let misses = 0; !slot.isClosed; ) {
-      const fromMs = node.deps.clock.monotonicMs();
+      const fromMs = clock.monotonicMs();
       const outcome = showReplay(node, entry, () => drafted.step(entry.header.nowMs));
-      node.rests.noteStep(fromMs);
+      node.account.rests.noteStep(fromMs);
       if (outcome === "ready") {
         slot.touchAll();
         const target = { data, state, mayMiss: misses++ < MAX_MISSES };
         if (showReplay(node, entry, () => commitLongEntry(node, target, { ...entry, drafted }))) return;
         await data.loaded();
-      } else await (outcome === "miss" ? drafted.loading : nextTurn());
-      if (outcome === "more" && slot.role === "follower")
-        await new Promise<void>((resolve) => node.rests.after(resolve));
+      } else if (outcome === "miss") await drafted.loading;
+      else if (slot.role === "follower") await new Promise<void>((resolve) => node.account.rests.after(resolve));
+      if (outcome === "more" || pace.isOver()) await pace.nextSlice();
     }
   } finally {
     drafted.close();

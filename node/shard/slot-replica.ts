@@ -9,6 +9,8 @@ import { assert } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
 import { crc32 } from "../base/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
+import { Pace } from "../base/time/pace.ts";
+import type { WorkKind } from "../base/time/work-kinds.ts";
 import {
   EntryHeader,
   isWellFormedEntry,
@@ -271,6 +273,10 @@ export class SlotReplica implements ReplicaLog {
     if (index === last.index) return last;
     if (index === 0) return START;
     return this.#deps.node.log.reader.positionAt(this.shard.log, index);
+  }
+
+  createPace(kind: WorkKind): Pace {
+    return new Pace(this.#deps.node.account, kind, this.table);
   }
 
   prepareAppend(body: Buffer): PreparedCommands {

@@ -3,7 +3,8 @@
  * The dirty limit holds: while too much is dirty, the replay waits for the flusher.
  */
 
-import { type Clock, delay, nextTurn } from "../base/clock.ts";
+import { type Clock, delay } from "../base/clock.ts";
+import { Pace } from "../base/time/pace.ts";
 import { LogScan } from "../binlog/log-scan.ts";
 import { readLongEntry } from "./entry-replay.ts";
 import type { ShardNode } from "./shard-node.ts";
@@ -41,11 +42,12 @@ export async function replayAtStart(
     shard.replay(entry, false);
     entryCount++;
   };
+  const pace = new Pace(node.account, "replay");
   while (scan.next(SLICE_RECORDS, visit)) {
-    await nextTurn();
-    signal.throwIfAborted();
     const pauseMs = options.pauseMs();
     if (pauseMs > 0) await delay(clock, pauseMs, signal);
+    await pace.nextSlice();
+    signal.throwIfAborted();
   }
   for (const shard of wanted.values()) {
     signal.throwIfAborted();

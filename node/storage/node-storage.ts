@@ -6,8 +6,8 @@
  *   for (const part of storage.keepers(plane)) await part.start()
  */
 
-import { present } from "../base/assert.ts";
 import { statfsSync } from "node:fs";
+import { present } from "../base/assert.ts";
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";

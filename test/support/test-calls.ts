@@ -30,7 +30,6 @@ export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
     topology: { isConfirmed: false, current: () => undefined, onChange: () => () => {} },
     waitFollowers: () => Promise.resolve(0),
     writeDelayMs: () => 0,
-    coreWaitMs: () => 0,
     seed: 1,
     fatal: (error) => {
       throw error;

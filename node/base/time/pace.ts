@@ -26,9 +26,9 @@ export class Pace {
     this.#work = { kind, table, tick: -1, usedMs: 0 };
   }
 
-  /** When its slice ends, in monotonic ms. Valid while that slice runs. */
-  get endMs(): number {
-    return this.#account.sliceEndMs;
+  /** What is left of its slice. Valid while that slice runs. */
+  get leftMs(): number {
+    return this.#account.sliceLeftMs;
   }
 
   /** Whether the work must wait for its next slice before it takes another step. */

@@ -109,9 +109,9 @@ export class TimeAccount {
     }
   }
 
-  /** When the running slice ends, in monotonic ms. */
-  get sliceEndMs(): number {
-    return this.#sliceEndMs;
+  /** What is left of the running slice. */
+  get sliceLeftMs(): number {
+    return Math.max(0, this.#sliceEndMs - this.#clock.monotonicMs());
   }
 
   /** What a kind of work was charged since the start. */

@@ -148,7 +148,7 @@ export class AttendedCall {
         } catch (thrown) {
           reject(thrown);
         }
-      });
+      }, this.#call.table.id);
     });
   }
 

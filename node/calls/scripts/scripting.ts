@@ -4,6 +4,7 @@ import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
+import type { TimeAccount } from "../../base/time/time-account.ts";
 import { commandNamed } from "../../commands/registry.ts";
 import type { ScriptKind } from "../../lua/sandbox.ts";
 import type { TableId } from "../../meta/ids.ts";
@@ -32,6 +33,7 @@ const SHOWN_BYTES = 128;
 
 interface ScriptingDeps extends Pick<AttendedCallDeps, "backlog" | "executors" | "attempt"> {
   readonly clock: Clock;
+  readonly account: TimeAccount;
   readonly log: Logger;
   readonly bus: Bus;
   readonly routes: Routes;
@@ -58,7 +60,7 @@ export class Scripting {
     const runner = new ScriptRunner(clock, log);
     runner.sandboxes.isRedis74 = (table) => deps.tables.get(table as TableId)?.isRedis74 === true;
     const running = new RunningScripts(clock, routes);
-    const holds = new TableHolds(clock, running, runs);
+    const holds = new TableHolds(deps, running, runs);
     const copies = new FunctionCopies(clock, (table) => this.fetchCatalog(table as TableId));
     const kill = (table: TableId, kind: ScriptKind) => holds.find(table)?.script?.kill(kind);
     const peers = new ScriptPeers({ clock, bus, running, copies, evals: () => evals, kill });

@@ -14,16 +14,14 @@ import type { BatchStep, Executors } from "../../shard/executor.ts";
 import type { CallOrigin } from "../call-origin.ts";
 import type { SlotCall } from "../slot-call.ts";
 import { LongScript, type Slices } from "./long-script.ts";
-import type { Hold, TableHolds } from "./table-holds.ts";
+import type { Hold } from "./table-holds.ts";
 
-const SLICE_MS = 5;
 /** When each unfinished script of a call first began, by its step. The time limit goes on when the call begins again. */
 const firstStarts = new WeakMap<SlotCall, Map<number, number>>();
 
 export interface SlicedCallDeps {
   readonly clock: Clock;
   readonly runner: ScriptRunner;
-  readonly holds: TableHolds;
   readonly executors: Pick<Executors, "activity">;
   readonly limitMs: () => number;
   readonly attendance: Attendance;
@@ -80,12 +78,12 @@ export class SlicedCall implements Slices {
   }
 
   async pause(): Promise<void> {
-    const { clock, holds, check, executors } = this.#deps;
+    const { clock, check, executors } = this.#deps;
     executors.activity?.leave();
     await this.#hold.table.run.loaded();
-    await holds.nextSlice();
+    await this.#hold.pace.nextSlice();
     check();
-    this.endMs = clock.monotonicMs() + SLICE_MS;
+    this.endMs = clock.monotonicMs() + this.#hold.pace.leftMs;
     this.#showActivity();
   }
 

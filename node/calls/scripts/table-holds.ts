@@ -1,6 +1,8 @@
 /** The tables that a long script or EXEC holds on this node. Other calls to them wait until it ends, or until they are answered BUSY. */
 
 import type { Clock, Timer } from "../../base/clock.ts";
+import { Pace } from "../../base/time/pace.ts";
+import type { TimeAccount } from "../../base/time/time-account.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { HeldTable, ScriptRuns } from "../../shard/script-runs.ts";
 import type { SlotCall } from "../slot-call.ts";
@@ -13,6 +15,7 @@ const LOOK_AGAIN_MS = 100;
 export interface Hold {
   readonly call: SlotCall;
   readonly table: HeldTable;
+  readonly pace: Pace;
   script: LongScript | undefined;
   /** That script, once it has run long. As in Redis, only a script makes others BUSY; for an EXEC they wait. */
   running: RunningScript | undefined;
@@ -22,16 +25,21 @@ export class TableHolds {
   /** The one test that every call pays for. */
   isAny = false;
   readonly #clock: Clock;
+  readonly #account: TimeAccount;
   readonly #running: RunningScripts;
   readonly #runs: () => ScriptRuns;
   readonly #holds = new Map<TableId, Hold>();
   /** A lane has at most one here. */
   #waiters: (() => void)[] = [];
   #timer: Timer | undefined;
-  readonly #slices: (() => void)[] = [];
 
-  constructor(clock: Clock, running: RunningScripts, runs: () => ScriptRuns) {
+  constructor(
+    { clock, account }: { clock: Clock; account: TimeAccount },
+    running: RunningScripts,
+    runs: () => ScriptRuns,
+  ) {
     this.#clock = clock;
+    this.#account = account;
     this.#running = running;
     this.#runs = runs;
   }
@@ -63,7 +71,8 @@ export class TableHolds {
 
   take(call: SlotCall): Hold {
     const table = this.#runs().hold({ table: call.table.id, slot: call.slot }, call.table);
-    const hold = { call, table, script: undefined, running: undefined };
+    const pace = new Pace(this.#account, "script", call.table.id);
+    const hold = { call, table, pace, script: undefined, running: undefined };
     this.#holds.set(call.table.id, hold);
     this.isAny = true;
     return hold;
@@ -82,17 +91,6 @@ export class TableHolds {
     this.isAny = this.#holds.size > 0;
     queueMicrotask(() => this.#wake());
   }
-
-  /** Resolves in a callback of its own. All holds together get one slice for each round of the event loop. */
-  readonly nextSlice = (): Promise<void> =>
-    new Promise((resolve) => {
-      if (this.#slices.push(resolve) === 1) setImmediate(this.#giveSlice);
-    });
-
-  readonly #giveSlice = (): void => {
-    this.#slices.shift()?.();
-    if (this.#slices.length > 0) setImmediate(this.#giveSlice);
-  };
 
   #wake(): void {
     const waiters = this.#waiters;

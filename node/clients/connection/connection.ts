@@ -270,7 +270,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     } else if (this.#state === "untilTurnEnd") {
       if (hadShare && this.#decoder.bufferedBytes > 0) {
         this.#state = "untilWoken";
-        this.#deps.backlog.add(() => this.wake());
+        this.#deps.backlog.add(() => this.wake(), this.session.access.table.id);
       } else this.#resume();
     }
   }

@@ -86,7 +86,7 @@ export class Outbox {
       this.#spentSteps = 0;
       this.#sendReady();
       this.#deps.onSent();
-    });
+    }, this.#deps.table);
   }
 
   #release(items: readonly Item[], isLogged: boolean): void {

@@ -2,6 +2,7 @@
 
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
+import type { TimeAccount } from "../../base/time/time-account.ts";
 import type { Calls } from "../../calls/calls.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
@@ -26,12 +27,14 @@ export class PubSub implements Announcer {
   readonly active = new Set<Subscriber>();
   readonly settings: EventSettings;
   readonly limitBytes: number;
+  readonly account: TimeAccount;
   readonly #file: SettingsFile | undefined;
 
   constructor(deps: { readonly calls: Calls; readonly clock: Clock; readonly log: Logger }, options: PubSubOptions) {
     const { dataDirectory, limitBytes } = options;
     this.limitBytes = limitBytes;
     const { calls, clock, log } = deps;
+    this.account = calls.account;
     const { bus, turn, backlog, tables } = calls;
     this.#file = dataDirectory === undefined ? undefined : new SettingsFile(dataDirectory, log);
     this.settings = new EventSettings({ bus, clock, file: this.#file });

@@ -4,7 +4,8 @@
  * before the confirmation of its subscription or after that of its end.
  */
 
-import { nextTurn } from "../../base/clock.ts";
+import { Pace } from "../../base/time/pace.ts";
+import type { TimeAccount } from "../../base/time/time-account.ts";
 import { noTableText } from "../../calls/refusals.ts";
 import { render } from "../../calls/replies.ts";
 import type { TableView } from "../../calls/tables.ts";
@@ -45,6 +46,7 @@ export interface SubscriberDeps {
   readonly interests: Interests;
   readonly publisher: Publisher;
   readonly settings: EventSettings;
+  readonly account: TimeAccount;
   /** Those that have subscriptions. */
   readonly active: Set<Subscriber>;
   /** This node's memory for the subscriptions of all tables and nodes. */
@@ -174,6 +176,7 @@ export class Subscriber implements SessionPubSub, Hearer {
     if (pattern === undefined) return names;
     const glob = { buf: pattern, start: 0, end: pattern.length };
     const found: string[] = [];
+    const pace = new Pace(this.#deps.account, "command", this.#session.access.table.id);
     let spentSteps = 0;
     for (const name of names) {
       const work = { leftSteps: MAX_MATCH_STEPS };
@@ -182,7 +185,7 @@ export class Subscriber implements SessionPubSub, Hearer {
       spentSteps += NAME_STEPS + name.length + MAX_MATCH_STEPS - work.leftSteps;
       if (spentSteps < LIST_SLICE_STEPS) continue;
       spentSteps = 0;
-      await nextTurn();
+      await pace.nextSlice();
       if (this.#isReleased) break;
     }
     return found;

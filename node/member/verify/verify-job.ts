@@ -19,9 +19,6 @@ const PAUSE_LIMIT_MS = 5000;
 /** How long a replica may take to reach the index and flush. */
 const SEEK_LIMIT_MS = 10_000;
 const SEEK_POLL_MS = 2;
-/** A job takes at most a third of the thread. */
-const STEP_MS = 2;
-const THROTTLE_MS = 4;
 
 type FailureCause = Extract<VerifyState, { state: "failed" }>["cause"];
 
@@ -110,17 +107,12 @@ export class VerifyJob {
   }
 
   #createThrottle(): Throttle {
-    const clock = this.#clock;
+    const pace = this.#replica.createPace("verify");
     const { signal } = this.#ended;
-    let untilMs = clock.monotonicMs() + STEP_MS;
-    const wait = async (): Promise<void> => {
-      await delay(clock, THROTTLE_MS, signal);
-      untilMs = clock.monotonicMs() + STEP_MS;
-    };
     return {
       pause: () => {
         signal.throwIfAborted();
-        return clock.monotonicMs() < untilMs ? undefined : wait();
+        return pace.isOver() ? pace.nextSlice() : undefined;
       },
     };
   }

@@ -99,9 +99,14 @@ it("a long EXEC lets the node go on, makes nobody BUSY, and is seen whole or not
   const heavy = Array.from({ length: 300 }, () => ["lcs", "a", "b", "len"]);
   // The EXEC gets no slice until the other client waits for it, so the test cannot miss it.
   const { holds } = node.calls.scripting;
-  const { nextSlice } = holds;
+  const take = holds.take.bind(holds);
   const gate = Promise.withResolvers<void>();
-  vi.spyOn(holds, "nextSlice").mockImplementation(() => gate.promise.then(nextSlice));
+  vi.spyOn(holds, "take").mockImplementation((call) => {
+    const hold = take(call);
+    const nextSlice = hold.pace.nextSlice.bind(hold.pace);
+    hold.pace.nextSlice = () => gate.promise.then(nextSlice);
+    return hold;
+  });
   const waits = vi.spyOn(holds, "wait");
   const executed = exec([["incr", "n"], ...heavy, ["incr", "n"]]);
   await waitFor(() => holds.isAny, { what: "the EXEC to run in slices" });
