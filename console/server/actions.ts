@@ -11,6 +11,7 @@ import type { StatusReply } from "../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
 import { atEpoch } from "../../operator/cli/at-epoch.ts";
 import { formatCount } from "../../operator/cli/output.ts";
+import { formatCommand, renderCommands } from "../../operator/diagnosis/commands.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import type { Action, Manifest, ManifestChange, Outcome, Preview } from "../api/views.ts";
 import { type ResourceName, writeNodeCount, writeTableChange } from "./core/manifests.ts";
@@ -26,7 +27,6 @@ import {
   planUndoHandOver,
 } from "./core/plans.ts";
 import type { Target } from "./core/snapshot.ts";
-import { adaptCommands, formatCommand } from "./core/wording.ts";
 import { Tickets } from "./tickets.ts";
 
 export const PREVIEW_LIFE_MS = 5 * 60_000;
@@ -68,7 +68,7 @@ export class Actions {
   /** @throws OperatingError of the managers. */
   async preview(action: Action, session: string): Promise<Preview> {
     const { plan } = await this.#prepare(action);
-    const adapt = (text: string) => adaptCommands(this.#target, text);
+    const adapt = (text: string) => renderCommands(text, this.#target);
     const isOffered = plan.blockers.length === 0 && !this.#isReadOnly;
     return {
       title: plan.title,

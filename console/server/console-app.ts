@@ -13,6 +13,7 @@ import type { ZodType } from "zod";
 import { decodeJson, decodeWith } from "../../node/base/decode.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import { nodeNameSchema, tableNameSchema } from "../../node/meta/schemas.ts";
+import { renderCommands } from "../../operator/diagnosis/commands.ts";
 import type { Refusal, SessionReply } from "../api/views.ts";
 import type { Actions } from "./actions.ts";
 import type { ClusterViews } from "./cluster-views.ts";
@@ -25,7 +26,6 @@ import {
   splitRequestSchema,
 } from "./core/requests.ts";
 import type { Target } from "./core/snapshot.ts";
-import { adaptCommands } from "./core/wording.ts";
 
 /** Enough for a backup that names every table. */
 export const MAX_BODY_BYTES = 320 * 1024;
@@ -170,6 +170,6 @@ function refuse(error: Error, context: Context, { target, report }: AppDeps): Re
   // The managers' codes must not pass for ours. A 401 of theirs would end the page's session.
   const isOurs = error.data.status === undefined || error.code === "NotFound";
   const status = isOurs ? STATUSES.get(error.code) : undefined;
-  const refusal: Refusal = { code: status ? error.code : "Refused", error: adaptCommands(target, error.message) };
+  const refusal: Refusal = { code: status ? error.code : "Refused", error: renderCommands(error.message, target) };
   return context.json(refusal, status ?? 409);
 }

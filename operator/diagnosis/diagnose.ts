@@ -21,7 +21,7 @@ import { findFragility, findModeChanges, findQuotas, findRestores } from "./rule
 import { nameTables } from "./wording.ts";
 
 /** These run for the cluster, and again for each table with only that table and its nodes. */
-const SHARED_RULES: readonly Rule[] = [
+export const SHARED_RULES: readonly Rule[] = [
   findSlotFaults,
   findOutages,
   findDiskFaults,

@@ -2,9 +2,9 @@
 
 import type { ClusterEvent, EventKind } from "../../../node/meta/insight-api.ts";
 import type { Incident } from "../../../node/meta/manager-api.ts";
+import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import type { EventView } from "../../api/views.ts";
 import type { Target } from "./snapshot.ts";
-import { adaptCommands } from "./wording.ts";
 
 const LANES: Readonly<Record<EventKind, EventView["kind"]>> = {
   Failover: "failover",
@@ -39,7 +39,7 @@ export function describeEvents(events: readonly ClusterEvent[], target: Target):
     atMs,
     kind: LANE_BY_KIND.get(kind) ?? "other",
     severity,
-    text: adaptCommands(target, text),
+    text: renderCommands(text, target),
     tables,
     tableCount,
     node: node ?? null,
@@ -55,7 +55,7 @@ export function describeIncidents(incidents: readonly Incident[], target: Target
         atMs,
         kind: LANE_BY_KIND.get(kind) ?? "other",
         severity: kind === "LostWrites" ? "error" : "warning",
-        text: adaptCommands(target, text.replace(/^\d{4}-\d\d-\d\d\S*\s+/, "")),
+        text: renderCommands(text.replace(/^\d{4}-\d\d-\d\d\S*\s+/, ""), target),
         tables: [],
         tableCount: 0,
         node: null,

@@ -85,7 +85,7 @@ export function viewTable(snapshot: Snapshot, details: TableDetails, target: Tar
   const distinct = new Map(moves.toReversed().map((move) => [`${move.slot} ${move.from}`, move]));
   return {
     ...frame,
-    ...diagnoseTable(snapshot, { table, holders: map?.nodes ?? nodes.map(({ name }) => name) }, target),
+    ...diagnoseTable(snapshot, table, target),
     ...(frame.outage && { health: UNKNOWN_HEALTH }),
     table: {
       ...describeTableRow(table, rates),

@@ -9,10 +9,11 @@ import type { DrainPreview, HandOverPreview } from "../../../node/meta/insight-a
 import type { NodeReply, StatusReply } from "../../../node/meta/manager-api.ts";
 import type { CancelReply, MovesReply } from "../../../node/meta/moves-api.ts";
 import { formatCount } from "../../../operator/cli/output.ts";
+import { joinNames } from "../../../operator/diagnosis/wording.ts";
 import type { Action, Manifest } from "../../api/views.ts";
 import { writeBackup, writeNodeCount } from "./manifests.ts";
 import type { Target } from "./snapshot.ts";
-import { joinNames, toSentence } from "./wording.ts";
+import { toSentence } from "./wording.ts";
 
 export interface Plan {
   readonly title: string;

@@ -25,11 +25,7 @@ export function diagnoseCluster(snapshot: Snapshot, target: Target): Diagnosis {
   return present(readFindings(repliesOf(snapshot)), calm, target);
 }
 
-export function diagnoseTable(
-  snapshot: Snapshot,
-  { table }: { readonly table: TableReply; readonly holders?: unknown },
-  target: Target,
-): Diagnosis {
+export function diagnoseTable(snapshot: Snapshot, table: TableReply, target: Target): Diagnosis {
   const calm = `Table ${table.name} is healthy: every slot has a leader and all its replicas.`;
   return present(readTableFindings(repliesOf(snapshot), table), calm, target);
 }

@@ -3,9 +3,9 @@
 import type { NamedBackup } from "../../../node/meta/backup-api.ts";
 import type { MoveSummary, ShownMove } from "../../../node/meta/moves-api.ts";
 import { describeMoves } from "../../../operator/cli/move-wait.ts";
+import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import type { BackupView, MovesView, NamedBackupView } from "../../api/views.ts";
 import type { Snapshot, Target } from "./snapshot.ts";
-import { adaptCommands } from "./wording.ts";
 
 const MAX_MOVES = 100;
 const MAX_NAMED_BACKUPS = 20;
@@ -19,7 +19,7 @@ export function viewMoves(
   const { running, pending, percent, isBalanced } = summary;
   // The managers also list what only a rebalance would start.
   const due = moves.filter(({ stage }) => stage !== "planned" || pending > 0);
-  const sentence = adaptCommands(target, `Moves: ${describeMoves(summary)}.`);
+  const sentence = renderCommands(`Moves: ${describeMoves(summary)}.`, target);
   return { sentence, running, pending, percent, isBalanced, moves: due.slice(0, MAX_MOVES) };
 }
 
@@ -28,7 +28,7 @@ export function viewClusterBackup({ status: { backup }, backups }: Snapshot, tar
   const { restorableFromMs: fromMs, restorableUntilMs: untilMs } = backup;
   return {
     health: backup.health,
-    problem: backup.problem ? adaptCommands(target, backup.problem.message) : null,
+    problem: backup.problem ? renderCommands(backup.problem.message, target) : null,
     windows: fromMs === undefined || untilMs === undefined ? [] : [{ fromMs, untilMs }],
     lastBaseCopyMs: backup.lastBaseCopyMs ?? null,
     copy: null,
@@ -42,7 +42,7 @@ export function viewTableBackup({ status, backups }: Snapshot, table: string, ta
   const { windows, lastBaseCopyMs, copy, problem = status.backup.problem } = archived;
   return {
     health: status.backup.health,
-    problem: problem ? adaptCommands(target, problem.message) : null,
+    problem: problem ? renderCommands(problem.message, target) : null,
     windows,
     lastBaseCopyMs: lastBaseCopyMs ?? null,
     copy: copy ? { doneSlots: copy.doneSlots, totalSlots: copy.totalSlots } : null,
@@ -62,6 +62,6 @@ function listNamed(backups: readonly NamedBackup[], target: Target): NamedBackup
       state,
       timeMs: timeMs ?? null,
       sizeBytes: sizeBytes ?? null,
-      problem: problem ? adaptCommands(target, problem.message) : null,
+      problem: problem ? renderCommands(problem.message, target) : null,
     }));
 }

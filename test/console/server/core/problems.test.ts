@@ -23,8 +23,8 @@ test.each<[Partial<TableReply>, string, string]>([
   const snapshot = snapshotOf({ tables: [sound, table] });
   const diagnosis = diagnoseCluster(snapshot, LOCAL);
   expect(diagnosis).toMatchObject({ health: { level, sentence }, problems: [{ tables: ["t2"] }] });
-  expect(diagnoseTable(snapshot, { table }, LOCAL).health).toEqual(diagnosis.health);
-  expect(diagnoseTable(snapshot, { table: sound }, LOCAL).problems).toEqual([]);
+  expect(diagnoseTable(snapshot, table, LOCAL).health).toEqual(diagnosis.health);
+  expect(diagnoseTable(snapshot, sound, LOCAL).problems).toEqual([]);
 });
 
 test("a node that 1,000 tables miss makes two problems, the cause first", () => {

@@ -22,7 +22,7 @@ test("an uneven range is marked by its slot, and is a finding with a command for
     { isTooLarge: true, isTooHot: false },
   ]);
   const target = { name: "demo", program: "kubectl pika", place: "", flags: ["-n", "shop"] } as const;
-  expect(diagnoseTable(snapshotOf({ tables: [TABLE] }), { table: TABLE, holders: [] }, target)).toMatchObject({
+  expect(diagnoseTable(snapshotOf({ tables: [TABLE] }), TABLE, target)).toMatchObject({
     health: { level: "warning", sentence: "Table t1 has a range that is too large." },
     problems: [{ remedy: expect.stringMatching(/slot 0 .*`kubectl pika ranges t1 -n shop`/) }],
   });

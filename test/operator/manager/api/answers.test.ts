@@ -4,7 +4,6 @@ import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { NodeReporter, type ReportSources } from "../../../../node/member/node-report.ts";
 import { REPLICA_CATCHING_UP, statusReplySchema, type TableReply } from "../../../../node/meta/manager-api.ts";
-import { findFragility } from "../../../../operator/api/v1alpha1/failover.ts";
 import { answerRestartSafety, answerStatus, answerTable } from "../../../../operator/manager/api/answers.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 
@@ -43,7 +42,12 @@ test("a failover is told with what its successors lack, for an hour", async () =
   await play.pass(50);
   play.node(0).pulse = "gone";
   await play.pass(3000);
-  expect(statusOf(play).failoverObstacles?.join()).toContain("pika failover demo-nodes-0");
+  const { findings = [], failoverObstacles, notes } = statusOf(play);
+  const causes = ["SlotsWithoutLeader", "NoFailoverCandidate", "NodeDown"];
+  expect(findings.map(({ reason }) => reason)).toEqual(causes);
+  expect((answerTable(ask(play), "t").body as TableReply).findings?.map(({ reason }) => reason)).toEqual(causes);
+  const line = "demo-nodes-0 is down and still leads slots; failover.mode is Manual: run `pika failover demo-nodes-0`";
+  expect([failoverObstacles, notes]).toEqual([[line], [line]]);
   await play.post("/v1/nodes/demo-nodes-0/failover");
   expect(statusOf(play)).toMatchObject({
     failoverObstacles: [],
@@ -97,7 +101,7 @@ test.each([
   [3, undefined, undefined],
 ])("minInSyncReplicas 1 of %i says beforehand what a death costs", async (replicas, reason, refusing) => {
   const play = await ScriptedNodes.start(replicas, { slots: 1, replicas, minInSyncReplicas: 1 });
-  expect(findFragility(answerTable(ask(play), "t").body as TableReply)?.reason).toBe(reason);
+  expect((answerTable(ask(play), "t").body as TableReply).findings?.[0]?.reason).toBe(reason);
   expect(answerRestartSafety(ask(play), "demo-nodes-1").body).toMatchObject({ blockerCount: refusing ?? 0 });
   play.node(1).pulse = "gone";
   await play.pass(3000);

@@ -1,0 +1,260 @@
+/** The diagnosis: its properties over random clusters, and the rules that have no test with a manager. */
+
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { type Finding, findingSchema } from "../../../node/meta/findings-api.ts";
+import type { NodeLoad, NodeReply, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
+import { renderCommands } from "../../../operator/diagnosis/commands.ts";
+import { MAX_FINDINGS_OF_REASON } from "../../../operator/diagnosis/diagnose.ts";
+import { describeFinding } from "../../../operator/diagnosis/finding.ts";
+import { judgeHealth } from "../../../operator/diagnosis/health.ts";
+import { nodeStateOf } from "../../../operator/diagnosis/node-state.ts";
+import { type Replies, readFindings, readTableFindings } from "../../../operator/diagnosis/read-findings.ts";
+import { IDLE_LOAD, nodeReply, snapshotOf, tableReply, WHOLE } from "../../console/server/core/snapshots.ts";
+import { budget } from "../../support/random-budget.ts";
+
+const FULL = { isFull: true, isThrottled: false, opsPerSecond: 0, evictedKeys: 0 };
+const reasonsOf = (findings: readonly Finding[]) => findings.map(({ reason }) => reason);
+const loaded = (number: number, load: Partial<NodeLoad>, over: Partial<NodeReply> = {}) =>
+  nodeReply(number, { load: { ...IDLE_LOAD, ...load }, ...over });
+const disk = (state: string) => ({ disk: { state, sizeBytes: 1e9, availableBytes: 0 } });
+const WRONG_CLOCK = { clock: { offsetMs: -9000, machines: 4, isWrong: true } };
+
+describe("over random clusters", () => {
+  const some = <T extends object>(...faults: T[]) =>
+    fc.subarray(faults, { maxLength: 2 }).map((chosen): T => Object.assign({}, ...chosen));
+  const loads = some<Partial<NodeLoad>>(
+    ...["Low", "Full", "WriteFailed"].map(disk),
+    WRONG_CLOCK,
+    { thread: { busyPercent: 95, mainTable: tableReply(1).id }, tables: [[tableReply(1).id, 1, 1]] },
+    { storage: { engine: "LevelDB", blocker: "no room", damage: "bad checksum" } },
+  );
+  const nodeFaults = some<Partial<NodeReply>>(
+    { isAlive: false },
+    { liveness: "down" },
+    { isReady: false },
+    { busy: { durationMs: 4000, command: "LTRIM", table: "t1" } },
+    { state: "draining" },
+    { state: "retired" },
+    { isRelieved: true, leads: 0 },
+  );
+  const tableFaults = some<Partial<TableReply>>(
+    { slots: { ...WHOLE, withLeader: 3, underReplicated: 13 } },
+    { slots: { ...WHOLE, withLeader: 14, lost: 2 } },
+    { slots: { ...WHOLE, withLeader: 15, withoutMajority: 1 } },
+    { slots: { ...WHOLE, refusingWrites: 2, underReplicated: 2 } },
+    { slots: { ...WHOLE, underReplicated: 5 } },
+    { quota: { ...FULL, isThrottled: true } },
+    { restore: { state: "restoring" } },
+    { replicas: 1 },
+    { isTogether: true },
+    { behind: ["demo-nodes-0", "demo-nodes-1"] },
+  );
+  const statusFaults = some<Partial<StatusReply>>(
+    { storeFault: "etcd is full" },
+    { behind: { config: ["demo-nodes-0"], credentials: ["demo-nodes-0", "demo-nodes-1"] } },
+    { nodes: { desired: 5, registered: 3, alive: 3, ready: 3 } },
+    { notes: ["something odd"], isReady: false },
+    { spread: { machines: 2, zones: 0, majorityMachine: "m", colocations: [] } },
+  );
+  const clusters = fc
+    .tuple(
+      fc.array(fc.tuple(loads, nodeFaults), { minLength: 1, maxLength: 5 }),
+      fc.array(tableFaults, { maxLength: 6 }),
+      statusFaults,
+    )
+    .map(
+      ([nodes, tables, status]): Replies =>
+        snapshotOf(
+          {
+            nodes: nodes.map(([load, over], i) => loaded(i, load, over)),
+            tables: tables.map((over, i) => tableReply(i + 1, over)),
+          },
+          status,
+        ),
+    );
+  const check = (holds: (replies: Replies, findings: Finding[]) => void) =>
+    fc.assert(
+      fc.property(clusters, (replies) => holds(replies, readFindings(replies))),
+      { numRuns: budget(150) },
+    );
+  const UNSERVED = ["SlotsLost", "MajorityLost", "SlotsWithoutLeader"];
+
+  test("unserved slots yield an error that ranks first, for the cluster and for their table", () =>
+    check((replies, findings) => {
+      const unserved = replies.tables.filter(({ slots }) => slots.withLeader < slots.total);
+      const named = findings.filter(({ reason }) => UNSERVED.includes(reason)).flatMap(({ tables }) => tables);
+      expect(named.toSorted()).toEqual(unserved.map(({ name }) => name));
+      for (const table of unserved) {
+        for (const [first] of [findings, readTableFindings(replies, table)])
+          expect(first).toMatchObject({ severity: "error", reason: expect.toBeOneOf(UNSERVED) });
+      }
+    }));
+
+  test("no finding is there twice, each fits the schema, and remarks come last", () =>
+    check((replies, ofCluster) => {
+      for (const findings of [ofCluster, ...replies.tables.map((table) => readTableFindings(replies, table))]) {
+        expect(new Set(findings.map(describeFinding)).size).toBe(findings.length);
+        expect(findings.map((finding) => findingSchema.parse(finding))).toEqual(findings);
+        const isRemark = findings.map(({ severity }) => Number(severity === "info"));
+        expect(isRemark).toEqual(isRemark.toSorted());
+      }
+    }));
+
+  test("a node that does not serve has one finding for that, and is not blamed for what follows", () =>
+    check(({ nodes }, findings) => {
+      const REASON_OF = { down: "NodeDown", busy: "NodeBusy", starting: "NodeStarting" } as Record<string, string>;
+      for (const node of nodes) {
+        const word = nodeStateOf(node, nodes);
+        const its = reasonsOf(findings.filter((finding) => finding.nodes.includes(node.name)));
+        expect(its.filter((reason) => Object.values(REASON_OF).includes(reason))).toEqual(
+          [REASON_OF[word] ?? []].flat(),
+        );
+        if (word !== "ready") expect(its).not.toContain("Applying");
+        if (word === "retired") expect(its).toEqual([]);
+      }
+    }));
+
+  test("a healthy cluster of any size has none", () =>
+    fc.assert(
+      fc.property(fc.integer({ min: 1, max: 9 }), fc.nat(20), fc.nat(79), (nodeCount, tableCount, busyPercent) => {
+        const nodes = Array.from({ length: nodeCount }, (_, i) =>
+          loaded(i, { ...disk("Ok"), thread: { busyPercent } }),
+        );
+        const replies = snapshotOf({ nodes, tables: Array.from({ length: tableCount }, (_, i) => tableReply(i + 1)) });
+        expect([readFindings(replies), ...replies.tables.map((one) => readTableFindings(replies, one))].flat()).toEqual(
+          [],
+        );
+      }),
+      { numRuns: budget(30) },
+    ));
+});
+
+describe("ranking", () => {
+  test("a node that is down takes the headline from a table at its quota, also after its failover", () => {
+    const nodes = [nodeReply(0), nodeReply(1, { isAlive: false, leads: 0 })];
+    const findings = readFindings(snapshotOf({ nodes, tables: [tableReply(1, { quota: FULL })] }));
+    expect(judgeHealth(findings, "").sentence).toBe("demo-nodes-1 is down, and there is 1 more problem.");
+  });
+
+  test("a table without leaders blames the node that is down, and not its password", () => {
+    const table = tableReply(1, { slots: { ...WHOLE, withLeader: 0 }, behind: ["demo-nodes-0"] });
+    const replies = snapshotOf({ nodes: [nodeReply(0, { isAlive: false })] });
+    expect(readTableFindings(replies, table).map(describeFinding)).toEqual([
+      "16 of 16 slots have no leader: bring demo-nodes-0 back",
+      expect.stringMatching(/^demo-nodes-0 is down: it sends no heartbeats/),
+    ]);
+  });
+
+  test("a blocked node is busy and not down, and its text does not change with the duration", () => {
+    const busy = { durationMs: 4000, command: "LTRIM", table: "orders" };
+    expect(readFindings(snapshotOf({ nodes: [nodeReply(0, { isAlive: false, busy })] }))).toMatchObject([
+      {
+        reason: "NodeBusy",
+        text: "demo-nodes-0 is busy: its thread is blocked by LTRIM on table orders, so its other commands wait",
+        figures: ["blocked for 4 s by LTRIM on table orders"],
+      },
+    ]);
+  });
+
+  test("a thousand findings of one reason push no other off the list", () => {
+    const tables = Array.from({ length: 1000 }, (_, i) =>
+      tableReply(i + 1, { restore: { state: "restoring" }, replicas: 1 }),
+    );
+    expect(reasonsOf(readFindings(snapshotOf({ tables })))).toEqual([
+      ...Array(MAX_FINDINGS_OF_REASON).fill("Restoring"),
+      "SingleReplica",
+    ]);
+  });
+});
+
+describe("rules", () => {
+  test("disks: the worst first, without nodes that are down or retired and without states of later versions", () => {
+    const nodes = [
+      loaded(0, disk("Low")),
+      loaded(1, disk("Full"), { leads: 0 }),
+      loaded(2, disk("WriteFailed")),
+      loaded(3, disk("Full"), { isAlive: false }),
+      loaded(4, disk("Full"), { state: "retired" }),
+      loaded(5, disk("Later")),
+    ];
+    expect(readFindings(snapshotOf({ nodes })).map(({ reason, nodes, severity }) => [reason, nodes, severity])).toEqual(
+      [
+        ["NodeDown", ["demo-nodes-3"], "error"],
+        ["DiskFull", ["demo-nodes-1"], "warning"],
+        ["DiskWriteFailed", ["demo-nodes-2"], "error"],
+        ["DiskSpaceLow", ["demo-nodes-0"], "warning"],
+      ],
+    );
+  });
+
+  test("a text names five nodes and counts the rest", () => {
+    const nodes = Array.from({ length: 7 }, (_, i) => loaded(i, disk("Full")));
+    expect(readFindings(snapshotOf({ nodes }))[0]?.text).toContain("demo-nodes-4 and 2 more:");
+  });
+
+  test("a node that serves on with damaged data says what it has found", () => {
+    const nodes = [loaded(0, { storage: { engine: "RocksDB", damage: "checksum mismatch in 000011.sst" } })];
+    expect(readFindings(snapshotOf({ nodes }))).toMatchObject([
+      { reason: "DataDamaged", text: expect.stringMatching(/^demo-nodes-0 has damaged data.*000011\.sst/) },
+    ]);
+  });
+
+  test("clocks: the slots of a table are joined over its leaders, and a node that is down is left out", () => {
+    const nodes = [
+      loaded(0, { slotsAhead: [{ table: "t", count: 1, slots: [10], aheadMs: 8000 }] }),
+      loaded(1, { ...WRONG_CLOCK, slotsAhead: [{ table: "t", count: 1, slots: [2], aheadMs: 30_000 }] }),
+      loaded(2, WRONG_CLOCK, { isAlive: false }),
+    ];
+    expect(readFindings(snapshotOf({ nodes }))).toMatchObject([
+      { reason: "NodeDown" },
+      { reason: "ClockWrong", nodes: ["demo-nodes-1"], figures: ["demo-nodes-1: 9 s behind the median of 4 machines"] },
+      { text: expect.stringContaining("slots t/2, t/10 is"), figures: ["t: up to 30 s ahead, for about 60 s more"] },
+    ]);
+  });
+
+  test("a table that leads together outgrows only its own leader, and keeps the finding down to 70 %", () => {
+    const table = tableReply(1, { isTogether: true, bytes: 5e9 });
+    const textsAt = (percent: number, led: number, previous: Finding[] = []) => {
+      const load = { diskBytes: percent * 1e8, roomBytes: (100 - percent) * 1e8, ...disk("Ok") };
+      const nodes = [loaded(0, { ...load, tables: [[tableReply(led).id, 1, 1]] })];
+      return readTableFindings({ ...snapshotOf({ nodes }), previous }, table);
+    };
+    const raised = textsAt(83, 1);
+    expect(raised).toMatchObject([{ text: "demo-nodes-0 leads all slots, and has used 80 % of its disk" }]);
+    expect([textsAt(83, 2), textsAt(75, 1), textsAt(69, 1, raised)]).toEqual([[], [], []]);
+    expect(reasonsOf(textsAt(75, 1, raised))).toEqual(["DiskNearlyFull"]);
+  });
+});
+
+describe("a manager before 0.4.0", () => {
+  const notesOf = (findings: readonly Finding[]) =>
+    findings.flatMap(({ reason, text }) => (reason === "ManagerNote" ? text : []));
+
+  test("has each note shown unchanged", () => {
+    const notes = ["1 of 4 nodes is late: wait; or run `pika status`", "table t1: is odd"];
+    const table = tableReply(1, { notes: ["is odd"] });
+    const replies = snapshotOf({ tables: [table] }, { notes });
+    expect(notesOf(readFindings(replies))).toEqual(notes);
+    expect(notesOf(readTableFindings(replies, table))).toEqual(["is odd"]);
+  });
+
+  test("loses no note of a table that its status has cut off", () => {
+    const notes = Array.from({ length: 100 }, (_, i) => `note ${i}`);
+    const replies = snapshotOf({ tables: [tableReply(1, { notes: ["is odd"] })] }, { notes });
+    expect(notesOf(readFindings(replies))).toEqual([...notes, "table t1: is odd"]);
+  });
+});
+
+test.each([
+  ["kubectl pika", "`pika drain n-0 --cancel`", "`kubectl pika drain n-0 --cancel -n 'a b'`"],
+  [
+    "kubectl pika",
+    "`pika rebalance`, `pika export`",
+    "`kubectl pika rebalance -n 'a b'`, `kubectl pika export -n 'a b'`",
+  ],
+  ["kubectl pika", "`pika backup run`, `pika up`, pika status, `pika statuses`", undefined],
+  ["pika", "`pika status` or `pika export`", "`pika status -n 'a b'` or `pika export`"],
+] as const)("%s renders %s", (program, text, rendered) => {
+  expect(renderCommands(text, { program, flags: ["-n", "a b"] })).toBe(rendered ?? text);
+});
