@@ -230,9 +230,9 @@ function optionsHere(): OptionTable {
   };
 }
 
-/** A reader of our output that goes away (`pika status | head`) is no error, a full disk is. */
+/** A reader of our output that goes away (`pika status | head`) is no error and keeps the verb's exit code. A full disk is one. */
 function endWithoutOutput(error: Error): void {
-  if (codeOf(error) === "EPIPE") process.exit(0);
+  if (codeOf(error) === "EPIPE") process.exit(process.exitCode ?? 0);
   process.stderr.write(`pika: the output cannot be written: ${messageOf(error)}\n`);
   process.exit(1);
 }

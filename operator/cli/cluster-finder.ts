@@ -5,6 +5,7 @@
 
 import type { Readable, Writable } from "node:stream";
 import type { Command } from "commander";
+import type { Finding } from "../../node/meta/findings-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import type { Address, Side } from "../redis/address.ts";
 import type { LogSource } from "./logs/log-source.ts";
@@ -52,7 +53,7 @@ export interface FoundCluster {
   describe(): ClusterDescription;
   connectManagers(): Promise<ManagerClient>;
   /** What is known about its processes that no manager knows. */
-  listNotes(): Promise<readonly string[]>;
+  listFindings(): Promise<readonly Finding[]>;
   openTable(login: TableLogin): Promise<TableAccess>;
   /** The logs that exist now. A log that was listed before is the same object. */
   listLogs(): Promise<readonly LogSource[]>;

@@ -7,10 +7,13 @@ import type { ManagerClient } from "../manager/api/client.ts";
 import { runAcceptLoss } from "./accept-loss.ts";
 import type { StepDeps } from "./at-epoch.ts";
 import type { ClusterFinder, FoundCluster } from "./cluster-finder.ts";
+import { formatFinding } from "./findings-text.ts";
 import { runFailover, runHandOver } from "./leader-steps.ts";
 import { runCancel, runMove, runRebalance } from "./move-steps.ts";
 import { runDrain, runRetire } from "./node-steps.ts";
+import type { Output } from "./output.ts";
 import { runStatus } from "./status.ts";
+import { CHECK_CODES, CHECK_HELP, type CheckCode } from "./status-check.ts";
 
 export interface ClusterVerbDeps extends StepDeps {
   readonly setExitCode: (code: number) => void;
@@ -45,33 +48,47 @@ export function addClusterVerbs(program: Command, finder: ClusterFinder, deps: C
 function addStatus(program: Command, finder: ClusterFinder, deps: ClusterVerbDeps): void {
   const command = program
     .command("status")
-    .description("show nodes, tables and slots")
+    .description("show problems with their remedies, then nodes, tables and slots")
     .argument("[cluster]", finder.nameHelp)
-    .option("--table <name>", "show this table in detail: its load, lag, slow commands, and hottest and largest keys");
+    .option("--table <name>", "show this table in detail: its load, lag, slow commands, and hottest and largest keys")
+    .option("--check", "exit with 1 if slots are not served; with --table, only slots of that table count")
+    .addHelpText("after", CHECK_HELP);
   finder
     .addOptions(command, "managers")
     .addOption(outputFormat())
-    .action(async (name: string | undefined, flags: { readonly output: string; readonly table?: string }) => {
-      const cluster = await finder.find(name, command);
-      const isJson = flags.output === "json";
-      try {
-        const managers = await cluster.connectManagers();
-        if (flags.table === undefined)
-          return await runStatus(managers, { isJson, localNotes: await cluster.listNotes() }, deps.output);
-        const { runTableStatus } = await import("./table-status.ts");
-        await runTableStatus(managers, { table: flags.table, isJson }, deps.output);
-      } catch (error) {
-        throw await explainOutage(error, cluster);
-      }
+    .action(async (name: string | undefined, flags: StatusFlags) => {
+      // Any error leaves this code.
+      if (flags.check) deps.setExitCode(CHECK_CODES.unknown);
+      const code = await showStatus(await finder.find(name, command), flags, deps.output);
+      if (flags.check) deps.setExitCode(code);
     });
+}
+
+interface StatusFlags {
+  readonly output: string;
+  readonly table?: string;
+  readonly check?: boolean;
+}
+
+async function showStatus(cluster: FoundCluster, flags: StatusFlags, output: Output): Promise<CheckCode> {
+  try {
+    const managers = await cluster.connectManagers();
+    const options = { isJson: flags.output === "json", target: cluster.describe() };
+    if (flags.table === undefined)
+      return await runStatus(managers, { ...options, processFindings: await cluster.listFindings() }, output);
+    const { runTableStatus } = await import("./table-status.ts");
+    return await runTableStatus(managers, { ...options, table: flags.table }, output);
+  } catch (error) {
+    throw await explainOutage(error, cluster);
+  }
 }
 
 /** While no manager answers, the state of the processes is all that can be shown. */
 async function explainOutage(error: unknown, cluster: FoundCluster): Promise<unknown> {
   const code = codeOf(error) ?? "";
   if (!["ManagerUnavailable", "NoLeader", "StoreUnavailable"].includes(code)) return error;
-  const notes = (await cluster.listNotes()).map((note) => `note: ${note}`);
-  return new OperatingError(code, [messageOf(error), ...notes].join("\n"), { cause: error });
+  const lines = (await cluster.listFindings()).flatMap((finding) => formatFinding(finding, cluster.describe()));
+  return new OperatingError(code, [messageOf(error), ...lines].join("\n"), { cause: error });
 }
 
 function readSlot(text: string, allowed: string) {

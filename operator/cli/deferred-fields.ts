@@ -7,6 +7,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../node/base/errors.ts";
 import { dropAbsent } from "../../node/base/plain-data.ts";
+import type { Finding } from "../../node/meta/findings-api.ts";
+import { makeFinding } from "../diagnosis/finding.ts";
 import { type FieldLevel, readLevelRefusal } from "../manager/core/field-levels.ts";
 
 export interface DeferredField extends FieldLevel {
@@ -62,15 +64,21 @@ const MEANWHILE: Readonly<Record<DeferredField["rest"], string>> = {
   notCreated: "the table is created then",
 };
 
+const WHEN_APPLIED =
+  "the feature level rises after ten healthy minutes, unless spec.featureLevel holds it; `pika up` then applies the waiting fields";
+
+export function findDeferred(deferred: readonly DeferredField[]): Finding[] {
+  return deferred.map(({ table, field, level, rest }) =>
+    makeFinding("FieldDeferred", {
+      title: `spec.${field} waits for feature level ${level}`,
+      text: `${table === undefined ? "cluster" : `table ${table}`}: spec.${field} waits for feature level ${level}; ${MEANWHILE[rest]}`,
+      remedy: WHEN_APPLIED,
+      tables: table === undefined ? [] : [table],
+    }),
+  );
+}
+
 /** One note for each field, and one about when the level rises. */
 export function describeDeferred(deferred: readonly DeferredField[]): string[] {
-  if (deferred.length === 0) return [];
-  const notes = deferred.map(({ table, field, level, rest }) => {
-    const owner = table === undefined ? "cluster" : `table ${table}`;
-    return `${owner}: spec.${field} waits for feature level ${level}; ${MEANWHILE[rest]}`;
-  });
-  return [
-    ...notes,
-    "the feature level rises after ten healthy minutes, unless spec.featureLevel holds it; `pika up` then applies the waiting fields",
-  ];
+  return deferred.length === 0 ? [] : [...findDeferred(deferred).map(({ text }) => text), WHEN_APPLIED];
 }

@@ -1,6 +1,7 @@
 /** Finds a cluster for `pika`: in a data directory on this machine, or at the URLs of `--manager`. */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import type { Finding } from "../../node/meta/findings-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import type { StepDeps } from "./at-epoch.ts";
 import type { ClusterDescription, ClusterFinder, FoundCluster, TableLogin } from "./cluster-finder.ts";
@@ -12,7 +13,7 @@ import {
   type ManagerAccess,
   onlyCluster,
 } from "./cluster-flags.ts";
-import { localNotes } from "./local-notes.ts";
+import { listLocalFindings } from "./local-findings.ts";
 import type { LocalLogs } from "./logs/local-logs.ts";
 import { DEFAULT_DATA_DIR, listStoredClusters, StateDirectory } from "./state-directory.ts";
 
@@ -63,8 +64,8 @@ class LocalCluster implements FoundCluster {
     return this.#deps.connectManagers(findManagers(this.#name, this.#flags));
   }
 
-  async listNotes(): Promise<readonly string[]> {
-    return this.#isRemote ? [] : localNotes(this.#state());
+  async listFindings(): Promise<readonly Finding[]> {
+    return this.#isRemote ? [] : listLocalFindings(this.#state());
   }
 
   async openTable(login: TableLogin) {

@@ -3,6 +3,8 @@
  * On something that is no terminal there is no status line, only lines when something changed.
  */
 
+import { escapeControls } from "./terminal-text.ts";
+
 export interface Terminal {
   readonly isTty: boolean;
   readonly columns: number;
@@ -24,6 +26,11 @@ export class Output {
     this.#drawStatus();
   }
 
+  /** A line that holds other people's text. Its control characters are escaped. */
+  plainLine(text: string): void {
+    this.line(escapeControls(text));
+  }
+
   /** Replaces the status line; without a terminal it becomes a line of its own, once for each new text. */
   status(text: string): void {
     if (!this.#terminal.isTty) {
@@ -36,14 +43,15 @@ export class Output {
     this.#drawStatus();
   }
 
-  /** Rows under headings, columns aligned, two spaces between them. */
-  table(headings: readonly string[], rows: readonly (readonly string[])[]): void {
+  /** Rows under headings, columns aligned, two spaces between them. Control characters are escaped. */
+  table(headings: readonly string[], cells: readonly (readonly string[])[]): void {
+    const rows = cells.map((row) => row.map(escapeControls));
     const widths = headings.map((heading, column) =>
       Math.max(heading.length, ...rows.map((row) => row[column]?.length ?? 0)),
     );
     for (const row of [headings, ...rows]) {
-      const cells = row.map((cell, column) => cell.padEnd(widths[column] ?? 0));
-      this.line(cells.join("  ").trimEnd());
+      const padded = row.map((cell, column) => cell.padEnd(widths[column] ?? 0));
+      this.line(padded.join("  ").trimEnd());
     }
   }
 

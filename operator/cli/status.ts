@@ -1,23 +1,24 @@
-/** `pika status`: nodes, tables and slots of a cluster, as its manager sees them; text for people, or JSON. */
+/** `pika status`: a cluster's problems, then its nodes, tables and slots, as text or JSON. */
 
 import { formatBytes } from "../../node/base/format-bytes.ts";
 import { hostPort } from "../../node/base/host-port.ts";
 import type { NamedBackupsReply } from "../../node/meta/backup-api.ts";
 import { engineOf } from "../../node/meta/engine-report.ts";
-import { listMajorities } from "../../node/meta/machines-api.ts";
+import type { Finding } from "../../node/meta/findings-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../node/meta/protocol-version.ts";
-import { type ClockFault, findClockFaults } from "../api/v1alpha1/clock-faults.ts";
-import { describeLostMajority } from "../api/v1alpha1/consistency.ts";
-import { findCrowding } from "../api/v1alpha1/crowding.ts";
-import { type DiskFault, findDiskFaults } from "../api/v1alpha1/disk-faults.ts";
-import { findFragility } from "../api/v1alpha1/failover.ts";
-import { describeBlockers, membersOf, recommendEngine } from "../api/v1alpha1/storage-engines.ts";
-import { listBackupLines, printArchive, summarizeBackup } from "./backup/backup-status.ts";
+import type { CommandTarget } from "../diagnosis/commands.ts";
+import { describeFinding } from "../diagnosis/finding.ts";
+import { mergeFindings } from "../diagnosis/remarks.ts";
+import { type NodeStateWord, nodeStateOf } from "../diagnosis/node-state.ts";
+import { readFindings } from "../diagnosis/read-findings.ts";
+import { listProgress, printArchive, summarizeBackup } from "./backup/backup-status.ts";
+import { printProblems, printRemarks } from "./findings-text.ts";
 import { describeMoves } from "./move-wait.ts";
 import { printOrderedTables } from "./ordered-tables.ts";
-import { formatCount, type Output } from "./output.ts";
-import { listQuotaFindings, printQuotas, printUsers } from "./table-limits.ts";
+import type { Output } from "./output.ts";
+import { type CheckCode, checkSlots } from "./status-check.ts";
+import { printQuotas, printUsers } from "./table-limits.ts";
 
 export interface StatusSource {
   status(): Promise<StatusReply>;
@@ -26,37 +27,26 @@ export interface StatusSource {
   backups(): Promise<NamedBackupsReply>;
 }
 
-/** Asks and prints. @throws the client's OperatingError where no manager answers. */
-export async function runStatus(
-  source: StatusSource,
-  options: {
-    readonly isJson: boolean;
-    /** What is known of a local cluster's processes beside that. */
-    readonly localNotes?: readonly string[];
-  },
-  output: Output,
-): Promise<void> {
+export interface StatusOptions {
+  readonly isJson: boolean;
+  /** How the commands in remedies are written. */
+  readonly target: CommandTarget;
+  /** What is known about the cluster's processes or pods, and not by its managers. */
+  readonly processFindings?: readonly Finding[];
+}
+
+/** Asks and prints. Returns the exit code for `--check`. @throws the client's OperatingError if no manager answers. */
+export async function runStatus(source: StatusSource, options: StatusOptions, output: Output): Promise<CheckCode> {
   const [status, nodes, tables] = await Promise.all([source.status(), source.nodes(), source.tables()]);
   const backups = status.backup && (await source.backups()).backups;
-  const recommendations = recommend(status, nodes);
+  const findings = mergeFindings(readFindings({ status, nodes, tables, backups }), options.processFindings ?? []);
   if (options.isJson) {
-    output.line(JSON.stringify({ status, nodes, tables, backups, recommendations }, null, 2));
-    return;
+    const recommendations = findings.filter(({ reason }) => reason === "OlderEngine").map(describeFinding);
+    output.line(JSON.stringify({ status, nodes, tables, backups, recommendations, findings }, null, 2));
+    return checkSlots(status);
   }
-  const { slots } = status;
-  const readiness = readinessOf(status, findDiskFaults(nodes));
-  output.line(`cluster   ${status.clusterId}   ${readiness}   epoch ${status.epoch}`);
-  output.line(`manager   ${status.leader.url} leads, ${status.managers.length} in all`);
-  output.line(
-    `slots     ${slots.withLeader}/${slots.total} with a leader, ${slots.underReplicated} under-replicated, ${slots.lost} lost`,
-  );
-  if (status.moves) output.line(`moves     ${describeMoves(status.moves)}`);
-  if (status.backup) output.line(`backup    ${summarizeBackup(status.backup)}`);
-  const effect =
-    status.featureLevel < FAILOVER_LEVEL
-      ? "no failover yet"
-      : `with failover; ${rollbackLimitText(status.featureLevel)}`;
-  output.line(`features  level ${status.featureLevel}: ${effect}`);
+  printProblems(findings, options.target, output);
+  printHead(status, findings, output);
   output.line();
   printNodes(nodes, output);
   output.line();
@@ -68,54 +58,30 @@ export async function runStatus(
   printQuotas(tables, output);
   printUsers(tables, output);
   if (status.backup) printArchive(status.backup, backups ?? [], output);
-  for (const line of listBackupLines(status.backup, backups ?? [], tables)) output.line(line);
-  printFindings({ status, nodes, tables }, options.localNotes ?? [], output);
-  for (const text of recommendations) output.line(`recommendation: ${text}`);
+  const incidents = (status.incidents ?? []).map(({ text }) => `event: ${text}`);
+  printRemarks({ findings, others: [...listProgress(backups ?? [], tables), ...incidents] }, options.target, output);
+  return checkSlots(status);
 }
 
-function printFindings(
-  {
-    status,
-    nodes,
-    tables,
-  }: { readonly status: StatusReply; readonly nodes: readonly NodeReply[]; readonly tables: readonly TableReply[] },
-  localNotes: readonly string[],
-  output: Output,
-): void {
-  const disks = findDiskFaults(nodes);
-  for (const table of tables) {
-    const lostMajority = table.isSettling ? undefined : describeLostMajority(table.slots);
-    if (lostMajority !== undefined) output.line(`error: ${table.name}: ${lostMajority}`);
-    for (const line of listQuotaFindings(table)) output.line(line);
-    for (const { message } of table.unevenRanges ?? []) output.line(`warning: ${message}`);
-  }
-  const obstacles = status.moves?.obstacles.map(({ text }) => text) ?? [];
-  for (const text of obstacles) output.line(`obstacle: ${text}`);
-  for (const line of [...disks.flatMap(diskLines), ...findClockFaults(nodes).flatMap(clockLines)]) output.line(line);
-  for (const line of describeBlockers(nodes, () => "The node tries again when it restarts"))
-    output.line(`warning: ${line}`);
-  // Those of the tables are among them.
-  const shown = [...obstacles, ...disks.map(({ message }) => message)];
-  const notes = status.notes.filter((note) => !shown.includes(note));
-  for (const note of [...notes, ...localNotes]) output.line(`note: ${note}`);
-  for (const [cost, its] of Map.groupBy(tables, (table) => findFragility(table)?.message)) {
-    if (cost !== undefined) output.line(`risk: ${its.map(({ name }) => name).join(", ")}: ${cost}`);
-  }
-  for (const table of tables) {
-    const crowding = findCrowding(table, nodes);
-    if (crowding) output.line(`risk: ${table.name}: ${crowding.message}`);
-  }
-  for (const { text, slots: count } of status.spread?.colocations ?? [])
-    output.line(`risk: ${text} (${formatCount(count, "slot")})`);
-  for (const { text } of listMajorities(status.spread)) output.line(`risk: ${text}`);
-  for (const { text } of status.incidents ?? []) output.line(`event: ${text}`);
+function printHead(status: StatusReply, findings: readonly Finding[], output: Output): void {
+  const { slots, featureLevel } = status;
+  output.line(`cluster   ${status.clusterId}   ${readinessOf(status, findings)}   epoch ${status.epoch}`);
+  output.plainLine(`manager   ${status.leader.url} leads, ${status.managers.length} in all`);
+  output.line(
+    `slots     ${slots.withLeader}/${slots.total} with a leader, ${slots.underReplicated} under-replicated, ${slots.lost} lost`,
+  );
+  if (status.moves) output.plainLine(`moves     ${describeMoves(status.moves)}`);
+  if (status.backup) output.plainLine(`backup    ${summarizeBackup(status.backup)}`);
+  const effect = featureLevel < FAILOVER_LEVEL ? "no failover yet" : `with failover; ${rollbackLimitText(featureLevel)}`;
+  output.line(`features  level ${featureLevel}: ${effect}`);
 }
 
-/** The managers do not have `spec.nodes.storage.engine`, but the nodes report the flag that it becomes. */
-function recommend({ featureLevel }: StatusReply, nodes: readonly NodeReply[]): string[] {
-  const isChosen = membersOf(nodes).some(({ load }) => load?.storage?.requested !== undefined);
-  const text = isChosen ? undefined : recommendEngine(nodes, featureLevel);
-  return text === undefined ? [] : [text];
+/** A manager before 0.3.0 calls a cluster with a full disk ready. */
+function readinessOf({ isSettling, isReady, writeFaults }: StatusReply, findings: readonly Finding[]): string {
+  if (isSettling) return "not known yet";
+  const isDiskFull = findings.some(({ reason, severity }) => reason === "DiskFull" && severity === "error");
+  if (writeFaults !== undefined || isDiskFull) return "not ready: writes fail";
+  return isReady ? "ready" : "not ready";
 }
 
 function printNodes(nodes: readonly NodeReply[], output: Output): void {
@@ -123,52 +89,34 @@ function printNodes(nodes: readonly NodeReply[], output: Output): void {
   const columns = ["NODE", "CLIENTS", "ZONE", "STATE", "LEADS", "REPLICAS", "OPS/S", "MEMORY", "DISK", "ENGINE"];
   output.table(
     [...columns, ...(hasMachines ? ["MACHINE"] : [])],
-    nodes.map((node) => [...nodeRow(node), ...(hasMachines ? [machineOf(node)] : [])]),
+    nodes.map((node) => [...nodeRow(node, nodeStateOf(node, nodes)), ...(hasMachines ? [machineOf(node)] : [])]),
   );
 }
 
-/** A manager before 0.3.0 calls a cluster with a full disk ready. */
-function readinessOf({ isSettling, isReady, writeFaults }: StatusReply, disks: readonly DiskFault[]): string {
-  if (isSettling) return "not known yet";
-  if (writeFaults !== undefined || disks.some(({ refusesWrites }) => refusesWrites)) return "not ready: writes fail";
-  return isReady ? "ready" : "not ready";
+/** It has no space, so that the columns can be split. */
+function stateOf({ state, isRelieved, isBarred }: NodeReply, word: NodeStateWord): string {
+  if (word === "retired") return word;
+  return [
+    ...(state === "active" ? [word] : word === "ready" ? [state] : [word, state]),
+    ...(isRelieved ? ["leaders-evicted"] : []),
+    ...(isBarred ? ["lease-revoked"] : []),
+  ].join(",");
 }
 
-function diskLines({ message, nodes, refusesWrites }: DiskFault): string[] {
-  const figures = nodes.map(({ name, load }) => {
-    const { disk, roomBytes = 0 } = load ?? {};
-    const free = disk ? `${formatBytes(disk.availableBytes)} of ${formatBytes(disk.sizeBytes)} free, ` : "";
-    return `  ${name}: ${free}${formatBytes(roomBytes)} above the watermark`;
-  });
-  return [`${refusesWrites ? "error" : "warning"}: ${message}`, ...figures];
-}
-
-function clockLines({ message, figures }: ClockFault): string[] {
-  return [`warning: ${message}`, ...figures.map((line) => `  ${line}`)];
-}
-
-function stateOf({ state, isAlive, isReady, isSettling, busy }: NodeReply): string {
-  if (state !== "active") return state;
-  if (busy) return "busy";
-  if (isSettling) return "unheard";
-  if (!isAlive) return "silent";
-  return isReady ? "ready" : "starting";
-}
-
-/** What a retired node said last is not true any more. */
-function nodeRow(told: NodeReply): string[] {
-  const node = told.state === "retired" ? { ...told, load: null, isRelieved: false } : told;
+function nodeRow(node: NodeReply, word: NodeStateWord): string[] {
+  // The last report of a node that is down or retired is no longer true.
+  const load = word === "down" || word === "retired" ? null : node.load;
   return [
     node.name,
     hostPort(node.announceHost, node.announcePort),
     node.zone === "" ? "-" : node.zone,
-    `${stateOf(node)}${node.isRelieved ? ",relieved" : ""}${node.isBarred ? ",barred" : ""}`,
+    stateOf(node, word),
     `${node.leads}`,
     `${node.replicas}`,
-    node.load ? `${Math.round(node.load.executedPerSecond ?? node.load.opsPerSecond)}` : "-",
-    node.load ? formatBytes(node.load.memoryBytes) : "-",
-    node.load ? formatBytes(node.load.diskBytes) : "-",
-    engineOf(node.load) ?? "-",
+    load && word !== "busy" ? `${Math.round(load.executedPerSecond ?? load.opsPerSecond)}` : "-",
+    load ? formatBytes(load.memoryBytes) : "-",
+    load ? formatBytes(load.diskBytes) : "-",
+    (word === "retired" ? undefined : engineOf(node.load)) ?? "-",
   ];
 }
 
@@ -182,7 +130,7 @@ function tableRow(table: TableReply): string[] {
     tableReadinessOf(table),
     `${table.slots.withLeader}/${table.slots.total}`,
     `${table.replicas}`,
-    table.spec.passwordHashes.length > 0 ? "yes" : "no",
+    table.spec.passwordHashes.length > 0 ? "yes" : "NONE",
     `${table.keys}`,
     formatBytes(table.bytes),
     table.isTogether === undefined ? "spread" : table.isTogether ? "together" : "gathering",

@@ -36,12 +36,6 @@ function quotaStateOf({ quota, isSettling }: TableReply): string {
   return [...(quota?.isFull ? ["full"] : []), ...(quota?.isThrottled ? ["throttled"] : [])].join(",") || "ok";
 }
 
-export function listQuotaFindings({ name, quota }: TableReply): string[] {
-  const full = `error: ${name}: is at its quota.maxBytes, so writes that grow it get OOM: delete keys, or raise the limit`;
-  const throttled = `warning: ${name}: is at its quota.maxOpsPerSecond, so its commands are delayed`;
-  return [...(quota?.isFull ? [full] : []), ...(quota?.isThrottled ? [throttled] : [])];
-}
-
 export function printUsers(tables: readonly TableReply[], output: Output): void {
   const rows = tables.flatMap(({ name: table, spec, dynamicUsers = [] }) => [
     ...(spec.users ?? []).map(({ name, rules }) => [loginOf(table, name), "spec", shorten(rules)]),
@@ -52,8 +46,6 @@ export function printUsers(tables: readonly TableReply[], output: Output): void 
   output.table(["USER", "SOURCE", "RULES"], rows);
 }
 
-/** A key pattern may have control characters, which a terminal would act on. */
-function shorten(rules: string): string {
-  const text = rules.replaceAll(/\p{Cc}/gu, "?");
+function shorten(text: string): string {
   return text.length > MAX_SHOWN_RULES ? `${text.slice(0, MAX_SHOWN_RULES - 1).toWellFormed()}…` : text;
 }

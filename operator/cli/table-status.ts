@@ -10,15 +10,20 @@ import {
   type SlowCommandsReply,
   type Traffic,
 } from "../../node/meta/insight-api.ts";
-import type { TableReply } from "../../node/meta/manager-api.ts";
+import type { NodeReply, TableReply } from "../../node/meta/manager-api.ts";
+import { nodeStateOf } from "../diagnosis/node-state.ts";
+import { readTableFindings } from "../diagnosis/read-findings.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
-import { formatTime, listBackupLines, printArchive } from "./backup/backup-status.ts";
+import { formatTime, listProgress, printArchive } from "./backup/backup-status.ts";
+import { printProblems, printRemarks } from "./findings-text.ts";
 import { describeMissing, quoteKey } from "./insight-text.ts";
 import { describeOrderedKeys } from "./ordered-tables.ts";
 import { formatCount, type Output } from "./output.ts";
-import { listQuotaFindings, printQuotas } from "./table-limits.ts";
+import type { StatusOptions } from "./status.ts";
+import { type CheckCode, checkSlots } from "./status-check.ts";
+import { printQuotas } from "./table-limits.ts";
 
-/** Of each list. The JSON has more. */
+/** The limit for each list. The JSON has more. */
 const MAX_ROWS = 10;
 const MAX_COMMAND_LENGTH = 120;
 
@@ -33,7 +38,7 @@ const IDLE: Traffic = {
 
 export type TableStatusSource = Pick<
   ManagerClient,
-  "table" | "status" | "live" | "tableSlots" | "tableKeys" | "slowCommands"
+  "table" | "status" | "nodes" | "live" | "tableSlots" | "tableKeys" | "slowCommands"
 >;
 
 /** What managers before 0.3.0 cannot show. */
@@ -45,39 +50,34 @@ interface TableDetails {
   readonly slowCommands: SlowCommandsReply;
 }
 
-/** Asks and prints. @throws the client's OperatingError where no manager answers, or there is no such table. */
+/** Asks and prints. Returns the exit code for `--check`. @throws the client's OperatingError where no manager answers, or there is no such table. */
 export async function runTableStatus(
   source: TableStatusSource,
-  options: { readonly table: string; readonly isJson: boolean },
+  options: Pick<StatusOptions, "isJson" | "target"> & { readonly table: string },
   output: Output,
-): Promise<void> {
+): Promise<CheckCode> {
   const table = await source.table(options.table);
-  const [status, details] = await Promise.all([source.status(), readDetails(source, table.name)]);
+  const [status, nodes, details] = await Promise.all([source.status(), source.nodes(), readDetails(source, table.name)]);
+  const findings = readTableFindings({ status, nodes }, table);
   const backup = status.backup && {
     ...status.backup,
     tables: status.backup.tables.filter(({ id }) => id === table.id),
   };
   if (options.isJson) {
-    output.line(JSON.stringify({ table, backup, ...details }, null, 2));
-    return;
+    output.line(JSON.stringify({ table, backup, ...details, findings }, null, 2));
+    return checkSlots(table);
   }
+  printProblems(findings, options.target, output);
   printHead({ table, backup, details }, output);
-  if (details) printSlots(details.slots, output);
+  if (details) printSlots(details.slots, nodes, output);
   printQuotas([table], output);
   if (backup) printArchive(backup, [], output);
   if (details) {
     printSlowCommands(details.slowCommands, output);
     if (details.keys) printKeys(details.keys, output);
   }
-  const findings = [
-    ...listQuotaFindings(table),
-    ...(table.unevenRanges ?? []).map(({ message }) => `warning: ${message}`),
-    ...listBackupLines(backup?.tables.length ? backup : undefined, [], [table]),
-    ...table.notes.map((note) => `note: ${note}`),
-    ...describeGaps(details),
-  ];
-  if (findings.length > 0) output.line();
-  for (const line of findings) output.line(line);
+  printRemarks({ findings, others: [...listProgress([], [table]), ...describeGaps(details)] }, options.target, output);
+  return checkSlots(table);
 }
 
 async function readDetails(source: TableStatusSource, name: string): Promise<TableDetails | undefined> {
@@ -111,6 +111,7 @@ function printHead(
   output.line(`table     ${table.name}   ${readiness}   ${mode}, ${formatCount(table.replicas, "replica")}`);
   output.line(`data      ${formatCount(table.keys, "key")}, ${formatBytes(table.bytes)}`);
   output.line(`slots     ${withLeader}/${total} with a leader, ${underReplicated} under-replicated, ${lost} lost`);
+  if (table.spec.passwordHashes.length === 0) output.line("password  NONE: clients need no password for this table");
   const order = describeOrderedKeys(table);
   if (order !== undefined) output.line(`ordered   ${order}`);
   if (details) {
@@ -135,14 +136,15 @@ function describeTraffic({ commandsPerSecond, errorsPerSecond, clients, latencyM
   return `${commandsPerSecond} commands/s, ${errorsPerSecond} errors/s, ${formatCount(clients, "client")}${latency}`;
 }
 
-function printSlots({ nodes, moves }: SlotsReply, output: Output): void {
+function printSlots({ nodes, moves }: SlotsReply, members: readonly NodeReply[], output: Output): void {
   if (nodes.length === 0) return;
+  const states = new Map(members.map((node) => [node.name, nodeStateOf(node, members)]));
   output.line();
   output.table(
     ["NODE", "STATE", "LEADS", "FOLLOWS", "LEARNS", "OUT OF SYNC", "SIZE", "KEYS LED", "OPS/S"],
     nodes.map((node) => [
       node.name,
-      node.isUp ? "up" : "down",
+      states.get(node.name) ?? "unknown",
       ...[node.leads, node.follows, node.learns, node.outOfSync].map(String),
       formatBytes(node.bytes),
       `${node.keys ?? "-"}`,

@@ -336,6 +336,50 @@ const ROWS = {
     meaning: "A manager before 0.4.0 serves no findings. This is one of its notes, unchanged.",
   },
 
+  // Only `pika status` finds these, on its machine or in Kubernetes. It lists them after the manager's problems.
+  RestoreProcessFailed: {
+    severity: "error",
+    about: "cluster",
+    manual: "operations/troubleshoot.md#a-restore-does-not-finish",
+    meaning: "The restore of a local cluster's table has given up.",
+  },
+  PodNotReady: {
+    severity: "warning",
+    about: "cluster",
+    manual: "operations/troubleshoot.md#pods-do-not-start",
+    meaning: "A pod of the cluster is not ready. Only `kubectl pika status` reports it.",
+  },
+  ClusterNotReady: {
+    severity: "warning",
+    about: "cluster",
+    manual: "operations/troubleshoot.md#first-steps",
+    meaning: "The PikaCluster's condition `Ready` is not true. Only `kubectl pika status` reports it.",
+  },
+  FieldDeferred: {
+    severity: "warning",
+    about: "cluster",
+    manual: "operations/local.md#upgrading",
+    meaning: "A field in a local cluster's manifests waits for a higher feature level.",
+  },
+  LostWritesSaved: {
+    severity: "warning",
+    about: "cluster",
+    manual: "operations/failover.md#recovering-lost-writes",
+    meaning: "A node of a local cluster has saved writes that were lost in a failover.",
+  },
+  ProcessRestarted: {
+    severity: "info",
+    about: "cluster",
+    manual: "operations/local.md#a-process-was-restarted",
+    meaning: "A process of a local cluster exited unexpectedly, and `pika up` restarted it.",
+  },
+  DataQuarantined: {
+    severity: "info",
+    about: "cluster",
+    manual: "operations/local.md",
+    meaning: "A node of a local cluster keeps a quarantined data directory.",
+  },
+
   // Risks and reminders.
   NodesSurplus: {
     severity: "info",

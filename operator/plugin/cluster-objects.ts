@@ -1,8 +1,10 @@
 /** The fields of Kubernetes objects that the plugin reads, and what they say about a pod or a cluster. Pure. */
 
+import type { Finding } from "../../node/meta/findings-api.ts";
 import type { SecretKeyRef } from "../api/v1alpha1/passwords.ts";
 import type { DeclaredTable } from "../cli/prompt/table-login.ts";
 import { escapeControls } from "../cli/terminal-text.ts";
+import { makeFinding } from "../diagnosis/finding.ts";
 import { COMPONENT_LABEL } from "../resources/child-names.ts";
 
 type Texts = Readonly<Record<string, string>>;
@@ -121,21 +123,33 @@ export function describePod(pod: Pod): string {
   return reasons.find(Boolean) ?? (phase === "Running" ? "NotReady" : phase);
 }
 
-const MAX_POD_NOTES = 10;
+const MAX_POD_FINDINGS = 10;
 
 /** What Kubernetes knows to be wrong, for `status`. */
-export function listClusterNotes(cluster: ClusterObject, pods: readonly Pod[]): string[] {
-  const { name } = cluster.metadata;
-  const ready = conditionOf(cluster, "Ready");
-  const notes = pods
-    .filter((pod) => !isReady(pod) && pod.status?.phase !== "Succeeded")
-    .map((pod) => `pod ${pod.metadata.name} is not ready: ${describePod(pod)}`);
-  const why = ready
-    ? describeCondition(ready)
-    : "it has no status; check that the operator runs and watches this namespace";
+export function listClusterFindings(cluster: ClusterObject, pods: readonly Pod[]): Finding[] {
+  const unready = pods.filter((pod) => !isReady(pod) && pod.status?.phase !== "Succeeded");
+  const more = `${unready.length - MAX_POD_FINDINGS} more pods are not ready`;
   return [
-    ...(ready?.status === "True" ? [] : [`PikaCluster ${name} is not ready: ${why}`]),
-    ...notes.slice(0, MAX_POD_NOTES),
-    ...(notes.length > MAX_POD_NOTES ? [`${notes.length - MAX_POD_NOTES} more pods are not ready`] : []),
+    ...unready.slice(0, MAX_POD_FINDINGS).map(describeUnreadyPod),
+    ...(unready.length > MAX_POD_FINDINGS ? [makeFinding("PodNotReady", { title: more, text: more })] : []),
+    ...findUnreadyCluster(cluster),
   ];
+}
+
+function describeUnreadyPod(pod: Pod): Finding {
+  const { name } = pod.metadata;
+  return makeFinding("PodNotReady", {
+    title: `Pod ${name} is not ready`,
+    text: `pod ${name} is not ready: ${describePod(pod)}`,
+    remedy: `check its events, and its log with \`pika logs ${name}\``,
+  });
+}
+
+function findUnreadyCluster(cluster: ClusterObject): Finding[] {
+  const ready = conditionOf(cluster, "Ready");
+  if (ready?.status === "True") return [];
+  const title = `PikaCluster ${cluster.metadata.name} is not ready`;
+  const text = `${title}: ${ready ? describeCondition(ready) : "it has no status"}`;
+  const remedy = ready ? "" : "check that the operator runs and watches this namespace";
+  return [makeFinding("ClusterNotReady", { title, text, remedy })];
 }

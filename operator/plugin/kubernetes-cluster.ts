@@ -1,5 +1,6 @@
 /** A cluster on Kubernetes, for the verbs that `pika` has too. Managers and nodes are reached through port-forwards. */
 
+import type { Finding } from "../../node/meta/findings-api.ts";
 import { splitSecrets } from "../../node/base/cluster-secret.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { readPasswords, type SecretKeyRef } from "../api/v1alpha1/passwords.ts";
@@ -12,7 +13,7 @@ import type { HostAndPort } from "../redis/address.ts";
 import { PORTS, secretNames } from "../resources/child-names.ts";
 import { ADMIN_KEY } from "../resources/configuration.ts";
 import type { ClusterLink } from "./cluster-link.ts";
-import { listClusterNotes, type Pod, rankPods, tableNameOf } from "./cluster-objects.ts";
+import { listClusterFindings, type Pod, rankPods, tableNameOf } from "./cluster-objects.ts";
 import { PodLogs } from "./pod-logs.ts";
 import { LOOPBACK } from "./port-relay.ts";
 
@@ -79,8 +80,8 @@ export class KubernetesCluster implements FoundCluster {
     throw new OperatingError("ManagerUnavailable", `no manager of ${link.name} can be reached: ${why}`);
   }
 
-  async listNotes(): Promise<readonly string[]> {
-    return listClusterNotes(this.link.object, await this.link.listPods().catch(() => []));
+  async listFindings(): Promise<readonly Finding[]> {
+    return listClusterFindings(this.link.object, await this.link.listPods().catch(() => []));
   }
 
   async openTable(login: TableLogin): Promise<TableAccess> {

@@ -42,7 +42,7 @@ describe.skipIf(!canMount())("a full disk in a local cluster", () => {
     disk.fillTo(8 * MIB);
     await waitFor(async () => !(await cluster.ask()).isReady, { what: "a status that is not ready" });
     await expect(redis.set("more", "v")).rejects.toThrow(/^OOM/);
-    expect((await cluster.status()).stdout).toMatch(/not ready: writes fail.*error: the disk is full on .*MB free/s);
+    expect((await cluster.status()).stdout).toMatch(/error: the disk is full on .*B free.*not ready: writes fail/s);
     expect(await hasMetric("pika_node_disk_full 1")).toBe(true);
     expect(cluster.log("node-0")).toContain("the disk is full: writes are refused");
     expect((await http("/readyz")).status).toBe(200);

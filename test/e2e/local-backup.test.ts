@@ -48,7 +48,7 @@ test("a clone with a wrong backup name stays closed and says why, and is restore
   expect(failed).toMatchObject({ code: 1, stderr: expect.stringMatching(/restore-clone has failed: .*frist/) });
   const clone = connect("clone");
   await expect(clone.get("k")).rejects.toThrow(/^LOADING/);
-  expect(await succeed(cluster.status())).toMatch(/^clone +restoring.*^note: restore-clone has failed/ms);
+  expect(await succeed(cluster.status())).toMatch(/^error: restore-clone has failed.*^clone +restoring/ms);
 
   const fixed = writeManifest(cloneOf("first"), namedBackupText("kept", "tables: [orders]"));
   expect(await succeed(cluster.apply(fixed, ["--wait"]))).not.toContain("note: table clone");

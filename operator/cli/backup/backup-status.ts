@@ -53,24 +53,15 @@ function namedRow({ name, state, timeMs, sizeBytes, isHeld, tables }: NamedBacku
   return [name, state, formatTime(timeMs), size, isHeld ? "yes" : "no", tables?.join(",") ?? "all"];
 }
 
-/** Problems with their remedies, lost spans, and restores. */
-export function listBackupLines(
-  status: BackupStatus | undefined,
+/** What named backups wait for, and how far restores are. */
+export function listProgress(
   named: readonly NamedBackup[],
   tables: readonly Pick<TableReply, "name" | "restore">[],
 ): string[] {
-  const lines: string[] = [];
-  const urgent = status?.problem?.message;
-  if (urgent !== undefined) lines.push(`${status?.health === "failing" ? "error" : "note"}: backup: ${urgent}`);
-  for (const note of status?.notes ?? []) if (note !== urgent) lines.push(`note: backup: ${note}`);
-  for (const { name, state, problem } of named) {
-    if (problem) lines.push(`${state === "failed" ? "error" : "note"}: backup ${name}: ${problem.message}`);
-  }
-  for (const { name, restore } of tables) {
-    if (restore === undefined) continue;
-    lines.push(`restore: ${name}: ${describeRestore(restore)}`);
-  }
-  return lines;
+  return [
+    ...named.flatMap(({ name, state, problem }) => (problem && state !== "failed" ? [`backup: ${name}: ${problem.message}`] : [])),
+    ...tables.flatMap(({ name, restore }) => (restore ? [`restore: ${name}: ${describeRestore(restore)}`] : [])),
+  ];
 }
 
 export function describeRestore({ state, progress }: RestoreStatus): string {

@@ -91,7 +91,7 @@ function listManagerParts(cluster: FoundCluster, managers: Promise<ManagerClient
     const write = (part: string): void => {
       text += part;
     };
-    const options = { isJson: false, localNotes: await cluster.listNotes() };
+    const options = { isJson: false, target: cluster.describe(), processFindings: await cluster.listFindings() };
     await runStatus(await managers, options, new Output({ isTty: false, columns: 80, write }));
     return redactText(text);
   };

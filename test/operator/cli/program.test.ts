@@ -1,7 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { type OptionLayer, type OptionTable, type OptionValues, readOptions } from "../../../node/base/options.ts";
 import type { ManagerAccess } from "../../../operator/cli/cluster-flags.ts";
+import { Output } from "../../../operator/cli/output.ts";
 import { createProgram } from "../../../operator/cli/program.ts";
+import { leads } from "../../support/cluster-observations.ts";
 
 const options = {
   watchNamespace: { kind: "list", default: [], help: "namespaces" },
@@ -105,5 +107,43 @@ describe("status of a cluster that is not local", () => {
       "--manager http://a:9230 must begin with https://",
     );
     expect((await run(["--ca-file", "/ca"])).failure).toBe("--inner-tls-dir and --ca-file require --manager");
+  });
+});
+
+describe("the exit code of status", () => {
+  const served = { total: 8, withLeader: 8, underReplicated: 8, lost: 0 };
+  const unserved = { ...served, withLeader: 7 };
+
+  /** @param status undefined if no manager answers. */
+  async function exitCodeOf(status: object | undefined, ...flags: string[]): Promise<number | undefined> {
+    let exitCode: number | undefined;
+    const program = createProgram({
+      version: "0",
+      processes: [],
+      output: new Output({ isTty: false, columns: 80, write: () => {} }),
+      setExitCode: (code: number) => {
+        exitCode = code;
+      },
+      connectManagers: () => ({
+        status: async () => (status ? leads(1, status).status : Promise.reject(new Error("no answer"))),
+        nodes: async () => [],
+        tables: async () => [],
+      }),
+    } as unknown as Parameters<typeof createProgram>[0]);
+    const words = ["status", "--manager", "http://127.0.0.1:1", "--secret-file", "/s", ...flags];
+    const failure = await program.parseAsync(words, { from: "user" }).then(() => undefined, (error: Error) => error.message);
+    expect(failure).toBe(status ? undefined : "no answer");
+    return exitCode;
+  }
+
+  test.each([
+    [0, { slots: served }],
+    [1, { slots: unserved }],
+    [3, { slots: served, isSettling: true }],
+    [3, undefined],
+  ])("is %i with --check for %j, and is left alone without it", async (code, status) => {
+    expect(await exitCodeOf(status, "--check")).toBe(code);
+    expect(await exitCodeOf(status, "--check", "-o", "json")).toBe(code);
+    expect(await exitCodeOf(status)).toBeUndefined();
   });
 });

@@ -7,7 +7,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import type { BackupManagerPort } from "../../../operator/cli/backup/local-backups.ts";
 import type { ManagerPort } from "../../../operator/cli/local-cluster.ts";
-import { localNotes } from "../../../operator/cli/local-notes.ts";
+import { listLocalFindings } from "../../../operator/cli/local-findings.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { StateDirectory } from "../../../operator/cli/state-directory.ts";
 import type { ChildProcess } from "../../../operator/cli/supervisor.ts";
@@ -151,12 +151,12 @@ test("over data of feature level 1 it serves, says what waits, and applies that 
     "table old: spec.leaders waits for feature level 2; all other fields are applied",
     "table new: spec.leaders waits for feature level 2; the table is created then",
   ];
-  expect(localNotes(state).slice(0, 2)).toEqual(notes);
+  expect(listLocalFindings(state).map(({ text }) => text)).toEqual(notes);
   for (const note of notes) expect(lines.join("")).toContain(note);
   expect(lines.join("")).not.toContain("table new: 4 slots");
   stored = withLevel(stored, 2);
   await waitFor(() => specs().every((spec) => spec?.leaders === "Together") && state.readRecord()?.phase === "ready");
-  expect(localNotes(state)).toEqual([]);
+  expect(listLocalFindings(state)).toEqual([]);
   stopping.abort();
   await ended;
 });

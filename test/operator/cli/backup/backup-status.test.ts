@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { BackupStatus, NamedBackup } from "../../../../node/meta/backup-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { describeRestore, listBackupLines, printArchive } from "../../../../operator/cli/backup/backup-status.ts";
+import { describeRestore, listProgress, printArchive } from "../../../../operator/cli/backup/backup-status.ts";
 import { Output } from "../../../../operator/cli/output.ts";
 
 const at = (seconds: number) => `1970-01-01T00:00:0${seconds}.000Z`;
@@ -61,14 +61,11 @@ test("shows each window, base copies in progress and the newest named backups", 
   ]);
 });
 
-test("states each problem once", () => {
-  const failed: NamedBackup = { ...NAMED, state: "failed", problem: { reason: "X", message: "why" } };
-  expect(
-    listBackupLines(STATUS, [NAMED, failed], [{ name: "t" }, { name: "clone", restore: { state: "restored" } }]),
-  ).toEqual([
-    "error: backup: the bucket is missing: create it",
-    "note: backup: a span is lost",
-    "error: backup first: why",
+test("lists what backups wait for and how far restores are, and leaves failed backups to the findings", () => {
+  const problem = { reason: "X", message: "why" };
+  const named: NamedBackup[] = [NAMED, { ...NAMED, state: "failed", problem }, { ...NAMED, name: "next", state: "pending", problem }];
+  expect(listProgress(named, [{ name: "t" }, { name: "clone", restore: { state: "restored" } }])).toEqual([
+    "backup: next: why",
     "restore: clone: restored",
   ]);
 });

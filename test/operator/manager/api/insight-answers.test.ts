@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { liveReplySchema, slotsReplySchema } from "../../../../node/meta/insight-api.ts";
-import type { StatusReply, TableReply } from "../../../../node/meta/manager-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/manager-api.ts";
 import { Output } from "../../../../operator/cli/output.ts";
 import { runTableStatus } from "../../../../operator/cli/table-status.ts";
 import { mapSlots } from "../../../../operator/manager/insight/core/slot-map.ts";
@@ -67,14 +67,16 @@ test("the status of a table says what managers of 0.2.0 cannot show", async () =
   const source = {
     table: async (name: string) => (await play.get(`/v1/tables/${name}`)) as TableReply,
     status: async () => (await play.get("/v1/status")) as StatusReply,
+    nodes: async () => ((await play.get("/v1/nodes")) as { nodes: NodeReply[] }).nodes,
     ...{ live: refuse, tableSlots: refuse, tableKeys: refuse, slowCommands: refuse },
   };
   let text = "";
   await runTableStatus(
     source,
-    { table: "t", isJson: false },
+    { table: "t", isJson: false, target: { program: "pika", flags: [] } },
     new Output({ isTty: false, columns: 80, write: (part) => (text += part) }),
   );
   expect(text).toContain("16/16 with a leader");
+  expect(text).toContain("password  NONE");
   expect(text).toContain("note: managers before 0.3.0 cannot show");
 });

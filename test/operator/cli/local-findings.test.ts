@@ -2,7 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { localNotes } from "../../../operator/cli/local-notes.ts";
+import { listLocalFindings } from "../../../operator/cli/local-findings.ts";
+import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { type ClusterRecord, StateDirectory } from "../../../operator/cli/state-directory.ts";
 
 let folder: string;
@@ -32,17 +33,17 @@ test("tells how processes ended and what nodes set aside, and nothing of a healt
   const state = new StateDirectory(folder, "demo");
   state.prepare();
   state.writeRecord(record);
-  expect(localNotes(state)).toEqual([]);
+  expect(listLocalFindings(state)).toEqual([]);
   mkdirSync(join(state.dataOf("node-0"), "lost-writes"), { recursive: true });
-  expect(localNotes(state)).toEqual([]);
+  expect(listLocalFindings(state)).toEqual([]);
   writeFileSync(join(state.dataOf("node-0"), "lost-writes/orders-3-7-120.log"), "");
   mkdirSync(join(state.dataOf("node-1"), "retired-5f"), { recursive: true });
   state.writeRecord({ ...record, exits: [{ name: "node-1", how: "exit code 1", at: "2026-01-01T00:00:00.000Z" }] });
-  expect(localNotes(state)).toEqual([
-    "node-1 exited at 2026-01-01T00:00:00.000Z and was restarted (exit code 1)",
+  expect(listLocalFindings(state).map(describeFinding)).toEqual([
     expect.stringContaining(
       `node-0 has writes that were lost in a failover: \`pika lost-writes ${folder}/demo/node-0/`,
     ),
+    "node-1 exited at 2026-01-01T00:00:00.000Z and was restarted (exit code 1): `pika logs` shows why",
     expect.stringContaining(`node-1 quarantined data in ${folder}/demo/node-1/retired-5f`),
   ]);
 });
