@@ -14,6 +14,7 @@ import { runDrain, runRetire } from "./node-steps.ts";
 import type { Output } from "./output.ts";
 import { runStatus } from "./status.ts";
 import { CHECK_CODES, CHECK_HELP, type CheckCode } from "./status-check.ts";
+import { addVerb, type VerbGroup } from "./verb-groups.ts";
 
 export interface ClusterVerbDeps extends StepDeps {
   readonly setExitCode: (code: number) => void;
@@ -25,7 +26,7 @@ interface Verb {
   readonly connect: () => Promise<ManagerClient>;
 }
 
-type AddVerb = (name: string, description: string) => Verb;
+type AddVerb = (name: string, group: VerbGroup, description: string) => Verb;
 
 export const outputFormat = (help = "output format"): Option =>
   new Option("-o, --output <format>", help).choices(["text", "json"]).default("text");
@@ -34,20 +35,19 @@ const wait = () => new Option("--wait", "wait until the replicas have moved").de
 export function addClusterVerbs(program: Command, finder: ClusterFinder, deps: ClusterVerbDeps): void {
   addStatus(program, finder, deps);
   const commands: Command[] = [];
-  const add: AddVerb = (name, description) => {
-    const command = program.command(name).description(description).option("--cluster <name>", finder.nameHelp);
+  const add: AddVerb = (name, group, description) => {
+    const command = addVerb(program, name, group).description(description).option("--cluster <name>", finder.nameHelp);
     commands.push(command);
     const connect = async () => (await finder.find(command.getOptionValue("cluster"), command)).connectManagers();
     return { command, connect };
   };
   const verbs = [addFailover, addHandOver, addRebalance, addMove, addCancel, addDrain, addRetire, addAcceptLoss];
-  for (const addVerb of [...verbs, addVerify, addRanges]) addVerb(add, deps);
+  for (const addOne of [...verbs, addVerify, addRanges]) addOne(add, deps);
   for (const command of commands) finder.addOptions(command, "managers");
 }
 
 function addStatus(program: Command, finder: ClusterFinder, deps: ClusterVerbDeps): void {
-  const command = program
-    .command("status")
+  const command = addVerb(program, "status", "inspect")
     .description("show problems with their remedies, then nodes, tables and slots")
     .argument("[cluster]", finder.nameHelp)
     .option("--table <name>", "show this table in detail: its load, lag, slow commands, and hottest and largest keys")
@@ -104,6 +104,7 @@ function parseTarget(text: string) {
 function addFailover(add: AddVerb, deps: ClusterVerbDeps): void {
   const { command, connect } = add(
     "failover",
+    "recover",
     "promote followers for one slot, or for all slots that a node leads; a reachable leader hands over",
   );
   command
@@ -121,6 +122,7 @@ function addFailover(add: AddVerb, deps: ClusterVerbDeps): void {
 function addHandOver(add: AddVerb, deps: ClusterVerbDeps): void {
   const { command, connect } = add(
     "handover",
+    "operate",
     "evict all leaders from a node without losing writes; it gets no new ones until it restarts",
   );
   command
@@ -134,6 +136,7 @@ function addHandOver(add: AddVerb, deps: ClusterVerbDeps): void {
 function addRebalance(add: AddVerb, deps: ClusterVerbDeps): void {
   const { command, connect } = add(
     "rebalance",
+    "operate",
     "move replicas until the nodes are even; also retries cancelled and failed moves",
   );
   command
@@ -149,6 +152,7 @@ function addRebalance(add: AddVerb, deps: ClusterVerbDeps): void {
 function addMove(add: AddVerb, deps: ClusterVerbDeps): void {
   const { command, connect } = add(
     "move",
+    "operate",
     "move one replica of a slot to another node; a Together table moves as a whole",
   );
   command
@@ -164,13 +168,14 @@ function addMove(add: AddVerb, deps: ClusterVerbDeps): void {
 function addCancel(add: AddVerb, deps: ClusterVerbDeps): void {
   const { command, connect } = add(
     "cancel",
+    "operate",
     "roll back the running moves, and start no new ones until `pika rebalance`",
   );
   command.action(async () => runCancel(await connect(), deps));
 }
 
 function addDrain(add: AddVerb, deps: ClusterVerbDeps): void {
-  const { command, connect } = add("drain", "move all replicas off a node, and give it no new ones");
+  const { command, connect } = add("drain", "operate", "move all replicas off a node, and give it no new ones");
   command
     .argument("<node>", "name or id")
     .option("--cancel", "cancel the drain")
@@ -183,6 +188,7 @@ function addDrain(add: AddVerb, deps: ClusterVerbDeps): void {
 function addRetire(add: AddVerb, deps: ClusterVerbDeps): void {
   const { command, connect } = add(
     "retire",
+    "operate",
     "permanently remove a drained and stopped node; waits for its last replicas to move",
   );
   command
@@ -196,6 +202,7 @@ function addRetire(add: AddVerb, deps: ClusterVerbDeps): void {
 function addAcceptLoss(add: AddVerb, deps: ClusterVerbDeps): void {
   const { command, connect } = add(
     "accept-loss",
+    "recover",
     "recreate a table's lost slots as empty slots, and replace the majorities that no node can bring back",
   );
   command.argument("<table>").action(async (table: string) => runAcceptLoss(await connect(), table, deps.output));
@@ -209,6 +216,7 @@ function parseSlotNumber(text: string): number {
 function addVerify(add: AddVerb, deps: ClusterVerbDeps): void {
   const { command, connect } = add(
     "verify",
+    "inspect",
     "compare the replicas of each slot of a table; exits with 1 unless all were compared and are equal",
   );
   command
@@ -228,7 +236,11 @@ function parseRangeCount(text: string): number {
 }
 
 function addRanges(add: AddVerb, deps: ClusterVerbDeps): void {
-  const { command, connect } = add("ranges", "list a table's ranges, and propose even split keys from its data");
+  const { command, connect } = add(
+    "ranges",
+    "inspect",
+    "list a table's ranges, and propose even split keys from its data",
+  );
   const countHelp = `how many ranges to propose (default: as many as the table has, or ${DEFAULT_RANGES} for a hash table)`;
   command
     .argument("<table>")

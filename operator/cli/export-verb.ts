@@ -13,6 +13,7 @@ import {
   type TableEnd,
   URL_HELP,
 } from "./import-verb.ts";
+import { addVerb } from "./verb-groups.ts";
 
 export interface ExportOptions {
   readonly source: GivenEnd | Address;
@@ -37,8 +38,7 @@ Keys are read one after another, so under writes the file is not a snapshot of o
 Exit codes: 0 everything was written, 3 the file was written with the problems that the output names, 1 the export failed.`;
 
 export function addExport(program: Command, deps: ExportVerbDeps, table?: TableEnd): void {
-  const command = program
-    .command("export")
+  const command = addVerb(program, "export", "data")
     .description("write a table's keys and functions to an RDB file that redis-server 7.0 and later loads")
     .argument(table ? "<table>" : "<source>", table?.help ?? "redis[s]://[user[:password]@]host[:port][/database]")
     .argument("<file>", "the RDB file; an existing one is replaced when the new one is complete")

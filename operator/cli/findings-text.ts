@@ -18,7 +18,10 @@ export function formatFinding(finding: Finding, target: CommandTarget): string[]
     ...(isBrief || remedy === "" ? [] : [`remedy: ${remedy}`]),
     ...(isBrief || manual === undefined ? [] : [`see: ${manual}`]),
   ];
-  const lines = [`${LABELS[severity]}: ${isBrief ? describeFinding(finding) : text}`, ...details.map((line) => `  ${line}`)];
+  const lines = [
+    `${LABELS[severity]}: ${isBrief ? describeFinding(finding) : text}`,
+    ...details.map((line) => `  ${line}`),
+  ];
   return lines.map((line) => escapeControls(renderCommands(line, target)));
 }
 

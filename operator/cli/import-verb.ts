@@ -7,6 +7,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Address, GivenEnd, Side } from "../redis/address.ts";
 import type { ImportDeps } from "../redis/patience.ts";
 import type { Output } from "./output.ts";
+import { addVerb } from "./verb-groups.ts";
 
 export interface ImportOptions {
   readonly source: GivenEnd;
@@ -90,8 +91,7 @@ function parseDatabase(text: string): number {
 }
 
 export function addImport(program: Command, deps: ImportVerbDeps, table?: TableEnd): void {
-  const command: Command = program
-    .command("import")
+  const command: Command = addVerb(program, "import", "data")
     .description(
       `copy keys and functions from an RDB file, Redis, Valkey, Kvrocks or Pika into a table${table ? "" : ", or back"}`,
     )

@@ -5,6 +5,7 @@ import type { ManagerClient } from "../manager/api/client.ts";
 import type { ClusterDescription, ClusterFinder, Stdio } from "./cluster-finder.ts";
 import { type ClusterVerbDeps, outputFormat } from "./cluster-verbs.ts";
 import { LOG_LEVELS, LOG_ROLES, type LogLevel, parseSince, type Since } from "./logs/log-source.ts";
+import { addVerb } from "./verb-groups.ts";
 
 export interface ConsoleOptions {
   readonly port: number;
@@ -59,8 +60,7 @@ function parsePort(text: string): number {
 }
 
 function addConsole(program: Command, finder: ClusterFinder, deps: InspectionDeps): void {
-  const command = program
-    .command("console")
+  const command = addVerb(program, "console", "inspect")
     .description("serve a web page about the cluster on this machine's loopback address, until Ctrl-C")
     .argument("[cluster]", finder.nameHelp)
     .option("--port <port>", "port to listen on; 0 takes a free one", parsePort, 0)
@@ -85,8 +85,7 @@ export function addCertificateOptions(command: Command): Command {
 }
 
 function addPrompt(program: Command, finder: ClusterFinder, deps: InspectionDeps): void {
-  const command = program
-    .command("cli")
+  const command = addVerb(program, "cli", "inspect")
     .description("open a Redis prompt in a table, or run one command")
     .usage("[options] [table] [-- command...]")
     .argument("[table]", "name of the table (default: default, or the only table)")
@@ -131,8 +130,7 @@ export function roleOption(roles: readonly string[], help: string): Option {
 }
 
 function addLogs(program: Command, finder: ClusterFinder, deps: InspectionDeps): void {
-  const command = program
-    .command("logs")
+  const command = addVerb(program, "logs", "inspect")
     .description("print the logs of all processes, merged by time")
     .argument("[process...]", "only these pods or processes, by the names that the output shows")
     .option("--cluster <name>", finder.nameHelp)
@@ -150,8 +148,7 @@ function addLogs(program: Command, finder: ClusterFinder, deps: InspectionDeps):
 }
 
 function addReport(program: Command, finder: ClusterFinder, deps: InspectionDeps): void {
-  const command = program
-    .command("report")
+  const command = addVerb(program, "report", "inspect")
     .description("write one archive for a bug report: resources, status, events, logs, metrics and versions")
     .argument("[cluster]", finder.nameHelp)
     .option("--file <file>", "the archive, which must not exist (default: ./pika-report-CLUSTER-TIME.tar.gz)")

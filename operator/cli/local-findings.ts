@@ -11,7 +11,9 @@ export function listLocalFindings(state: StateDirectory): Finding[] {
   const record = state.readRecord();
   const nodes = (record?.nodes ?? []).map((_, index) => `node-${index}`);
   return [
-    ...(record?.failures ?? []).map((text) => makeFinding("RestoreProcessFailed", { title: "A restore has failed", text })),
+    ...(record?.failures ?? []).map((text) =>
+      makeFinding("RestoreProcessFailed", { title: "A restore has failed", text }),
+    ),
     ...findDeferred(record?.deferred ?? []),
     ...nodes.flatMap((name) => findLostWrites(name, state.dataOf(name))),
     ...(record?.exits ?? []).map(({ name, how, at }) =>

@@ -2,7 +2,7 @@
  * The command line: verbs, their options and help (commander). What a verb does is injected or in its own file.
  * Verbs that read or write YAML are loaded when they run, so that the start of a node does not pay for them.
  * Exit codes: 0 done, 1 the verb failed (one message on standard error), 2 wrong usage or a restore that cannot succeed,
- * 3 an import or export left keys out.
+ * 3 an import or export left keys out, or `status --check` does not know the answer.
  */
 
 import { Command, InvalidArgumentError, Option } from "commander";
@@ -23,6 +23,7 @@ import { DEFAULT_HOST, parseLocalHost } from "./local-host.ts";
 import { HIGHEST_BASE } from "./local-ports.ts";
 import type { Output } from "./output.ts";
 import type { UpDeps } from "./up.ts";
+import { addVerb, groupHelp } from "./verb-groups.ts";
 
 /** A long-running process of the program: `pika node`, `pika manager`. */
 export interface ProcessVerb {
@@ -32,7 +33,7 @@ export interface ProcessVerb {
   readonly options: OptionTable;
   /** Reads its options from flags and environment, and runs until the signal aborts. */
   readonly run: (layers: readonly OptionLayer[], signal: AbortSignal) => Promise<void>;
-  /** Told to end before, it has not done what others wait for. */
+  /** It fails if it is told to stop early, because others wait for its work. */
   readonly endsByItself?: boolean;
 }
 
@@ -42,7 +43,7 @@ export interface ProgramDeps extends UpDeps, ImportVerbDeps, ExportVerbDeps, Bac
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly processes: readonly ProcessVerb[];
   readonly connectManagers: (access: ManagerAccess) => ManagerClient;
-  /** Tells the entries of files of lost writes, one a line. Rejects with an OperatingError that names the faulty files. */
+  /** Prints the entries of files of lost writes, one a line. Rejects with an OperatingError that names the faulty files. */
   readonly reportLostWrites: (
     paths: readonly string[],
     report: { readonly isJson: boolean; readonly line: (text: string) => void },
@@ -53,10 +54,13 @@ export interface ProgramDeps extends UpDeps, ImportVerbDeps, ExportVerbDeps, Bac
 
 const DEFAULT_PORT_BASE = 9200;
 
+export const FIRST_STEP = "To start, run `pika up -f examples/quickstart.yaml -d`, and then `pika status`.";
+
 /** The whole command line. `parseAsync(argv)` runs it. */
 export function createProgram(deps: ProgramDeps): Command {
   const program = new Command("pika")
     .description("Pika cluster: Redis data types on disk, distributed, on Kubernetes or on this machine")
+    .addHelpText("before", `${FIRST_STEP}\n`)
     .version(deps.version)
     .showHelpAfterError("(pika --help lists the commands)")
     .exitOverride();
@@ -74,6 +78,7 @@ export function createProgram(deps: ProgramDeps): Command {
   addLostWrites(program, deps);
   addCompletion(program, deps);
   for (const verb of deps.processes) addProcess(program, verb, deps);
+  groupHelp(program);
   pointToHelp(program, "pika");
   return program;
 }
@@ -117,8 +122,7 @@ interface UpFlags {
 }
 
 function addUp(program: Command, deps: ProgramDeps): void {
-  program
-    .command("up")
+  addVerb(program, "up", "local")
     .description("run a cluster from manifests as local processes")
     .addOption(files())
     .addOption(dataDir())
@@ -147,8 +151,7 @@ function addUp(program: Command, deps: ProgramDeps): void {
 }
 
 function addApply(program: Command, deps: ProgramDeps): void {
-  program
-    .command("apply")
+  addVerb(program, "apply", "local")
     .description("apply changed manifests to the running local cluster")
     .addOption(files())
     .addOption(dataDir())
@@ -160,8 +163,7 @@ function addApply(program: Command, deps: ProgramDeps): void {
 }
 
 function addDown(program: Command, deps: ProgramDeps): void {
-  program
-    .command("down")
+  addVerb(program, "down", "local")
     .description("stop a local cluster and keep its data")
     .argument("[cluster]", "name of the cluster; required if several are running")
     .addOption(dataDir())
@@ -171,8 +173,7 @@ function addDown(program: Command, deps: ProgramDeps): void {
 }
 
 function addCrds(program: Command, deps: ProgramDeps): void {
-  program
-    .command("crds")
+  addVerb(program, "crds", "other")
     .description("print the CustomResourceDefinitions for Kubernetes: pika crds | kubectl apply --server-side -f -")
     .action(async () => {
       const { crdDocuments } = await import("./crds.ts");
@@ -181,8 +182,7 @@ function addCrds(program: Command, deps: ProgramDeps): void {
 }
 
 function addLostWrites(program: Command, deps: ProgramDeps): void {
-  program
-    .command("lost-writes")
+  addVerb(program, "lost-writes", "recover")
     .description("print writes that a former leader accepted and never replicated")
     .argument("<file...>", "<data directory>/lost-writes, or files in that directory")
     .addOption(
@@ -200,8 +200,8 @@ function addLostWrites(program: Command, deps: ProgramDeps): void {
 
 function addProcess(program: Command, verb: ProcessVerb, deps: ProgramDeps): void {
   const [first = "", second] = verb.name.split(" ");
-  const group = program.commands.find((command) => command.name() === first) ?? program;
-  const command = group.command(second ?? first).description(verb.summary);
+  const parent = program.commands.find((command) => command.name() === first);
+  const command = (parent?.command(second ?? first) ?? addVerb(program, first, "process")).description(verb.summary);
   for (const [name, spec] of Object.entries(verb.options)) {
     const shown = Array.isArray(spec.default) ? spec.default.join(",") : String(spec.default);
     const option = new Option(
@@ -219,7 +219,7 @@ function addProcess(program: Command, verb: ProcessVerb, deps: ProgramDeps): voi
       { describe: environmentName, values: fromEnvironment },
     ];
     return verb.run(layers, deps.signal).catch((error: unknown) => {
-      // Who serves has done all when it is told to end, however far its start was.
+      // A server that is told to stop has not failed, however far its start had come.
       if (verb.endsByItself || codeOf(error) !== "Stopped") throw error;
     });
   });

@@ -9,9 +9,9 @@ import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../node/meta/protocol-version.ts";
 import type { CommandTarget } from "../diagnosis/commands.ts";
 import { describeFinding } from "../diagnosis/finding.ts";
-import { mergeFindings } from "../diagnosis/remarks.ts";
 import { type NodeStateWord, nodeStateOf } from "../diagnosis/node-state.ts";
 import { readFindings } from "../diagnosis/read-findings.ts";
+import { mergeFindings } from "../diagnosis/remarks.ts";
 import { listProgress, printArchive, summarizeBackup } from "./backup/backup-status.ts";
 import { printProblems, printRemarks } from "./findings-text.ts";
 import { describeMoves } from "./move-wait.ts";
@@ -72,7 +72,8 @@ function printHead(status: StatusReply, findings: readonly Finding[], output: Ou
   );
   if (status.moves) output.plainLine(`moves     ${describeMoves(status.moves)}`);
   if (status.backup) output.plainLine(`backup    ${summarizeBackup(status.backup)}`);
-  const effect = featureLevel < FAILOVER_LEVEL ? "no failover yet" : `with failover; ${rollbackLimitText(featureLevel)}`;
+  const effect =
+    featureLevel < FAILOVER_LEVEL ? "no failover yet" : `with failover; ${rollbackLimitText(featureLevel)}`;
   output.line(`features  level ${featureLevel}: ${effect}`);
 }
 

@@ -57,7 +57,11 @@ export async function runTableStatus(
   output: Output,
 ): Promise<CheckCode> {
   const table = await source.table(options.table);
-  const [status, nodes, details] = await Promise.all([source.status(), source.nodes(), readDetails(source, table.name)]);
+  const [status, nodes, details] = await Promise.all([
+    source.status(),
+    source.nodes(),
+    readDetails(source, table.name),
+  ]);
   const findings = readTableFindings({ status, nodes }, table);
   const backup = status.backup && {
     ...status.backup,

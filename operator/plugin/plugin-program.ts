@@ -10,6 +10,7 @@ import { addImport, type ImportVerbDeps, type TableEnd } from "../cli/import-ver
 import { addCertificateOptions, addInspectionVerbs, type InspectionDeps, roleOption } from "../cli/inspection-verbs.ts";
 import { parseDuration } from "../cli/logs/log-source.ts";
 import { pointToHelp } from "../cli/program.ts";
+import { addVerb, groupHelp } from "../cli/verb-groups.ts";
 import { createBackup } from "./create-backup.ts";
 import type { KubernetesFinder } from "./kubernetes-finder.ts";
 import { runInArchiver, runLostWrites } from "./pod-verbs.ts";
@@ -28,6 +29,7 @@ So do the commands that only pika has, such as up and restore.`;
 export function createPluginProgram(finder: KubernetesFinder, deps: PluginDeps): Command {
   const program = new Command(PLUGIN_NAME)
     .description("Inspect and operate Pika clusters on Kubernetes")
+    .addHelpText("before", `To start, run \`${PLUGIN_NAME} status -n NAMESPACE\`.\n`)
     .version(deps.version)
     .option("-n, --namespace <namespace>", "namespace of the PikaCluster (default: that of the context)")
     .option("--context <context>", "kubeconfig context to use")
@@ -44,6 +46,7 @@ export function createPluginProgram(finder: KubernetesFinder, deps: PluginDeps):
   addImport(program, deps, createTableEnd(finder));
   addExport(program, deps, createTableEnd(finder));
   addCompletion(program, deps);
+  groupHelp(program);
   pointToHelp(program, PLUGIN_NAME);
   return program;
 }
@@ -57,8 +60,7 @@ function timeoutOption(): Option {
 }
 
 function addRestart(program: Command, finder: KubernetesFinder, deps: PluginDeps): void {
-  const command = program
-    .command("restart")
+  const command = addVerb(program, "restart", "operate")
     .description("restart the pods one at a time, so that clients keep working")
     .argument("[cluster]", finder.nameHelp)
     .addOption(roleOption(["node", "manager", "etcd"], "only pods of this role; can be repeated"))
@@ -74,8 +76,7 @@ function addRestart(program: Command, finder: KubernetesFinder, deps: PluginDeps
 }
 
 function addLostWrites(program: Command, finder: KubernetesFinder, deps: PluginDeps): void {
-  const command = program
-    .command("lost-writes")
+  const command = addVerb(program, "lost-writes", "recover")
     .description("print writes that a former leader accepted and never replicated")
     .argument("[node...]", "only the volumes of these pods")
     .addOption(outputFormat("output format; json prints one object per line, with arguments in full"));
@@ -86,7 +87,7 @@ function addLostWrites(program: Command, finder: KubernetesFinder, deps: PluginD
 }
 
 function addBackup(program: Command, finder: KubernetesFinder, deps: PluginDeps): void {
-  const group = program.command("backup").description("create, list and verify backups");
+  const group = addVerb(program, "backup", "data").description("create, list and verify backups");
   const create = group
     .command("create")
     .description("create a PikaBackup, which names the present moment in the archive and keeps it")

@@ -88,7 +88,9 @@ test("the status of a table has its slots, slow commands and keys, all as text",
     await repeat(redis, 4000, "GET", BINARY_KEY);
     let shown = "";
     const output = new Output({ isTty: false, columns: 200, write: (part) => (shown += part) });
-    await cluster.ask((client) => runTableStatus(client, { table: "default", isJson: false, target: { program: "pika", flags: [] } }, output));
+    await cluster.ask((client) =>
+      runTableStatus(client, { table: "default", isJson: false, target: { program: "pika", flags: [] } }, output),
+    );
     expect(shown).toMatch(/% +0 +\d+ +node-\d +"<b>\\x1b\[2J\\xff\\n"/);
     expect(shown).toMatch(/of 203 drawn at random\):\n.*\n.* string .*"large"\n.* set .*"members"/);
     return shown;

@@ -59,7 +59,9 @@ export function listProgress(
   tables: readonly Pick<TableReply, "name" | "restore">[],
 ): string[] {
   return [
-    ...named.flatMap(({ name, state, problem }) => (problem && state !== "failed" ? [`backup: ${name}: ${problem.message}`] : [])),
+    ...named.flatMap(({ name, state, problem }) =>
+      problem && state !== "failed" ? [`backup: ${name}: ${problem.message}`] : [],
+    ),
     ...tables.flatMap(({ name, restore }) => (restore ? [`restore: ${name}: ${describeRestore(restore)}`] : [])),
   ];
 }

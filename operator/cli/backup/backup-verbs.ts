@@ -18,6 +18,7 @@ import {
   type ManagerAccess,
 } from "../cluster-flags.ts";
 import type { Variables } from "../supervisor.ts";
+import { addVerb } from "../verb-groups.ts";
 import type { NamedBackupSource } from "./create-backup.ts";
 
 /** Where an archive is. "" is not set. */
@@ -102,7 +103,7 @@ Exit codes: 0 the table is restored, 1 a failure that may pass, 2 a failure that
 After Ctrl-C or exit code 1, run the same command again to resume.`;
 
 export function addBackup(program: Command, deps: BackupVerbDeps): void {
-  const group = program.command("backup").description("create, list and verify backups, or run the archiver");
+  const group = addVerb(program, "backup", "data").description("create, list and verify backups, or run the archiver");
   addCreate(group, deps);
   const addQuery = (name: string, description: string) =>
     addArchiveOptions(group.command(name).description(description))
@@ -141,8 +142,7 @@ function addCreate(group: Command, deps: BackupVerbDeps): void {
 }
 
 export function addRestore(program: Command, deps: BackupVerbDeps): void {
-  const command = program
-    .command("restore")
+  const command = addVerb(program, "restore", "data")
     .description(
       "restore an archived table into an empty table: at a point in time, a named backup or the latest moment",
     )

@@ -2,6 +2,7 @@
 
 import { Argument, type Command } from "commander";
 import type { Output } from "../output.ts";
+import { addVerb } from "../verb-groups.ts";
 
 /** The first word of a command line that asks for completions. It is no command, so help does not list it. */
 export const COMPLETE = "__complete";
@@ -72,8 +73,7 @@ export function addCompletion(program: Command, deps: { readonly output: Output 
   const isPlugin = program.name() !== "pika";
   const name = program.name().replace(" ", "-");
   const scripts: Readonly<Record<string, Script>> = { bash, zsh, fish, ...(isPlugin && { kubectl }) };
-  program
-    .command("completion")
+  addVerb(program, "completion", "other")
     .description("print the completion script for a shell")
     .addArgument(new Argument("<shell>", Object.keys(scripts).join(", ")).choices(Object.keys(scripts)))
     .addHelpText("after", isPlugin ? PLUGIN_HELP : HELP)

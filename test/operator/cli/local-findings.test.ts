@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { listLocalFindings } from "../../../operator/cli/local-findings.ts";
-import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { type ClusterRecord, StateDirectory } from "../../../operator/cli/state-directory.ts";
+import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 
 let folder: string;
 beforeEach(() => {

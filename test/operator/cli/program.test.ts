@@ -131,7 +131,10 @@ describe("the exit code of status", () => {
       }),
     } as unknown as Parameters<typeof createProgram>[0]);
     const words = ["status", "--manager", "http://127.0.0.1:1", "--secret-file", "/s", ...flags];
-    const failure = await program.parseAsync(words, { from: "user" }).then(() => undefined, (error: Error) => error.message);
+    const failure = await program.parseAsync(words, { from: "user" }).then(
+      () => undefined,
+      (error: Error) => error.message,
+    );
     expect(failure).toBe(status ? undefined : "no answer");
     return exitCode;
   }
@@ -146,4 +149,14 @@ describe("the exit code of status", () => {
     expect(await exitCodeOf(status, "--check", "-o", "json")).toBe(code);
     expect(await exitCodeOf(status)).toBeUndefined();
   });
+});
+
+test("the help names a first command, and lists every verb under a group", () => {
+  const program = createProgram({ version: "0", processes: [] } as unknown as Parameters<typeof createProgram>[0]);
+  let text = "";
+  program.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
+  expect(text).toMatch(
+    /^To start, run `pika up .*^Run a cluster on this machine:\n {2}up .*^Inspect a cluster:\n {2}status /ms,
+  );
+  expect(text).not.toMatch(/^Commands:/m);
 });

@@ -9,7 +9,9 @@ function sourceOf(over: Partial<StatusReply>, node: Partial<NodeReply>, table: P
   const status = leads(1, over).status;
   const addresses = { announceHost: "127.0.0.1", announcePort: 9221, load: null };
   const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
-  const tables = [{ name: "t", slots, replicas: 1, spec: { passwordHashes: [] }, notes: [], keys: 0, bytes: 0, ...table }];
+  const tables = [
+    { name: "t", slots, replicas: 1, spec: { passwordHashes: [] }, notes: [], keys: 0, bytes: 0, ...table },
+  ];
   return {
     status: async () => status,
     nodes: async () => [memberReply("n", { ...addresses, ...node })],
@@ -52,7 +54,11 @@ test("puts problems first with their remedies and remarks last, as text and in J
   const json = JSON.parse(await printText(source, { processFindings, isJson: true }));
   expect(Object.keys(json)).toEqual(["status", "nodes", "tables", "recommendations", "findings"]);
   expect(json.findings.map(({ reason }: { reason: string }) => reason)).toEqual([
-    "SlotsLost", "NodeDown", "TableFull", "PodNotReady", "SingleReplica",
+    "SlotsLost",
+    "NodeDown",
+    "TableFull",
+    "PodNotReady",
+    "SingleReplica",
   ]);
 });
 
@@ -128,9 +134,7 @@ test("shows each node's engine and blocker, and recommends RocksDB only at level
     const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 9, diskBytes: 9, tables: [], storage };
     return (await print({ featureLevel }, { load }, {})).join("\n");
   };
-  expect(await text(3, { engine: "LevelDB" })).toMatch(
-    /,ready,.*,LevelDB\n.*note: .*nodes\.storage\.engine/s,
-  );
+  expect(await text(3, { engine: "LevelDB" })).toMatch(/,ready,.*,LevelDB\n.*note: .*nodes\.storage\.engine/s);
   expect(await text(2)).toContain(",LevelDB\n");
   expect(await text(2, { engine: "LevelDB" })).not.toContain("storage.engine");
   expect(await text(3, { engine: "RocksDB" })).not.toContain("storage.engine");

@@ -4,7 +4,8 @@ import type { Argument, Command, Option } from "commander";
 import { archiverOptions } from "../../../backup/archiver/archiver-options.ts";
 import type { OptionTable } from "../../../node/base/options.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
-import { createProgram, type ProgramDeps } from "../../../operator/cli/program.ts";
+import { createProgram, FIRST_STEP, type ProgramDeps } from "../../../operator/cli/program.ts";
+import { listVerbGroups } from "../../../operator/cli/verb-groups.ts";
 import { etcdMemberOptions } from "../../../operator/etcd-member-options.ts";
 import { managerOptions } from "../../../operator/manager-options.ts";
 import { operatorOptions } from "../../../operator/operator-options.ts";
@@ -28,18 +29,23 @@ export function cliText(): string {
     summary: PROCESS_SUMMARIES[name as keyof typeof PROCESS_SUMMARIES],
     options,
   }));
-  const commands = listVerbs(createProgram({ version: "", processes } as unknown as ProgramDeps));
+  const program = createProgram({ version: "", processes } as unknown as ProgramDeps);
+  const commands = listVerbs(program);
   const shared = sharedOptions(commands);
-  const overview = commands.map((command) => [
-    `[\`pika ${nameOf(command)}\`](#${anchorOf(command)})`,
-    prose(command.description()),
-  ]);
+  const overview = listVerbGroups(program).map(({ title, verbs }) => {
+    const rows = verbs
+      .flatMap((verb) => (verb.commands.length > 0 ? listVerbs(verb) : [verb]))
+      .map((command) => [`[\`pika ${nameOf(command)}\`](#${anchorOf(command)})`, prose(command.description())]);
+    return `## ${title}\n${table(["command", "what it does"], rows)}`;
+  });
   return `# Command line
 ${GENERATED_NOTE} \`pika COMMAND --help\` prints the same.
 Exit codes: 0 success, 1 failure (with one message on standard error), 2 wrong usage or a restore that cannot succeed,
-3 an incomplete import or export.
+3 an incomplete import or export, or an unknown answer of [\`pika status --check\`](#pika-status).
 
-${table(["command", "what it does"], overview)}
+${FIRST_STEP}
+
+${overview.join("\n")}
 ## Connection options
 Commands that talk to the managers find a local cluster in \`--data-dir\`. For any other cluster, pass \`--manager\` and
 \`--secret-file\`. On Kubernetes, use [\`kubectl pika\`](../operations/kubectl-plugin.md).

@@ -63,7 +63,11 @@ test("shows each window, base copies in progress and the newest named backups", 
 
 test("lists what backups wait for and how far restores are, and leaves failed backups to the findings", () => {
   const problem = { reason: "X", message: "why" };
-  const named: NamedBackup[] = [NAMED, { ...NAMED, state: "failed", problem }, { ...NAMED, name: "next", state: "pending", problem }];
+  const named: NamedBackup[] = [
+    NAMED,
+    { ...NAMED, state: "failed", problem },
+    { ...NAMED, name: "next", state: "pending", problem },
+  ];
   expect(listProgress(named, [{ name: "t" }, { name: "clone", restore: { state: "restored" } }])).toEqual([
     "backup: next: why",
     "restore: clone: restored",

@@ -1,0 +1,39 @@
+/** The groups in which `--help` and the reference list the verbs. Every verb of a program is added with its group. */
+
+import type { Command } from "commander";
+import { assert } from "../../node/base/assert.ts";
+
+/** In the order in which they are listed. */
+const GROUPS = {
+  local: "Run a cluster on this machine",
+  inspect: "Inspect a cluster",
+  data: "Copy, back up and restore data",
+  operate: "Operate a cluster",
+  recover: "Recover from a failure",
+  process: "Run one process of a cluster",
+  other: "Other commands",
+} as const;
+
+export type VerbGroup = keyof typeof GROUPS;
+
+const headingOf = (title: string): string => `${title}:`;
+
+export function addVerb(program: Command, name: string, group: VerbGroup): Command {
+  return program.command(name).helpGroup(headingOf(GROUPS[group]));
+}
+
+/** The groups that have verbs, in their order. */
+export function listVerbGroups(program: Command): { readonly title: string; readonly verbs: Command[] }[] {
+  return Object.values(GROUPS)
+    .map((title) => ({ title, verbs: program.commands.filter((verb) => verb.helpGroup() === headingOf(title)) }))
+    .filter(({ verbs }) => verbs.length > 0);
+}
+
+/** Makes the program's help list its verbs by group. To be called after the last verb is added. */
+export function groupHelp(program: Command): void {
+  const grouped = listVerbGroups(program).flatMap(({ verbs }) => verbs);
+  assert(grouped.length === program.commands.length, "every verb is added with a group");
+  // Commander prints the groups in the order of their first verbs.
+  (program.commands as Command[]).splice(0, grouped.length, ...grouped);
+  program.commandsGroup(headingOf(GROUPS.other)).helpCommand(true);
+}
