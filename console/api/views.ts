@@ -101,7 +101,7 @@ export interface History {
 }
 
 /** `busy`: its main thread is blocked. `down`: most of its peers have lost it, or it sends no heartbeats. */
-export type NodeCondition = "ready" | "starting" | "busy" | "unreachable" | "down" | "unknown";
+export type NodeCondition = "ready" | "starting" | "busy" | "down" | "unknown";
 
 export interface NodeView {
   readonly id: string;

@@ -23,7 +23,7 @@ try {
     await page.waitForResponse(/api\/overview/);
     await delay(clock, (round / ROUNDS) * POLL_INTERVAL_MS);
     const node = round % NODES;
-    const row = nodeRowOf(page, `shop-nodes-${node}`, /Unreachable|Down/);
+    const row = nodeRowOf(page, `shop-nodes-${node}`, /Down/);
     const startMs = clock.monotonicMs();
     ground.kill(`node-${node}`);
     // Playwright's own waits look only twice a second.

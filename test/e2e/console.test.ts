@@ -288,10 +288,10 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     await visit("");
     await nodeRowOf(page, "shop-nodes-2", /Ready/).waitFor();
     ground.kill("node-2");
-    await nodeRowOf(page, "shop-nodes-2", /Unreachable|Down/).waitFor();
+    await nodeRowOf(page, "shop-nodes-2", /Down/).waitFor();
     const problem = cardOf(page, "Health")
       .getByRole("listitem")
-      .filter({ hasText: /shop-nodes-2 is (down|unreachable)/ });
+      .filter({ hasText: /shop-nodes-2 is down/ });
     expect(await problem.first().textContent()).toContain("pika logs");
 
     await visit("events?kind=failover&table=default&level=problems");

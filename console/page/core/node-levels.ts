@@ -6,7 +6,6 @@ export const CONDITION_LEVELS: Readonly<Record<NodeCondition, HealthLevel>> = {
   ready: "ok",
   starting: "warning",
   busy: "warning",
-  unreachable: "error",
   down: "error",
   unknown: "unknown",
 };

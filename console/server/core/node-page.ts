@@ -4,7 +4,7 @@ import type { TableHolding } from "../../../node/meta/manager-api.ts";
 import type { EventView, Frame, Health, History, HoldingView, NodePageView } from "../../api/views.ts";
 import { listNodeViews } from "./node-views.ts";
 import { UNKNOWN_HEALTH } from "./page-views.ts";
-import { diagnoseCluster } from "./problems.ts";
+import { diagnoseNode } from "./problems.ts";
 import type { Snapshot, Target } from "./snapshot.ts";
 
 interface NodeDetails {
@@ -26,14 +26,9 @@ export function viewNode(snapshot: Snapshot, details: NodeDetails, target: Targe
     const health: Health = { level: "unknown", sentence: `${name} was retired, and is no longer part of the cluster.` };
     return { ...shown, health, problems: [], holdings: [] };
   }
-  const problems = diagnoseCluster(snapshot, target).problems.filter(({ nodes }) => nodes.includes(name));
-  const worst = problems.find(({ severity }) => severity !== "info");
   return {
     ...shown,
-    problems,
-    health: worst
-      ? { level: worst.severity === "error" ? "error" : "warning", sentence: `${worst.title}.` }
-      : { level: node.condition === "ready" ? "ok" : "unknown", sentence: `${name} is ${node.condition}.` },
+    ...diagnoseNode(snapshot, name, target),
     ...(frame.outage && { health: UNKNOWN_HEALTH }),
     holdings: holdings?.map(viewHolding) ?? null,
   };

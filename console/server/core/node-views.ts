@@ -1,9 +1,11 @@
 /** The nodes as the page shows them. Pure. */
 
+import { assert } from "../../../node/base/assert.ts";
 import { hostPort } from "../../../node/base/host-port.ts";
 import { engineOf } from "../../../node/meta/engine-report.ts";
 import type { NodeReply } from "../../../node/meta/manager-api.ts";
 import { describeBusy } from "../../../node/meta/node-busy.ts";
+import { nodeStateOf } from "../../../operator/diagnosis/node-state.ts";
 import type { NodeCondition, NodeView } from "../../api/views.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { compareNames } from "./wording.ts";
@@ -20,30 +22,18 @@ export function listNodeViews(snapshot: Snapshot): NodeView[] {
     );
 }
 
-export function isDown(condition: NodeCondition): boolean {
-  return condition === "down" || condition === "unreachable";
-}
-
-export function conditionOf(node: NodeReply, { nodes, live }: Snapshot): NodeCondition {
-  if (node.isSettling) return "unknown";
-  if (node.busy !== undefined) return "busy";
-  if (!node.isAlive) return "down";
-  const state = live?.nodes.find(({ id }) => id === node.id)?.state;
-  if (!node.isReady && state !== "down") return "starting";
-  const isLost = state === undefined ? isLostToPeers(node, nodes) : state === "down";
-  return isLost ? "unreachable" : "ready";
-}
-
-/** For managers before 0.3.0, which do not say it themselves. */
-function isLostToPeers({ id }: NodeReply, nodes: readonly NodeReply[]): boolean {
-  const peers = nodes.filter((peer) => peer.id !== id && peer.isAlive);
-  return 2 * peers.filter(({ unreachablePeers }) => unreachablePeers.includes(id)).length > peers.length;
+/** Managers of 0.3.0 say only in their live figures that a node's peers have lost it. */
+function conditionOf(node: NodeReply, { nodes, live }: Snapshot): NodeCondition {
+  const liveness = node.liveness ?? live?.nodes.find(({ id }) => id === node.id)?.state;
+  const state = nodeStateOf({ ...node, liveness }, nodes);
+  assert(state !== "retired", "a snapshot has no retired nodes");
+  return state;
 }
 
 function describeNode(node: NodeReply, snapshot: Snapshot): NodeView {
   const condition = conditionOf(node, snapshot);
   // The last report of a node that is down is no longer true.
-  const load = isDown(condition) ? null : node.load;
+  const load = condition === "down" ? null : node.load;
   const traffic = load && snapshot.live?.nodes.find(({ id }) => id === node.id)?.traffic;
   const executed = load?.executedPerSecond ?? traffic?.commandsPerSecond ?? load?.opsPerSecond;
   return {

@@ -4,7 +4,6 @@ import type { ShownReplica, SlotsReply } from "../../../node/meta/insight-api.ts
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import type { Topology } from "../../../node/meta/topology.ts";
 import type { NodeView, SlotMap, SlotState } from "../../api/views.ts";
-import { isDown } from "./node-views.ts";
 import { compareNames } from "./wording.ts";
 
 /** null until the table is placed. */
@@ -32,7 +31,7 @@ export function mapTopology(topology: Topology, table: TableReply, views: readon
   const holders = [...ids].map((id) => ({ id, name: topology.nodes.get(id)?.name ?? id }));
   holders.sort((a, b) => compareNames(a.name, b.name));
   const indexes = new Map(holders.map(({ id }, index) => [id, index]));
-  const up = new Set(views.filter(({ condition }) => !isDown(condition)).map(({ id }) => id));
+  const up = new Set(views.filter(({ condition }) => condition !== "down").map(({ id }) => id));
   const slots = assignments.map(({ replicas, leader, move }) => {
     const shown = replicas.map(
       ({ node, isLearner }, index): ShownReplica => ({

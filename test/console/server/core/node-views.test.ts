@@ -1,0 +1,15 @@
+/** A node's state and figures as the console shows them. */
+
+import { expect, test } from "vitest";
+import { listNodeViews } from "../../../../console/server/core/node-views.ts";
+import { nodeReply, snapshotOf } from "./snapshots.ts";
+
+test("a blocked node is busy, with its command and table, and a node that its peers have lost is down", () => {
+  const busy = { durationMs: 4000, table: "orders", command: "LTRIM" };
+  const nodes = [nodeReply(0, { isAlive: false, busy }), nodeReply(1, { liveness: "down" }), nodeReply(2)];
+  expect(listNodeViews(snapshotOf({ nodes }))).toMatchObject([
+    { condition: "busy", blockage: "blocked for 4 s by LTRIM on table orders", opsPerSecond: null },
+    { condition: "down", blockage: null, opsPerSecond: null, memoryBytes: null },
+    { condition: "ready", opsPerSecond: 5, memoryBytes: 100, memoryLimitBytes: null },
+  ]);
+});
