@@ -44,7 +44,7 @@ export function Charts({ history, scope }: { history: History; scope: "cluster" 
   );
 }
 
-export function UsageCharts({ view: { history, lookupsPerSecond, quota } }: { view: TableView }) {
+export function UsageCharts({ view: { history, lookupsPerSecond } }: { view: TableView }) {
   const { timesMs } = history;
   const isReported = lookupsPerSecond !== null;
   return (
@@ -68,8 +68,8 @@ export function UsageCharts({ view: { history, lookupsPerSecond, quota } }: { vi
         title="Evictions"
         timesMs={timesMs}
         format={formatCount}
-        // A rate needs two samples.
-        whenNull={() => (quota?.evictedKeys === null ? undefined : "Measuring…")}
+        // A rate needs an earlier sample, and every sample has the table's size.
+        whenNull={(index) => (typeof history.diskBytes[index - 1] === "number" ? undefined : "Measuring…")}
         series={[{ label: "keys/s", values: history.evictionsPerSecond, color: "teal" }]}
       />
     </div>

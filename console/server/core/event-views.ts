@@ -23,13 +23,13 @@ const LANES: Readonly<Record<EventKind, EventView["kind"]>> = {
   NodeBusy: "node",
   NodeUp: "node",
   NodeRetired: "node",
-  Table: "other",
-  Quota: "other",
-  Users: "other",
-  RangeTooLarge: "other",
-  RangeTooHot: "other",
-  RangeSizeEven: "other",
-  RangeLoadEven: "other",
+  Table: "table",
+  Quota: "table",
+  Users: "table",
+  RangeTooLarge: "table",
+  RangeTooHot: "table",
+  RangeSizeEven: "table",
+  RangeLoadEven: "table",
 };
 const LANE_BY_KIND = new Map(Object.entries(LANES));
 
