@@ -261,9 +261,9 @@ export class ClusterObserver {
       return { manager: { kind: "Away", message: "the operator's credentials for the managers do not exist yet" } };
     const asker = clusterAsker(keyOf(still.live));
     try {
-      const { tables, ...said } = await this.#deps.looks.look(port, asker);
+      const said = await this.#deps.looks.look(port, asker);
       const isOwn = said.cluster.clusterId === still.live.status?.clusterID;
-      return { manager: { kind: "Leads", ...said }, ...(isOwn && { tables }) };
+      return { manager: { kind: "Leads", ...said }, ...(isOwn && { tables: said.tables }) };
     } catch (error) {
       const code = error instanceof OperatingError ? { code: error.code } : {};
       const isBrief = this.#deps.looks.isBrief(asker.cluster, error);

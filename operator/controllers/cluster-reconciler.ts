@@ -30,9 +30,10 @@ import { readNow } from "./cluster-presence.ts";
 import type { ArchiverFacts } from "./core/backup-status.ts";
 import { findUnusedCopy } from "./core/client-tls.ts";
 import type { ClusterObservation, ClusterStatus, LiveCluster } from "./core/cluster-observation.ts";
-import { clusterStatusOf, progressOf } from "./core/cluster-status.ts";
-import { deadlineLeftMs, isPassing, progressConditions } from "./core/conditions.ts";
+import { progressOf, reportCluster } from "./core/cluster-status.ts";
+import { deadlineLeftMs, isPassing, type ProgressInput, progressConditions } from "./core/conditions.ts";
 import { listCertifiedHosts } from "./core/external-addresses.ts";
+import type { StatusReport } from "./core/health/notices.ts";
 import type { MonitoringFacts } from "./core/monitoring-status.ts";
 import { newsOfCluster } from "./core/news.ts";
 import { planRelease } from "./core/plan-claims.ts";
@@ -357,7 +358,7 @@ export class ClusterReconciler implements Reconciler {
     if (manager.kind === "Leads") this.#pauses.tell(live, manager.nodes, nowMs);
     const progress = progressOf(input);
     const isHeldBack = isPassing(progress, manager);
-    const tooSoonMs = isHeldBack ? POLL_MS : await this.#write(live, clusterStatusOf(input), signal);
+    const tooSoonMs = isHeldBack ? POLL_MS : await this.#write(live, reportCluster(input), signal);
     // What comes next depends on what is said.
     if (tooSoonMs !== undefined) return tooSoonMs;
     const due = retriesOf(state.plan.outcomes, state.trouble);
@@ -372,8 +373,12 @@ export class ClusterReconciler implements Reconciler {
     if (!Number.isNaN(notAfterMs)) this.#deps.metrics.certificatesEnd({ namespace, name }, notAfterMs);
   }
 
-  /** Writes it and tells what is new. The time to come again after, where it was too soon. */
-  async #write(live: LiveCluster, status: ClusterStatus, signal: AbortSignal): Promise<number | undefined> {
+  /** Writes the status and sends its events. Returns the delay for another attempt if it could not be written yet. */
+  async #write(
+    live: LiveCluster,
+    { status, notices }: StatusReport<ClusterStatus>,
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
     const { runtime, caches } = this.#deps;
     const clusters = caches.of(live.metadata.namespace ?? "").clusters;
     const store = clusters as unknown as ObjectStore<KubeObject>;
@@ -382,7 +387,7 @@ export class ClusterReconciler implements Reconciler {
     if (now.status?.clusterID !== live.status?.clusterID) return 0;
     const result = await runtime.status.write(now, status, { resource: PIKA_CLUSTERS, store, signal });
     if (result.kind === "Written") {
-      for (const news of newsOfCluster(now.status, status)) {
+      for (const news of newsOfCluster(now.status, status, notices)) {
         runtime.events.record({ resource: PIKA_CLUSTERS, object: live, ...news });
       }
     }
@@ -397,7 +402,7 @@ export class ClusterReconciler implements Reconciler {
   ): Promise<ReconcileResult> {
     this.#countCertificates(live);
     const generation = live.metadata.generation ?? 0;
-    const progressInput = {
+    const progressInput: ProgressInput = {
       ...why,
       before: live.status?.conditions,
       generation,
@@ -410,7 +415,7 @@ export class ClusterReconciler implements Reconciler {
       ({ type }) => !["Ready", "Reconciling", "Stalled"].includes(type),
     );
     const status = { ...live.status, observedGeneration: generation, conditions: [...progress, ...kept] };
-    const tooSoonMs = await this.#write(live, status, signal);
+    const tooSoonMs = await this.#write(live, { status, notices: [] }, signal);
     const againMs = why.unfinished.kind === "Retry" ? why.unfinished.afterMs : undefined;
     const due = [tooSoonMs, againMs, deadlineLeftMs(progressInput)].filter((afterMs) => afterMs !== undefined);
     return due.length === 0 ? {} : { requeueAfterMs: Math.min(...due) };

@@ -19,7 +19,8 @@ import { keepBinding } from "./binding-keeper.ts";
 import { BY_CLUSTER, type Caches } from "./caches.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
 import type { LiveCluster } from "./core/cluster-observation.ts";
-import { deadlineLeftMs, isPassing, progressConditions, SUSPENDED } from "./core/conditions.ts";
+import { deadlineLeftMs, isPassing, type ProgressInput, progressConditions, SUSPENDED } from "./core/conditions.ts";
+import type { StatusReport } from "./core/health/notices.ts";
 import { newsOfSpec, newsOfTable } from "./core/news.ts";
 import {
   acceptedLevelOf,
@@ -40,7 +41,7 @@ import {
   type TablesView,
   tableNameOf,
 } from "./core/table-observation.ts";
-import { tableDeadlineMs, tableProgressOf, tableStatusOf } from "./core/table-status.ts";
+import { reportTable, tableDeadlineMs, tableProgressOf } from "./core/table-status.ts";
 import { POLL_MS, retry, type Unfinished } from "./core/task.ts";
 import { findForbiddenClusters, forbiddenOf } from "./forbidden.ts";
 import type { Asker, ManagerLooks } from "./manager-looks.ts";
@@ -156,7 +157,7 @@ export class TableReconciler implements Reconciler {
     const { live, manager } = observation;
     const { unfinished, desired } = plan;
     const say = (what: Unfinished | undefined) =>
-      this.#write(live, tableStatusOf(observation, { ...plan, unfinished: what }), signal);
+      this.#write(live, reportTable(observation, { ...plan, unfinished: what }), signal);
     if (!desired || !saysUnfinished(live)) {
       const isHeldBack = isPassing(tableProgressOf(observation, plan), manager);
       const tooSoonMs = isHeldBack ? POLL_MS : await say(unfinished);
@@ -215,7 +216,6 @@ export class TableReconciler implements Reconciler {
     if (!port) return away;
     try {
       const { cluster: said, tables, nodes, status } = await this.#deps.looks.look(port, asker);
-      const { failoverObstacles, moves } = status;
       return {
         kind: "Leads",
         clusterId: said.clusterId,
@@ -223,8 +223,7 @@ export class TableReconciler implements Reconciler {
         acceptedLevel: acceptedLevelOf({ status, nodes }),
         tables,
         nodes,
-        failoverObstacles,
-        moves,
+        status,
       };
     } catch (error) {
       const code = codeOf(error);
@@ -329,15 +328,19 @@ export class TableReconciler implements Reconciler {
     return written;
   }
 
-  /** Writes it and tells what is new. The time to come again after, where it was too soon. */
-  async #write(live: LiveTable, status: TableStatus, signal: AbortSignal): Promise<number | undefined> {
+  /** Writes the status and sends its events. Returns the delay for another attempt if it could not be written yet. */
+  async #write(
+    live: LiveTable,
+    { status, notices }: StatusReport<TableStatus>,
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
     const { runtime, caches } = this.#deps;
     const tables = caches.of(live.metadata.namespace ?? "").tables;
     const now = tables.byKey(keyOf(live)) ?? live;
     const store = tables as unknown as ObjectStore<KubeObject>;
     const result = await runtime.status.write(now, status, { resource: PIKA_TABLES, store, signal });
     if (result.kind === "Written") {
-      for (const news of newsOfTable(now.status, status)) {
+      for (const news of newsOfTable(now.status, status, notices)) {
         runtime.events.record({ resource: PIKA_TABLES, object: live, ...news });
       }
     }
@@ -348,7 +351,7 @@ export class TableReconciler implements Reconciler {
   async #refuse(live: LiveTable, unfinished: Unfinished, signal: AbortSignal): Promise<ReconcileResult> {
     const { namespace = "", generation = 0 } = live.metadata;
     const cluster = this.#deps.caches.of(namespace).clusters.get(namespace, clusterNameOf(live));
-    const progress = {
+    const progress: ProgressInput = {
       before: live.status?.conditions,
       generation,
       unfinished,
@@ -359,7 +362,11 @@ export class TableReconciler implements Reconciler {
       failures: [unfinished.reason],
     };
     const conditions = progressConditions(progress);
-    const tooSoonMs = await this.#write(live, { ...live.status, observedGeneration: generation, conditions }, signal);
+    const tooSoonMs = await this.#write(
+      live,
+      { status: { ...live.status, observedGeneration: generation, conditions }, notices: [] },
+      signal,
+    );
     const againMs = unfinished.kind === "Retry" ? unfinished.afterMs : undefined;
     const due = [tooSoonMs, againMs, deadlineLeftMs(progress)].filter((afterMs) => afterMs !== undefined);
     return due.length === 0 ? {} : { requeueAfterMs: Math.min(...due) };

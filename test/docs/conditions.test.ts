@@ -1,59 +1,34 @@
-/** docs/reference/conditions.md explains every condition, reason and event that the operator's source has, and no other. */
+/**
+ * docs/reference/conditions.md explains every condition, reason and event of the operator, and no other.
+ * The compiler checks that the code uses only names of the tables. These tests check the other direction.
+ */
 
 import { expect, test } from "vitest";
-import { customResourceDefinitions } from "../../operator/api/v1alpha1/custom-resources.ts";
-import { CONDITIONS, EVENTS, OTHER_WORDS, READY_REASONS } from "../support/reference/condition-meanings.ts";
+import { routeFinding } from "../../operator/controllers/core/health/routing.ts";
+import { CONDITIONS } from "../../operator/controllers/core/reasons/condition-types.ts";
+import { EVENT_REASONS } from "../../operator/controllers/core/reasons/event-reasons.ts";
+import { READY_REASONS } from "../../operator/controllers/core/reasons/ready-reasons.ts";
+import { REASONS } from "../../operator/diagnosis/reasons.ts";
 import { readSources } from "../support/source-files.ts";
 
-const FILE = "test/support/reference/condition-meanings.ts";
+const FOLDER = "operator/controllers/core/reasons";
 
-/** A quoted word in CamelCase, unless the code only compares with it or uses it as the tag of a union. */
-const CAMEL_CASE = /(?<![=!]== |\bcase |\b(?:kind|action|type|name|code|status): )"([A-Z]+[a-z][A-Za-z]*)"/g;
-const COMMENT = /\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm;
-const REASON_FIELD = /\breason: "([A-Z]\w+)"/g;
-const READY_REASON = /\b(?:waitFor|retry|fail)\(\s*"(\w+)"/g;
-const CONDITION_TYPE = /\bmakeCondition\(\s*"(\w+)"/g;
-
-const PROGRESS = ["Ready", "Reconciling", "Stalled"];
-const explained = [
-  ...PROGRESS,
-  ...Object.keys(READY_REASONS),
-  ...Object.entries(CONDITIONS).flatMap(([type, { reasons }]) => [type, ...Object.keys(reasons)]),
-  ...Object.keys(EVENTS),
-];
-
-/** Each as `word (path)`, without the known ones. */
-function findUnknown(folder: string, pattern: RegExp, known: readonly string[]): string[] {
-  const found = readSources([folder]).flatMap(({ path, text }) =>
-    [...text.replaceAll(COMMENT, "").matchAll(pattern)].map(([, word = ""]) => ({ word, path })),
-  );
-  expect(found.length).toBeGreaterThan(0);
-  return [...new Set(found.filter(({ word }) => !known.includes(word)).map(({ word, path }) => `${word} (${path})`))];
-}
-
-test("each condition has its meaning", () => {
-  const unknown = findUnknown("operator/controllers", CONDITION_TYPE, [...PROGRESS, ...Object.keys(CONDITIONS)]);
-  expect(unknown, `add these to CONDITIONS in ${FILE}, and run make docs`).toEqual([]);
-});
-
-test("each reason of Ready has its meaning", () => {
-  const unknown = findUnknown("operator/controllers", READY_REASON, Object.keys(READY_REASONS));
-  expect(unknown, `add these to READY_REASONS in ${FILE}, and run make docs`).toEqual([]);
-});
-
-test("each other reason and each event has its meaning", () => {
-  const enums = JSON.stringify(customResourceDefinitions()).match(/"enum":\[[^\]]*\]/g) ?? [];
-  const known = [...explained, ...OTHER_WORDS, ...(enums.join().match(/\w+/g) ?? [])];
-  const unknown = [
-    ...findUnknown("operator/controllers", CAMEL_CASE, known),
-    ...findUnknown("operator/api", REASON_FIELD, explained),
+test("each name in the tables is used by the source", () => {
+  const names = [
+    ...Object.keys(READY_REASONS),
+    ...Object.entries(CONDITIONS).flatMap(([type, { reasons }]) => [type, ...Object.keys(reasons)]),
+    ...Object.keys(EVENT_REASONS),
   ];
-  const remedy = `in ${FILE}, add these to CONDITIONS, READY_REASONS or EVENTS (OTHER_WORDS if users never see them), and run make docs`;
-  expect(unknown, remedy).toEqual([]);
+  const sources = readSources(["operator/controllers", "operator/api", "operator/diagnosis"]);
+  const unused = names.filter((name) => !sources.some(({ text }) => text.includes(`"${name}"`)));
+  expect(unused, `remove these from ${FOLDER}, and run make docs`).toEqual([]);
 });
 
-test("each that is explained is in the source", () => {
-  const sources = readSources(["operator/controllers", "operator/api"]);
-  const gone = explained.filter((word) => !sources.some(({ text }) => text.includes(`"${word}"`)));
-  expect(gone, `remove these from ${FILE}, and run make docs`).toEqual([]);
+test("each finding that is more than a remark is shown by a condition", () => {
+  const hidden = Object.entries(REASONS).filter(([reason, { severity, about }]) => {
+    const finding = { reason, severity, tables: about === "table" ? ["t"] : [] };
+    const routes = [routeFinding(finding, "PikaCluster"), routeFinding(finding, "PikaTable")];
+    return severity !== "info" && !routes.some((route) => Object.values(route).some(Boolean));
+  });
+  expect(hidden).toEqual([]);
 });

@@ -53,5 +53,6 @@ describe.runIf(hasControlPlane())("the operator", () => {
     const cluster = await place.ready("pikaclusters", "shop");
     expect(cluster.status).toMatchObject({ nodes: { updated: 2, engines: { rocksDB: 1, levelDB: 1 } } });
     expect(conditionOf(cluster, "EngineApplied")?.message).toContain(`shop-nodes-0: ${blocker}`);
+    expect(JSON.stringify(await place.list("v1", "events"))).not.toContain("EvictionBlocked");
   }, 200_000);
 });

@@ -261,7 +261,7 @@ describe.runIf(hasControlPlane())("nodes come and go", () => {
     place.kubelet.loseVolume("demo-nodes-1");
     await place.api.delete(place.path("v1", "pods", "demo-nodes-1"));
     const lost = await place.until("pikaclusters", "demo", { type: "DataAtRisk", status: "True", reason: "SlotsLost" });
-    expect(conditionOf(lost, "DataAtRisk")?.message).toMatch(/^[1-8] slots/);
+    expect(conditionOf(lost, "DataAtRisk")?.message).toMatch(/^table \S+: [1-8] of \d+ slots/);
   }, 600_000);
 
   test("in zones the highest of the zone with the most goes, and a zone is exchanged for another", async () => {

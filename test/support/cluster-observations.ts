@@ -1,7 +1,7 @@
 /** Observations of PikaClusters for tests of plans and statuses. */
 
 import type { ClusterId } from "../../node/meta/ids.ts";
-import type { NodeReply, StatusReply } from "../../node/meta/manager-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
 import type { MoveSummary } from "../../node/meta/moves-api.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { clusterSpec } from "../../operator/api/v1alpha1/pika-cluster.ts";
@@ -99,7 +99,30 @@ export function readyPods(component: "node" | "manager" | "etcd", count: number)
 /** A node as a manager that leads has it. */
 export function memberReply(name: string, over: Partial<NodeReply> = {}): NodeReply {
   const held = { replicas: 0, leads: 0, drainedBy: null, lastPause: null, unreachablePeers: [] };
-  return { id: `id of ${name}`, name, state: "active", zone: "", isAlive: true, ...held, ...over } as NodeReply;
+  return {
+    id: `id of ${name}`,
+    name,
+    state: "active",
+    zone: "",
+    isAlive: true,
+    isReady: true,
+    ...held,
+    ...over,
+  } as NodeReply;
+}
+
+/** The table `orders` as a manager reports it. */
+export function tableWith(slots: TableReply["slots"], over: Partial<TableReply> = {}): TableReply {
+  const spec = {
+    slots: slots.total,
+    replicas: 2,
+    consistency: "Asynchronous",
+    clientRouting: "Forward",
+    passwordHashes: [],
+  };
+  const isReady = slots.withLeader === slots.total && slots.underReplicated === 0;
+  const table = { id: 1, name: "orders", owner: "o", generation: 1, spec, replicas: 2, keys: 0, bytes: 0, notes: [] };
+  return { ...table, slots, isReady, ...over } as TableReply;
 }
 
 /** A manager that leads and knows what the spec says; every node holds `held` replicas, or is one of `members`. */
@@ -110,8 +133,10 @@ export function leads(
   const { held = 4, members, ...status } = over;
   const clusterId = CLUSTER_ID as ClusterId;
   const nodes = { desired: nodeCount, registered: nodeCount, alive: nodeCount, ready: nodeCount };
+  const slots = status.slots ?? { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
   return {
     kind: "Leads",
+    tables: slots.total === 0 ? [] : [tableWith(slots)],
     status: {
       clusterId,
       epoch: 7,
@@ -120,7 +145,7 @@ export function leads(
       managers: [],
       nodes,
       tables: { total: 1, ready: 1 },
-      slots: { total: 8, withLeader: 8, underReplicated: 0, lost: 0 },
+      slots,
       isReady: true,
       notes: [],
       ...status,

@@ -1,15 +1,26 @@
 /** The pure half of consecutive reconciles of one PikaCluster whose pods are all ready: each sees the status of the last. */
 
 import type { ClusterObservation, ClusterStatus } from "../../operator/controllers/core/cluster-observation.ts";
-import { clusterStatusOf } from "../../operator/controllers/core/cluster-status.ts";
+import { reportCluster, type StatusInput } from "../../operator/controllers/core/cluster-status.ts";
 import { newsOfCluster } from "../../operator/controllers/core/news.ts";
 import { type ClusterPlan, planCluster } from "../../operator/controllers/core/plan-cluster.ts";
+import type { TablePlan } from "../../operator/controllers/core/plan-table.ts";
 import type { OperatorSettings } from "../../operator/controllers/core/settings.ts";
+import type { TableObservation, TableStatus } from "../../operator/controllers/core/table-observation.ts";
+import { reportTable } from "../../operator/controllers/core/table-status.ts";
 import { firstUnfinished } from "../../operator/controllers/core/task.ts";
 import { type Condition, withTransitionTimes } from "../../operator/kube/core/status-change.ts";
 import { base64, hashPassword, observe, readyPods, settings } from "./cluster-observations.ts";
 
 const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("new"), adminSecret: base64("new") };
+
+export function clusterStatusOf(input: StatusInput): ClusterStatus {
+  return reportCluster(input).status;
+}
+
+export function tableStatusOf(observation: TableObservation, plan: TablePlan): TableStatus {
+  return reportTable(observation, plan).status;
+}
 
 export class Reconciles {
   status: ClusterStatus;
@@ -30,10 +41,15 @@ export class Reconciles {
     const observation = { ...seen, live: { ...seen.live, status: before } };
     const { settings } = this;
     const plan = planCluster({ observation, settings, fresh, hashPassword });
-    const status = clusterStatusOf({ observation, plan, settings, unfinished: firstUnfinished(plan.outcomes) });
+    const { status, notices } = reportCluster({
+      observation,
+      plan,
+      settings,
+      unfinished: firstUnfinished(plan.outcomes),
+    });
     this.plan = plan;
     this.status = withTransitionTimes(before, status, seen.nowMs);
-    return newsOfCluster(before, status).map(({ type, reason }) => `${type} ${reason}`);
+    return newsOfCluster(before, status, notices).map(({ type, reason }) => `${type} ${reason}`);
   }
 
   /** Status and reason of each of these conditions. */

@@ -7,7 +7,7 @@
  * `makeCondition` or of a function whose first parameter is named `type`.
  */
 
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAst } from "rolldown/parseAst";
 
@@ -25,7 +25,7 @@ const KUBERNETES_WORDS = new Set(["True", "False", "Unknown", "Normal", "Warning
 /** Nodes whose strings are only compared or declared, never reported. */
 const NOT_REPORTED = new Set(["BinaryExpression", "SwitchCase", "TSLiteralType", "MemberExpression"]);
 
-const NOT_REASON_FIELDS = new Set(["kind", "action", "type", "mode", "object"]);
+const NOT_REASON_FIELDS = new Set(["kind", "action", "type", "mode", "object", "only"]);
 
 /** Nodes that pass a value on to their parent. */
 const TRANSPARENT = new Set(["ConditionalExpression", "LogicalExpression", "TSAsExpression", "ArrayExpression"]);
@@ -34,7 +34,7 @@ const TRANSPARENT = new Set(["ConditionalExpression", "LogicalExpression", "TSAs
 export function conditionLines(root: string): string[] {
   const read = (folder: string) =>
     readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
-      .filter((name) => name.endsWith(".ts"))
+      .filter((name) => name.endsWith(".ts") && !name.startsWith("core/reasons/"))
       .map((name) => readFileSync(join(root, folder, name), "utf8"));
   // The API's folder has a few checks that the command line shares, among schemas whose strings are not reasons.
   const shared = read("operator/api").flatMap((source) => [...source.matchAll(/\breason: "([A-Z]\w+)"/g)]);
@@ -42,12 +42,31 @@ export function conditionLines(root: string): string[] {
     ...read("operator/controllers").flatMap(conditionLinesOf),
     ...shared.map(([, name]) => `reason ${name}`),
   ];
-  return [...new Set(lines)].sort();
+  return [...new Set([...lines, ...tableLines(root)])].sort();
+}
+
+/** From 0.4.0 on, the names are also the keys of tables. */
+function tableLines(root: string): string[] {
+  const folder = "operator/controllers/core/reasons";
+  if (!existsSync(join(root, folder))) return [];
+  const keys = (path: string, indent: number, kind: string): string[] =>
+    [...readFileSync(join(root, path), "utf8").matchAll(new RegExp(`^ {${indent}}([A-Z]\\w+):`, "gm"))].map(
+      ([, name]) => `${kind} ${name}`,
+    );
+  return [
+    ...keys(`${folder}/condition-types.ts`, 2, "condition"),
+    // The list of 0.3.0 has this condition's type as a reason, because a constant held it.
+    "reason QuotaReached",
+    ...keys(`${folder}/condition-types.ts`, 6, "reason"),
+    ...keys(`${folder}/ready-reasons.ts`, 2, "reason"),
+    ...keys(`${folder}/event-reasons.ts`, 2, "reason"),
+    ...keys("operator/diagnosis/reasons.ts", 2, "reason"),
+  ];
 }
 
 /** The lines of one source file. */
 export function conditionLinesOf(source: string): string[] {
-  const makers = [...source.matchAll(/(?:function (\w+)|const (\w+) = )\(\s*type: string\b/g)];
+  const makers = [...source.matchAll(/(?:function (\w+)|const (\w+) = )\(\s*type: (?:string|ConditionType)\b/g)];
   const makerNames = new Set(["makeCondition", ...makers.map(([, declared, assigned]) => declared ?? assigned)]);
   const lines: string[] = [];
   walk(parseAst(source, { lang: "ts" }), [], (node, ancestors) => {

@@ -50,3 +50,23 @@ export const usageTime = z.iso
   .datetime()
   .meta({ format: "date-time" })
   .describe("When the stored sizes or the number of keys last changed. They are updated at most every 20 seconds.");
+
+export const MAX_REPORTED = 32;
+export const MAX_SUBJECTS = 256;
+
+const reportedProblem = z
+  .strictObject({
+    condition: z.string().max(64).describe("Type of the condition that shows the problem."),
+    reason: z.string().max(128).describe("Reason of its event."),
+    subjects: z
+      .array(z.string().max(300).describe("A node, table, field or time."))
+      .max(MAX_SUBJECTS)
+      .describe("What the problem concerns. A new subject gets another event."),
+  })
+  .describe("A problem that had its event.");
+export type ReportedProblem = z.infer<typeof reportedProblem>;
+
+export const reported = z
+  .array(reportedProblem)
+  .max(MAX_REPORTED)
+  .describe("The current problems for which the operator has sent a Warning event, so that it sends none twice.");

@@ -1,7 +1,7 @@
 /** `status` of a PikaCluster: what the operator saw last. Holds what changes by events; rates are metrics. */
 
 import { z } from "zod";
-import { conditions, dateTime, slotCounts, usageTime } from "./conditions.ts";
+import { conditions, dateTime, reported, slotCounts, usageTime } from "./conditions.ts";
 import { listMap } from "./fields.ts";
 import { monitoringStatus } from "./monitoring.ts";
 
@@ -167,6 +167,7 @@ export const clusterStatus = z
       .max(MAX_ACCEPTED_SPEC_LENGTH)
       .optional()
       .describe("The spec that the operator applies, as JSON. A part whose change is refused keeps its value here."),
+    reported: reported.optional(),
     conditions: conditions.optional(),
   })
   .describe("The state that the operator last observed.");

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { MAX_USER_NAME_LENGTH, MAX_USERS_OF_TABLE } from "../../../node/meta/table-users.ts";
-import { conditions, dateTime, slotCounts, usageTime } from "./conditions.ts";
+import { conditions, dateTime, reported, slotCounts, usageTime } from "./conditions.ts";
 import { listMap } from "./fields.ts";
 
 export const tableStatus = z
@@ -89,6 +89,7 @@ export const tableStatus = z
       })
       .optional()
       .describe("Progress of spec.restore, from the creation of the table on."),
+    reported: reported.optional(),
     conditions: conditions.optional(),
   })
   .describe("The state that the operator last observed.");

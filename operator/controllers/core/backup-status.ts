@@ -2,12 +2,14 @@
 
 import type { V1Deployment } from "@kubernetes/client-node";
 import { dropAbsent } from "../../../node/base/plain-data.ts";
-import type { BackupProblem, BackupStatus } from "../../../node/meta/backup-api.ts";
+import type { BackupStatus } from "../../../node/meta/backup-api.ts";
 import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation, ClusterStatus, Pod } from "./cluster-observation.ts";
-import { makeCondition, REASON_PATTERN, SUSPENDED } from "./conditions.ts";
+import { makeCondition, SUSPENDED, type Why } from "./conditions.ts";
 import { diagnosePod } from "./diagnose-pods.ts";
+import { findingsOfCondition, formatFindings, healthOfCluster } from "./health/health.ts";
+import { reportedReason } from "./reasons/reported-reason.ts";
 import { findRefusalOf } from "./spec-parts.ts";
 import type { Unfinished } from "./task.ts";
 
@@ -71,18 +73,22 @@ export function backupConditions(observation: ClusterObservation, facts: Archive
 
 function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | undefined): Condition {
   const { live, spec, manager } = observation;
-  const condition = (status: Condition["status"], why: BackupProblem) => makeCondition(BACKUP_HEALTHY, status, why);
+  const condition = (status: Condition["status"], why: Why) => makeCondition(BACKUP_HEALTHY, status, why);
   if (spec.suspend) return condition("Unknown", { reason: SUSPENDED, message: "the cluster is suspended" });
   const fault = facts?.fault ?? findRefusalOf(observation.refused, "backup");
   if (fault) return condition("False", fault);
   const said = saidOf(observation);
+  // The released reasons of this condition are the archiver's codes, so findings decide only while it reports no problem.
+  const findings = said?.problem ? [] : findingsOfCondition(healthOfCluster(observation), BACKUP_HEALTHY);
+  if (findings[0])
+    return condition("False", { reason: reportedReason(findings[0].reason), message: formatFindings(findings) });
   if (said?.health === "healthy")
     return condition("True", { reason: "Archiving", message: `archiving to ${spec.backup?.url}` });
   const broken = facts && diagnoseArchiver(facts);
   if (broken) return condition("False", broken);
   if (said?.problem) {
     const { reason, message } = said.problem;
-    const why = { reason: REASON_PATTERN.test(reason) ? reason : "Failed", message };
+    const why = { reason: reportedReason(reason), message };
     return condition(said.health === "failing" ? "False" : "Unknown", why);
   }
   const before = live.status?.conditions?.find(({ type }) => type === BACKUP_HEALTHY);
@@ -98,7 +104,7 @@ function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | und
   );
 }
 
-function diagnoseArchiver({ deployment, pods }: ArchiverFacts): BackupProblem | undefined {
+function diagnoseArchiver({ deployment, pods }: ArchiverFacts): Why | undefined {
   const refusal = deployment?.status?.conditions?.find(
     ({ type, status }) => type === "ReplicaFailure" && status === "True",
   );

@@ -1,22 +1,20 @@
 /**
- * What the statuses say of where replicas are and how they move. Pure.
- * Messages about moves that go well have no count that each move changes, or every look would be a write.
+ * The conditions about where replicas are and how they move. Pure.
+ * Messages about moves have no count that each move changes, or every poll would write the status.
  */
 
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import type { MoveSummary, Obstacle } from "../../../node/meta/moves-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { CAPACITY_BLOCKERS } from "../../diagnosis/rules/placement.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { type LeadingManager, SETTLING } from "./cluster-observation.ts";
-import { makeCondition } from "./conditions.ts";
-import { retry, type Unfinished } from "./task.ts";
+import { makeCondition, type Why } from "./conditions.ts";
+import { findingsOfCondition, formatFindings, type Health } from "./health/health.ts";
+import { reportedReason } from "./reasons/reported-reason.ts";
+import { BLOCKED_RETRY_MS, retry, type Unfinished } from "./task.ts";
 
-type Why = Pick<Condition, "reason" | "message">;
-
-const LACKS_OF_CAPACITY: ReadonlySet<string> = new Set(["TooFewNodes", "TooFewZones", "NoRoom"]);
 const MAX_TOLD = 3;
-/** An obstacle usually waits for a person. */
-export const BLOCKED_RETRY_MS = 5000;
 
 export function isMoving(moves: MoveSummary | undefined): boolean {
   return moves !== undefined && moves.running + moves.pending > 0;
@@ -26,12 +24,12 @@ export function judgeObstacles(obstacles: readonly Obstacle[]): Unfinished | und
   if (obstacles.length === 0) return undefined;
   const more = obstacles.length > MAX_TOLD ? [`\`pika status\` has ${obstacles.length - MAX_TOLD} more`] : [];
   const message = [...obstacles.slice(0, MAX_TOLD).map(({ text }) => text), ...more].join("; ");
-  return obstacles.some(({ reason }) => LACKS_OF_CAPACITY.has(reason))
+  return obstacles.some(({ reason }) => CAPACITY_BLOCKERS.has(reason))
     ? retry("InsufficientCapacity", message, BLOCKED_RETRY_MS)
     : retry("MoveBlocked", message, BLOCKED_RETRY_MS);
 }
 
-export function judgeBalanced(manager: LeadingManager): Condition {
+export function judgeBalanced(manager: LeadingManager, health: Health): Condition {
   const { moves, featureLevel } = manager.status;
   if (moves === undefined && featureLevel >= FAILOVER_LEVEL) {
     return makeCondition("Balanced", "Unknown", {
@@ -39,22 +37,15 @@ export function judgeBalanced(manager: LeadingManager): Condition {
       message: "the manager has not planned moves yet",
     });
   }
-  const skew = moves ? findUnmoved(manager, moves) : findSkewAtFirstLevel(manager);
-  const even = { reason: "Balanced", message: "every node holds and leads its share, as far as the tables allow" };
+  const findings = findingsOfCondition(health, "Balanced");
+  const found = findings[0] && { reason: reportedReason(findings[0].reason), message: formatFindings(findings) };
+  const skew = found ?? (moves ? findUnmoved(manager, moves) : findSkewAtFirstLevel(manager));
+  const even: Why = { reason: "Balanced", message: "every node holds and leads its share, as far as the tables allow" };
   return makeCondition("Balanced", skew === undefined, skew ?? even);
 }
 
-function findUnmoved({ nodes, cluster }: LeadingManager, moves: MoveSummary): Why | undefined {
-  const blocked = judgeObstacles(moves.obstacles);
-  if (blocked) return blocked;
+function findUnmoved({ nodes }: LeadingManager, moves: MoveSummary): Why | undefined {
   if (isMoving(moves)) return { reason: "Moving", message: `replicas are moving: ${moves.percent} % done` };
-  if (!moves.isBalanced) {
-    const isManual = cluster.spec?.placement?.rebalance === "Manual";
-    const next = isManual
-      ? "spec.placement.rebalance is Manual: run `pika rebalance`"
-      : "`pika rebalance --dry-run` shows what would move";
-    return { reason: "RebalanceNeeded", message: `some nodes hold more than others; ${next}` };
-  }
   const relieved = nodes.find(({ state, isRelieved }) => state === "active" && isRelieved)?.name;
   if (relieved === undefined) return undefined;
   const message = `the leaders of ${relieved} are evicted until its next start, or until \`pika handover ${relieved} --undo\``;
@@ -80,7 +71,8 @@ function findSkewAtFirstLevel({ nodes, status }: LeadingManager): Why | undefine
 
 /** Why the table's `placement` or `leaders: Together` is not true yet. */
 export function findUnplaced(known: TableReply, moves: MoveSummary | undefined): Unfinished | undefined {
-  if (known.spec.placement && known.misplaced === undefined) return retry("WaitingForNodes", known.notes.join("; "));
+  if (known.spec.placement && known.misplaced === undefined)
+    return retry("WaitingForNodes", "the table has not been placed on nodes yet");
   const obstacles = moves?.obstacles.filter(({ table = known.name }) => table === known.name) ?? [];
   if (known.misplaced || known.isTogether === false) {
     const message = known.misplaced
@@ -98,6 +90,6 @@ export function findUnplaced(known: TableReply, moves: MoveSummary | undefined):
 export function judgePlaced(known: TableReply, moves: MoveSummary | undefined): Condition[] {
   if (known.spec.placement === undefined && known.isTogether === undefined) return [];
   const why = findUnplaced(known, moves);
-  const placed = { reason: "Placed", message: "the slots are where spec.placement and spec.leaders want them" };
+  const placed: Why = { reason: "Placed", message: "the slots are where spec.placement and spec.leaders want them" };
   return [makeCondition("Placed", why === undefined, why ?? placed)];
 }

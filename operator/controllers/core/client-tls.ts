@@ -13,7 +13,7 @@ import { CLIENT_CERTIFICATES, CLIENT_TLS } from "../../resources/child-names.ts"
 import type { PlannedChild } from "../../resources/cluster-blueprint.ts";
 import type { GoodCertificate } from "./client-certificate-facts.ts";
 import type { ClusterObservation, ClusterStatus } from "./cluster-observation.ts";
-import { makeCondition } from "./conditions.ts";
+import { makeCondition, type Why } from "./conditions.ts";
 import { listNames } from "./name-list.ts";
 import { podsOf, setsOf } from "./node-sets.ts";
 import { type Unfinished, waitFor } from "./task.ts";
@@ -152,10 +152,13 @@ export function judgeClientCertificate(observation: ClusterObservation): Conditi
   const { spec, live, nowMs } = observation;
   const { certificate } = chooseClientCertificate(observation);
   if (certificate === undefined || spec.tls.mode === "Disabled") return [];
-  const risk = (reason: string, message: string) => [makeCondition("CertificateAtRisk", true, { reason, message })];
+  const risk = (reason: Why["reason"], message: string) => [
+    makeCondition("CertificateAtRisk", true, { reason, message }),
+  ];
   const { fromMs, untilMs } = certificate.validity;
   if (untilMs - nowMs < Math.min(WARNING_MS, WARNING_SHARE * (untilMs - fromMs))) {
-    const [reason, verb] = untilMs <= nowMs ? ["CertificateExpired", "ended"] : ["CertificateExpiring", "ends"];
+    const [reason, verb] =
+      untilMs <= nowMs ? (["CertificateExpired", "ended"] as const) : (["CertificateExpiring", "ends"] as const);
     const remedy = spec.tls.secretRef
       ? `put a new one into Secret ${spec.tls.secretRef.name}`
       : `kubectl describe certificate ${issuedCertificateName(live.metadata.name ?? "")} says why cert-manager has not renewed it`;

@@ -84,6 +84,7 @@ export interface LeadingManager {
   readonly status: StatusReply;
   readonly cluster: ClusterReply;
   readonly nodes: readonly NodeReply[];
+  readonly tables: readonly TableReply[];
   /** Only of a cluster that is archived. */
   readonly backups?: NamedBackupsReply;
 }

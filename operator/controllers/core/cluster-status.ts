@@ -1,4 +1,4 @@
-/** The status of a PikaCluster, from what was observed and what the tasks say. Nothing else writes its conditions. Pure. */
+/** The status of a PikaCluster, from the observation, the managers' findings and the tasks' results. Pure. */
 
 import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
 import { MAX_ZONES } from "../../api/v1alpha1/pika-cluster-status.ts";
@@ -8,26 +8,31 @@ import { inputHash } from "../../resources/pod-inputs.ts";
 import { type ArchiverFacts, backupConditions, backupPartOf } from "./backup-status.ts";
 import { isMoving, judgeBalanced } from "./balance.ts";
 import { clientsStatusOf, findClientTlsFault, judgeClientCertificate } from "./client-tls.ts";
-import { judgeClocks } from "./clock-condition.ts";
 import { type ClusterObservation, type ClusterStatus, lastSyncMs, type Pod } from "./cluster-observation.ts";
-import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
-import { countEngines, engineConditions } from "./engine-status.ts";
+import { makeCondition, type ProgressInput, progressConditions, SUSPENDED, type Why } from "./conditions.ts";
+import { countEngines, reportEngines } from "./engine-status.ts";
 import { externalConditions, externalPartOf } from "./external-status.ts";
-import { failoverConditions, judgeAvailable } from "./failover-conditions.ts";
+import { reportFailovers } from "./failover-conditions.ts";
+import { type Health, healthOfCluster } from "./health/health.ts";
+import { joinReports, type Report, reportedPartOf, type StatusReport } from "./health/notices.ts";
+import { judgeAvailable, judgeReplication } from "./health/readiness.ts";
+import { warningsOfCluster } from "./health/warnings.ts";
 import { judgeMemory } from "./judge-memory.ts";
 import { judgeRebuild } from "./metadata-rebuild.ts";
 import { type MonitoringFacts, monitoringConditions, monitoringPartOf } from "./monitoring-status.ts";
 import { listNames } from "./name-list.ts";
 import { memberNamed } from "./node-places.ts";
 import { becameReadyMs, isReady, podsOf } from "./node-sets.ts";
-import { judgeOrphans } from "./orphaned-tables.ts";
+import { reportOrphans } from "./orphaned-tables.ts";
 import { doubtOfCluster } from "./password-doubts.ts";
 import { judgeClaims } from "./plan-claims.ts";
 import type { ClusterPlan } from "./plan-cluster.ts";
 import { findConverting } from "./plan-engine.ts";
 import { currentSpread } from "./plan-spread.ts";
 import { isCurrent } from "./plan-update.ts";
-import { lastEnd } from "./pod-ends.ts";
+import { reportLastEnd } from "./pod-ends.ts";
+import type { ConditionType } from "./reasons/condition-types.ts";
+import type { AnyReason } from "./reasons/reported-reason.ts";
 import { releaseOf } from "./release.ts";
 import type { OperatorSettings } from "./settings.ts";
 import { findRefusalOf, recordSpec } from "./spec-parts.ts";
@@ -35,7 +40,6 @@ import { spreadConditions } from "./spread-condition.ts";
 import type { Unfinished } from "./task.ts";
 import { volumesStatusOf } from "./unbound-claims.ts";
 import { diskBytesOf, settleUsage, sizeText } from "./usage.ts";
-import { findWriteFault, judgeDiskSpace } from "./write-faults.ts";
 
 type LeadingManager = Extract<ClusterObservation["manager"], { kind: "Leads" }>;
 
@@ -49,16 +53,41 @@ export interface StatusInput {
   readonly monitoring?: MonitoringFacts | undefined;
 }
 
-/** Every move changes the epoch and the count of moving slots, so during moves these are written only with other news. */
-export function clusterStatusOf(input: StatusInput): ClusterStatus {
+/** Every move changes the epoch and the count of moving slots, so during moves these are written only with another change. */
+export function reportCluster(input: StatusInput): StatusReport<ClusterStatus> {
   const previous = input.observation.live.status;
-  const status = describeCluster(input);
-  if (status.move === undefined || !previous?.slots?.migrating) return status;
+  const report = reportConditions(input);
+  const { notices } = report;
+  const status = describeCluster(input, report);
+  if (status.move === undefined || !previous?.slots?.migrating) return { status, notices };
   const quiet = { ...status, epoch: previous.epoch, slots: { ...status.slots, migrating: previous.slots.migrating } };
-  return isWritten(previous, quiet) ? quiet : status;
+  return { status: isWritten(previous, quiet) ? quiet : status, notices };
 }
 
-function describeCluster(input: StatusInput): ClusterStatus {
+/** All conditions but `Ready`, `Reconciling` and `Stalled`. */
+function reportConditions(input: StatusInput): Required<Report> {
+  const { observation, plan } = input;
+  const health = healthOfCluster(observation);
+  const conditions = [
+    ...aspects(input, health),
+    ...spreadConditions(observation, health),
+    ...doubtOfCluster(observation),
+    ...judgeClientCertificate(observation),
+    ...externalConditions(observation, plan.spread?.spread),
+    ...backupConditions(observation, input.archiver),
+    ...monitoringConditions(input.monitoring),
+  ];
+  return joinReports([
+    { conditions },
+    warningsOfCluster(observation, health),
+    reportFailovers(observation),
+    reportEngines(observation, health),
+    reportOrphans(observation),
+    reportLastEnd(observation.pods, observation.nowMs),
+  ]);
+}
+
+function describeCluster(input: StatusInput, report: Report): ClusterStatus {
   const { observation, plan } = input;
   const { live, manager } = observation;
   const name = live.metadata.name ?? "";
@@ -82,24 +111,12 @@ function describeCluster(input: StatusInput): ClusterStatus {
     ...backupPartOf(observation),
     ...monitoringPartOf(input.monitoring),
     ...dropAbsent({ acceptedSpec: plan.blueprint ? recordSpec(live) : previous.acceptedSpec }),
-    conditions: progressConditions(progressOf(input), [
-      ...aspects(input),
-      ...failoverConditions(observation),
-      ...spreadConditions(observation),
-      ...judgeDiskSpace(observation),
-      ...judgeClocks(observation),
-      ...engineConditions(observation),
-      ...judgeOrphans(observation),
-      ...doubtOfCluster(observation),
-      ...judgeClientCertificate(observation),
-      ...externalConditions(observation, plan.spread?.spread),
-      ...backupConditions(observation, input.archiver),
-      ...monitoringConditions(input.monitoring),
-    ]),
+    ...reportedPartOf(previous, report),
+    conditions: progressConditions(progressOf(input), report.conditions),
   };
 }
 
-/** Where the cluster is going. While its spec is refused that is nowhere: who takes an edit back has what there was. */
+/** The target release. It does not change while the spec is refused, so that reverting the edit restores the old state. */
 function releasePart({ observation, plan, settings }: StatusInput): Pick<ClusterStatus, "version" | "images"> {
   if (plan.blueprint) return releaseOf(observation, settings);
   const { version, images } = observation.live.status ?? {};
@@ -125,7 +142,7 @@ function lastWord({ featureLevel, managerLeader, epoch, tables, slots, move }: C
   return dropAbsent({ featureLevel, managerLeader, epoch, tables, slots, move });
 }
 
-/** What of the status is the managers' word; while none leads it stays as it was said last. */
+/** The fields that come from the managers. They keep their values while none leads. */
 function managerPart(manager: ClusterObservation["manager"], previous: ClusterStatus): Partial<ClusterStatus> {
   if (manager.kind === "Away") return lastWord(previous);
   const { status } = manager;
@@ -226,10 +243,10 @@ export function progressOf({ observation, unfinished }: StatusInput): ProgressIn
   };
 }
 
-function aspects({ observation, plan, settings }: StatusInput): Condition[] {
+function aspects({ observation, plan, settings }: StatusInput, health: Health): Condition[] {
   const { spec, manager } = observation;
   const conditions: Condition[] = [];
-  const add = (type: string, status: Condition["status"] | boolean, why: { reason: string; message: string }) =>
+  const add = (type: ConditionType, status: Condition["status"] | boolean, why: Why) =>
     conditions.push(makeCondition(type, status, why));
   const { result: inner, notAfterMs } = plan.certificates ?? {};
   const unusable = findRefusalOf(observation.refused, "tls");
@@ -247,25 +264,15 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
   if (manager.kind === "Leads") {
     const { slots, nodes } = manager.status;
     conditions.push(
-      judgeAvailable(slots, {
-        obstacles: manager.status.failoverObstacles,
-        hasNodes: nodes.ready > 0,
-        writeFault: findWriteFault(observation),
-      }),
+      judgeAvailable(health, slots, nodes.ready > 0),
+      judgeReplication(health, slots),
+      judgeBalanced(manager, health),
     );
-    const isHealthy = slots.underReplicated === 0;
-    const behind = `${slots.underReplicated} slots have fewer replicas in sync than wanted`;
-    add("ReplicationHealthy", isHealthy, { reason: isHealthy ? "InSync" : "ReplicasBehind", message: behind });
-    conditions.push(judgeBalanced(manager));
   } else if (!spec.suspend) {
     add("Available", "Unknown", { reason: "ManagerUnavailable", message: manager.message });
   }
   const rebuild = judgeRebuild(observation, settings);
   if (rebuild) conditions.push(rebuild);
-  const risk = judgeRisk(observation);
-  if (risk) conditions.push(risk);
-  const end = lastEnd(observation.pods, observation.nowMs);
-  if (end) add("ProcessEnded", true, end);
   const memory = plan.blueprint && judgeMemory(spec, settings.nodeOptions);
   if (memory) conditions.push(memory);
   const updating = judgeUpdate(observation, plan);
@@ -280,16 +287,7 @@ function aspects({ observation, plan, settings }: StatusInput): Condition[] {
   return conditions;
 }
 
-/** While nobody can say that the data are back, what was told stays, word for word. */
-function judgeRisk({ live, manager }: ClusterObservation): Condition | undefined {
-  if (manager.kind === "Away") return live.status?.conditions?.find(({ type }) => type === "DataAtRisk");
-  const { lost } = manager.status.slots;
-  if (lost === 0) return undefined;
-  const message = `${lost} slots had their data only on a node that is gone`;
-  return makeCondition("DataAtRisk", true, { reason: "SlotsLost", message });
-}
-
-/** What was told stays where nobody can say that it is over: no pod was compared, or no manager says who lacks options. */
+/** The condition stays while it cannot be judged: no pod was compared, or no manager reports which nodes lack options. */
 function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condition | undefined {
   const { live, spec, manager } = observation;
   const told = live.status?.conditions?.find(({ type }) => type === "Updating");
@@ -319,7 +317,7 @@ function optionsMissing(manager: LeadingManager, { desired }: ClusterPlan): stri
 /** Whether what is wanted is what every node takes: passwords of administrator and tables, and the secret between processes. */
 function judgeCredentials(observation: ClusterObservation, { desired }: ClusterPlan): Condition | undefined {
   const { manager, secretIds } = observation;
-  const condition = (status: Condition["status"], reason: string, message: string) =>
+  const condition = (status: Condition["status"], reason: AnyReason, message: string) =>
     makeCondition("CredentialsApplied", status, { reason, message });
   if (secretIds.length > 2) {
     const message = `the cluster secret has ${secretIds.length} lines; it must have one, or two during a rotation`;

@@ -1,11 +1,12 @@
 /**
- * Ready, Reconciling and Stalled of any of our resources, as kstatus reads them: the last two are present only when true,
- * and never both. What is only awaited becomes Stalled where nothing has come for longer than the deadline, of the spec
- * as it is now: an edit may be the cure. Pure.
+ * Ready, Reconciling and Stalled of all resources, by the rules of kstatus: the last two are present only while true, and
+ * never together. A wait becomes Stalled after the deadline without progress, and each edit restarts the deadline. Pure.
  */
 
 import type { Condition } from "../../kube/core/status-change.ts";
 import { SETTLING } from "./cluster-observation.ts";
+import type { ConditionType } from "./reasons/condition-types.ts";
+import type { AnyReason, ReportedName } from "./reasons/reported-reason.ts";
 import { hasDeadline, isFinal, type Unfinished, WAITING_FOR_LEVEL } from "./task.ts";
 
 /** The reason of Ready where a cluster runs no pods since its spec says so, of its tables too. */
@@ -14,10 +15,7 @@ export const SUSPENDED = "Suspended";
 /** The reason of Available, and of a table's Ready, while slots of a consistent table have no majority. */
 export const MAJORITY_LOST = "MajorityLost";
 
-/**
- * What is missing while something is made for the first time is on its way and no failure. Its reasons then, by those that
- * they are later.
- */
+/** During the first start a missing part is no failure, so these reasons are replaced. */
 const FIRST_REASONS = new Map([
   ["EtcdUnavailable", "WaitingForEtcd"],
   ["ManagerUnavailable", "WaitingForManagers"],
@@ -27,8 +25,10 @@ const FIRST_REASONS = new Map([
   ["TablesNotReady", "WaitingForTables"],
 ]);
 
-/** A code of another process that can be the reason of a condition. */
-export const REASON_PATTERN = /^[A-Z][A-Za-z0-9]{0,63}$/;
+export interface Why {
+  readonly reason: AnyReason;
+  readonly message: string;
+}
 
 export interface ProgressInput {
   /** The conditions that were written last. */
@@ -41,7 +41,7 @@ export interface ProgressInput {
   /** When something last got further, ms since 1970; 0 where that is unknown. */
   readonly progressedMs: number;
   /** What a person reads where all is done. */
-  readonly done: { readonly reason: string; readonly message: string };
+  readonly done: Why;
   /** Reasons that are failures from the first moment on. */
   readonly failures?: readonly string[];
   /** Nothing of it has run yet. */
@@ -49,19 +49,18 @@ export interface ProgressInput {
 }
 
 export function makeCondition(
-  type: string,
+  type: "Ready" | "Reconciling" | "Stalled" | ConditionType | ReportedName,
   status: Condition["status"] | boolean,
-  why: { readonly reason: string; readonly message: string },
+  why: Why,
 ): Condition {
   const word = typeof status === "boolean" ? (status ? "True" : "False") : status;
   return { type, status: word, reason: why.reason, message: why.message.slice(0, 4000) };
 }
 
 /**
- * Whether an object that was as it should be lacks nothing but its managers' word, and that for some seconds only: then
- * nobody is told, or a busy machine would have the statuses of all clusters written twice. A manager that leads and only
- * has to hear its nodes tells in a moment how everything is: until then what was said last stands, whatever it was.
- * That a suspended cluster was as it should be says nothing of one that runs again.
+ * Whether the status stays as it is because the managers have been silent for a few seconds only. Otherwise each election
+ * would rewrite the status of every ready object twice. While a new manager is settling, any status stays.
+ * A cluster that resumes from a suspension is not covered.
  */
 export function isPassing(
   { before, generation, unfinished }: ProgressInput,
@@ -87,10 +86,15 @@ export function progressConditions(input: ProgressInput, aspects: readonly Condi
   return isFirst && isOnItsWay(unfinished, input) ? conditions.map(asFirst) : conditions;
 }
 
+/** Whether clients may depend on the object: it is past its first start, and not resuming from a suspension. */
+export function isServing(conditions: readonly Condition[] | undefined): boolean {
+  return !isBeginning({ before: conditions });
+}
+
 const SPEC_REFUSALS = ["InvalidSpec", "NotSupported", "UnsupportedVersion"];
 
 /** It was never ready and stalled only for a refused spec, or runs again after its spec had said that it should not. */
-function isBeginning({ before, isUnstarted }: ProgressInput): boolean {
+function isBeginning({ before, isUnstarted }: Pick<ProgressInput, "before" | "isUnstarted">): boolean {
   const ready = before?.find(({ type }) => type === "Ready");
   if (isUnstarted && ready && SPEC_REFUSALS.includes(ready.reason)) return true;
   return ready === undefined || ready.status === "Unknown" || ready.reason === SUSPENDED;

@@ -4,10 +4,11 @@ import { COMPONENT_LABEL, type Role } from "../../resources/child-names.ts";
 import type { Claim, ClusterObservation, Pod, StatefulSet } from "./cluster-observation.ts";
 import { isReady, podsOf, setsOf } from "./node-sets.ts";
 import { endOf } from "./pod-ends.ts";
+import type { ReadyReason } from "./reasons/ready-reasons.ts";
 import { CLASS_FIELDS, type VolumeRole, wasBound } from "./unbound-claims.ts";
 
 export interface Diagnosis {
-  readonly reason: string;
+  readonly reason: ReadyReason;
   readonly message: string;
 }
 

@@ -1,25 +1,18 @@
 /** What the status says about storage engines: the counts, the progress and blockers of a conversion, and the recommendation. Pure. */
 
 import { engineOf } from "../../../node/meta/engine-report.ts";
-import type { NodeReply } from "../../../node/meta/manager-api.ts";
-import {
-  describeBlockers,
-  ENGINE_FIELD,
-  LEVEL_OF_ENGINE,
-  membersOf,
-  recommendEngine,
-} from "../../api/v1alpha1/storage-engines.ts";
+import { ENGINE_FIELD, LEVEL_OF_ENGINE, membersOf } from "../../api/v1alpha1/storage-engines.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation, ClusterStatus, LeadingManager, LiveCluster } from "./cluster-observation.ts";
 import { makeCondition } from "./conditions.ts";
+import { findingsOfCondition, formatFindings, type Health } from "./health/health.ts";
+import { joinReports, keepConditions, type Report } from "./health/notices.ts";
+import { listNotices } from "./health/warnings.ts";
 import { describeConverting, ENGINE_APPLIED, findConverting } from "./plan-engine.ts";
+import { type AnyReason, reportedReason } from "./reasons/reported-reason.ts";
 import { CONVERTING_ENGINE, type Unfinished, waitForLevel } from "./task.ts";
 
-export const ENGINE_BLOCKED = "EngineBlocked";
 const ENGINE_RECOMMENDED = "EngineRecommended";
-
-/** Of all blockers in one message, which may have 4,000 characters. */
-const MAX_BLOCKERS_LENGTH = 3400;
 
 type EngineCounts = Pick<NonNullable<ClusterStatus["nodes"]>, "engines">;
 
@@ -52,55 +45,58 @@ export function lastConvertedMs(cluster: LiveCluster | undefined, nowMs: number)
   return reconciling.reason === CONVERTING_ENGINE ? nowMs : Date.parse(reconciling.lastTransitionTime);
 }
 
-/** They stay as they were while no manager answers. */
-export function engineConditions(observation: ClusterObservation): Condition[] {
+/** The conditions stay as they were while no manager answers. */
+export function reportEngines(observation: ClusterObservation, health: Health): Report {
   const { live, spec, manager } = observation;
-  const previousOf = (wanted: string): Condition | undefined =>
-    live.status?.conditions?.find(({ type }) => type === wanted);
-  const applied = manager.kind === "Away" ? previousOf(ENGINE_APPLIED) : judgeApplied(observation, manager);
-  const isChosen = spec.nodes.storage.engine !== undefined;
-  const advice = isChosen ? undefined : judgeAdvice(manager, previousOf(ENGINE_RECOMMENDED));
-  return [applied, advice].filter((condition) => condition !== undefined);
+  const keep = (wanted: string): Report => keepConditions(live.status, (type) => type === wanted);
+  const applied = manager.kind === "Away" ? keep(ENGINE_APPLIED) : reportApplied(observation, manager, health);
+  if (spec.nodes.storage.engine !== undefined) return applied;
+  const previous = keep(ENGINE_RECOMMENDED);
+  const isUnknown =
+    manager.kind === "Away" || (previous.conditions.length > 0 && membersOf(manager.nodes).some(({ load }) => !load));
+  return joinReports([applied, isUnknown ? previous : { conditions: judgeAdvice(health) }]);
 }
 
-function judgeAdvice(manager: ClusterObservation["manager"], previous: Condition | undefined): Condition | undefined {
-  if (manager.kind === "Away" || (previous && membersOf(manager.nodes).some(({ load }) => !load))) return previous;
-  const message = recommendEngine(manager.nodes, manager.status.featureLevel);
-  return message === undefined
-    ? undefined
-    : makeCondition("EngineRecommended", true, { reason: "OlderEngine", message });
+function judgeAdvice(health: Health): Condition[] {
+  const findings = findingsOfCondition(health, ENGINE_RECOMMENDED);
+  return findings
+    .slice(0, 1)
+    .map(({ reason }) =>
+      makeCondition(ENGINE_RECOMMENDED, true, { reason: reportedReason(reason), message: formatFindings(findings) }),
+    );
 }
 
 /** The message's first line has the progress. Each further line is the blocker of one node. */
-function judgeApplied(observation: ClusterObservation, manager: LeadingManager): Condition | undefined {
+function reportApplied(observation: ClusterObservation, manager: LeadingManager, health: Health): Report {
   const wait = findEngineWait(observation);
-  if (wait) return makeCondition("EngineApplied", false, wait);
+  if (wait) return { conditions: [makeCondition("EngineApplied", false, wait)] };
   const wanted = observation.spec.nodes.storage.engine;
   const converting = findConverting(observation);
   const members = membersOf(manager.nodes);
-  const blocked = members.filter(({ name, load }) => load?.storage?.blocker && !converting.includes(name));
-  const notApplied = (reason: string, progress: string): Condition =>
-    makeCondition("EngineApplied", false, { reason, message: [progress, ...listBlockers(blocked)].join("\n") });
-  if (wanted === undefined) {
-    return blocked.length > 0 ? notApplied(ENGINE_BLOCKED, "not all nodes could use RocksDB") : undefined;
-  }
+  const blockers = findingsOfCondition(health, ENGINE_APPLIED)
+    .filter(({ nodes }) => !nodes.some((name) => converting.includes(name)))
+    .map((finding) =>
+      finding.reason === "EngineBlocked"
+        ? { ...finding, remedy: `${finding.remedy}: kubectl delete pod ${finding.nodes.join(" ")}` }
+        : finding,
+    );
+  const report = (status: Condition["status"], reason: AnyReason, progress: string): Report => {
+    const message = blockers.length === 0 ? progress : `${progress}\n${formatFindings(blockers)}`;
+    return {
+      conditions: [makeCondition("EngineApplied", status, { reason, message })],
+      notices: listNotices(ENGINE_APPLIED, blockers),
+    };
+  };
+  const blockedBy = blockers[0] && reportedReason(blockers[0].reason);
+  if (wanted === undefined)
+    return blockedBy ? report("False", blockedBy, "not all nodes could use RocksDB") : { conditions: [] };
   // An empty database gets the engine at its first write.
   const done = members.filter(({ load }) => load && (engineOf(load) ?? wanted) === wanted);
   const count = `${done.length} of ${members.length} nodes use ${wanted}`;
-  const isPending = members.some((node) => node.load && !done.includes(node) && !blocked.includes(node));
-  if (isPending || converting.length > 0) {
-    return notApplied(CONVERTING_ENGINE, [count, ...converting.map(describeConverting)].join("; "));
-  }
-  if (blocked.length > 0) return notApplied(ENGINE_BLOCKED, count);
-  if (done.length > 0 && done.length === members.length) {
-    return makeCondition("EngineApplied", true, { reason: "Applied", message: `all nodes use ${wanted}` });
-  }
-  return makeCondition("EngineApplied", "Unknown", { reason: "WaitingForNodes", message: count });
-}
-
-function listBlockers(nodes: readonly NodeReply[]): string[] {
-  const lines = describeBlockers(nodes, (pod) => `The node tries again when it restarts: kubectl delete pod ${pod}`);
-  const shown = lines.filter((_, i) => lines.slice(0, i + 1).join("\n").length <= MAX_BLOCKERS_LENGTH);
-  const rest = lines.length - shown.length;
-  return rest === 0 ? shown : [...shown, `${rest} more nodes are blocked: pika status lists all`];
+  const isPending = members.some((node) => node.load && !done.includes(node) && !node.load.storage?.blocker);
+  if (isPending || converting.length > 0)
+    return report("False", CONVERTING_ENGINE, [count, ...converting.map(describeConverting)].join("; "));
+  if (blockedBy) return report("False", blockedBy, count);
+  const isDone = done.length > 0 && done.length === members.length;
+  return isDone ? report("True", "Applied", `all nodes use ${wanted}`) : report("Unknown", "WaitingForNodes", count);
 }

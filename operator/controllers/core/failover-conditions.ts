@@ -1,55 +1,42 @@
-/** The conditions that say whether slots are served, whether leaders can change, and what failovers have happened. Pure. */
+/** The conditions that say whether leaders can change, and which failovers have happened. Pure. */
 
-import type { SlotCounts, StatusReply } from "../../../node/meta/manager-api.ts";
+import type { StatusReply } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../../node/meta/protocol-version.ts";
-import { describeLostMajority } from "../../api/v1alpha1/consistency.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";
-import { MAJORITY_LOST, makeCondition } from "./conditions.ts";
+import { makeCondition } from "./conditions.ts";
+import { joinReports, keepConditions, type Report } from "./health/notices.ts";
 
-/** By the kind of incident. Each line of their messages is one incident, so the status records which were told as events. */
-export const INCIDENT_CONDITIONS = { Failover: "FailedOver", LostWrites: "WritesSetAside" } as const;
+/** The condition for each kind of incident. Its message has one line for each incident. */
+const INCIDENT_CONDITIONS = { Failover: "FailedOver", LostWrites: "WritesSetAside" } as const;
 
-interface Blockers {
-  /** What the manager reports about failed nodes that still lead some of these slots. */
-  readonly obstacles: readonly string[] | undefined;
-  readonly hasNodes?: boolean;
-  readonly writeFault: Pick<Condition, "reason" | "message"> | undefined;
-}
-
-export function judgeAvailable(
-  slots: SlotCounts,
-  { obstacles = [], hasNodes = true, writeFault }: Blockers,
-): Condition {
-  const { total, withLeader, refusingWrites = 0 } = slots;
-  const led = `${withLeader} of ${total} slots have a leader`;
-  const no = (reason: string, message: string) => makeCondition("Available", false, { reason, message });
-  const lostMajority = describeLostMajority(slots);
-  if (lostMajority !== undefined) return no(MAJORITY_LOST, [lostMajority, ...obstacles].join("\n"));
-  if (obstacles.length > 0) return no("NoFailoverCandidate", obstacles.join("\n"));
-  if (withLeader < total || !hasNodes) return no("SlotsWithoutLeader", led);
-  if (writeFault) return no(writeFault.reason, writeFault.message);
-  if (refusingWrites > 0) {
-    return no(
-      "TooFewInSync",
-      `${refusingWrites} slots refuse writes: fewer followers are in sync than minInSyncReplicas`,
-    );
-  }
-  return makeCondition("Available", true, { reason: "AllSlotsLed", message: led });
-}
-
-/** While no manager leads, they stay as they were. */
-export function failoverConditions({ live, manager }: ClusterObservation): Condition[] {
+/** While no manager leads, the conditions stay as they were. */
+export function reportFailovers({ live, manager }: ClusterObservation): Report {
   const types: string[] = ["FailoverEnabled", ...Object.values(INCIDENT_CONDITIONS)];
-  if (manager.kind === "Away") return live.status?.conditions?.filter(({ type }) => types.includes(type)) ?? [];
-  const incidents = Object.entries(INCIDENT_CONDITIONS).flatMap(([kind, type]) => {
-    const lines = manager.status.incidents?.filter((one) => one.kind === kind).map(({ text }) => text) ?? [];
-    return lines.length === 0 ? [] : [makeCondition(type, true, { reason: type, message: lines.join("\n") })];
+  if (manager.kind === "Away") return keepConditions(live.status, (type) => types.includes(type));
+  const incidents = Object.entries(INCIDENT_CONDITIONS).map(([kind, type]): Report => {
+    const found = manager.status.incidents?.filter((one) => one.kind === kind) ?? [];
+    if (found.length === 0) return { conditions: [] };
+    const notices = found.map(({ atMs, text }, index) => {
+      // Several tables can fail over in the same millisecond.
+      const ordinal = found.slice(0, index + 1).filter((one) => one.atMs === atMs).length;
+      return {
+        condition: type,
+        reason: type,
+        subjects: [`${new Date(atMs).toISOString()} #${ordinal}`],
+        message: text,
+      };
+    });
+    const message = found.map(({ text }) => text).join("\n");
+    return { conditions: [makeCondition(type, true, { reason: type, message })], notices };
   });
-  return [judgeLevel(manager.status, manager.cluster.spec?.failover?.mode), ...incidents];
+  return joinReports([
+    { conditions: [judgeLevel(manager.status, manager.cluster.spec?.failover?.mode)] },
+    ...incidents,
+  ]);
 }
 
-function judgeLevel({ featureLevel }: StatusReply, mode = "Automatic"): Condition {
+function judgeLevel({ featureLevel }: StatusReply, mode: "Automatic" | "Manual" = "Automatic"): Condition {
   const isEnabled = featureLevel >= FAILOVER_LEVEL;
   const effect = isEnabled
     ? `followers can take over; there is ${rollbackLimitText(featureLevel)}`

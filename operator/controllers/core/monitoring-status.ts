@@ -3,11 +3,12 @@
 import type { MonitoringStatus } from "../../api/v1alpha1/monitoring.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { makeCondition } from "./conditions.ts";
+import type { AnyReason } from "./reasons/reported-reason.ts";
 
 export const MONITORING_APPLIED = "MonitoringApplied";
 
 export interface MonitoringFault {
-  readonly reason: string;
+  readonly reason: AnyReason;
   readonly message: string;
 }
 

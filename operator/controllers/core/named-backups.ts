@@ -85,7 +85,7 @@ export function backupStatusOf(observation: BackupObservation): BackupStatus {
       : previous;
   // A backup is in the archive whether or not its cluster runs. Only the archiver can say that it is lost.
   const unfinished = findFailure(observation) ?? (facts.time === undefined ? findWait(observation) : undefined);
-  const done = { reason: "Ready", message: `the moment ${facts.time} can be restored` };
+  const done = { reason: "Ready", message: `the moment ${facts.time} can be restored` } as const;
   // A first base copy takes as long as the data need.
   const isCopying = findHealth(cluster)?.reason === "FirstBaseCopy";
   const progress = { before, generation, unfinished, nowMs, deadlineMs, progressedMs: isCopying ? nowMs : 0, done };

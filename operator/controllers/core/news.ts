@@ -1,9 +1,7 @@
-/**
- * What people are told of an object, from its status as it was and as it was written now: one event for each thing that
- * they would want to know. Pure.
- */
+/** The events of a resource, from the difference between its old and its new status. Pure. No message is compared. */
 
 import type { RequestedSpec } from "../../../node/meta/manager-api.ts";
+import { rowOf } from "../../diagnosis/reasons.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import {
   describeLoginChange,
@@ -11,28 +9,24 @@ import {
   describeQuotaChange,
 } from "../../manager/insight/core/table-changes.ts";
 import { BACKUP_HEALTHY, NAMED_BACKUPS_DISABLED } from "./backup-status.ts";
-import { CLOCK_SKEWED } from "./clock-condition.ts";
 import { MAJORITY_LOST } from "./conditions.ts";
-import { ENGINE_BLOCKED } from "./engine-status.ts";
-import { INCIDENT_CONDITIONS } from "./failover-conditions.ts";
+import { findNewNotices, type Notice, type ReportedStatus } from "./health/notices.ts";
 import { REBUILD_ALLOWED } from "./metadata-rebuild.ts";
 import { MONITORING_APPLIED } from "./monitoring-status.ts";
 import { INDEX_BUILDING, ORDERED_KEYS_READY } from "./ordered-keys-status.ts";
-import { TABLES_ORPHANED } from "./orphaned-tables.ts";
-import { ENGINE_APPLIED } from "./plan-engine.ts";
-import { ACCESS_AT_RISK, FIELDS_REFUSED, QUOTA_REACHED } from "./table-conditions.ts";
-import { DISK_SPACE_LOW, WRITE_FAULT_REASONS } from "./write-faults.ts";
+import type { ConditionType } from "./reasons/condition-types.ts";
+import type { EventReason } from "./reasons/event-reasons.ts";
+import { type ReportedName, reportedReason } from "./reasons/reported-reason.ts";
+import { ACCESS_AT_RISK, FIELDS_REFUSED } from "./table-conditions.ts";
 
 export interface News {
   readonly type: "Normal" | "Warning";
-  readonly reason: string;
+  readonly reason: EventReason | typeof MAJORITY_LOST | ReportedName;
   readonly action: string;
   readonly message: string;
 }
 
-interface Told {
-  readonly conditions?: readonly Condition[] | undefined;
-}
+type Told = ReportedStatus;
 
 interface ToldCluster extends Told {
   readonly featureLevel?: string | undefined;
@@ -42,47 +36,51 @@ interface ToldCluster extends Told {
   readonly nodes?: { readonly current?: number | undefined } | undefined;
 }
 
-/** Conditions that are present only while they hold, whose begin is worth an event. */
-const BEGINS: Readonly<Record<string, News["type"]>> = {
+/** The operator's own conditions that have an event when they begin or change their reason. Findings have notices. */
+const BEGINS: Readonly<Partial<Record<ConditionType, News["type"]>>> = {
   Updating: "Normal",
-  DataAtRisk: "Warning",
-  ProcessEnded: "Warning",
   PasswordDoubtful: "Warning",
   MemoryAtRisk: "Warning",
   CertificateAtRisk: "Warning",
-  NodeNearlyFull: "Warning",
-  RangeTooLarge: "Warning",
-  RangeTooHot: "Warning",
-  [FIELDS_REFUSED]: "Warning",
   [ACCESS_AT_RISK]: "Warning",
-  [QUOTA_REACHED]: "Warning",
-  [DISK_SPACE_LOW]: "Warning",
-  [CLOCK_SKEWED]: "Warning",
   [NAMED_BACKUPS_DISABLED]: "Warning",
   [REBUILD_ALLOWED]: "Warning",
 };
-/** Those of which other words are another event: one more end, other slots that are lost. */
-const TOLD_ANEW: ReadonlySet<string> = new Set(["DataAtRisk", "ProcessEnded", FIELDS_REFUSED]);
 
 interface ToldTable extends Told {
   readonly dynamicUsers?: readonly string[] | undefined;
   readonly restore?: { readonly time?: string | undefined; readonly completionTime?: string | undefined } | undefined;
 }
 
-export function newsOfTable(before: ToldTable | undefined, after: ToldTable): News[] {
-  // A lost majority changes both Available and Ready, and a refused field both FieldsRefused and Ready.
-  const refused = find(after, FIELDS_REFUSED)?.message.split("\n") ?? [];
-  const progress = newsOfProgress(before, after).filter(
-    ({ reason, message }) => reason !== MAJORITY_LOST && !refused.includes(message),
-  );
-  return [
+export function newsOfTable(before: ToldTable | undefined, after: ToldTable, notices: readonly Notice[] = []): News[] {
+  const news = [
+    ...newsOfNotices(before, after, notices),
     ...newsOfBegins(before, after),
     ...newsOfMajority(before, after),
     ...newsOfRestore(before, after),
     ...newsOfIndex(before, after),
     ...newsOfDynamicUsers(before, after),
-    ...progress,
   ];
+  // A refused field had its event before Ready named it.
+  return withProgress(
+    news,
+    newsOfProgress(before, after).filter(({ reason }) => reason !== find(after, FIELDS_REFUSED)?.reason),
+  );
+}
+
+/** A problem such as a full disk also changes the reason of `Ready`, and gets only one event. */
+function withProgress(news: readonly News[], progress: readonly News[]): News[] {
+  const warned = new Set(news.filter(({ type }) => type === "Warning").map(({ reason }) => reason));
+  return [...news, ...progress.filter(({ reason }) => !warned.has(reason))];
+}
+
+function newsOfNotices(before: Told | undefined, after: Told, notices: readonly Notice[]): News[] {
+  return findNewNotices(before, after, notices).map(({ reason, message }) => ({
+    type: "Warning",
+    reason: reportedReason(reason),
+    action: "Reconcile",
+    message,
+  }));
 }
 
 /** The events for a spec that the managers have just accepted in place of `before`. */
@@ -118,14 +116,19 @@ function newsOfIndex(before: Told | undefined, after: Told): News[] {
     return was && isKnown ? [{ ...news, reason: "IndexRemoved", message: "the ordered index is switched off" }] : [];
   }
   const isNew = was === undefined || (was.reason === INDEX_BUILDING && is.status === "True");
-  return isNew ? [{ ...news, reason: is.reason, message: is.message }] : [];
+  return isNew ? [{ ...news, reason: reportedReason(is.reason), message: is.message }] : [];
 }
 
 function newsOfBackup(before: Told | undefined, after: Told): News[] {
   const [was, is] = [find(before, BACKUP_HEALTHY), find(after, BACKUP_HEALTHY)];
   if (is === undefined || is.status === "Unknown" || is.reason === was?.reason) return [];
   return [
-    { type: is.status === "True" ? "Normal" : "Warning", reason: is.reason, action: "Backup", message: is.message },
+    {
+      type: is.status === "True" ? "Normal" : "Warning",
+      reason: reportedReason(is.reason),
+      action: "Backup",
+      message: is.message,
+    },
   ];
 }
 
@@ -148,18 +151,21 @@ function newsOfMajority(before: Told | undefined, after: Told): News[] {
     : [{ ...news, type: "Warning", reason: MAJORITY_LOST, message: is.message }];
 }
 
-/** What both have in common: `Ready` has another reason, with what it was before. */
+/** The event for a new reason of `Ready`, on any resource. */
 export function newsOfProgress(before: Told | undefined, after: Told): News[] {
   const was = find(before, "Ready");
   const is = find(after, "Ready");
   if (is === undefined || was?.reason === is.reason) return [];
   const isStalled = find(after, "Stalled") !== undefined;
-  // That one begins is no news beside its creation.
-  const isAlarming = isStalled || WRITE_FAULT_REASONS.has(is.reason) || is.reason === "RestoreFailed";
+  // The first wait of a new object needs no event.
+  // Every new table has slots without a leader for a moment.
+  const isError = rowOf(is.reason)?.severity === "error" && is.reason !== "SlotsWithoutLeader";
+  const isAlarming = isStalled || isError || is.reason === "RestoreFailed";
   if (was === undefined && is.status !== "True" && !isAlarming) return [];
   const news = { action: "Reconcile", message: is.message };
-  if (is.status !== "True") return [{ ...news, type: isAlarming ? "Warning" : "Normal", reason: is.reason }];
-  if (find(before, "Stalled") === undefined) return [{ ...news, type: "Normal", reason: is.reason }];
+  if (is.status !== "True")
+    return [{ ...news, type: isAlarming ? "Warning" : "Normal", reason: reportedReason(is.reason) }];
+  if (find(before, "Stalled") === undefined) return [{ ...news, type: "Normal", reason: reportedReason(is.reason) }];
   return [
     {
       ...news,
@@ -170,24 +176,25 @@ export function newsOfProgress(before: Told | undefined, after: Told): News[] {
   ];
 }
 
-export function newsOfCluster(before: ToldCluster | undefined, after: ToldCluster): News[] {
+export function newsOfCluster(
+  before: ToldCluster | undefined,
+  after: ToldCluster,
+  notices: readonly Notice[] = [],
+): News[] {
   const news: News[] = [];
-  const add = (reason: string, message: string, type: News["type"] = "Normal") =>
+  const add = (reason: News["reason"], message: string, type: News["type"] = "Normal") =>
     news.push({ type, reason, action: "Reconcile", message });
   if (before?.clusterID === undefined && after.clusterID !== undefined) {
     add("Created", `created the cluster ${after.clusterID}`);
   }
   const [had, has] = [before?.nodes?.current, after.nodes?.current];
   if (had !== undefined && has !== undefined && had > 0 && had !== has) add("Scaled", `${had} → ${has} nodes`);
-  news.push(...newsOfBegins(before, after), ...newsOfMoves(before, after), ...newsOfBlockers(before, after));
+  news.push(...newsOfNotices(before, after, notices), ...newsOfBegins(before, after), ...newsOfMoves(before, after));
   news.push(...newsOfMajority(before, after), ...newsOfBackup(before, after));
-  for (const type of [...Object.values(INCIDENT_CONDITIONS), TABLES_ORPHANED]) {
-    const [told, lines = []] = [before, after].map((status) => find(status, type)?.message.split("\n"));
-    for (const line of lines) if (!told?.includes(line)) add(type, line, "Warning");
-  }
   for (const type of ["ReplicasSpread", MONITORING_APPLIED]) {
     const is = find(after, type);
-    if (is?.status === "False" && is.reason !== find(before, type)?.reason) add(is.reason, is.message, "Warning");
+    if (is?.status === "False" && is.reason !== find(before, type)?.reason)
+      add(reportedReason(is.reason), is.message, "Warning");
   }
   const level = find(after, "FailoverEnabled");
   // A new cluster passes through level 1, too, before it leads any slot.
@@ -201,32 +208,20 @@ export function newsOfCluster(before: ToldCluster | undefined, after: ToldCluste
   if (find(before, "CredentialsApplied")?.status === "False" && find(after, "CredentialsApplied")?.status === "True") {
     add("CredentialsApplied", "all nodes use the current passwords");
   }
-  if (find(before, DISK_SPACE_LOW) && !find(after, DISK_SPACE_LOW) && !find(after, "Suspended")) {
+  if (find(before, "DiskSpaceLow") && !find(after, "DiskSpaceLow") && !find(after, "Suspended")) {
     add("DiskSpaceRecovered", "all nodes have enough disk space again");
   }
-  // A full disk changes both DiskSpaceLow and Ready.
-  const isNew = ({ reason }: News): boolean => reason !== "DiskFull" || !news.some((one) => one.reason === reason);
-  return [...news, ...newsOfProgress(before, after).filter(isNew)];
-}
-
-/** One event for each node that newly reports why it cannot convert. */
-function newsOfBlockers(before: Told | undefined, after: Told): News[] {
-  const linesOf = (status: Told | undefined): string[] =>
-    find(status, ENGINE_APPLIED)?.message.split("\n").slice(1) ?? [];
-  const known = linesOf(before);
-  return linesOf(after)
-    .filter((line) => !known.includes(line))
-    .map((message) => ({ type: "Warning", reason: ENGINE_BLOCKED, action: "Update", message }));
+  return withProgress(news, newsOfProgress(before, after));
 }
 
 function newsOfMoves(before: ToldCluster | undefined, after: ToldCluster): News[] {
   const news: News[] = [];
-  const add = (reason: string, message: string, type: News["type"] = "Normal") =>
+  const add = (reason: News["reason"], message: string, type: News["type"] = "Normal") =>
     news.push({ type, reason, action: "Move", message });
   if (after.move && !before?.move) add("MovesStarted", "replicas are moving; status.move.percent shows the progress");
   const { reason = "", message = "" } = find(after, "Balanced") ?? {};
-  const isBlocked = reason === "InsufficientCapacity" || reason === "MoveBlocked";
-  if (isBlocked && find(before, "Balanced")?.reason !== reason) add(reason, message, "Warning");
+  const isBlocked = (rowOf(reason)?.severity ?? "info") !== "info";
+  if (isBlocked && find(before, "Balanced")?.reason !== reason) add(reportedReason(reason), message, "Warning");
   if (!isBlocked && before?.move && !after.move) add("MovesEnded", `the moves have finished: ${message}`);
   return news;
 }
@@ -234,10 +229,8 @@ function newsOfMoves(before: ToldCluster | undefined, after: ToldCluster): News[
 function newsOfBegins(before: Told | undefined, after: Told): News[] {
   return Object.entries(BEGINS).flatMap(([condition, type]) => {
     const is = find(after, condition);
-    const was = find(before, condition);
-    const isSame = was?.reason === is?.reason && (!TOLD_ANEW.has(condition) || was?.message === is?.message);
-    if (is?.status !== "True" || isSame) return [];
-    return [{ type, reason: is.reason, action: "Reconcile", message: is.message }];
+    if (is?.status !== "True" || is.reason === find(before, condition)?.reason) return [];
+    return [{ type, reason: reportedReason(is.reason), action: "Reconcile", message: is.message }];
   });
 }
 

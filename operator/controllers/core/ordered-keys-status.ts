@@ -4,7 +4,7 @@ import type { TableReply } from "../../../node/meta/manager-api.ts";
 import { describeIndexWait } from "../../../node/meta/ordered-keys-report.ts";
 import { distributionOf } from "../../api/v1alpha1/distribution.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
-import { makeCondition } from "./conditions.ts";
+import { makeCondition, type Why } from "./conditions.ts";
 import type { TableObservation, TableStatus } from "./table-observation.ts";
 
 export const ORDERED_KEYS_READY = "OrderedKeysReady";
@@ -35,7 +35,7 @@ export function judgeOrderedKeys({ live, manager }: TableObservation, known: Tab
     return [makeCondition(ORDERED_KEYS_READY, true, { reason: "IndexComplete", message })];
   }
   const silence = silentNodes ? `; no report yet from ${silentNodes.join(", ")}` : "";
-  const why =
+  const why: Why =
     before === undefined || before.reason === INDEX_BUILDING
       ? { reason: INDEX_BUILDING, message: `the ordered index is being built, and commands work without it${silence}` }
       : { reason: "IndexUnconfirmed", message: `a new or restarted replica has not confirmed its index yet${silence}` };

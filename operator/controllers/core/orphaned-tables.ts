@@ -1,24 +1,28 @@
 /** Tables that still serve although no PikaTable declares them, as after a prune with `deletionPolicy: Retain`. Pure. */
 
 import type { TableReply } from "../../../node/meta/manager-api.ts";
-import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";
 import { makeCondition } from "./conditions.ts";
+import { keepConditions, type Report } from "./health/notices.ts";
 
-export const TABLES_ORPHANED = "TablesOrphaned";
+const TABLES_ORPHANED = "TablesOrphaned";
 const MAX_LISTED = 8;
 
 /** Present only while true, with one line for each table. It stays as it is while managers or PikaTables cannot be read. */
-export function judgeOrphans({ live, orphanedTables }: ClusterObservation): Condition[] {
-  if (orphanedTables === undefined)
-    return live.status?.conditions?.filter(({ type }) => type === TABLES_ORPHANED) ?? [];
-  if (orphanedTables.length === 0) return [];
+export function reportOrphans({ live, orphanedTables }: ClusterObservation): Report {
+  if (orphanedTables === undefined) return keepConditions(live.status, (type) => type === TABLES_ORPHANED);
+  if (orphanedTables.length === 0) return { conditions: [] };
   // The newest first, so that old leftovers do not hide a table that was just pruned.
   const listed = orphanedTables.toSorted((a, b) => b.id - a.id);
-  const lines = listed.slice(0, MAX_LISTED).map(describe);
+  const lines = listed.slice(0, MAX_LISTED).map((table) => ({ subjects: [table.name], message: describe(table) }));
   const rest = listed.slice(MAX_LISTED).map(({ name }) => name);
-  if (rest.length > 0) lines.push(`${rest.length} more tables have no PikaTable: ${rest.join(", ")}`);
-  return [makeCondition(TABLES_ORPHANED, true, { reason: "PikaTableMissing", message: lines.join("\n") })];
+  if (rest.length > 0)
+    lines.push({ subjects: rest, message: `${rest.length} more tables have no PikaTable: ${rest.join(", ")}` });
+  const message = lines.map((line) => line.message).join("\n");
+  return {
+    conditions: [makeCondition(TABLES_ORPHANED, true, { reason: "PikaTableMissing", message })],
+    notices: lines.map((line) => ({ condition: TABLES_ORPHANED, reason: TABLES_ORPHANED, ...line })),
+  };
 }
 
 /** A condition's message is limited, and all tables share it. */

@@ -22,15 +22,17 @@ import { nodeMemoryBytes } from "../../resources/node-memory.ts";
 import { totalOf } from "../../resources/node-spread.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
-import { BLOCKED_RETRY_MS } from "./balance.ts";
 import { joinNames } from "./certificate-facts.ts";
 import { findClientTlsFault, planClientCertificate, tlsConfigOf } from "./client-tls.ts";
 import type { Claim, ClusterObservation } from "./cluster-observation.ts";
+import { isServing } from "./conditions.ts";
 import { diagnosePods } from "./diagnose-pods.ts";
 import { findEngineWait } from "./engine-status.ts";
 import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
 import { isServiceExternal, listAnnounced, planExternalAccess } from "./external-addresses.ts";
 import { judgeExternalAccess } from "./external-status.ts";
+import { healthOfCluster } from "./health/health.ts";
+import { judgeReadiness } from "./health/readiness.ts";
 import { identify, isBootstrapped } from "./identity.ts";
 import { judgeRebuild } from "./metadata-rebuild.ts";
 import { mayLoseNode } from "./node-budget.ts";
@@ -40,9 +42,11 @@ import { type ClaimChange, hasSmallEtcdVolume, judgeClaims, planClaimRemovals, p
 import { chooseEngine, describeConverting, findConverting } from "./plan-engine.ts";
 import { planSpread, type SpreadPlan } from "./plan-spread.ts";
 import { outdatedPods, planUpdate, type RenewStep, type UpdatePlan } from "./plan-update.ts";
+import type { ReadyReason } from "./reasons/ready-reasons.ts";
 import { hasSince, releaseOf } from "./release.ts";
 import type { OperatorSettings } from "./settings.ts";
 import {
+  BLOCKED_RETRY_MS,
   COMPLETE,
   CONVERTING_ENGINE,
   POLL_MS,
@@ -56,7 +60,6 @@ import {
 } from "./task.ts";
 import { isHeld, planUnbound, type UnboundPlan } from "./unbound-claims.ts";
 import { validateCluster } from "./validate-cluster.ts";
-import { findWriteFault } from "./write-faults.ts";
 
 /** What a plan may need that is random: used only where nothing is there yet. */
 export interface FreshValues {
@@ -345,18 +348,24 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   const away = manager.kind === "Away" ? retry("ManagerUnavailable", manager.message) : COMPLETE;
   const isStrange = manager.kind === "Leads" && manager.cluster.clusterId !== blueprint.clusterId;
   const strange = `the metadata belong to the cluster ${manager.kind === "Leads" ? manager.cluster.clusterId : ""}, this one is ${blueprint.clusterId}`;
+  const hasStarted = isServing(observation.live.status?.conditions);
+  const { harm, wait } = judgeReadiness(healthOfCluster(observation), hasStarted);
+  // While a manager leads, a missing etcd member or manager only reduces redundancy. Missing nodes cost more.
+  const isSpare = (result: TaskResult): boolean => hasStarted && manager.kind === "Leads" && result.kind !== "Fail";
   const results: [TaskName, TaskResult][] = [
-    ["etcd", etcd],
+    ["etcd", isSpare(etcd) ? COMPLETE : etcd],
     ["etcd", judgeStore(observation)],
-    ["managers", managers],
+    ["managers", isSpare(managers) ? COMPLETE : managers],
     ["managers", isStrange ? waitFor("AdoptionMismatch", strange) : away],
     ["nodes", judgeRole(observation, "node", totalOf(judged.spread.spread))],
-    ["writes", findWriteFault(observation) ?? COMPLETE],
+    ["clients", harm ?? COMPLETE],
+    ["etcd", isSpare(etcd) ? etcd : COMPLETE],
+    ["managers", isSpare(managers) ? managers : COMPLETE],
     ["update", judged.update.result],
-    ["desired state", judgeDesired(observation, judged.desired)],
+    ["desired state", judged.desired ? retry("Applying", "sending the spec to the managers") : COMPLETE],
     ["storage", judgeClaims(observation, blueprint.clusterId, judged.spread.spread)],
     ["scale in", judgeScaleIn(judged)],
-    ["slots", judgeSlots(observation)],
+    ["slots", wait ?? (harm ? COMPLETE : judgeCounts(observation))],
     ["client certificate", findClientTlsFault(observation) ?? COMPLETE],
     ["external access", judgeExternalAccess(observation, judged.spread.spread)],
     ["feature level", judgeLevel(observation)],
@@ -364,7 +373,7 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   return results.map(([task, result]) => ({ task, result }));
 }
 
-const WORDS: Readonly<Record<Role, readonly [reason: string, noun: string]>> = {
+const WORDS: Readonly<Record<Role, readonly [reason: ReadyReason, noun: string]>> = {
   etcd: ["EtcdUnavailable", "etcd members"],
   manager: ["ManagerUnavailable", "managers"],
   node: ["WaitingForNodes", "nodes"],
@@ -403,31 +412,18 @@ function judgeScaleIn({ spread, removals }: Judged): TaskResult {
   return steps.length > 0 ? retry("ScalingOut", "cancelling the removal of nodes") : COMPLETE;
 }
 
-function judgeDesired({ manager }: ClusterObservation, desired: PutClusterRequest | undefined): TaskResult {
-  if (desired) return retry("Applying", "sending the spec to the managers");
-  const behind = manager.kind === "Leads" ? manager.status.behind : undefined;
-  const [first] = [...(behind?.config ?? []), ...(behind?.credentials ?? [])];
-  return first === undefined
-    ? COMPLETE
-    : retry("Applying", `${first} has not applied the current options and passwords yet`);
-}
-
-function judgeSlots({ manager, spec }: ClusterObservation): TaskResult {
+/** The findings cover these. The counts guard against replies from different moments, and against managers with an older spec. */
+function judgeCounts({ manager, spec }: ClusterObservation): TaskResult {
   if (manager.kind === "Away") return COMPLETE;
-  const { status } = manager;
-  if (status.nodes.ready < spec.nodes.replicas) {
-    return retry("WaitingForNodes", `the managers know of ${status.nodes.ready} of ${spec.nodes.replicas} ready nodes`);
-  }
-  const { total, withLeader, underReplicated } = status.slots;
-  const notes = status.notes.length > 0 ? ` (${status.notes.slice(0, 3).join("; ")})` : "";
-  if (withLeader < total)
-    return retry("SlotsWithoutLeader", `${total - withLeader} of ${total} slots have no leader${notes}`);
-  if (underReplicated > 0) {
-    return retry("ReplicasBehind", `${underReplicated} of ${total} slots have a replica that is not in sync${notes}`);
-  }
-  if (status.tables.ready < status.tables.total)
-    return retry("TablesNotReady", `${status.tables.ready} of ${status.tables.total} tables are ready${notes}`);
-  return COMPLETE;
+  const { nodes, tables, behind } = manager.status;
+  if (nodes.ready < spec.nodes.replicas)
+    return retry("WaitingForNodes", `the managers know of ${nodes.ready} of ${spec.nodes.replicas} ready nodes`);
+  if (tables.ready < tables.total)
+    return retry("TablesNotReady", `${tables.ready} of ${tables.total} tables are ready`);
+  const [late] = [...(behind?.config ?? []), ...(behind?.credentials ?? [])];
+  return late === undefined
+    ? COMPLETE
+    : retry("Applying", `${late} has not applied the current options and passwords yet`);
 }
 
 function judgeLevel(observation: ClusterObservation): TaskResult {

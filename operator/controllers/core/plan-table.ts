@@ -1,11 +1,7 @@
 /** The plan of one reconcile of a PikaTable: what it says, and the call to the manager. Pure. */
 
 import type { TableDeclaration, TableReply } from "../../../node/meta/manager-api.ts";
-import {
-  DEFAULT_CONSISTENT_REPLICAS,
-  describeLostMajority,
-  describeModeChange,
-} from "../../api/v1alpha1/consistency.ts";
+import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/distribution.ts";
 import { minInSyncOf } from "../../api/v1alpha1/failover.ts";
 import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";
@@ -16,9 +12,13 @@ import type { Condition } from "../../kube/core/status-change.ts";
 import { findFieldAbove } from "../../manager/core/field-levels.ts";
 import { findUnplaced } from "./balance.ts";
 import type { LeadingManager } from "./cluster-observation.ts";
-import { MAJORITY_LOST, REASON_PATTERN, SUSPENDED } from "./conditions.ts";
+import { isServing, SUSPENDED } from "./conditions.ts";
+import { healthOfTable } from "./health/health.ts";
+import { judgeReadiness, type Readiness } from "./health/readiness.ts";
 import { findRestoreFault, restoreMarkOf } from "./plan-restore.ts";
 import { isOwn, planCredentialsOnly, planUsers, readTablePasswords, type UsersPlan } from "./plan-users.ts";
+import type { ReadyReason } from "./reasons/ready-reasons.ts";
+import { reportedReason } from "./reasons/reported-reason.ts";
 import {
   awaitsRestore,
   type LiveTable,
@@ -26,8 +26,7 @@ import {
   type TablesView,
   tableNameOf,
 } from "./table-observation.ts";
-import { fail, POLL_MS, retry, type Unfinished, waitFor, waitForLevel } from "./task.ts";
-import { findTableWriteFault } from "./write-faults.ts";
+import { fail, POLL_MS, putHarmFirst, retry, type Unfinished, waitFor, waitForLevel } from "./task.ts";
 
 /** Held while there is something to delete in the cluster when the PikaTable goes. */
 export const TABLE_FINALIZER = "pika.io/table";
@@ -61,7 +60,17 @@ export function planTable(observation: TableObservation, hashPassword: (password
     ...(plan.desired ? [plan.desired] : []),
     ...planCredentialsOnly(observation, known, users),
   ];
-  return { ...plan, users, desired, fallbacks };
+  const harm = isOwn(observation, known) && !plan.desired ? readinessOf(observation, known).harm : undefined;
+  const unfinished = putHarmFirst(
+    harm,
+    plan.unfinished,
+    plan.isSaid === true && plan.unfinished?.reason === "InsufficientCapacity",
+  );
+  return { ...plan, unfinished, users, desired, fallbacks };
+}
+
+function readinessOf(observation: TableObservation, known: TableReply): Readiness {
+  return judgeReadiness(healthOfTable(observation, known), isServing(observation.live.status?.conditions));
 }
 
 /** The plan of a PikaTable of which only the users, the password and the connection Secrets can be read. */
@@ -139,11 +148,14 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
   const request = { ...base, spec };
   if (known && isSaid(known, request)) {
     if (fault) return { unfinished: fault, desired: undefined, known };
-    const unplaced = findUnplaced(known, manager.moves);
+    const unplaced = findUnplaced(known, manager.status.moves);
+    const { harm, wait } = readinessOf(observation, known);
     // A lack of nodes explains slots without leaders or followers. A move does not.
-    const unfinished = unplaced?.reason === "InsufficientCapacity" ? unplaced : (judge(known) ?? unplaced);
-    const writeFault = findTableWriteFault(known, manager.nodes, observation.cluster);
-    return { unfinished: writeFault ?? users.faults[0] ?? unfinished, desired: undefined, known, isSaid: true };
+    const waiting =
+      unplaced?.reason === "InsufficientCapacity"
+        ? unplaced
+        : (wait ?? (harm ? undefined : judgeCounts(known)) ?? unplaced);
+    return { unfinished: users.faults[0] ?? waiting, desired: undefined, known, isSaid: true };
   }
   const frozen = known && known.spec.slots !== request.spec.slots;
   if (frozen) {
@@ -186,17 +198,14 @@ export function acceptedLevelOf({ status, nodes }: Pick<LeadingManager, "status"
 }
 
 /** That a cluster is resumed comes as an event. */
-export function waitForManager({
-  reason = "ManagerUnavailable",
-  message,
-}: Extract<TablesView, { readonly kind: "Away" }>): Unfinished {
-  return reason === SUSPENDED ? waitFor(reason, message) : retry(reason, message);
+export function waitForManager({ reason, message }: Extract<TablesView, { readonly kind: "Away" }>): Unfinished {
+  return reason === SUSPENDED ? waitFor(reason, message) : retry("ManagerUnavailable", message);
 }
 
 /** What a manager refuses may take somebody to change. The first time it may be over at once. */
 const REFUSED_RETRY_MS = 10_000;
 /** Codes that a PikaCluster has other words for. */
-const REASONS = new Map([
+const REASONS = new Map<string, ReadyReason>([
   ["NoLeader", "ManagerUnavailable"],
   ["StoreUnavailable", "EtcdUnavailable"],
 ]);
@@ -206,7 +215,7 @@ export function judgeRefusal(
   { code, message }: { readonly code: string; readonly message: string },
   before: readonly Condition[] | undefined,
 ): Unfinished {
-  const reason = REASONS.get(code) ?? (REASON_PATTERN.test(code) ? code : "Failed");
+  const reason = REASONS.get(code) ?? reportedReason(code);
   const isKnown = before?.some((condition) => condition.type === "Ready" && condition.reason === reason);
   return retry(reason, message, isKnown ? REFUSED_RETRY_MS : POLL_MS);
 }
@@ -279,26 +288,16 @@ function isSaid(known: TableReply, { owner, generation, spec }: TableDeclaration
   return known.owner === owner && known.generation === generation && canonicalJson(known.spec) === canonicalJson(spec);
 }
 
-function judge(table: TableReply): Unfinished | undefined {
-  const { isReady, slots, notes, behind } = table;
-  const detail = (): string => (notes.length > 0 ? `: ${notes.slice(0, 3).join("; ")}` : "");
-  const lostMajority = describeLostMajority(slots);
-  if (lostMajority !== undefined) return retry(MAJORITY_LOST, `${lostMajority}${detail()}`);
-  const [first] = behind ?? [];
-  const credentials = table.spec.users ? "users and passwords" : "password";
-  if (first !== undefined) return retry("Applying", `${first} has not applied the table's current ${credentials} yet`);
-  const change = describeModeChange(table);
-  if (change !== undefined && slots.withLeader === slots.total)
-    return retry("ChangingConsistency", `${change}${detail()}`);
-  if (isReady) return undefined;
-  if (slots.withLeader < slots.total) {
+/** The findings cover these. This guards against replies from different moments, and against a node that is down and behind. */
+function judgeCounts({ isReady, slots, behind = [], spec }: TableReply): Unfinished | undefined {
+  if (!isReady)
     return retry(
-      "SlotsWithoutLeader",
-      `${slots.total - slots.withLeader} of ${slots.total} slots have no leader${detail()}`,
+      "ReplicasBehind",
+      `${slots.underReplicated} of ${slots.total} slots have a replica that is not in sync`,
     );
-  }
-  return retry(
-    "ReplicasBehind",
-    `${slots.underReplicated} of ${slots.total} slots have a replica that is not in sync${detail()}`,
-  );
+  const credentials = spec.users ? "users and passwords" : "password";
+  const [late] = behind;
+  return late === undefined
+    ? undefined
+    : retry("Applying", `${late} does not serve, and has not applied the table's current ${credentials} yet`);
 }

@@ -19,7 +19,7 @@ import { fail, type Unfinished, waitFor } from "./task.ts";
 export interface UsersPlan {
   readonly features: TableFeatures;
   /** In the order of the spec. */
-  readonly faults: readonly Unfinished[];
+  readonly faults: readonly (Unfinished & { readonly field: string })[];
   /** A new table is not created without the limit that its spec asks for. */
   readonly quotaFault: Unfinished | undefined;
   /** By name, of the users whose current passwords the managers have. */
@@ -64,7 +64,7 @@ export function planUsers(
     passwordHashes,
     storedTablePasswords: isStored ? own.passwords : undefined,
     features,
-    faults: faults.map((fault) => judgeFault(fault, observation)),
+    faults: faults.map((fault) => ({ ...judgeFault(fault, observation), field: fault.path.join(".") })),
     quotaFault: quotaFault && judgeFault(quotaFault, observation),
     storedPasswords: new Map(stored),
   };

@@ -1,14 +1,18 @@
 /**
- * What ended a process of the cluster that did not end by itself, in words: its memory, its disk, a fault. Kubernetes starts it
- * again and soon shows it as if nothing had been, so it is told for a day. Pure.
+ * Why a process of the cluster was killed: its memory, its disk or a fault. Kubernetes restarts it and soon shows no trace of
+ * that, so the operator reports it for a day. Pure.
  */
 
 import { COMPONENT_LABEL } from "../../resources/child-names.ts";
 import type { Pod } from "./cluster-observation.ts";
+import { makeCondition } from "./conditions.ts";
+import type { Report } from "./health/notices.ts";
+import type { ConditionReason } from "./reasons/condition-types.ts";
 
 export interface ProcessEnd {
-  readonly reason: string;
+  readonly reason: ConditionReason;
   readonly message: string;
+  readonly pod: string;
   /** Since 1970. */
   readonly atMs: number;
 }
@@ -20,7 +24,7 @@ type Terminated = NonNullable<NonNullable<ContainerStatus["state"]>["terminated"
 const TOLD_MS = 24 * 3_600_000;
 
 /** By exit code: 128 and the number of the signal. Those of an orderly end are no news. */
-const SIGNALS: Readonly<Record<number, readonly [reason: string, words: string]>> = {
+const SIGNALS: Readonly<Record<number, readonly [reason: ConditionReason, words: string]>> = {
   134: ["Aborted", "by SIGABRT: its log has the cause, such as a full heap"],
   135: [
     "DiskReadError",
@@ -29,6 +33,15 @@ const SIGNALS: Readonly<Record<number, readonly [reason: string, words: string]>
   137: ["Killed", "by SIGKILL: it failed its liveness probe, did not stop in time, or was killed by hand"],
   139: ["Crashed", "by SIGSEGV: a bug in the program, or faulty memory"],
 };
+
+/** The condition `ProcessEnded`. Each end is one event. */
+export function reportLastEnd(pods: readonly Pod[], nowMs: number): Report {
+  const end = lastEnd(pods, nowMs);
+  if (end === undefined) return { conditions: [] };
+  const { reason, message, pod, atMs } = end;
+  const notice = { condition: "ProcessEnded", reason, message, subjects: [`${pod} ${new Date(atMs).toISOString()}`] };
+  return { conditions: [makeCondition("ProcessEnded", true, end)], notices: [notice] };
+}
 
 /** The last such end of any pod's main container. */
 export function lastEnd(pods: readonly Pod[], nowMs: number): ProcessEnd | undefined {
@@ -51,14 +64,19 @@ export function endOf(pod: Pod, { name, state, lastState }: ContainerStatus): Pr
   if (!terminated || !words) return undefined;
   const [reason, how] = words;
   const at = terminated.finishedAt ?? "";
-  return { reason, message: `${pod.metadata.name} was killed at ${at} ${how}`, atMs: Date.parse(String(at)) };
+  return {
+    reason,
+    pod: pod.metadata.name ?? "",
+    message: `${pod.metadata.name} was killed at ${at} ${how}`,
+    atMs: Date.parse(String(at)),
+  };
 }
 
 function describe(
   pod: Pod,
   container: string,
   { reason, exitCode }: Terminated,
-): readonly [string, string] | undefined {
+): readonly [ConditionReason, string] | undefined {
   if (reason !== "OOMKilled") return SIGNALS[exitCode];
   const limits = pod.spec?.containers?.find(({ name }) => name === container)?.resources?.limits;
   const limit = (limits as Readonly<Record<string, string>> | undefined)?.memory;

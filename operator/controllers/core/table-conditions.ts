@@ -1,20 +1,19 @@
 /** What a PikaTable's status says about its users and its quota. Each condition is present only while it holds. Pure. */
 
-import { formatBytes } from "../../../node/base/format-bytes.ts";
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { makeCondition } from "./conditions.ts";
+import type { Report } from "./health/notices.ts";
 import type { TablePlan } from "./plan-table.ts";
 import type { TableObservation, TableStatus } from "./table-observation.ts";
 import { sizeText } from "./usage.ts";
 
 export const FIELDS_REFUSED = "FieldsRefused";
 export const ACCESS_AT_RISK = "AccessAtRisk";
-export const QUOTA_REACHED = "QuotaReached";
 
 const MAX_LISTED_FAULTS = 10;
 
-export function judgeUsers({ spec }: TableObservation, { users }: TablePlan): Condition[] {
+export function reportUsers({ live, spec }: TableObservation, { users }: TablePlan): Report {
   const conditions: Condition[] = [];
   const faults = users?.faults ?? [];
   if (faults[0]) {
@@ -27,21 +26,12 @@ export function judgeUsers({ spec }: TableObservation, { users }: TablePlan): Co
       "the table has users but no password, so anybody can log in as the table with all rights: set spec.passwordSecretRef";
     conditions.push(makeCondition(ACCESS_AT_RISK, true, { reason: "NoTablePassword", message }));
   }
-  return conditions;
-}
-
-/** The messages have no measured figure, or every poll would be a write. While no manager answers, the last word stays. */
-export function judgeQuota({ live, manager }: TableObservation, known: TableReply | undefined): Condition[] {
-  if (manager.kind === "Away") return (live.status?.conditions ?? []).filter(({ type }) => type === QUOTA_REACHED);
-  const { maxBytes = 0, maxOpsPerSecond, evictionPolicy } = known?.spec.quota ?? {};
-  if (known?.quota?.isFull) {
-    const cause = evictionPolicy === undefined ? "" : ` and ${evictionPolicy} finds no key to evict`;
-    const message = `the table has reached spec.quota.maxBytes (${formatBytes(maxBytes)})${cause}, so writes that grow it get OOM: delete keys or raise the limit`;
-    return [makeCondition(QUOTA_REACHED, true, { reason: "TableFull", message })];
-  }
-  if (!known?.quota?.isThrottled) return [];
-  const message = `commands are delayed, because clients send more than spec.quota.maxOpsPerSecond (${maxOpsPerSecond})`;
-  return [makeCondition(QUOTA_REACHED, true, { reason: "Throttled", message })];
+  // After an edit, a field that is still refused is reported again.
+  const subjects = faults.map(({ field }) => `${field} of generation ${live.metadata.generation}`);
+  const notices = conditions
+    .filter(({ type }) => type === FIELDS_REFUSED)
+    .map(({ type, reason, message }) => ({ condition: type, reason, message, subjects }));
+  return { conditions, notices };
 }
 
 /** @param bytes as the status reports them, so this changes no more often than they do. */

@@ -1,8 +1,7 @@
 /** What a reconcile of a PikaTable is decided from. Immutable. */
 
 import type { z } from "zod";
-import type { NodeReply, TableReply } from "../../../node/meta/manager-api.ts";
-import type { MoveSummary } from "../../../node/meta/moves-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
 import type { PikaTable } from "../../api/v1alpha1/pika-table.ts";
 import type { tableStatus } from "../../api/v1alpha1/pika-table-status.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
@@ -28,7 +27,7 @@ export type TablesView =
   | {
       readonly kind: "Away";
       readonly message: string;
-      readonly reason?: string;
+      readonly reason?: "Suspended";
       readonly code?: string;
       readonly isBrief?: boolean;
     }
@@ -39,8 +38,7 @@ export type TablesView =
       readonly isUntold?: boolean;
       /** They accept tables that need up to this feature level: the cluster has it, or holds nothing yet and rises for such a table. */
       readonly acceptedLevel?: number;
-      readonly failoverObstacles?: readonly string[] | undefined;
-      readonly moves?: MoveSummary | undefined;
+      readonly status: StatusReply;
       readonly tables: readonly TableReply[];
       readonly nodes: readonly NodeReply[];
     };

@@ -1,25 +1,24 @@
 /** The status of a PikaTable. Pure. */
 
 import type { TableReply } from "../../../node/meta/manager-api.ts";
-import { findCrowding, findSoleLeader } from "../../api/v1alpha1/crowding.ts";
-import { findFragility } from "../../api/v1alpha1/failover.ts";
 import { specInForce } from "../../api/v1alpha1/stored-spec.ts";
-import { type Condition, isWritten } from "../../kube/core/status-change.ts";
+import { isWritten } from "../../kube/core/status-change.ts";
 import { PORTS } from "../../resources/child-names.ts";
 import { judgePlaced } from "./balance.ts";
 import { type LiveCluster, lastSyncMs } from "./cluster-observation.ts";
-import { makeCondition, type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
+import { type ProgressInput, progressConditions, SUSPENDED } from "./conditions.ts";
 import { lastConvertedMs } from "./engine-status.ts";
-import { judgeAvailable } from "./failover-conditions.ts";
+import { healthOfTable } from "./health/health.ts";
+import { joinReports, type Report, reportedPartOf, type StatusReport } from "./health/notices.ts";
+import { judgeAvailable, judgeReplication } from "./health/readiness.ts";
+import { warningsOfTable } from "./health/warnings.ts";
 import { judgeOrderedKeys, orderedKeysPartOf } from "./ordered-keys-status.ts";
 import { doubtOfTable } from "./password-doubts.ts";
 import { RESTORING, restorePartOf } from "./plan-restore.ts";
 import type { TablePlan } from "./plan-table.ts";
-import { judgeRanges } from "./range-conditions.ts";
-import { dynamicUsersPartOf, judgeQuota, judgeUsers, quotaPartOf } from "./table-conditions.ts";
+import { dynamicUsersPartOf, quotaPartOf, reportUsers } from "./table-conditions.ts";
 import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
 import { settleUsage, sizeText, tableUsageOf } from "./usage.ts";
-import { findTableWriteFault } from "./write-faults.ts";
 
 /** As long as clusters have by default: for a table whose cluster is not there. */
 const DEADLINE_MS = 600_000;
@@ -31,16 +30,32 @@ export function tableDeadlineMs(cluster: LiveCluster | undefined): number {
   return spec.suspend ? Number.POSITIVE_INFINITY : spec.progressDeadlineSeconds * 1000;
 }
 
-/** While slots move, another count of them is written only with other news. */
-export function tableStatusOf(observation: TableObservation, plan: TablePlan): TableStatus {
+/** While slots move, a new count of them is written only with another change. */
+export function reportTable(observation: TableObservation, plan: TablePlan): StatusReport<TableStatus> {
   const previous = observation.live.status;
-  const status = describeTable(observation, plan);
-  if (!status.slots?.migrating || !previous?.slots?.migrating) return status;
+  const report = reportConditions(observation, plan);
+  const { notices } = report;
+  const status = describeTable(observation, plan, report);
+  if (!status.slots?.migrating || !previous?.slots?.migrating) return { status, notices };
   const quiet = { ...status, slots: { ...status.slots, migrating: previous.slots.migrating } };
-  return isWritten(previous, quiet) ? quiet : status;
+  return { status: isWritten(previous, quiet) ? quiet : status, notices };
 }
 
-function describeTable(observation: TableObservation, plan: TablePlan): TableStatus {
+/** All conditions but `Ready`, `Reconciling` and `Stalled`. */
+function reportConditions(observation: TableObservation, plan: TablePlan): Required<Report> {
+  const { known, isSaid } = plan;
+  const health = healthOfTable(observation, known);
+  const conditions = [
+    ...(known ? [judgeAvailable(health, known.slots), judgeReplication(health, known.slots)] : []),
+    // What the managers report about an earlier spec is no answer to this one.
+    ...(known && isSaid ? judgePlaced(known, movesOf(observation.manager)) : []),
+    ...doubtOfTable(observation),
+    ...judgeOrderedKeys(observation, known),
+  ];
+  return joinReports([{ conditions }, warningsOfTable(observation, known, health), reportUsers(observation, plan)]);
+}
+
+function describeTable(observation: TableObservation, plan: TablePlan, report: Report): TableStatus {
   const { live, spec, cluster, clusterDomain, manager, nowMs } = observation;
   const { known } = plan;
   const previous = live.status ?? {};
@@ -61,29 +76,9 @@ function describeTable(observation: TableObservation, plan: TablePlan): TableSta
     ...orderedKeysPartOf(observation, known),
     ...quotaPartOf(observation, known, usage?.values.bytes),
     ...restorePartOf(observation, plan.isSaid && known, plan.unfinished),
-    conditions: progressConditions(tableProgressOf(observation, plan), [
-      ...aspects(plan, observation),
-      ...doubtOfTable(observation),
-      ...judgeCrowding(observation, plan),
-      ...judgeUsers(observation, plan),
-      ...judgeQuota(observation, known),
-      ...judgeRanges(observation, known),
-      ...judgeOrderedKeys(observation, known),
-    ]),
+    ...reportedPartOf(previous, report),
+    conditions: progressConditions(tableProgressOf(observation, plan), report.conditions),
   };
-}
-
-/**
- * The condition `NodeNearlyFull`, present only while it holds. Its words stay while only their figures change, or every look
- * would be a write; and while nobody can say that it is over, or every hand-over would be another event.
- */
-function judgeCrowding({ live, spec, manager }: TableObservation, { known }: TablePlan): Condition[] {
-  if (spec.leaders !== "Together") return [];
-  const told = live.status?.conditions?.find(({ type }) => type === "NodeNearlyFull");
-  if (manager.kind === "Away" || !known || !findSoleLeader(known, manager.nodes)) return told ? [told] : [];
-  const crowding = findCrowding(known, manager.nodes, told?.reason);
-  if (crowding === undefined) return [];
-  return [told?.message.startsWith(crowding.head) ? told : makeCondition("NodeNearlyFull", true, crowding)];
 }
 
 function slotsOf({ slots: { total, withLeader, underReplicated, migrating = 0 } }: TableReply): TableStatus["slots"] {
@@ -130,28 +125,5 @@ export function tableProgressOf(observation: TableObservation, { unfinished, kno
 }
 
 function movesOf(manager: TablesView) {
-  return manager.kind === "Leads" ? manager.moves : undefined;
-}
-
-function aspects({ known, isSaid }: TablePlan, { manager, cluster }: TableObservation): Condition[] {
-  if (!known) return [];
-  const { withLeader, total, underReplicated } = known.slots;
-  const obstacles = manager.kind === "Leads" && withLeader < total ? manager.failoverObstacles : [];
-  const writeFault = manager.kind === "Leads" ? findTableWriteFault(known, manager.nodes, cluster) : undefined;
-  const isHealthy = underReplicated === 0;
-  const fragility = findFragility(known);
-  const behind = `${underReplicated} slots have fewer replicas in sync than wanted`;
-  const available = judgeAvailable(known.slots, { obstacles, writeFault });
-  const isClosed = available.status === "True" && known.restore?.state === "restoring";
-  const closed = { reason: RESTORING, message: "clients get -LOADING until the restore has completed" };
-  return [
-    isClosed ? makeCondition("Available", false, closed) : available,
-    makeCondition("ReplicationHealthy", isHealthy, {
-      reason: isHealthy ? "InSync" : "ReplicasBehind",
-      message: behind,
-    }),
-    // What the managers say of an earlier spec must not pass for an answer to this one.
-    ...(isSaid ? judgePlaced(known, movesOf(manager)) : []),
-    ...(fragility ? [makeCondition("AvailabilityAtRisk", true, fragility)] : []),
-  ];
+  return manager.kind === "Leads" ? manager.status.moves : undefined;
 }

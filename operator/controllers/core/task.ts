@@ -1,6 +1,8 @@
-/** What a task of a reconcile says (docs/operator.md, "Flow"). Pure. */
+/** The result of a task of a reconcile (docs/operator.md, "Flow"). Pure. */
 
-/** In the order in which they are done; the first that is not complete decides `Ready`. */
+import type { AnyReason } from "./reasons/reported-reason.ts";
+
+/** `clients` is incomplete while clients' commands fail. Of the others, the first that is incomplete decides `Ready`. */
 export type TaskName =
   | "validate"
   | "identity"
@@ -11,7 +13,7 @@ export type TaskName =
   | "etcd"
   | "managers"
   | "nodes"
-  | "writes"
+  | "clients"
   | "desired state"
   | "storage"
   | "update"
@@ -23,12 +25,12 @@ export type TaskName =
 
 export type TaskResult =
   | { readonly kind: "Complete" }
-  /** What is awaited comes as an event. */
-  | { readonly kind: "Wait"; readonly reason: string; readonly message: string }
-  /** Nobody will tell us: look again. */
-  | { readonly kind: "Retry"; readonly reason: string; readonly message: string; readonly afterMs: number }
+  /** A watch event will end the wait. */
+  | { readonly kind: "Wait"; readonly reason: AnyReason; readonly message: string }
+  /** No event will come, so the operator polls. */
+  | { readonly kind: "Retry"; readonly reason: AnyReason; readonly message: string; readonly afterMs: number }
   /** The spec alone makes it impossible: Stalled. */
-  | { readonly kind: "Fail"; readonly reason: string; readonly message: string };
+  | { readonly kind: "Fail"; readonly reason: AnyReason; readonly message: string };
 
 export interface TaskOutcome {
   readonly task: TaskName;
@@ -39,14 +41,16 @@ export type Unfinished = Exclude<TaskResult, { readonly kind: "Complete" }>;
 
 export const COMPLETE: TaskResult = { kind: "Complete" };
 
-/** The manager's state is asked for, not watched: so often while something is on its way. */
+/** The managers cannot be watched. They are polled at this interval while something is in progress. */
 export const POLL_MS = 1000;
+/** The interval for a blocker, which usually waits for a person. */
+export const BLOCKED_RETRY_MS = 5000;
 
-export function waitFor(reason: string, message: string): Unfinished {
+export function waitFor(reason: AnyReason, message: string): Unfinished {
   return { kind: "Wait", reason, message };
 }
 
-export function retry(reason: string, message: string, afterMs: number = POLL_MS): Unfinished {
+export function retry(reason: AnyReason, message: string, afterMs: number = POLL_MS): Unfinished {
   return { kind: "Retry", reason, message, afterMs };
 }
 
@@ -60,7 +64,7 @@ export function hasDeadline(reason: string | undefined): boolean {
   return reason !== WAITING_FOR_LEVEL && reason !== CONVERTING_ENGINE;
 }
 
-/** The look at the managers that is taken at rest finds the new level. */
+/** The poll at rest finds the new level. */
 export function waitForLevel(field: string, level: number): Unfinished {
   const remedy =
     "it rises once the PikaCluster has run a spec.version that knows it for ten healthy minutes, unless spec.featureLevel holds it";
@@ -89,8 +93,8 @@ export function fail(reason: (typeof FINAL_REASONS)[number], message: string): U
 }
 
 /**
- * After how long, ms, the tasks want to be looked at again. Where the API server refused something, what was to be done at
- * once is not: it would be refused as often as it is asked.
+ * The delays in ms after which the tasks want another reconcile. After a refusal by the API server there is no immediate
+ * retry, because it would be refused again.
  */
 export function retriesOf(outcomes: readonly TaskOutcome[], trouble: Unfinished | undefined): number[] {
   const retries = [...outcomes.map(({ result }) => result), trouble].filter((result) => result?.kind === "Retry");
@@ -98,12 +102,27 @@ export function retriesOf(outcomes: readonly TaskOutcome[], trouble: Unfinished 
 }
 
 /**
- * What decides `Ready`; undefined where all is done: a spec that is not valid, since nothing else gets on before that is put
- * right, then what stood in the way of the plan, then the first task that is not complete.
+ * What decides `Ready`; undefined if all is done. The cause is an invalid spec, else what blocked the plan (`trouble`), else
+ * the first incomplete task. Harm to clients comes before it in the message.
  */
 export function firstUnfinished(outcomes: readonly TaskOutcome[], trouble?: Unfinished): Unfinished | undefined {
-  const unfinished = outcomes.filter(({ result }) => result.kind !== "Complete");
-  const [first] = unfinished;
-  const decisive = first?.task === "validate" ? first.result : (trouble ?? first?.result);
-  return decisive?.kind === "Complete" ? undefined : decisive;
+  const unfinished = outcomes.flatMap(({ task, result }) => (result.kind === "Complete" ? [] : [{ task, result }]));
+  const harm = unfinished.find(({ task }) => task === "clients")?.result;
+  const first = unfinished.find(({ task }) => task !== "clients");
+  const other = first?.task === "validate" ? first.result : (trouble ?? first?.result);
+  // Pods that do not run explain the harm, and their reason says what to fix.
+  return putHarmFirst(harm, other, trouble !== undefined || first?.task === "nodes");
+}
+
+/**
+ * Joins harm to clients with whatever else a resource waits for. A failure stays as it is, because it must keep `Stalled`.
+ * @param isCause whether `other` may be the cause of the harm. It then keeps its reason.
+ */
+export function putHarmFirst(
+  harm: Unfinished | undefined,
+  other: Unfinished | undefined,
+  isCause: boolean,
+): Unfinished | undefined {
+  if (harm === undefined || other === undefined || other.kind === "Fail") return other ?? harm;
+  return { ...(isCause ? other : harm), message: `${harm.message}; ${other.message}` };
 }

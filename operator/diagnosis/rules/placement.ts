@@ -7,7 +7,7 @@ import { makeFinding } from "../finding.ts";
 import { isReason } from "../reasons.ts";
 import { countOf } from "../wording.ts";
 
-const CAPACITY_BLOCKERS: ReadonlySet<string> = new Set(["TooFewNodes", "TooFewZones", "NoRoom"]);
+export const CAPACITY_BLOCKERS: ReadonlySet<string> = new Set(["TooFewNodes", "TooFewZones", "NoRoom"]);
 const RESUMED_BY_REBALANCE: ReadonlySet<string> = new Set(["Cancelled", "MoveFailed", "Restored"]);
 const REBALANCE = { kind: "rebalance" };
 

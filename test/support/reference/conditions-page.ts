@@ -1,10 +1,56 @@
 /** docs/reference/conditions.md: conditions, their reasons, and events. */
 
-import { CONDITIONS, EVENTS, READY_REASONS } from "./condition-meanings.ts";
+import { type Route, routeFinding } from "../../../operator/controllers/core/health/routing.ts";
+import { CONDITIONS, type ConditionRow } from "../../../operator/controllers/core/reasons/condition-types.ts";
+import { EVENT_REASONS } from "../../../operator/controllers/core/reasons/event-reasons.ts";
+import { READY_REASONS } from "../../../operator/controllers/core/reasons/ready-reasons.ts";
+import { isReason, REASONS } from "../../../operator/diagnosis/reasons.ts";
 import { GENERATED_NOTE, table } from "./markdown.ts";
 
+/** The meanings of the reasons that findings give a condition. @param pick the reason that a route gives it, if any. */
+function reasonsOfFindings(
+  pick: (route: Route, reason: string) => string | false | undefined,
+  prefix = "",
+): Record<string, string> {
+  const names = Object.entries(REASONS).flatMap(([reason, { severity, about }]) =>
+    (["PikaCluster", "PikaTable"] as const).flatMap((kind) => {
+      const severities = reason === "DiskWriteFailed" ? ([severity, "warning"] as const) : [severity];
+      const tables = about === "table" ? ["t"] : [];
+      return severities.map((one) => pick(routeFinding({ reason, severity: one, tables }, kind), reason));
+    }),
+  );
+  return Object.fromEntries(
+    names.flatMap((name) => (name && isReason(name) ? [[name, `${prefix}${REASONS[name].meaning}`]] : [])),
+  );
+}
+
+/** Each condition with all its reasons: the operator's own, and those of the findings that feed it. */
+export function listConditions(): [string, ConditionRow][] {
+  const ofRows = Object.values(REASONS).flatMap(({ condition, about }): [string, ConditionRow][] => {
+    if (condition === undefined || condition === "Ready" || condition in CONDITIONS) return [];
+    const on = about === "table" ? "PikaTable" : "PikaCluster";
+    return [[condition, { on, meaning: "Present while one of its reasons holds.", isOfFindings: true, reasons: {} }]];
+  });
+  return [...new Map([...Object.entries(CONDITIONS), ...ofRows])].map(([type, row]) => {
+    const prefix = row.isOfFindings || type === "EngineRecommended" ? "" : "False. ";
+    // BackupHealthy has the archiver's codes instead.
+    const found = reasonsOfFindings(
+      (route, reason) =>
+        type === "Available" ? route.available : route.condition === type && type !== "BackupHealthy" && reason,
+      prefix,
+    );
+    return [type, { ...row, reasons: { ...found, ...row.reasons } }];
+  });
+}
+
+export function listReadyReasons(): Record<string, string> {
+  const all = { ...reasonsOfFindings(({ ready }) => ready), ...READY_REASONS };
+  const { Ready, Suspended, ...others } = all;
+  return { Ready, Suspended, ...Object.fromEntries(Object.entries(others).toSorted(([a], [b]) => a.localeCompare(b))) };
+}
+
 export function conditionsText(): string {
-  const conditions = Object.entries(CONDITIONS);
+  const conditions = listConditions();
   const overview = conditions.map(([type, { on, meaning }]) => [`[\`${type}\`](#${type.toLowerCase()})`, on, meaning]);
   const sections = conditions.map(([type, { reasons }]) => `### ${type}\n${reasonTable(reasons)}`);
   return `# Conditions and events
@@ -30,10 +76,11 @@ ${table(
     ],
   ],
 )}
-All three have the same reason. A PikaTable can also show the error code of a manager that refused it, such as
+All three have the same reason. While clients' commands fail, the message names that first, unless the spec is impossible.
+The reason is then that of the failure, or of the pods or the refusal that cause it. A PikaTable can also show the error code of a manager that refused it, such as
 \`GenerationTooOld\` or \`OtherOwner\`.
 
-${reasonTable(READY_REASONS)}
+${reasonTable(listReadyReasons())}
 ## Other conditions
 ${table(["condition", "on", "meaning"], overview)}
 ${sections.join("\n")}
@@ -41,7 +88,7 @@ ${sections.join("\n")}
 The operator records an event when the reason of \`Ready\` changes, when a blocker stops moves, and when most warning
 conditions begin. Such an event has the condition's reason. The other events are:
 
-${reasonTable(EVENTS)}`;
+${reasonTable(EVENT_REASONS)}`;
 }
 
 function reasonTable(reasons: Readonly<Record<string, string>>): string {

@@ -1568,6 +1568,34 @@ spec:
                   type: string
                   description: The spec that the operator applies, as JSON. A part whose change is refused keeps its value here.
                   maxLength: 262144
+                reported:
+                  type: array
+                  description: The current problems for which the operator has sent a Warning event, so that it sends none twice.
+                  maxItems: 32
+                  items:
+                    type: object
+                    description: A problem that had its event.
+                    required:
+                      - condition
+                      - reason
+                      - subjects
+                    properties:
+                      condition:
+                        type: string
+                        description: Type of the condition that shows the problem.
+                        maxLength: 64
+                      reason:
+                        type: string
+                        description: Reason of its event.
+                        maxLength: 128
+                      subjects:
+                        type: array
+                        description: What the problem concerns. A new subject gets another event.
+                        maxItems: 256
+                        items:
+                          type: string
+                          description: A node, table, field or time.
+                          maxLength: 300
                 conditions:
                   type: array
                   description: Conditions of the resource.

@@ -694,6 +694,34 @@ spec:
                       format: date-time
                       description: When the restore completed. It never runs again after that.
                       pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+                reported:
+                  type: array
+                  description: The current problems for which the operator has sent a Warning event, so that it sends none twice.
+                  maxItems: 32
+                  items:
+                    type: object
+                    description: A problem that had its event.
+                    required:
+                      - condition
+                      - reason
+                      - subjects
+                    properties:
+                      condition:
+                        type: string
+                        description: Type of the condition that shows the problem.
+                        maxLength: 64
+                      reason:
+                        type: string
+                        description: Reason of its event.
+                        maxLength: 128
+                      subjects:
+                        type: array
+                        description: What the problem concerns. A new subject gets another event.
+                        maxItems: 256
+                        items:
+                          type: string
+                          description: A node, table, field or time.
+                          maxLength: 300
                 conditions:
                   type: array
                   description: Conditions of the resource.

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import type { TableReply } from "../../../../node/meta/manager-api.ts";
 import { judgeBalanced, judgePlaced } from "../../../../operator/controllers/core/balance.ts";
-import { leads, moveSummary } from "../../../support/cluster-observations.ts";
+import { healthOfCluster } from "../../../../operator/controllers/core/health/health.ts";
+import { leads, moveSummary, observe } from "../../../support/cluster-observations.ts";
 
 const blocked = (reason: string, table = "t") => moveSummary({ obstacles: [{ reason, table, text: "x", nodes: [] }] });
 
@@ -13,7 +14,8 @@ test.each([
   ["False", "MoveBlocked", blocked("OfALaterVersion")],
   ["Unknown", "ManagerSettling", undefined],
 ])("Balanced is %s for the reason %s", (status, reason, moves) => {
-  expect(judgeBalanced(leads(3, { featureLevel: 2, moves }))).toMatchObject({ status, reason });
+  const manager = leads(3, { featureLevel: 2, moves });
+  expect(judgeBalanced(manager, healthOfCluster(observe({}, { manager })))).toMatchObject({ status, reason });
 });
 
 const spec = { placement: { zones: ["a"] } };

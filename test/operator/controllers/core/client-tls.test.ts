@@ -2,7 +2,6 @@ import { beforeAll, expect, test } from "vitest";
 import { ClientCertificateReader } from "../../../../operator/controllers/client-certificate-reader.ts";
 import { findUnusedCopy, tlsConfigOf } from "../../../../operator/controllers/core/client-tls.ts";
 import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
-import { clusterStatusOf } from "../../../../operator/controllers/core/cluster-status.ts";
 import { findIssuanceFault } from "../../../../operator/controllers/core/issuance.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
 import { firstUnfinished } from "../../../../operator/controllers/core/task.ts";
@@ -19,6 +18,7 @@ import {
   readyPods,
   settings,
 } from "../../../support/cluster-observations.ts";
+import { clusterStatusOf } from "../../../support/reconciles.ts";
 
 const NEW = { ...settings, programVersion: "0.2.0" };
 const PLACE = { namespace: "team", name: "demo", clusterDomain: "cluster.local" };

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import type { NodeReply, StatusReply } from "../../../../node/meta/manager-api.ts";
 import type { Claim, ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
-import { clusterStatusOf } from "../../../../operator/controllers/core/cluster-status.ts";
+import { reportCluster } from "../../../../operator/controllers/core/cluster-status.ts";
 import { newsOfCluster } from "../../../../operator/controllers/core/news.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
 import { firstUnfinished } from "../../../../operator/controllers/core/task.ts";
@@ -27,12 +27,12 @@ const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("new"), adminSe
 function look(observation: ClusterObservation) {
   const plan = planCluster({ observation, settings, fresh, hashPassword });
   const unfinished = firstUnfinished(plan.outcomes);
-  const status = clusterStatusOf({ observation, plan, settings, unfinished });
+  const { status, notices } = reportCluster({ observation, plan, settings, unfinished });
   const condition = (type: string) => {
     const found = status.conditions?.find((one) => one.type === type);
     return found && `${found.status} ${found.reason}: ${found.message}`;
   };
-  return { status, plan, condition };
+  return { status, notices, plan, condition };
 }
 
 const behind = (config: string[], credentials: string[]): Partial<StatusReply> => ({ behind: { config, credentials } });
@@ -220,7 +220,9 @@ describe("DataAtRisk", () => {
     const typesOf = (count: number) => knowing({}, { manager: lost(count) }).after.conditions?.map(({ type }) => type);
     expect(typesOf(0)).not.toContain("DataAtRisk");
     expect(typesOf(2)).toContain("DataAtRisk");
-    expect(look(observe({}, { manager: lost(2) })).condition("DataAtRisk")).toMatch(/^True SlotsLost: 2 slots/);
+    expect(look(observe({}, { manager: lost(2) })).condition("DataAtRisk")).toMatch(
+      /^True SlotsLost: table orders: 2 of 8 slots/,
+    );
   });
 });
 
@@ -351,7 +353,10 @@ const at = (over: Partial<StatusReply>, spec: object = {}) =>
 function lookAgain(first: ClusterObservation, next: ClusterObservation) {
   const status = withTransitionTimes(undefined, look(first).status, first.nowMs);
   const seen = look({ ...next, live: { ...next.live, status } });
-  return { ...seen, news: newsOfCluster(status, seen.status).map(({ reason, message }) => `${reason}: ${message}`) };
+  return {
+    ...seen,
+    news: newsOfCluster(status, seen.status, seen.notices).map(({ reason, message }) => `${reason}: ${message}`),
+  };
 }
 
 describe("failover", () => {
@@ -384,7 +389,7 @@ describe("failover", () => {
       "False NoFailoverCandidate: run it",
     );
     const slots = { total: 8, withLeader: 8, underReplicated: 3, lost: 0, refusingWrites: 3 };
-    expect(look(at({ slots })).condition("Available")).toMatch(/^False TooFewInSync: 3 slots/);
+    expect(look(at({ slots })).condition("Available")).toMatch(/^False TooFewInSync: table orders: 3 of 8 slots/);
   });
 
   test("tells each incident once, and keeps it while no manager leads", () => {
@@ -447,4 +452,15 @@ test("a node that the managers have lost is not counted as ready, though Kuberne
   const pods = readyPods("node", 3);
   expect(look(observe({}, { pods, manager: leads(3, { members }) })).status.nodes?.summary).toBe("2/3");
   expect(look(observe({}, { pods })).status.nodes?.summary).toBe("3/3");
+});
+
+test("each killed process is one event", () => {
+  const killedAt = (finishedAt: string): ClusterObservation => {
+    const containerStatuses = [{ name: "node", lastState: { terminated: { exitCode: 137, finishedAt } } }];
+    const pods = readyPods("node", 1).map((pod) => ({ ...pod, status: { ...pod.status, containerStatuses } }));
+    return observe({}, { pods: pods as unknown as ClusterObservation["pods"] });
+  };
+  const first = killedAt("2026-01-02T03:00:00Z");
+  expect(lookAgain(first, first).news).toEqual([]);
+  expect(lookAgain(first, killedAt("2026-01-02T03:01:00Z")).news).toEqual([expect.stringMatching(/^Killed: .*03:01/)]);
 });

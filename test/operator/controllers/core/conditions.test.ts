@@ -38,7 +38,7 @@ const progress = (over: {
   nowMs: 0,
   deadlineMs: 600_000,
   progressedMs: 0,
-  done: { reason: "Ready", message: "" },
+  done: { reason: "Ready", message: "" } as const,
 });
 
 test.each<[string, ProgressInput, { kind: string; isBrief?: boolean }, boolean]>([

@@ -5,13 +5,13 @@ import type { ExternalAccess } from "../../../../node/meta/external-access.ts";
 import { storedClusterSpec } from "../../../../operator/api/v1alpha1/stored-spec.ts";
 import { ClientCertificateReader } from "../../../../operator/controllers/client-certificate-reader.ts";
 import type { ClusterObservation, Pod, Service } from "../../../../operator/controllers/core/cluster-observation.ts";
-import { clusterStatusOf } from "../../../../operator/controllers/core/cluster-status.ts";
 import { listCertifiedHosts } from "../../../../operator/controllers/core/external-addresses.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
 import { firstUnfinished } from "../../../../operator/controllers/core/task.ts";
 import { issuedCertificate } from "../../../../operator/resources/certificates.ts";
 import { TestAuthority } from "../../../support/certificates.ts";
 import { base64, hashPassword, leads, observe, readyPods, settings } from "../../../support/cluster-observations.ts";
+import { clusterStatusOf } from "../../../support/reconciles.ts";
 
 const BALANCED = { type: "LoadBalancer" };
 const PORTED = { type: "NodePort" };

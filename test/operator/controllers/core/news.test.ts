@@ -81,7 +81,7 @@ describe("of a cluster", () => {
     ]);
   });
 
-  test("new numbers of nodes, new passwords and data at risk are told", () => {
+  test("new numbers of nodes and new passwords are events", () => {
     const nodes = (current: number) => ({ ...status(ready()), nodes: { current } });
     expect(told(newsOfCluster(nodes(3), nodes(5)))).toEqual(["Normal Scaled: 3 → 5 nodes"]);
     expect(newsOfCluster(nodes(0), nodes(3))).toEqual([]);
@@ -90,19 +90,5 @@ describe("of a cluster", () => {
       "Normal CredentialsApplied: all nodes use the current passwords",
     ]);
     expect(newsOfCluster(status(ready()), credentials("True"))).toEqual([]);
-    const lost = newsOfCluster(status(ready()), status(ready(), is("DataAtRisk", "True", "SlotsLost")));
-    expect(told(lost)).toEqual(["Warning SlotsLost: SlotsLost, in words"]);
-  });
-
-  test.each([
-    ["DataAtRisk", "SlotsLost"],
-    ["ProcessEnded", "OOMKilled"],
-  ])("%s is told again where it has other words", (type, reason) => {
-    const first = is(type, "True", reason);
-    const second = { ...first, message: "another one" };
-    expect(newsOfCluster(status(ready(), first), status(ready(), first))).toEqual([]);
-    expect(told(newsOfCluster(status(ready(), first), status(ready(), second)))).toEqual([
-      `Warning ${reason}: another one`,
-    ]);
   });
 });

@@ -4,11 +4,11 @@ import { expect, test } from "vitest";
 import type { TableReply } from "../../../../node/meta/manager-api.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { newsOfTable } from "../../../../operator/controllers/core/news.ts";
-import { judgeOrphans } from "../../../../operator/controllers/core/orphaned-tables.ts";
+import { reportOrphans } from "../../../../operator/controllers/core/orphaned-tables.ts";
 import { planTable } from "../../../../operator/controllers/core/plan-table.ts";
 import type { TableObservation, TableStatus } from "../../../../operator/controllers/core/table-observation.ts";
-import { tableStatusOf } from "../../../../operator/controllers/core/table-status.ts";
-import { CLUSTER_ID, hashPassword, NOW_MS, observe } from "../../../support/cluster-observations.ts";
+import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../support/cluster-observations.ts";
+import { tableStatusOf } from "../../../support/reconciles.ts";
 
 const ORDERED = { orderedKeys: true };
 const RANGES = { distribution: "Range", splitKeys: ["g", "n"] };
@@ -28,7 +28,14 @@ function see(spec: object, { known, status = {}, level = 3 }: Scene = {}): Table
     cluster: { ...observe({ nodes: {} }).live, status: { clusterID: CLUSTER_ID, featureLevel: `${level}` } },
     siblings: [live],
     password: undefined,
-    manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: known ? [known] : [], nodes: [], acceptedLevel: level },
+    manager: {
+      kind: "Leads",
+      status: leads(3).status,
+      clusterId: CLUSTER_ID,
+      tables: known ? [known] : [],
+      nodes: [],
+      acceptedLevel: level,
+    },
     clusterDomain: "cluster.local",
     nowMs: NOW_MS,
   };
@@ -81,7 +88,7 @@ test.each([
 
 test("an orphaned table's condition has the fields that adopt it", () => {
   const describe = (spec: object) =>
-    judgeOrphans({ ...observe({ nodes: {} }), orphanedTables: [store(spec)] })[0]?.message;
+    reportOrphans({ ...observe({ nodes: {} }), orphanedTables: [store(spec)] }).conditions[0]?.message;
   expect(describe(RANGES)).toContain('{tableName: orders, distribution: Range, splitKeys: ["g","n"]}');
   expect(describe(ORDERED)).toContain("{tableName: orders, slots: 64, orderedKeys: true}");
   expect(describe({ ...RANGES, splitKeys: ["g".repeat(200)] })).toContain("status --table orders -o json");

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
-import { clusterStatusOf } from "../../../../operator/controllers/core/cluster-status.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
 import { firstUnfinished } from "../../../../operator/controllers/core/task.ts";
 import {
@@ -14,6 +13,7 @@ import {
   readyPods,
   settings,
 } from "../../../support/cluster-observations.ts";
+import { clusterStatusOf } from "../../../support/reconciles.ts";
 
 const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("new secret"), adminSecret: base64("new password") };
 

@@ -15,7 +15,7 @@ import { planTable } from "../../../../operator/controllers/core/plan-table.ts";
 import type { TableObservation, TableStatus } from "../../../../operator/controllers/core/table-observation.ts";
 import { retry } from "../../../../operator/controllers/core/task.ts";
 import { INPUT_HASH } from "../../../../operator/resources/child-names.ts";
-import { CLUSTER_ID, hashPassword, NOW_MS, observe } from "../../../support/cluster-observations.ts";
+import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../support/cluster-observations.ts";
 
 const TIME = "2026-01-01T00:00:00Z";
 const COMPLETED: TableStatus = { restore: { phase: "Completed", completionTime: "2026-01-02T03:00:00Z" } };
@@ -56,7 +56,14 @@ function seen({
     cluster: { ...cluster, status: { ...cluster.status, featureLevel: String(level) } },
     siblings: [live],
     password: undefined,
-    manager: { kind: "Leads", clusterId: CLUSTER_ID, acceptedLevel: level, tables: known ? [known] : [], nodes: [] },
+    manager: {
+      kind: "Leads",
+      status: leads(3).status,
+      clusterId: CLUSTER_ID,
+      acceptedLevel: level,
+      tables: known ? [known] : [],
+      nodes: [],
+    },
     clusterDomain: "cluster.local",
     nowMs: NOW_MS,
   };

@@ -5,16 +5,18 @@ import { newsOfTable } from "../../../../operator/controllers/core/news.ts";
 import { listBindings } from "../../../../operator/controllers/core/plan-binding.ts";
 import { acceptedLevelOf, planTable } from "../../../../operator/controllers/core/plan-table.ts";
 import type { LiveTable, TableObservation } from "../../../../operator/controllers/core/table-observation.ts";
-import { tableStatusOf } from "../../../../operator/controllers/core/table-status.ts";
+import { reportTable } from "../../../../operator/controllers/core/table-status.ts";
 import { withTransitionTimes } from "../../../../operator/kube/core/status-change.ts";
 import {
   base64,
   CLUSTER_ID,
   hashPassword,
+  leads,
   memberReply,
   NOW_MS,
   observe,
 } from "../../../support/cluster-observations.ts";
+import { tableStatusOf } from "../../../support/reconciles.ts";
 
 const live = (name: string, spec: object, created = "2026-01-01T00:00:00Z"): LiveTable => ({
   metadata: { namespace: "team", name, uid: `uid-${name}`, generation: 2, creationTimestamp: created },
@@ -29,7 +31,7 @@ function observeTable(spec: object = {}, over: Partial<TableObservation> = {}): 
     cluster: observe({ nodes: { replicas: 3 } }).live,
     siblings: [table],
     password: undefined,
-    manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: [], nodes: [] },
+    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [], nodes: [] },
     clusterDomain: "cluster.local",
     nowMs: NOW_MS,
     ...over,
@@ -83,7 +85,9 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
   [
     "the cluster's desired state",
     {},
-    { manager: { kind: "Leads", clusterId: CLUSTER_ID, isUntold: true, tables: [], nodes: [] } },
+    {
+      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, isUntold: true, tables: [], nodes: [] },
+    },
     "Retry",
     "Applying",
   ],
@@ -108,6 +112,7 @@ test("what is awaited is stalled after the cluster's deadline, from the last edi
         cluster: observe({ nodes: { replicas: 3 }, progressDeadlineSeconds }).live,
         manager: {
           kind: "Leads",
+          status: leads(3).status,
           clusterId: CLUSTER_ID,
           tables: [],
           nodes: [memberReply("demo-nodes-0", { lastSyncMs })],
@@ -174,7 +179,7 @@ test("the manager is told once, with the password's hash, and takes it over from
   } as unknown as TableReply;
   const observation = observeTable(spec, {
     password: { k: base64("p") },
-    manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] },
   });
   expect(plan(observation)).toMatchObject({ desired: undefined, unfinished: undefined });
   expect(tableStatusOf(observation, plan(observation))).toMatchObject({
@@ -253,8 +258,18 @@ test("a table that waits for a follower asks for two replicas, so that a scale-i
 test("a table with one replica says before any restart that its slots will pause", () => {
   const riskOf = (replicas: number) => {
     const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
-    const known = { name: "orders", ...plan(observeTable()).desired, replicas, slots, isReady: true } as TableReply;
-    const now = observeTable({}, { manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: [known], nodes: [] } });
+    const known = {
+      name: "orders",
+      ...plan(observeTable()).desired,
+      replicas,
+      slots,
+      isReady: true,
+      notes: [] as string[],
+    } as TableReply;
+    const now = observeTable(
+      {},
+      { manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] } },
+    );
     return tableStatusOf(now, plan(now)).conditions?.find(({ type }) => type === "AvailabilityAtRisk")?.reason;
   };
   expect([riskOf(1), riskOf(2)]).toEqual(["SingleReplica", undefined]);
@@ -302,7 +317,7 @@ test("a change of mode and a lost majority are reasons of conditions, and one ev
     const known = { name: "orders", ...desired, replicas: 3, slots, isReady: true, notes: [], ...over } as TableReply;
     const now: TableObservation = {
       ...observation,
-      manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] },
     };
     const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
     observation = { ...now, live: { ...now.live, status } };
@@ -328,10 +343,17 @@ test("another count of moving slots is no news, but the begin and the end of mov
   const { desired } = plan(observation);
   const told = [0, 2, 5, 0].map((migrating) => {
     const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0, migrating };
-    const known = { name: "orders", ...desired, replicas: 2, slots, isReady: true } as TableReply;
+    const known = {
+      name: "orders",
+      ...desired,
+      replicas: 2,
+      slots,
+      isReady: true,
+      notes: [] as string[],
+    } as TableReply;
     const now: TableObservation = {
       ...observation,
-      manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] },
     };
     const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
     observation = { ...now, live: { ...now.live, status } };
@@ -345,7 +367,10 @@ test("a new cluster at level 1 is told of a table that needs level 2, and an upg
     const status = { featureLevel: 1, maxFeatureLevel } as StatusReply;
     const nodes = [{ replicas } as NodeReply];
     const view = { clusterId: CLUSTER_ID, tables: [], nodes: [], acceptedLevel: acceptedLevelOf({ status, nodes }) };
-    return plan(observeTable({ leaders: "Together" }, { manager: { kind: "Leads", ...view } })).desired !== undefined;
+    return (
+      plan(observeTable({ leaders: "Together" }, { manager: { kind: "Leads", status: leads(3).status, ...view } }))
+        .desired !== undefined
+    );
   };
   expect([isTold(2, 0), isTold(2, 1), isTold(undefined, 0)]).toEqual([true, false, false]);
 });
@@ -355,11 +380,25 @@ test("a table that fills its node is one event, and its words change only by ste
   const events: string[] = [];
   const look = (load: object | undefined, table: object = {}) => {
     const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
-    const known = { id: 1, name: "orders", spec: {}, replicas: 2, slots, isTogether: true, bytes: 6e9, ...table };
+    const known = {
+      id: 1,
+      name: "orders",
+      spec: {},
+      replicas: 2,
+      slots,
+      notes: [],
+      isTogether: true,
+      bytes: 6e9,
+      ...table,
+    };
     const nodes = [memberReply("n0", { load: load ? ({ tables: [[1, 1, 1]], ...load } as never) : null })];
-    const now = { ...observation, manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: [known], nodes } as never };
-    const status = tableStatusOf(now, plan(now));
-    for (const { type, reason } of newsOfTable(now.live.status, status)) if (type === "Warning") events.push(reason);
+    const now = {
+      ...observation,
+      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes } as never,
+    };
+    const { status, notices } = reportTable(now, plan(now));
+    for (const { type, reason } of newsOfTable(now.live.status, status, notices))
+      if (type === "Warning") events.push(reason);
     observation = { ...now, live: { ...now.live, status } };
     return status.conditions?.find(({ type }) => type === "NodeNearlyFull")?.message;
   };
@@ -370,14 +409,12 @@ test("a table that fills its node is one event, and its words change only by ste
     undefined,
   ]);
   const told = look(disk(81));
-  expect(told).toMatch(
-    /^n0 .* 80 % of its disk: the table has 6.0 GB, .* after 1.9 GB more.*storage.size.*leaders: Spread$/,
-  );
+  expect(told).toMatch(/^n0 .* 80 % of its disk: enlarge .*storage.size.*leaders: Spread$/);
   expect([look(disk(84)), look(undefined)]).toEqual([told, told]);
   expect([look(disk(91)), look(disk(75))].map((message) => /\d+ %/.exec(message ?? "")?.[0])).toEqual(["90 %", "75 %"]);
   expect(look(disk(69))).toBeUndefined();
   expect(look({ ...disk(1), thread: { busyPercent: 95, mainTable: 2 } })).toBeUndefined();
-  expect(look({ ...disk(1), thread: { busyPercent: 95, mainTable: 1 } })).toContain("busy 95 % of the time");
+  expect(look({ ...disk(1), thread: { busyPercent: 95, mainTable: 1 } })).toContain("its one thread is busy");
   expect(events).toEqual(["DiskNearlyFull", "ThreadNearlyFull"]);
 });
 
@@ -397,12 +434,23 @@ test.each([
 
 test("a table is not ready while a node that leads its slots has a full disk; other tables are", () => {
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
-  const known = { id: 1, name: "orders", ...plan(observeTable()).desired, replicas: 2, slots, isReady: true };
+  const known = {
+    id: 1,
+    name: "orders",
+    ...plan(observeTable()).desired,
+    replicas: 2,
+    slots,
+    isReady: true,
+    notes: [] as string[],
+  };
   const reasonsWithLeaderOf = (table: number) => {
     const load = { tables: [[table, 0, 0]], disk: { state: "Full" } } as unknown as NodeReply["load"];
     const nodes = [memberReply("n", { leads: 64, load })];
     const tables = [known as TableReply];
-    const now = observeTable({}, { manager: { kind: "Leads", clusterId: CLUSTER_ID, tables, nodes } });
+    const now = observeTable(
+      {},
+      { manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables, nodes } },
+    );
     const { conditions = [] } = tableStatusOf(now, plan(now));
     return conditions.filter(({ type }) => type === "Ready" || type === "Available").map(({ reason }) => reason);
   };

@@ -8,9 +8,10 @@ import { newsOfTable } from "../../../../operator/controllers/core/news.ts";
 import { listBindings, planBinding } from "../../../../operator/controllers/core/plan-binding.ts";
 import { planTable } from "../../../../operator/controllers/core/plan-table.ts";
 import type { TableObservation } from "../../../../operator/controllers/core/table-observation.ts";
-import { tableStatusOf } from "../../../../operator/controllers/core/table-status.ts";
+import { reportTable } from "../../../../operator/controllers/core/table-status.ts";
 import { retry } from "../../../../operator/controllers/core/task.ts";
-import { base64, CLUSTER_ID, hashPassword, NOW_MS, observe } from "../../../support/cluster-observations.ts";
+import { base64, CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../support/cluster-observations.ts";
+import { tableStatusOf } from "../../../support/reconciles.ts";
 
 type Secrets = Readonly<Record<string, Readonly<Record<string, string>> | undefined>>;
 
@@ -49,7 +50,14 @@ function see(
     siblings: [live],
     password: userSecrets.get("table"),
     userSecrets,
-    manager: { kind: "Leads", clusterId: CLUSTER_ID, tables: known ? [known] : [], nodes: [], acceptedLevel },
+    manager: {
+      kind: "Leads",
+      status: leads(3).status,
+      clusterId: CLUSTER_ID,
+      tables: known ? [known] : [],
+      nodes: [],
+      acceptedLevel,
+    },
     clusterDomain: "cluster.local",
     nowMs: NOW_MS,
   };
@@ -69,6 +77,11 @@ function store(observation: TableObservation, over: Partial<TableReply> = {}): T
 
 const usersOf = (request: { readonly spec: TableReply["spec"] } | undefined) =>
   request?.spec.users?.map(({ name, rules, passwordHashes }) => `${name} ${rules} ${passwordHashes}`);
+
+function newsBetween(before: TableObservation, now: TableObservation) {
+  const { status, notices } = reportTable(now, planTable(now, hashPassword));
+  return newsOfTable(statusOf(before), status, notices);
+}
 
 test("a table with users comes to rest and is ready", () => {
   const settled = see(SPEC, { known: store(see(SPEC)) });
@@ -178,7 +191,7 @@ test("every refused field is in a condition, and in one event", () => {
     expect.stringMatching(/^spec\.quota\.maxBytes: is 0/),
   ]);
   expect([conditionOf(now, "Stalled")?.reason, conditionOf(now, "Available")?.status]).toEqual(["InvalidSpec", "True"]);
-  expect(newsOfTable(statusOf(before), statusOf(now))).toMatchObject([{ type: "Warning", reason: "InvalidSpec" }]);
+  expect(newsBetween(before, now)).toMatchObject([{ type: "Warning", reason: "InvalidSpec" }]);
 });
 
 test("users of a table without a password are a risk", () => {
@@ -245,7 +258,7 @@ test("the status shows the use of the quota, and a condition while it holds clie
   ]);
   const full = seen({ isFull: true });
   expect(conditionOf(full, "Ready")?.status).toBe("True");
-  expect(newsOfTable(statusOf(seen({})), statusOf(full))).toMatchObject([{ type: "Warning", reason: "TableFull" }]);
+  expect(newsBetween(seen({}), full)).toMatchObject([{ type: "Warning", reason: "TableFull" }]);
   const away: TableObservation = {
     ...full,
     live: { ...full.live, status: statusOf(full) },

@@ -23,6 +23,7 @@ const ended = (exitCode: number, reason = "Error", finishedAt = AT) => ({ exitCo
 test("a node that needed more than its limit says which, and what to change", () => {
   expect(lastEnd([pod(ended(137, "OOMKilled"), { limit: "200Mi" })], NOW_MS)).toEqual({
     reason: "OOMKilled",
+    pod: "demo-nodes-1",
     message:
       "demo-nodes-1 was killed at 2026-01-01T00:00:00Z because it exceeded its memory limit of 200Mi (OOMKilled): " +
       "raise spec.nodes.podTemplate.resources.limits.memory, or lower spec.nodes.config.cacheBytes",

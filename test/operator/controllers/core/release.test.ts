@@ -5,7 +5,6 @@ import { parseAllDocuments } from "yaml";
 import { present } from "../../../../node/base/assert.ts";
 import { MAX_FEATURE_LEVEL, releaseOfLevel } from "../../../../node/meta/protocol-version.ts";
 import type { StatefulSet } from "../../../../operator/controllers/core/cluster-observation.ts";
-import { clusterStatusOf } from "../../../../operator/controllers/core/cluster-status.ts";
 import { type ClusterPlan, planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
 import { findVersionFault, releaseOf } from "../../../../operator/controllers/core/release.ts";
 import type { OperatorSettings } from "../../../../operator/controllers/core/settings.ts";
@@ -19,6 +18,7 @@ import {
   readyPods,
   settings,
 } from "../../../support/cluster-observations.ts";
+import { clusterStatusOf } from "../../../support/reconciles.ts";
 
 const NEWER: OperatorSettings = {
   ...settings,

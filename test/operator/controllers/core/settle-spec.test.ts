@@ -4,12 +4,12 @@ import { expect, test } from "vitest";
 import { specInForce } from "../../../../operator/api/v1alpha1/stored-spec.ts";
 import { redactData } from "../../../../operator/cli/report/redaction.ts";
 import type { ClusterObservation, LiveCluster } from "../../../../operator/controllers/core/cluster-observation.ts";
-import { clusterStatusOf } from "../../../../operator/controllers/core/cluster-status.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
 import { type SettledSpec, settleSpec, settleWithout } from "../../../../operator/controllers/core/settle-spec.ts";
 import { firstUnfinished } from "../../../../operator/controllers/core/task.ts";
 import { findSecretFault } from "../../../../operator/controllers/core/validate-cluster.ts";
 import * as scenes from "../../../support/cluster-observations.ts";
+import { clusterStatusOf } from "../../../support/reconciles.ts";
 
 const { base64, hashPassword, leads, observe, readyPods } = scenes;
 const settings = { ...scenes.settings, programVersion: "0.3.0" };

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import type { ReplicaSpread } from "../../../../node/meta/machines-api.ts";
+import { healthOfCluster } from "../../../../operator/controllers/core/health/health.ts";
 import { newsOfCluster } from "../../../../operator/controllers/core/news.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
 import { spreadConditions } from "../../../../operator/controllers/core/spread-condition.ts";
@@ -13,7 +14,10 @@ import {
 } from "../../../support/cluster-observations.ts";
 
 const fresh = { clusterId: CLUSTER_ID, clusterSecret: "cw==", adminSecret: "YQ==" };
-const conditionsOf = (spread?: ReplicaSpread) => spreadConditions(observe({}, { manager: leads(3, { spread }) }));
+const conditionsOf = (spread?: ReplicaSpread) => {
+  const observation = observe({}, { manager: leads(3, { spread }) });
+  return spreadConditions(observation, healthOfCluster(observation));
+};
 const shared = (table: string, slots = 1) => ({ reason: "SharedMachine", table, slots, text: `table ${table}` });
 
 test.each([
@@ -48,10 +52,14 @@ test("there is no condition while no node reports a machine", () => {
 
 test("shared machines give one warning, and a message that each move leaves alone", () => {
   const [first, later] = [8, 7].map((slots) => ({
-    conditions: conditionsOf({ machines: 3, zones: 0, colocations: [..."abcd"].map((name) => shared(name, slots)) }),
+    conditions: conditionsOf({
+      machines: 3,
+      zones: 0,
+      colocations: [..."abcdefghi"].map((name) => shared(name, slots)),
+    }),
   }));
   expect(first?.conditions).toMatchObject([
-    { status: "False", message: expect.stringMatching(/table c; `pika status`/) },
+    { status: "False", message: expect.stringMatching(/table h\n`kubectl pika status` lists 1 more/) },
   ]);
   expect(later).toEqual(first);
   expect(newsOfCluster({}, first ?? {})).toMatchObject([{ type: "Warning", reason: "SharedMachine" }]);

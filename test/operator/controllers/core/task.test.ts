@@ -21,7 +21,11 @@ test("what was refused is not asked for again at once", () => {
 });
 
 test("a spec that is not valid is told before what stands in the way of the rest, and that before other tasks", () => {
-  const [wrong, quota, none] = [fail("InvalidSpec", "a name"), retry("Forbidden", "a quota"), waitFor("None", "nodes")];
+  const [wrong, quota, none] = [
+    fail("InvalidSpec", "a name"),
+    retry("Forbidden", "a quota"),
+    waitFor("Failed", "nodes"),
+  ];
   const outcomesOf = (validity: typeof COMPLETE) =>
     [
       { task: "validate", result: validity },

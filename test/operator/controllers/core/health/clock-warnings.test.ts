@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { NodeLoad } from "../../../../node/meta/manager-api.ts";
-import { isWritten } from "../../../../operator/kube/core/status-change.ts";
-import { leads, memberReply } from "../../../support/cluster-observations.ts";
-import { Reconciles } from "../../../support/reconciles.ts";
+import type { NodeLoad } from "../../../../../node/meta/manager-api.ts";
+import { isWritten } from "../../../../../operator/kube/core/status-change.ts";
+import { leads, memberReply } from "../../../../support/cluster-observations.ts";
+import { Reconciles } from "../../../../support/reconciles.ts";
 
 function withSecond(load: Partial<NodeLoad>) {
   const members = [{}, load, {}].map((one, number) =>

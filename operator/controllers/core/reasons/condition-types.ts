@@ -1,109 +1,25 @@
 /**
- * What each condition, reason and event of the operator means. `make docs` turns this into docs/reference/conditions.md.
- * test/docs/conditions.test.ts compares the names with operator/controllers in both directions.
+ * The conditions other than `Ready`, `Reconciling` and `Stalled`, with the operator's own reasons.
+ * The reasons that findings give a condition are in operator/diagnosis/reasons.ts.
  */
 
-export interface ConditionMeaning {
-  readonly on: "PikaCluster" | "PikaTable" | "both";
+export type ResourceKind = "PikaCluster" | "PikaTable";
+
+export interface ConditionRow {
+  readonly on: ResourceKind | "both";
   readonly meaning: string;
-  /** By reason. */
+  /** It is present, and true, exactly while findings feed it. */
+  readonly isOfFindings?: true;
+  /** The meaning of each reason. */
   readonly reasons: Readonly<Record<string, string>>;
 }
 
-/** The reasons of `Ready`. `Reconciling` and `Stalled` repeat the reason that `Ready` has. */
-export const READY_REASONS: Readonly<Record<string, string>> = {
-  Ready: "True. The object matches its spec, every slot has a leader, and every follower is in sync.",
-  Suspended: "True. `spec.suspend` is set and no pods run. The data is kept.",
-  AddressPending: "A node has no external address yet, because its Service is missing or its pod is not running.",
-  AdoptionMismatch: "Existing volumes or metadata belong to another cluster, or do not fit this spec.",
-  Applying: "The managers or a node have not applied the current spec, options or passwords yet.",
-  BackupFailed: "A PikaBackup could not be taken, or is no longer in the archive. Create another one.",
-  BackupNotConfigured: "The cluster of a PikaBackup has no `spec.backup`.",
-  CertificatesInvalid: "The CA in the Secret `<cluster>-ca` is malformed, expired or belongs to another cluster.",
-  CertificateNotReady: "cert-manager has not issued the Certificate of `tls.certManager`.",
-  CertManagerMissing: "The spec has `tls.certManager`, and cert-manager's CRD is not installed.",
-  ChangingConsistency: "The table is served, and is changing to the `consistency` of its spec.",
-  ClusterNotFound: "The PikaCluster of a table or backup does not exist or is being deleted.",
-  Conflict: "An older PikaTable has the same table name in this cluster.",
-  ConvertingEngine:
-    "A node is down while it converts its data to another storage engine. This wait never becomes `Stalled`.",
-  Creating: "The cluster's first objects or its internal certificates are being created.",
-  DiskFull: "A node that leads slots refuses writes because its disk is full. Reads and deletes still work.",
-  DiskWriteFailed: "A node that leads slots cannot write to its disk, for example after an I/O error.",
-  DrainBlocked: "A scale-in cannot move the replicas off a node.",
-  EtcdMemberLost: "An etcd member's volume is empty. The managers are replacing the member.",
-  EtcdNoSpace: "etcd has used up its quota.",
-  EtcdQuorumLost: "A majority of etcd's volumes is empty. Nodes keep serving with the last topology.",
-  EtcdUnavailable: "Too few etcd members are ready, or the managers cannot use etcd.",
-  EvictionBlocked:
-    "A webhook, or a PodDisruptionBudget other than the cluster's own, refuses the eviction of the next pod of a rolling update.",
-  Failed: "An unexpected error occurred. The operator retries.",
-  FieldConflict: "An object that the operator needs to create already exists and has another owner.",
-  Forbidden: "The operator lacks an RBAC permission, or a quota or policy refused a write.",
-  ImagePullFailed: "A pod's image cannot be pulled.",
-  Immutable: "A field that cannot change differs from the existing table or volumes.",
-  InsufficientCapacity: "The table needs more nodes, zones or disk space than the cluster has.",
-  InvalidSpec: "A field has a value that the operator or Kubernetes refuses.",
-  LoadBalancerPending: "The load balancer of a node's Service has no address yet. Other nodes forward for that node.",
-  MajorityLost: "Slots of a consistent table have no majority of their replicas, and are not served.",
-  ManagerUnavailable: "No manager leads, or the operator cannot reach the leader. Nodes keep serving.",
-  MetadataLost: "etcd is empty although the cluster had metadata.",
-  MoveBlocked: "A move that the table needs has failed, was cancelled or waits for a node.",
-  Moving: "The table is served, and its replicas are moving to satisfy `placement` or `leaders: Together`.",
-  NotSupported: "The spec uses a feature that the cluster's version or the held feature level does not have.",
-  Outdated: "The managers know a newer generation of the spec than the operator sees.",
-  DataDamaged: "A node has found damaged data that no other replica can replace, so commands that need them fail.",
-  PeerUnreachable: "For 90 s a node has had no link to a node that leads slots, so commands forwarded there fail.",
-  PodCrashing: "A container fails to start or keeps exiting.",
-  PodsRefused: "A quota, Pod Security or an admission webhook refuses a pod.",
-  PodUnreachable: "The Kubernetes node of a pod is down or cut off.",
-  PodUnschedulable: "The scheduler finds no Kubernetes node for a pod.",
-  ReplicasBehind: "Some slots have a replica that is not in sync.",
-  ResizingVolumes: "A volume is growing to the size in the spec.",
-  RestartUnsafe: "Restarting the next node would interrupt writes, and `update.allowInterruption` is false.",
-  RestoreFailed:
-    "The Job of `spec.restore` has failed, and is retried. The table is `Stalled` if a retry is unlikely to help.",
-  Restoring: "A restore is filling the table, which refuses clients until then.",
-  ScalingIn: "Nodes are being drained and removed.",
-  ScalingOut: "A scale-in was cancelled, and its nodes take replicas again.",
-  SecretInvalid: "A Secret that the spec names holds an unusable password or certificate.",
-  SecretNotFound: "A Secret that the spec names, or a key in it, does not exist.",
-  SlotsWithoutLeader: "Some slots have no leader and are not served.",
-  Suspending: "`spec.suspend` is set and pods are still stopping.",
-  TablesNotReady: "All slots are served and in sync, but a table is not ready.",
-  Terminating: "The object, or a child that must be created again, is still being deleted.",
-  TooManyBackups: "The cluster already has 1,024 older PikaBackups.",
-  UnsupportedVersion: "`spec.version` is newer than the operator, or too old for the cluster's feature level.",
-  Updating: "A rolling update is restarting pods one at a time.",
-  VolumeNotResized: "A volume cannot grow, because its StorageClass or a quota does not allow it.",
-  WaitingForArchive: "The archive has not reached the moment of a PikaBackup yet.",
-  WaitingForEtcd: "etcd is starting for the first time, or after a suspension.",
-  WaitingForFeatureLevel: "A field needs a higher feature level. This wait never becomes `Stalled`.",
-  WaitingForLeaders: "Slots are getting their leaders for the first time, or after a suspension.",
-  WaitingForManagers: "The managers are starting for the first time, or after a suspension.",
-  WaitingForNodes: "Nodes are starting or recovering.",
-  WaitingForReplicas: "Followers are syncing for the first time, or after a suspension.",
-  WaitingForTables: "Tables are being created, or are returning after a suspension.",
-  WaitingForVolumes: "A PersistentVolumeClaim is not bound, or the claim of an earlier cluster is still being deleted.",
-};
-
-/** The conditions other than `Ready`, `Reconciling` and `Stalled`, by type. */
-export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
+const ROWS = {
   Available: {
     on: "both",
     meaning: "Whether every slot has a leader that accepts writes.",
     reasons: {
       AllSlotsLed: "True. Every slot is served.",
-      SlotsWithoutLeader: "False. Some slots have no leader.",
-      MajorityLost:
-        "False. Slots of a consistent table have no majority of their replicas. A Warning event reports it.",
-      NoFailoverCandidate: "False. A failed node still leads slots, and a person must decide on the failover.",
-      TooFewInSync: "False. Writes get `NOREPLICAS`, because fewer followers are in sync than `minInSyncReplicas`.",
-      DiskFull: "False. A leader refuses writes because its disk is full.",
-      DiskWriteFailed: "False. A leader cannot write to its disk.",
-      DataDamaged: "False. A node serves on with damaged data. Only a PikaCluster has this reason.",
-      PeerUnreachable: "False. A node cannot reach a leader. Only a PikaCluster has this reason.",
-      Restoring: "False. The table is closed for a restore. Only a PikaTable has this reason.",
       ManagerUnavailable: "Unknown. No manager leads. Nodes keep serving with the last topology.",
     },
   },
@@ -112,7 +28,6 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
     meaning: "Whether every replica is in sync. Replicas count as in sync for 5 s after a hand-over.",
     reasons: {
       InSync: "True. Every slot has all its replicas in sync.",
-      ReplicasBehind: "False. Some followers are down or catching up.",
     },
   },
   Balanced: {
@@ -121,9 +36,6 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
     reasons: {
       Balanced: "True. Every node holds and leads its share, as far as the tables allow.",
       Moving: "False. Replicas are moving. `status.move.percent` shows the progress.",
-      RebalanceNeeded: "False. Nodes are uneven and nothing moves, usually because `placement.rebalance` is `Manual`.",
-      InsufficientCapacity: "False. A table has too few nodes or zones, or a disk has no space.",
-      MoveBlocked: "False. A move has failed, was cancelled or waits for a node.",
       LeadersUneven: "False. `pika handover` evicted a node's leaders, or leaders are uneven at feature level 1.",
       MovesNotSupported: "False. Some nodes are empty, and replicas do not move at feature level 1.",
       ManagerSettling: "Unknown. A newly elected manager has not planned moves yet.",
@@ -148,13 +60,6 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
     reasons: {
       AcrossZones: "True. Replicas are on different machines, and in several zones if their table may use several.",
       AcrossMachines: "True. Replicas are on different machines. At most one zone is known.",
-      TooFewMachines: "False. A table has more replicas than its nodes have machines.",
-      MajorityOnOneMachine:
-        "False. One machine runs more than half of the nodes, so its loss prevents automatic failover.",
-      MajorityInOneZone: "False. One zone runs more than half of the nodes, so its loss prevents automatic failover.",
-      SharedMachine: "False. Replicas share a machine, and are about to move apart.",
-      SharedZone: "False. All replicas of a slot are in one zone, and are about to move apart.",
-      WaitingForFeatureLevel: "False. Replicas will move apart at feature level 3.",
     },
   },
   FailoverEnabled: {
@@ -293,34 +198,27 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
   DataAtRisk: {
     on: "PikaCluster",
     meaning: "Present while slots are lost. It keeps its last value while no manager leads.",
-    reasons: { SlotsLost: "The only copy of some slots was on a node that is gone." },
+    isOfFindings: true,
+    reasons: {},
   },
   AvailabilityAtRisk: {
     on: "PikaTable",
     meaning: "Present if the restart or failure of one node interrupts the table.",
-    reasons: {
-      SingleReplica: "Each slot has one replica, so it pauses while its node is down.",
-      NoSpareFollower: "`minInSyncReplicas` needs every follower, so writes fail while one node is down.",
-    },
+    isOfFindings: true,
+    reasons: {},
   },
   DiskSpaceLow: {
     on: "PikaCluster",
     meaning: "Present while a node is short of disk space. The message names the nodes.",
-    reasons: {
-      DiskSpaceLow:
-        "A node has used 80 % of the space above its watermark, or less than 5 % of its volume is left above it.",
-      DiskFull:
-        "A node's free space is below its watermark. It hands its slots to followers with room, and refuses writes to the rest.",
-    },
+    isOfFindings: true,
+    reasons: {},
   },
   ClockSkewed: {
     on: "PikaCluster",
     meaning:
       "Present while a clock is wrong or a slot's time is ahead of the clock. The message names the nodes and slots.",
-    reasons: {
-      ClockWrong: "A node's clock is more than 5 s from the median of the machines' clocks.",
-      SlotTimeAhead: "A leader's clock was ahead, and the slot's time is still more than 5 s ahead of the clock.",
-    },
+    isOfFindings: true,
+    reasons: {},
   },
   EngineApplied: {
     on: "PikaCluster",
@@ -329,8 +227,6 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
     reasons: {
       Applied: "True. Every node uses that engine, or will from its first write.",
       ConvertingEngine: "False. The nodes restart and convert one at a time. The message counts those that are done.",
-      EngineBlocked:
-        "False. A node kept its engine, for example for lack of disk space. The message and a Warning event give each node's cause and remedy. It does not affect `Ready`.",
       WaitingForFeatureLevel: "False. The conversion to RocksDB begins at feature level 3.",
       WaitingForNodes: "Unknown. Not all nodes have reported their engine.",
     },
@@ -339,9 +235,7 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
     on: "PikaCluster",
     meaning:
       "Present while the cluster could use RocksDB and `nodes.storage.engine` is unset. It does not affect `Ready`.",
-    reasons: {
-      OlderEngine: "Some nodes use LevelDB. Set the field to `RocksDB` to convert them, or to `LevelDB` to keep it.",
-    },
+    reasons: {},
   },
   TablesOrphaned: {
     on: "PikaCluster",
@@ -351,10 +245,8 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
   NodeNearlyFull: {
     on: "PikaTable",
     meaning: "Present while a table with `leaders: Together` is about to outgrow its leader. It ends below 70 %.",
-    reasons: {
-      DiskNearlyFull: "The leader has used 80 % of its disk, and the table is at least a tenth of that.",
-      ThreadNearlyFull: "The leader's thread was busy for 80 % of the last minute, mostly with this table.",
-    },
+    isOfFindings: true,
+    reasons: {},
   },
   ProcessEnded: {
     on: "PikaCluster",
@@ -417,21 +309,21 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
   RangeTooLarge: {
     on: "PikaTable",
     meaning: "Present while one range is far larger than the others. It does not affect `Ready`.",
-    reasons: { RangeTooLarge: "The message names the slot. `kubectl pika ranges TABLE` proposes even split keys." },
+    isOfFindings: true,
+    reasons: {},
   },
   RangeTooHot: {
     on: "PikaTable",
     meaning: "Present while one range gets far more commands than the others. It does not affect `Ready`.",
-    reasons: { RangeTooHot: "The message names the slot. `kubectl pika status --table TABLE` shows the hottest keys." },
+    isOfFindings: true,
+    reasons: {},
   },
   QuotaReached: {
     on: "PikaTable",
     meaning:
       "Present while the quota holds clients back. A cache that evicts does not have it. It does not affect `Ready`.",
-    reasons: {
-      TableFull: "The table is at `quota.maxBytes`, and writes that grow it get `OOM`.",
-      Throttled: "Commands are delayed to keep them within `quota.maxOpsPerSecond`.",
-    },
+    isOfFindings: true,
+    reasons: {},
   },
   OrderedKeysReady: {
     on: "PikaTable",
@@ -451,56 +343,20 @@ export const CONDITIONS: Readonly<Record<string, ConditionMeaning>> = {
         "It starts with a byte-order mark, or starts or ends with a space. Clients must send those too.",
     },
   },
-};
+  Degraded: {
+    on: "both",
+    meaning:
+      "Present while there are [findings](findings.md) that no other condition shows, also those of a later version. It does not affect `Ready`.",
+    isOfFindings: true,
+    reasons: {},
+  },
+} as const satisfies Record<string, ConditionRow>;
 
-/** Reasons of events, except those that repeat the reason of a condition. */
-export const EVENTS: Readonly<Record<string, string>> = {
-  CertificatesRenewed: "The operator issued internal certificates.",
-  ClaimReplaced: "The operator deleted a claim that was never bound, in order to create it from the current spec.",
-  Created: "The cluster got its id.",
-  CredentialsApplied: "All nodes use the current passwords.",
-  DiskSpaceRecovered: "No node is short of disk space any more.",
-  Draining: "A scale-in started to move the replicas off a node.",
-  FeatureLevelRaised: "The feature level rose. It cannot be lowered.",
-  Healed: "An object that was `Stalled` is ready.",
-  IndexRemoved: "`orderedKeys` was switched off. The nodes delete the index in the background.",
-  MajorityRestored: "Every slot of the consistent tables has a majority of its replicas again.",
-  MovesEnded: "No replicas are moving any more.",
-  MovesStarted: "Replicas started to move.",
-  NodeBack: "A node returned. The message says how long the slots that it led were paused.",
-  OptionsApplied: "All nodes use the current live options.",
-  QuotaChanged: "The managers accepted a new quota for a table. The message has the old and the new limits.",
-  Renewing: "The operator is restarting a pod for a rolling update.",
-  Restored: "The restore of a PikaTable has completed.",
-  Retired: "A node left the cluster for good.",
-  Scaled: "The number of nodes changed.",
-  Undrained: "A scale-in was cancelled, and the node takes replicas again.",
-  Updated: "A rolling update finished.",
-  UsersChanged:
-    "A table's password or users changed, or ACL SETUSER or DELUSER added or removed a user. The message names the users.",
-  VolumeDeleted: "The operator deleted the volume of a removed node (`onScaleIn: Delete`).",
-};
+export type ConditionType = keyof typeof ROWS;
+export type ConditionReason = { [Type in ConditionType]: keyof (typeof ROWS)[Type]["reasons"] }[ConditionType];
 
-/** Quoted words in operator/controllers that look like reasons and are none: words of Kubernetes and of the managers. */
-export const OTHER_WORDS: readonly string[] = [
-  "ContainersReady",
-  "CrashLoopBackOff",
-  "CreateContainerConfigError",
-  "ErrImageNeverPull",
-  "ErrImagePull",
-  "ImagePullBackOff",
-  "InvalidImageName",
-  "Issuing",
-  "NoLeader",
-  "NoRoom",
-  "Normal",
-  "PikaBackup",
-  "PikaCluster",
-  "PikaTable",
-  "RunContainerError",
-  "Secret",
-  "StoreUnavailable",
-  "TooFewNodes",
-  "TooFewZones",
-  "Warning",
-];
+export const CONDITIONS: Readonly<Record<ConditionType, ConditionRow>> = ROWS;
+
+export function isConditionType(type: string): type is ConditionType {
+  return Object.hasOwn(ROWS, type);
+}

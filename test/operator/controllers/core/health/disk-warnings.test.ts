@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { NodeLoad, NodeReply, StatusReply } from "../../../../node/meta/manager-api.ts";
-import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
-import { isWritten } from "../../../../operator/kube/core/status-change.ts";
-import { leads, memberReply } from "../../../support/cluster-observations.ts";
-import { Reconciles } from "../../../support/reconciles.ts";
+import type { NodeLoad, NodeReply, StatusReply } from "../../../../../node/meta/manager-api.ts";
+import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { isWritten } from "../../../../../operator/kube/core/status-change.ts";
+import { leads, memberReply } from "../../../../support/cluster-observations.ts";
+import { Reconciles } from "../../../../support/reconciles.ts";
 
 const GB = 1e9;
 

@@ -1,0 +1,61 @@
+/** The findings of a PikaCluster or PikaTable, each with the conditions that show it, and their wording there. Pure. */
+
+import type { Finding } from "../../../../node/meta/findings-api.ts";
+import type { TableReply } from "../../../../node/meta/manager-api.ts";
+import { renderCommands } from "../../../diagnosis/commands.ts";
+import type { PreviousFinding } from "../../../diagnosis/facts.ts";
+import { describeFinding } from "../../../diagnosis/finding.ts";
+import { readFindings, readTableFindings } from "../../../diagnosis/read-findings.ts";
+import type { ConditionedStatus } from "../../../kube/core/status-change.ts";
+import type { ClusterObservation } from "../cluster-observation.ts";
+import type { ResourceKind } from "../reasons/condition-types.ts";
+import type { TableObservation } from "../table-observation.ts";
+import { type Route, routeFinding } from "./routing.ts";
+
+export interface ShownFinding extends Finding {
+  readonly route: Route;
+}
+
+/** The most harmful first. */
+export type Health = readonly ShownFinding[];
+
+const MAX_LINES = 8;
+
+/** Empty while no manager leads. */
+export function healthOfCluster({ live, manager }: ClusterObservation): Health {
+  if (manager.kind === "Away") return [];
+  const { status, nodes, tables } = manager;
+  return route(readFindings({ status, nodes, tables, previous: listPrevious(live.status, []) }), "PikaCluster");
+}
+
+/** Empty while the managers do not report the table. */
+export function healthOfTable({ live, cluster, manager }: TableObservation, known: TableReply | undefined): Health {
+  if (manager.kind === "Away" || known === undefined) return [];
+  const previous = [...listPrevious(cluster?.status, []), ...listPrevious(live.status, [known.name])];
+  return route(readTableFindings({ status: manager.status, nodes: manager.nodes, previous }, known), "PikaTable");
+}
+
+function route(findings: readonly Finding[], kind: ResourceKind): Health {
+  return findings.map((finding) => ({ ...finding, route: routeFinding(finding, kind) }));
+}
+
+/** For managers before 0.4.0, which apply no hysteresis themselves. */
+function listPrevious(status: ConditionedStatus | undefined, tables: string[]): PreviousFinding[] {
+  return (status?.conditions ?? []).map(({ reason }) => ({ reason, tables }));
+}
+
+export function findingsOfCondition(health: Health, type: string): Health {
+  return health.filter(({ route }) => route.condition === type);
+}
+
+/** Text and remedy, with the commands of the kubectl plugin. */
+export function formatFinding(finding: Pick<Finding, "text" | "remedy">): string {
+  return renderCommands(describeFinding(finding), { program: "kubectl pika", flags: [] });
+}
+
+/** One line for each of the first findings. */
+export function formatFindings(findings: readonly Pick<Finding, "text" | "remedy">[]): string {
+  const rest = findings.length - MAX_LINES;
+  const more = rest > 0 ? [`\`kubectl pika status\` lists ${rest} more`] : [];
+  return [...findings.slice(0, MAX_LINES).map(formatFinding), ...more].join("\n");
+}

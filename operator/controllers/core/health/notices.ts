@@ -1,0 +1,88 @@
+/**
+ * Which problems have had their Warning event. Pure.
+ * `status.reported` records each by its condition, reason and subjects. So an event is repeated neither after a restart of
+ * the operator nor when its wording changes, and no message is ever compared.
+ */
+
+import { MAX_REPORTED, MAX_SUBJECTS, type ReportedProblem } from "../../../api/v1alpha1/conditions.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+
+/** A problem that deserves one Warning event. */
+export interface Notice {
+  /** The type of the condition that shows it. */
+  readonly condition: string;
+  readonly reason: string;
+  /** What tells it from others of its reason, such as names of nodes. A new subject is a new event. */
+  readonly subjects: readonly string[];
+  readonly message: string;
+}
+
+/** Conditions, and the problems in them. A condition that is carried over unchanged has no notices. */
+export interface Report {
+  readonly conditions: readonly Condition[];
+  readonly notices?: readonly Notice[];
+  /** The types of the conditions that are carried over, because their state is not known now. */
+  readonly kept?: readonly string[];
+}
+
+/** A status, and the problems that may need an event once it is written. */
+export interface StatusReport<Status> {
+  readonly status: Status;
+  readonly notices: readonly Notice[];
+}
+
+export interface ReportedStatus {
+  readonly conditions?: readonly Condition[] | undefined;
+  readonly reported?: readonly ReportedProblem[] | undefined;
+}
+
+export function keepConditions(status: ReportedStatus | undefined, isKept: (type: string) => boolean): Report {
+  const conditions = status?.conditions?.filter(({ type }) => isKept(type)) ?? [];
+  return { conditions, kept: conditions.map(({ type }) => type) };
+}
+
+export function joinReports(reports: readonly Report[]): Required<Report> {
+  return {
+    conditions: reports.flatMap(({ conditions }) => conditions),
+    notices: reports.flatMap(({ notices = [] }) => notices),
+    kept: reports.flatMap(({ kept = [] }) => kept),
+  };
+}
+
+/** `status.reported` after this report. */
+export function reportedPartOf(
+  previous: ReportedStatus | undefined,
+  { notices = [], kept = [] }: Report,
+): { readonly reported?: ReportedProblem[] } {
+  const current = [...Map.groupBy(notices, keyOf).values()].flatMap((alike) => {
+    const subjects = [...new Set(alike.flatMap((notice) => notice.subjects))].slice(0, MAX_SUBJECTS);
+    return alike.slice(0, 1).map(({ condition, reason }) => ({ condition, reason, subjects }));
+  });
+  const reported = [...(previous?.reported ?? []).filter(({ condition }) => kept.includes(condition)), ...current]
+    .toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
+    .slice(0, MAX_REPORTED);
+  return reported.length === 0 ? {} : { reported };
+}
+
+/** The notices that `after` records and `before` does not. */
+export function findNewNotices(
+  before: ReportedStatus | undefined,
+  after: ReportedStatus,
+  notices: readonly Notice[],
+): Notice[] {
+  return notices.filter((notice) => {
+    const [was, is] = [before, after].map((status) => status?.reported?.find((one) => keyOf(one) === keyOf(notice)));
+    if (is === undefined) return false;
+    if (was === undefined) return !wasReportedByOlder(before, notice);
+    return notice.subjects.some((subject) => is.subjects.includes(subject) && !was.subjects.includes(subject));
+  });
+}
+
+/** An operator before 0.4.0 kept no record, but sent the event when it set the condition. */
+function wasReportedByOlder(before: ReportedStatus | undefined, { condition, reason }: Notice): boolean {
+  return before?.conditions?.some((one) => one.type === condition && one.reason === reason) ?? false;
+}
+
+function keyOf({ condition, reason }: Pick<Notice, "condition" | "reason">): string {
+  return `${condition} ${reason}`;
+}

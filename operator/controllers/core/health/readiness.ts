@@ -1,0 +1,74 @@
+/** What findings mean for `Ready`, `Available` and `ReplicationHealthy`. The most harmful one comes first in each. Pure. */
+
+import type { SlotCounts } from "../../../../node/meta/manager-api.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import { makeCondition } from "../conditions.ts";
+import { reportedReason } from "../reasons/reported-reason.ts";
+import { BLOCKED_RETRY_MS, POLL_MS, retry, type Unfinished } from "../task.ts";
+import { findingsOfCondition, formatFinding, formatFindings, type Health, type ShownFinding } from "./health.ts";
+
+const MAX_CAUSES = 3;
+
+export interface Readiness {
+  /** What makes clients' commands fail now. It goes before everything else that a resource waits for. */
+  readonly harm: Unfinished | undefined;
+  /** What else keeps the resource from being ready. */
+  readonly wait: Unfinished | undefined;
+}
+
+/** @param isServing false while the resource starts for the first time, when slots without a leader harm nobody. */
+export function judgeReadiness(health: Health, isServing: boolean): Readiness {
+  const unplaced = new Set(health.flatMap(({ reason, tables }) => (reason === "TableNotPlaced" ? tables : [])));
+  const isHarm = ({ route, tables }: ShownFinding): boolean =>
+    isServing && route.available !== undefined && !(tables.length > 0 && tables.every((name) => unplaced.has(name)));
+  const causes = health.filter(({ route }) => route.ready !== undefined);
+  const details = health.filter(({ route }) => route.isDetail);
+  const harms = causes.filter(isHarm);
+  const others = causes.filter((finding) => !isHarm(finding));
+  return { harm: describeCauses(harms, details), wait: describeCauses(others, harms.length > 0 ? [] : details) };
+}
+
+function describeCauses(causes: Health, details: Health): Unfinished | undefined {
+  const [worst] = causes;
+  if (worst?.route.ready === undefined) return undefined;
+  // Each restart passes through these states, and their remedies would only add writes of the status.
+  const describe = (finding: ShownFinding): string =>
+    formatFinding(finding.route.condition === "ReplicationHealthy" ? { ...finding, remedy: "" } : finding);
+  const message = [...causes.slice(0, MAX_CAUSES), ...details.slice(0, MAX_CAUSES)].map(describe).join("; ");
+  // A fault of a disk or a link waits for a person. Slots usually recover within seconds.
+  const isLasting = worst.route.available !== undefined && worst.slots === undefined;
+  return retry(reportedReason(worst.route.ready), message, isLasting ? BLOCKED_RETRY_MS : POLL_MS);
+}
+
+/** @param hasNodes false for a cluster without a ready node, which serves nothing even if it has no table. */
+export function judgeAvailable(health: Health, { total, withLeader }: SlotCounts, hasNodes = true): Condition {
+  const causes = health.filter(({ route }) => route.available !== undefined);
+  const worst = causes[0]?.route.available;
+  const led = `${withLeader} of ${total} slots have a leader`;
+  if (worst === undefined) {
+    const isServed = withLeader === total && hasNodes;
+    return makeCondition("Available", isServed, {
+      reason: isServed ? "AllSlotsLed" : "SlotsWithoutLeader",
+      message: led,
+    });
+  }
+  // This reason says more about slots without a leader: that a person must act.
+  const isBlocked = worst === "SlotsWithoutLeader" && causes.some(({ reason }) => reason === "NoFailoverCandidate");
+  const reason = isBlocked ? "NoFailoverCandidate" : reportedReason(worst);
+  return makeCondition("Available", false, { reason, message: formatFindings(causes) });
+}
+
+/** It goes by the count, because a table with a worse fault has no finding about its followers. */
+export function judgeReplication(health: Health, { underReplicated }: SlotCounts): Condition {
+  const findings = findingsOfCondition(health, "ReplicationHealthy");
+  const other = findings.find(({ reason }) => reason !== "ReplicasBehind");
+  if (other) {
+    return makeCondition("ReplicationHealthy", false, {
+      reason: reportedReason(other.reason),
+      message: formatFindings(findings),
+    });
+  }
+  const isHealthy = underReplicated === 0;
+  const message = `${underReplicated} slots have fewer replicas in sync than wanted`;
+  return makeCondition("ReplicationHealthy", isHealthy, { reason: isHealthy ? "InSync" : "ReplicasBehind", message });
+}

@@ -1,0 +1,91 @@
+/** The conditions that are present only while findings feed them, such as `DiskSpaceLow` and `Degraded`, and their events. Pure. */
+
+import type { TableReply } from "../../../../node/meta/manager-api.ts";
+import { REASONS, rowOf } from "../../../diagnosis/reasons.ts";
+import { findSoleLeader } from "../../../diagnosis/rules/load.ts";
+import type { ClusterObservation } from "../cluster-observation.ts";
+import { makeCondition, SUSPENDED } from "../conditions.ts";
+import { CONDITIONS, isConditionType } from "../reasons/condition-types.ts";
+import { reportedReason, reportedType } from "../reasons/reported-reason.ts";
+import type { TableObservation } from "../table-observation.ts";
+import { findingsOfCondition, formatFinding, formatFindings, type Health, type ShownFinding } from "./health.ts";
+import { joinReports, keepConditions, type Notice, type Report, type ReportedStatus } from "./notices.ts";
+import { DEGRADED } from "./routing.ts";
+
+const DISK_SPACE_LOW = "DiskSpaceLow";
+const NODE_NEARLY_FULL = "NodeNearlyFull";
+/** These describe running processes, so they end when the cluster is suspended. */
+const OF_PROCESSES: readonly string[] = [DISK_SPACE_LOW, "ClockSkewed", DEGRADED];
+
+const WARNING_TYPES: ReadonlySet<string> = new Set([
+  DEGRADED,
+  ...Object.values(REASONS).flatMap(({ condition }) => {
+    if (condition === undefined || condition === "Ready") return [];
+    return isConditionType(condition) && !CONDITIONS[condition].isOfFindings ? [] : [condition];
+  }),
+]);
+
+export function warningsOfCluster(observation: ClusterObservation, health: Health): Report {
+  const { live, spec, manager } = observation;
+  if (manager.kind === "Away") return keepWarnings(live.status, spec.suspend);
+  return reportWarnings(health, live.status, isDiskUnknown(observation, health) ? DISK_SPACE_LOW : undefined);
+}
+
+/** Whether a node that was short of space is restarting, and no other disk has become full meanwhile. */
+function isDiskUnknown({ live, manager }: ClusterObservation, health: Health): boolean {
+  const reported = live.status?.reported?.filter(({ condition }) => condition === DISK_SPACE_LOW) ?? [];
+  const isFull = ({ reason }: { readonly reason: string }): boolean => reason === "DiskFull";
+  if (manager.kind === "Away" || (health.some(isFull) && !reported.some(isFull))) return false;
+  const names = new Set(reported.flatMap(({ subjects }) => subjects));
+  return manager.nodes.some(
+    ({ name, state, isAlive, isReady }) => names.has(name) && state !== "retired" && !(isAlive && isReady),
+  );
+}
+
+export function warningsOfTable(
+  { live, spec, manager }: TableObservation,
+  known: TableReply | undefined,
+  health: Health,
+): Report {
+  if (manager.kind === "Away") return keepWarnings(live.status, manager.reason === SUSPENDED);
+  if (known?.isSettling) return keepWarnings(live.status, false);
+  // Otherwise each hand-over would end the warning and repeat its event.
+  const isLeaderUnknown = spec.leaders === "Together" && !(known && findSoleLeader(known, manager.nodes));
+  return reportWarnings(health, live.status, isLeaderUnknown ? NODE_NEARLY_FULL : undefined);
+}
+
+function keepWarnings(previous: ReportedStatus | undefined, isSuspended: boolean): Report {
+  return keepConditions(previous, (type) => WARNING_TYPES.has(type) && !(isSuspended && OF_PROCESSES.includes(type)));
+}
+
+/** @param unknown the type of a condition that stays as it was. */
+function reportWarnings(health: Health, previous: ReportedStatus | undefined, unknown: string | undefined): Report {
+  return joinReports(
+    [...WARNING_TYPES].map((type): Report => {
+      if (type === unknown) return keepConditions(previous, (one) => one === type);
+      const findings = findingsOfCondition(health, type);
+      const [worst] = findings;
+      if (worst === undefined) return { conditions: [] };
+      const why = { reason: reportedReason(worst.reason), message: formatFindings(findings) };
+      return { conditions: [makeCondition(reportedType(type), true, why)], notices: listNotices(type, findings) };
+    }),
+  );
+}
+
+/** Remarks have no event. */
+export function listNotices(condition: string, findings: Health): Notice[] {
+  return findings
+    .filter(({ severity }) => severity !== "info")
+    .map((finding) => ({
+      condition,
+      reason: reportedReason(finding.reason),
+      subjects: subjectsOf(finding),
+      message: formatFinding(finding),
+    }));
+}
+
+function subjectsOf({ reason, nodes, tables, slots }: ShownFinding): string[] {
+  // Each further loss is a new event, also in the same table.
+  if (reason === "SlotsLost") return [`${slots} slots`, ...tables];
+  return rowOf(reason)?.about === "table" || nodes.length === 0 ? tables : nodes;
+}

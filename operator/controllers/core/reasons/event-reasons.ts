@@ -1,0 +1,30 @@
+/** The reasons of events, except those that repeat the reason of a condition. */
+
+export const EVENT_REASONS = {
+  CertificatesRenewed: "The operator issued internal certificates.",
+  ClaimReplaced: "The operator deleted a claim that was never bound, in order to create it from the current spec.",
+  Created: "The cluster got its id.",
+  CredentialsApplied: "All nodes use the current passwords.",
+  DiskSpaceRecovered: "No node is short of disk space any more.",
+  Draining: "A scale-in started to move the replicas off a node.",
+  FeatureLevelRaised: "The feature level rose. It cannot be lowered.",
+  Healed: "An object that was `Stalled` is ready.",
+  IndexRemoved: "`orderedKeys` was switched off. The nodes delete the index in the background.",
+  MajorityRestored: "Every slot of the consistent tables has a majority of its replicas again.",
+  MovesEnded: "No replicas are moving any more.",
+  MovesStarted: "Replicas started to move.",
+  NodeBack: "A node returned. The message says how long the slots that it led were paused.",
+  OptionsApplied: "All nodes use the current live options.",
+  QuotaChanged: "The managers accepted a new quota for a table. The message has the old and the new limits.",
+  Renewing: "The operator is restarting a pod for a rolling update.",
+  Restored: "The restore of a PikaTable has completed.",
+  Retired: "A node left the cluster for good.",
+  Scaled: "The number of nodes changed.",
+  Undrained: "A scale-in was cancelled, and the node takes replicas again.",
+  Updated: "A rolling update finished.",
+  UsersChanged:
+    "A table's password or users changed, or ACL SETUSER or DELUSER added or removed a user. The message names the users.",
+  VolumeDeleted: "The operator deleted the volume of a removed node (`onScaleIn: Delete`).",
+} as const satisfies Record<string, string>;
+
+export type EventReason = keyof typeof EVENT_REASONS;

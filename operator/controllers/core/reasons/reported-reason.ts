@@ -1,0 +1,22 @@
+/** The reasons that a condition or an event may have: those of the tables in this folder, or a name that another process reports. Pure. */
+
+import type { Reason } from "../../../diagnosis/reasons.ts";
+import type { ConditionReason } from "./condition-types.ts";
+import type { ReadyReason } from "./ready-reasons.ts";
+
+/** A name that the operator passes on, such as the reason of a finding or a manager's error code. */
+export type ReportedName = string & { readonly brand: "ReportedName" };
+
+export type AnyReason = ReadyReason | ConditionReason | Reason | ReportedName;
+
+const NAME_PATTERN = /^[A-Z][A-Za-z0-9]{0,63}$/;
+
+/** The API server would refuse the whole status for a malformed reason, so that becomes `Failed`. */
+export function reportedReason(code: string): ReportedName {
+  return (NAME_PATTERN.test(code) ? code : "Failed") as ReportedName;
+}
+
+/** The type of a condition that a row of the findings' table names. */
+export function reportedType(type: string): ReportedName {
+  return type as ReportedName;
+}

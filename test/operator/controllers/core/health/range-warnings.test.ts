@@ -1,0 +1,46 @@
+import { expect, test } from "vitest";
+import type { TableReply } from "../../../../../node/meta/manager-api.ts";
+import { healthOfTable } from "../../../../../operator/controllers/core/health/health.ts";
+import { type ReportedStatus, reportedPartOf } from "../../../../../operator/controllers/core/health/notices.ts";
+import { warningsOfTable } from "../../../../../operator/controllers/core/health/warnings.ts";
+import { newsOfTable } from "../../../../../operator/controllers/core/news.ts";
+import type { TableObservation } from "../../../../../operator/controllers/core/table-observation.ts";
+import { describeUneven } from "../../../../../operator/manager/insight/core/uneven-range.ts";
+import { tableReply } from "../../../../console/server/core/snapshots.ts";
+import { leads } from "../../../../support/cluster-observations.ts";
+
+test("an uneven range is one warning, also over an outage and an election of the managers", () => {
+  const uneven = (["RangeTooLarge", "RangeTooHot"] as const).map((kind) => ({
+    ...{ kind, slot: 3 },
+    message: describeUneven(kind, "t1", 3),
+  }));
+  const replies: (TableReply | undefined)[] = [
+    tableReply(1),
+    tableReply(1, { unevenRanges: uneven.slice(0, 1) }),
+    undefined,
+    tableReply(1, { isSettling: true }),
+    tableReply(1, { unevenRanges: uneven }),
+    tableReply(1),
+  ];
+  let status: ReportedStatus = { conditions: [] };
+  const news = replies.map((known) => {
+    const before = status;
+    const manager = known ? leads(3) : { kind: "Away" };
+    const observation = { live: { status }, spec: {}, manager } as unknown as TableObservation;
+    const report = warningsOfTable(observation, known, healthOfTable(observation, known));
+    status = { conditions: report.conditions, ...reportedPartOf(before, report) };
+    return newsOfTable(before, status, report.notices);
+  });
+  const warning = (reason: string, command: string) => [
+    { type: "Warning", reason, message: expect.stringMatching(`slot 3 .*\`kubectl pika ${command} t1\``) },
+  ];
+  expect(news).toMatchObject([
+    [],
+    warning("RangeTooLarge", "ranges"),
+    [],
+    [],
+    warning("RangeTooHot", "status --table"),
+    [],
+  ]);
+  expect(status.conditions).toEqual([]);
+});

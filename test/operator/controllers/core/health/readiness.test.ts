@@ -1,0 +1,124 @@
+/** `Ready` names the most harmful cause first, with the replies of a manager that serves no findings. */
+
+import { describe, expect, test } from "vitest";
+import type { NodeReply, TableReply } from "../../../../../node/meta/manager-api.ts";
+import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
+import { planTable } from "../../../../../operator/controllers/core/plan-table.ts";
+import type { TableObservation } from "../../../../../operator/controllers/core/table-observation.ts";
+import { firstUnfinished, retry } from "../../../../../operator/controllers/core/task.ts";
+import {
+  CLUSTER_ID,
+  hashPassword,
+  leads,
+  memberReply,
+  NOW_MS,
+  observe,
+  readyPods,
+} from "../../../../support/cluster-observations.ts";
+import { Reconciles } from "../../../../support/reconciles.ts";
+
+const WHOLE = { total: 256, withLeader: 256, underReplicated: 0, lost: 0 };
+const UNLED = { ...WHOLE, withLeader: 0, underReplicated: 256 };
+const BEHIND = { ...WHOLE, underReplicated: 100 };
+
+function membersWith(downCount: number): NodeReply[] {
+  return [0, 1, 2].map((i) => memberReply(`demo-nodes-${i}`, { isAlive: i >= downCount, isReady: true }));
+}
+
+function podsWith(etcd: number, managers: number, nodes: number) {
+  return [...readyPods("etcd", etcd), ...readyPods("manager", managers), ...readyPods("node", nodes)];
+}
+
+describe("a cluster that was ready", () => {
+  function reconcile(over: Parameters<Reconciles["next"]>[0]): Reconciles {
+    const cluster = new Reconciles();
+    cluster.next({ manager: leads(3, { members: membersWith(0) }) });
+    expect(cluster.states("Ready")).toEqual(["True Ready"]);
+    cluster.next(over);
+    return cluster;
+  }
+  const unled = leads(3, { slots: UNLED, members: membersWith(3) });
+
+  test.each([
+    ["an etcd member is down", podsWith(2, 3, 3), "SlotsWithoutLeader"],
+    ["a manager is down", podsWith(3, 2, 3), "SlotsWithoutLeader"],
+    ["an etcd member and the nodes' pods are down", podsWith(2, 3, 0), "WaitingForNodes"],
+  ])("names its unserved slots first while %s", (_, pods, reason) => {
+    const cluster = reconcile({ pods, manager: unled });
+    expect(cluster.message("Ready")).toMatch(/^table orders: 256 of 256 slots have no leader\. Bring demo-nodes-0, /);
+    expect(cluster.states("Ready")).toEqual([`False ${reason}`]);
+  });
+
+  test("names them before an error of the operator, which keeps its reason", () => {
+    const { plan } = reconcile({ manager: unled });
+    expect(firstUnfinished(plan?.outcomes ?? [], retry("Forbidden", "may not patch"))).toMatchObject({
+      reason: "Forbidden",
+      message: expect.stringMatching(/^table orders: 256 of 256 .*; may not patch$/),
+    });
+  });
+
+  test("names a dead node before a spare etcd member", () => {
+    const cluster = reconcile({
+      pods: podsWith(2, 3, 2),
+      manager: leads(3, { slots: BEHIND, members: membersWith(1) }),
+    });
+    expect(cluster.states("Ready")).toEqual(["False WaitingForNodes"]);
+  });
+
+  test("names a dead node before the passwords that it has not applied", () => {
+    const behind = { config: [], credentials: ["demo-nodes-0"] };
+    const cluster = reconcile({ manager: leads(3, { slots: BEHIND, members: membersWith(1), behind }) });
+    expect(cluster.message("Ready")).toMatch(/^demo-nodes-0 is down/);
+  });
+
+  test("names etcd while no manager can lead without it", () => {
+    expect(reconcile({ pods: podsWith(1, 0, 3) }).states("Ready")).toEqual(["False EtcdUnavailable"]);
+  });
+});
+
+describe("a table that was ready", () => {
+  function judge(over: Partial<TableReply>, downCount: number, edit: object = {}) {
+    const given = { clusterRef: { name: "demo" }, slots: 256 };
+    const ready = { type: "Ready", status: "True", reason: "Ready", message: "" } as const;
+    const live = {
+      metadata: { name: "orders", uid: "u", generation: 1 },
+      spec: given,
+      status: { conditions: [ready] },
+    };
+    const manager = { ...leads(3, { members: membersWith(downCount) }), clusterId: CLUSTER_ID, tables: [] };
+    const observation: TableObservation = {
+      live,
+      spec: tableSpec.parse(given),
+      cluster: observe().live,
+      siblings: [live],
+      password: undefined,
+      manager,
+      clusterDomain: "cluster.local",
+      nowMs: NOW_MS,
+    };
+    const { desired } = planTable(observation, hashPassword);
+    const known = { name: "orders", ...desired, replicas: 2, isReady: false, notes: [], ...over } as TableReply;
+    const spec = tableSpec.parse({ ...given, ...edit });
+    const { unfinished } = planTable({ ...observation, spec, manager: { ...manager, tables: [known] } }, hashPassword);
+    return `${unfinished?.reason}: ${unfinished?.message}`;
+  }
+  const behind = ["demo-nodes-0"];
+
+  test("names its unserved slots, and not the password that a dead node lacks", () => {
+    expect(judge({ slots: UNLED, behind }, 3)).toBe(
+      "SlotsWithoutLeader: 256 of 256 slots have no leader: bring demo-nodes-0, demo-nodes-1 and demo-nodes-2 back",
+    );
+    expect(judge({ slots: BEHIND, behind }, 1)).toMatch(/^ReplicasBehind: 100 of 256 slots/);
+  });
+
+  test("names them before a Secret that is missing", () => {
+    expect(judge({ slots: UNLED }, 3, { passwordSecretRef: { name: "s", key: "k" } })).toMatch(
+      /^SlotsWithoutLeader: 256 of 256 .*; spec\.passwordSecretRef: /,
+    );
+  });
+
+  test("is not ready while any node lacks its password", () => {
+    for (const downCount of [0, 1])
+      expect(judge({ slots: WHOLE, isReady: true, behind }, downCount)).toMatch(/^Applying: demo-nodes-0 /);
+  });
+});

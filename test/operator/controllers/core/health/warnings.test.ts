@@ -1,0 +1,62 @@
+/** Findings that a manager serves become conditions and events by their rows alone. */
+
+import { expect, test } from "vitest";
+import type { Finding } from "../../../../../node/meta/findings-api.ts";
+import { routeFinding } from "../../../../../operator/controllers/core/health/routing.ts";
+import { makeFinding } from "../../../../../operator/diagnosis/finding.ts";
+import { isWritten } from "../../../../../operator/kube/core/status-change.ts";
+import { leads } from "../../../../support/cluster-observations.ts";
+import { Reconciles } from "../../../../support/reconciles.ts";
+
+function serving(...findings: Finding[]) {
+  return { manager: leads(3, { findings }) };
+}
+
+function later(over: Partial<Finding> = {}): Finding {
+  const text = { title: "Hot", text: "a is too hot", remedy: "see `pika status`" };
+  return { reason: "NodeTooHot", severity: "warning", ...text, nodes: ["a"], tables: [], ...over };
+}
+
+test("a reason that this operator does not know is a condition, and one event for each new node", () => {
+  const cluster = new Reconciles();
+  cluster.next(serving());
+  expect(cluster.next(serving(later()))).toEqual(["Warning NodeTooHot"]);
+  expect(cluster.states("Ready", "Degraded")).toEqual(["True Ready", "True NodeTooHot"]);
+  expect(cluster.message("Degraded")).toBe("a is too hot: see `kubectl pika status`");
+  const before = cluster.status;
+  cluster.next(serving(later({ figures: ["99 degrees"] })));
+  expect(isWritten(before, cluster.status)).toBe(true);
+  expect(cluster.next(serving(later({ text: "other words" })))).toEqual([]);
+  cluster.next({});
+  expect(cluster.next(serving(later()))).toEqual(["Normal Ready"]);
+  expect(cluster.next(serving(later(), later({ nodes: ["b"] })))).toEqual(["Warning NodeTooHot"]);
+  cluster.next(serving(later({ severity: "info" })));
+  expect([cluster.states("Degraded"), cluster.status.reported]).toEqual([[undefined], undefined]);
+});
+
+test("a warning of an operator that kept no record is not repeated", () => {
+  const cluster = new Reconciles();
+  const low = serving(makeFinding("DiskSpaceLow", { title: "Low", text: "low", nodes: ["a"] }));
+  expect(cluster.next(low)).toContain("Warning DiskSpaceLow");
+  cluster.status = { ...cluster.status, reported: undefined };
+  expect(cluster.next(low)).toEqual([]);
+});
+
+test("each further loss of slots is an event", () => {
+  const cluster = new Reconciles();
+  cluster.next(serving());
+  const lost = (slots: number) =>
+    serving(makeFinding("SlotsLost", { title: "Lost", text: "lost", tables: ["t"], slots }));
+  const warnings = [2, 2, 3].map((slots) => cluster.next(lost(slots)).filter((event) => event.startsWith("Warning")));
+  expect(warnings).toEqual([["Warning SlotsLost"], [], ["Warning SlotsLost"]]);
+  expect(cluster.states("Ready", "Available", "DataAtRisk")).toEqual([
+    "False SlotsWithoutLeader",
+    "False SlotsWithoutLeader",
+    "True SlotsLost",
+  ]);
+});
+
+test("a table shows only the further findings that name it", () => {
+  expect(routeFinding(later(), "PikaTable").condition).toBeUndefined();
+  expect(routeFinding(later({ tables: ["t"] }), "PikaTable").condition).toBe("Degraded");
+});
