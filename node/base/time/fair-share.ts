@@ -1,7 +1,7 @@
 /** Divides time among competitors in proportion to their weights: the one that is least ahead of the others goes next. */
 
 /** A lead beyond this is forgotten, so that one very long step does not keep its owner waiting for seconds. */
-export const MAX_LEAD_MS = 10;
+const MAX_LEAD_MS = 10;
 
 export class Share {
   /** The time that it has had more than the competitor that was chosen last, divided by its weight. */

@@ -280,6 +280,11 @@ function nodeSymptoms(names: Names): Panel[] {
       rated("event_loop_busy_seconds_total"),
     ),
     chart(
+      ["Background work by kind", "percentunit"],
+      "The ten highest. The share of a node's thread that each kind of background work takes.",
+      [top(rateBy(`${POD}, kind`, node("background_seconds_total"))), `${names.pod} {{kind}}`],
+    ),
+    chart(
       ["Event-loop delay, p99", "s"],
       "How long every client of the node waits before its command is read.",
       p99("event_loop_delay_seconds"),
