@@ -70,7 +70,7 @@ export interface FlusherDeps {
   readonly ceilingOf: (space: SlotSpace) => number;
   /** A ceiling that nothing lifts: the database holds only committed entries of a consistent table. */
   readonly commitIndexOf?: ((space: SlotSpace) => number) | undefined;
-  /** Asked after StoreFull, before the database is opened anew: whether the disk has room, which this may make. */
+  /** Asked after StoreFull, before the database is opened again: whether the disk has room, which this may make. */
   readonly hasRoom: () => boolean;
   /** The database has marks of dropped generations that the collector may not have seen. */
   readonly onDroppedMarked: () => void;
@@ -124,7 +124,7 @@ export class Flusher {
   #isStopped = false;
   #isScheduled = false;
   #running: Promise<void> = Promise.resolve();
-  /** Those that wait for the work under way to end. */
+  /** The callers that wait for the work under way to end. */
   #waitingCount = 0;
   /** The last job, ended or not. */
   #flushing: Promise<unknown> = Promise.resolve();
@@ -198,7 +198,7 @@ export class Flusher {
     });
   }
 
-  /** Writes what is no slot's dirty set. After StoreFull the database is opened anew, as after a flush. */
+  /** Writes what is no slot's dirty set. After StoreFull the database is opened again, as after a flush. */
   async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
     try {
       await this.#deps.store.write(batch, options);
@@ -546,7 +546,7 @@ export class Flusher {
       if (value === undefined) continue;
       space.flushed = decodeSlotRecord(value);
       space.settleCount++;
-      // Of a FLUSHDB that was executed again, with another generation.
+      // It comes from a FLUSHDB that was executed again, with another generation.
       const { generation } = space.flushed;
       if (generation !== space.generation && !space.droppedGenerations.includes(generation)) {
         space.droppedGenerations.push(generation);

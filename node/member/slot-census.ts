@@ -52,7 +52,7 @@ export class Census {
   readonly tables = new Map<TableId, LedSlots>();
   replicaCount = 0;
   leadingCount = 0;
-  /** Of all followers, including learners. */
+  /** The lag of all followers, including learners. */
   followersLagEntries = 0;
   /** Undefined on a node without a cluster. */
   consensus: ConsensusStatistics | undefined;

@@ -210,7 +210,7 @@ export class Evictor {
   }
 }
 
-/** Of the first victims, as many as one log entry takes. */
+/** The keys of the first victims, as many as one log entry takes. */
 function keysOfEntry(victims: readonly Victim[]): string[] {
   const keys: string[] = [];
   let sizeBytes = 0;

@@ -30,9 +30,9 @@ export class Quotas implements Service {
   readonly #world: QuotaWorld;
   readonly #topic: Topic<readonly QuotaMessage[]>;
   readonly #tables = new Map<TableId, LimitedTable>();
-  /** Those whose report leaves at the end of this turn. */
+  /** The tables whose report leaves at the end of this turn. */
   readonly #due = new Set<LimitedTable>();
-  /** Those that wait for the other leaders to confirm a report. */
+  /** The tables that wait for the other leaders to confirm a report. */
   readonly #confirming = new Set<LimitedTable>();
   readonly #stopped = new AbortController();
   #timer: Timer | undefined;

@@ -104,7 +104,7 @@ export class FollowerStream {
   #isSyncing = false;
   #timer: Timer | undefined;
   #isStopped = false;
-  /** Work on the log that must end before the stream is opened anew. */
+  /** Work on the log that must end before the stream is opened again. */
   #busy: Promise<void> | undefined;
 
   constructor(log: ReplicaLog, role: { readonly term: number; readonly isFetch: boolean }, host: FollowerStreamHost) {

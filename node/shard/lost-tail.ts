@@ -25,7 +25,7 @@ export interface LostTailDeps {
   readonly onLostWrites: (lost: {
     readonly table: TableId;
     readonly slot: number;
-    /** Of log entries. It is 1 if the point of divergence is unknown. */
+    /** The number of log entries. It is 1 if the point of divergence is unknown. */
     readonly count: number;
     /** The last file that was written. */
     readonly path: string;

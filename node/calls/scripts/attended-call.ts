@@ -63,7 +63,7 @@ export class AttendedCall {
   readonly #deps: AttendedCallDeps;
   readonly #attendance = new Attendance();
   #hold: Hold | undefined;
-  /** Of the hold's run, once all its commands have been executed. */
+  /** The replies of the hold's run, once all its commands have been executed. */
   #replies: Buffer | undefined;
   #isOver = false;
 

@@ -184,7 +184,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   countBytes(): number {
     const waitingBytes = this.#output.unsentBytes + this.queue.heldBytes;
     const { lane, transaction } = this.session;
-    // Open calls lie in the decoder's buffers. A few small ones are not worth counting anew in each turn.
+    // Open calls lie in the decoder's buffers. A few small ones are not worth counting again in each turn.
     const inputBytes = Math.max(this.#decoder.reservedBytes, lane.heldBytes > LARGE_BYTES ? lane.heldBytes : 0);
     return inputBytes + waitingBytes + transaction.queuedBytes;
   }

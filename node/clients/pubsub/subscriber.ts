@@ -47,7 +47,7 @@ export interface SubscriberDeps {
   readonly publisher: Publisher;
   readonly settings: EventSettings;
   readonly account: TimeAccount;
-  /** Those that have subscriptions. */
+  /** The subscribers that have subscriptions. */
   readonly active: Set<Subscriber>;
   /** This node's memory for the subscriptions of all tables and nodes. */
   readonly limitBytes: number;
@@ -60,9 +60,9 @@ export class Subscriber implements SessionPubSub, Hearer {
   readonly #session: SubscriberSession;
   readonly #deps: SubscriberDeps;
   readonly #held: Partial<Record<SubscriptionKind, Map<string, Audience>>> = {};
-  /** Of those subscriptions that may hear the keyspace events of other tables. */
+  /** One for each subscription that may hear the keyspace events of other tables. */
   #wishes: Map<Audience, Wish> | undefined;
-  /** Of its subscriptions. */
+  /** The table of its subscriptions. */
   #table: TableView | undefined;
   #isReleased = false;
 

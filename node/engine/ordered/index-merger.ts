@@ -35,7 +35,7 @@ export interface IndexWorkDeps extends BackgroundDeps {
 interface SlotStep extends MergeStep {
   readonly space: SlotSpace;
   readonly index: SlotIndex;
-  /** Of the inputs. */
+  /** The entries of all inputs. */
   readonly entryCount: number;
   /** What the index had when the step was chosen. */
   readonly runs: StoredRuns;

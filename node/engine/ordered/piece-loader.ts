@@ -54,7 +54,7 @@ interface Trip {
 export class PieceLoader {
   /** Pieces that were read since the start. */
   readCount = 0;
-  /** Of the kept pieces. */
+  /** The size of the kept pieces. */
   sizeBytes = 0;
   readonly #deps: PieceLoaderDeps;
   /** All pieces that are kept or being read, the oldest first. */

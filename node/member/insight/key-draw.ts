@@ -14,7 +14,7 @@ import { measureKey, type SurveyWorld } from "./key-survey.ts";
 
 /** A slow disk ends the draw early. */
 const LIMIT_MS = 1000;
-/** Of all keys of one answer. Long keys make the sample smaller. */
+/** The limit for all keys of one answer. Long keys make the sample smaller. */
 const MAX_KEY_BYTES = 1024 * 1024;
 /** A known key of at least this size counts for itself alone. */
 const LARGE_BYTES = 64 * 1024;
