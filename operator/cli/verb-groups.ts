@@ -1,6 +1,6 @@
 /** The groups in which `--help` and the reference list the verbs. Every verb of a program is added with its group. */
 
-import type { Command } from "commander";
+import { type Command, Help } from "commander";
 import { assert } from "../../node/base/assert.ts";
 
 /** In the order in which they are listed. */
@@ -33,7 +33,14 @@ export function listVerbGroups(program: Command): { readonly title: string; read
 export function groupHelp(program: Command): void {
   const grouped = listVerbGroups(program).flatMap(({ verbs }) => verbs);
   assert(grouped.length === program.commands.length, "every verb is added with a group");
-  // Commander prints the groups in the order of their first verbs.
-  (program.commands as Command[]).splice(0, grouped.length, ...grouped);
+  const headings = Object.values(GROUPS).map(headingOf);
+  program.configureHelp({
+    ...program.configureHelp(),
+    // Commander would print the groups in the order of their first verbs.
+    groupItems: (...items) => {
+      const groups = [...new Help().groupItems(...items)];
+      return new Map(groups.sort(([one], [other]) => headings.indexOf(one) - headings.indexOf(other)));
+    },
+  });
   program.commandsGroup(headingOf(GROUPS.other)).helpCommand(true);
 }

@@ -10,6 +10,7 @@ import { type Diagnosis, diagnose } from "./diagnose.ts";
 import { namesOf, type PreviousFinding, type TableFacts } from "./facts.ts";
 import { makeFinding } from "./finding.ts";
 import { MAX_NOTES } from "./released-fields.ts";
+import { mergeFindings } from "./remarks.ts";
 import { describeSettling } from "./rules/control-plane.ts";
 
 export interface Replies {
@@ -32,19 +33,14 @@ export function readFindings(replies: Replies): Finding[] {
       notes.map((text) => showNote(`table ${name}: ${text}`, isReady, [name])),
     ),
   ];
-  return withNotes(diagnoseReplies(replies).ofCluster(), notes);
+  return mergeFindings(diagnoseReplies(replies).ofCluster(), notes);
 }
 
 /** The same for one table. Texts about the table itself leave out its name. */
 export function readTableFindings(replies: Omit<Replies, "tables">, table: TableReply): Finding[] {
   if (table.findings !== undefined) return table.findings;
   const notes = table.notes.map((text) => showNote(text, table.isReady, [table.name]));
-  return withNotes(diagnoseReplies({ ...replies, tables: [table] }).ofTable(table), notes);
-}
-
-function withNotes(findings: readonly Finding[], notes: readonly Finding[]): Finding[] {
-  const isRemark = ({ reason, severity }: Finding) => severity === "info" && reason !== "ManagerSettling";
-  return [...findings, ...notes].sort((a, b) => Number(isRemark(a)) - Number(isRemark(b)));
+  return mergeFindings(diagnoseReplies({ ...replies, tables: [table] }).ofTable(table), notes);
 }
 
 function showNote(text: string, isReady: boolean, tables: string[]): Finding {
