@@ -119,8 +119,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "backup/store": ["node/base"],
   "backup/archive": [...FORMATS, "node/binlog", "backup/store"],
   "backup/archiver": [...ARCHIVE, "node/peers", "node/replication", "operator/manager"],
-  "backup/writer": [...FORMATS, "operator/redis", "backup/import"],
-  "backup/import": [...FORMATS, "backup/writer", "operator/redis", "operator/cli"],
+  "backup/writer": [...FORMATS, "node/datatypes", "operator/redis"],
+  "backup/import": [...FORMATS, "node/datatypes", "backup/writer", "operator/redis", "operator/cli"],
   "backup/rdb": [...DATA, "backup/writer", "backup/import", "operator/redis", "operator/cli"],
   "backup/restore": [
     ...ARCHIVE,

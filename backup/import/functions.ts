@@ -4,7 +4,8 @@
  */
 
 import { codeOf, messageOf } from "../../node/base/errors.ts";
-import { type ClusterNode, errorReplyOf, fieldsOf, itemsOf, type Server } from "../../operator/redis/server.ts";
+import type { ClusterNode } from "../../operator/redis/link.ts";
+import { errorReplyOf, fieldsOf, itemsOf, type Server } from "../../operator/redis/server.ts";
 import { findMasters, type ServerFacts } from "../../operator/redis/survey.ts";
 import type { Ends, Plan } from "./preflight.ts";
 

@@ -24,7 +24,7 @@ export interface DatabaseImport extends Omit<PassDeps, "clock"> {
   readonly close: (reason: unknown) => void;
 }
 
-const TICK_MS = 1000;
+const SAVE_MS = 1000;
 
 /** For 0 the address as it was given, which may name a database itself. */
 export function inDatabase(address: Address, database: number): Address {
@@ -72,14 +72,15 @@ export function reportFunctions({ copiedCount, kept, failures }: FunctionsOutcom
 async function runPasses(job: DatabaseImport, { clock, output }: ImportDeps): Promise<Position> {
   const { pages, copier, patience, target, journal, from } = job;
   const passes = new Passes(from, job.isReplacing, { clock, pages, copier, patience, target });
-  const sample = () => {
-    const { pass, seen } = passes.position;
-    return { atMs: clock.monotonicMs(), pass, keys: seen + passes.doneOfPage, bytes: copier.sentBytes };
-  };
-  const progress = new Progress(job.totalKeys, sample());
   journal.write(from);
-  const ticker = every(clock, TICK_MS, () => {
-    output.status(progress.describe(sample()));
+  const hideProgress = new Progress(clock, () => ({
+    phase: passes.position.pass === "copy" ? "copying" : "checking",
+    unit: "keys",
+    done: passes.position.seen + passes.doneOfPage,
+    total: job.totalKeys,
+    bytes: copier.sentBytes,
+  })).show(output);
+  const saving = every(clock, SAVE_MS, () => {
     try {
       journal.write(passes.safePosition);
     } catch (error) {
@@ -100,8 +101,8 @@ async function runPasses(job: DatabaseImport, { clock, output }: ImportDeps): Pr
     output.line(`not finished: run the same command again to resume from ${journal.path}`);
     throw error;
   } finally {
-    ticker.cancel();
-    output.status("");
+    saving.cancel();
+    hideProgress();
   }
 }
 

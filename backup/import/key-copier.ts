@@ -4,15 +4,17 @@
  */
 
 import type { Clock } from "../../node/base/clock.ts";
-import { OperatingError } from "../../node/base/errors.ts";
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { RDB_TYPE } from "../../node/base/rdb-payload.ts";
 import { cutsKeysAtZero } from "../../operator/redis/survey.ts";
-import { type CopyOutcome, type Expiry, type KeyTask, KeyWriter, toOtherWay } from "../writer/key-writer.ts";
-import type { PieceWriter } from "../writer/piece-writer.ts";
+import { sharedChannel } from "../writer/channel.ts";
+import { type CopyOutcome, type KeyTask, KeyWriter } from "../writer/key-writer.ts";
+import { buildStream } from "../writer/stream-builder.ts";
+import type { Elements, Expiry } from "../writer/values.ts";
 import { ByteBudget } from "./byte-budget.ts";
 import { type Ends, MEMORY_SAMPLES, type Plan } from "./preflight.ts";
-import { readStreamCommands } from "./stream-reader.ts";
-import { type Elements, PIECE_BYTES, type SourceValue, toPayload, ValueReader } from "./value-reader.ts";
+import { readServerStream } from "./stream-reader.ts";
+import { PIECE_BYTES, type SourceValue, toPayload, ValueReader } from "./value-reader.ts";
 
 interface CopierDeps {
   readonly clock: Clock;
@@ -33,6 +35,8 @@ const SMALL_COLLECTION_BYTES = 256 * 1024;
 const DISPUTED_HEADS = [Buffer.from("f0fa3f0000", "hex"), Buffer.from("f0faff1f00", "hex")];
 
 export class KeyCopier {
+  /** The size of the values that the target has taken. */
+  sentBytes = 0;
   readonly #ends: Ends;
   readonly #plan: Plan;
   readonly #clock: Clock;
@@ -47,12 +51,10 @@ export class KeyCopier {
     this.#plan = plan;
     this.#clock = clock;
     this.#reader = new ValueReader(ends.source, plan.source);
-    this.#writer = new KeyWriter(ends.target, plan, clock);
-  }
-
-  /** Of the values that were sent to the target. */
-  get sentBytes(): number {
-    return this.#writer.sentBytes;
+    const onSent = (sizeBytes: number) => {
+      this.sentBytes += sizeBytes;
+    };
+    this.#writer = new KeyWriter(sharedChannel(ends.target), plan, { clock, onSent });
   }
 
   /** Rejects as the commands of a Server and a ValueReader do. */
@@ -115,28 +117,25 @@ export class KeyCopier {
     return this.#writer.writePieces(task, {
       type,
       fill: async (writer) => {
-        if (type === "stream") await this.#addStream(writer, key);
-        else for await (const elements of pieces) await writer.addElements(elements);
+        if (type === "stream") {
+          const stream = await readServerStream({ source: this.#ends.source, facts: this.#plan.source, key });
+          await buildStream(writer, stream, (part) => this.#onLoss(key, part));
+        } else for await (const elements of pieces) await writer.addElements(elements);
       },
       readExpiry: () => (isLasting ? undefined : this.#readExpiry(key)),
     });
-  }
-
-  async #addStream(writer: PieceWriter, key: Buffer): Promise<void> {
-    const copy = {
-      ...this.#ends,
-      plan: this.#plan,
-      key,
-      targetKey: writer.into,
-      onLoss: (part: string) => this.#onLoss(key, part),
-    };
-    for await (const commands of readStreamCommands(copy)) await writer.add(commands);
   }
 
   async #readExpiry(key: Buffer): Promise<Expiry> {
     const leftMs = Number(await this.#ends.source.call(["PTTL", key]));
     return leftMs === -1 ? undefined : { monotonicMs: this.#clock.monotonicMs() + leftMs };
   }
+}
+
+/** A value that one method cannot read is tried with the next one, which says why if it cannot be copied at all. */
+export function toOtherWay(error: unknown): undefined {
+  if (codeOf(error) === "Refused" || codeOf(error) === "TooLarge") return undefined;
+  throw error;
 }
 
 /** Redis 8.8 and Valkey 9.1 end such an entry otherwise than Redis 7.0. They may restore it, and crash when it is read. */

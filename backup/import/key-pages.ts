@@ -4,11 +4,11 @@ import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { scanKvrocks } from "../../operator/redis/kvrocks.ts";
 import { itemsOf, type Server, stringsOf } from "../../operator/redis/server.ts";
 import { findMasters, type Master, type ServerFacts } from "../../operator/redis/survey.ts";
+import type { ValueType } from "../writer/values.ts";
 import { isWorkKey } from "../writer/work-keys.ts";
 import { type SalvagedPage, scanAroundDamage } from "./damaged-scan.ts";
 import type { Position } from "./journal.ts";
 import { PikaKeys, typesToList } from "./pika-keys.ts";
-import type { ValueType } from "./value-reader.ts";
 
 export type ScanPosition = Pick<Position, "doneMasters" | "master" | "cursor">;
 

@@ -8,7 +8,7 @@
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { errorReplyOf, itemsOf, type Server, stringsOf } from "../../operator/redis/server.ts";
 import { isAtLeast, isPikaBefore4, type ServerFacts } from "../../operator/redis/survey.ts";
-import type { ValueType } from "./value-reader.ts";
+import type { ValueType } from "../writer/values.ts";
 
 export interface Names {
   readonly names: readonly Buffer[];

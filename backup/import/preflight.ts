@@ -16,16 +16,11 @@ import {
   type ServerFacts,
 } from "../../operator/redis/survey.ts";
 import { ASK_RANGES } from "../../operator/redis/table-ranges.ts";
+import type { TargetPlan } from "../writer/values.ts";
 
 export interface Ends {
   readonly source: Server;
   readonly target: Server;
-}
-
-export interface TargetPlan {
-  readonly target: ServerFacts;
-  readonly canRestore: boolean;
-  readonly canRename: boolean;
 }
 
 export interface Plan extends TargetPlan {

@@ -1,154 +1,147 @@
-/**
- * Reads a stream from the source in pieces, as the commands that build it again under another name. What no command can
- * build is reported to `onLoss`. The idle time of consumers starts again at 0.
- */
+/** Reads a stream from a server in pages. Entries and deliveries that come after the stream was opened are left out. */
 
-import { OperatingError } from "../../node/base/errors.ts";
+import { formatId, MAX_ID, makeId, type StreamId } from "../../node/datatypes/stream-id.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import type { Reply } from "../../operator/redis/reply-parser.ts";
 import { fieldsOf, itemsOf, type Server, stringsOf } from "../../operator/redis/server.ts";
-import { isAtLeast, type ServerFacts } from "../../operator/redis/survey.ts";
-import { quote } from "../writer/progress.ts";
-import type { Ends, Plan } from "./preflight.ts";
+import type { ServerFacts } from "../../operator/redis/survey.ts";
+import type { Claim, SourceEntry, SourceGroup, SourceStream } from "../writer/stream-builder.ts";
 import { LARGEST_REPLY_BYTES, Pacer } from "./value-reader.ts";
 
-interface StreamCopy extends Ends {
-  readonly plan: Plan;
+export interface StreamKey {
+  readonly source: Server;
+  readonly facts: ServerFacts;
   readonly key: Buffer;
-  readonly targetKey: Buffer;
-  readonly onLoss: (part: string) => void;
 }
 
-interface Group {
+export interface Group {
   readonly name: Buffer;
-  readonly lastId: string;
-  /** -1 where it is unknown. */
+  readonly lastId: StreamId;
+  /** -1 if it is unknown. */
   readonly entriesRead: number;
-  /** The entries after `lastId` that were copied so far. */
+  readonly consumerCount: number;
+  readonly pendingCount: number;
+  /** The entries after `lastId` that were read so far. */
   unreadCount: number;
 }
 
-const LARGEST_SEQUENCE = 2n ** 64n - 1n;
-
-/** The caller must have sent each piece to the target before it asks for the next. */
-export async function* readStreamCommands(copy: StreamCopy): AsyncGenerator<readonly Command[]> {
-  const { source, plan, key, targetKey, onLoss } = copy;
-  const info = fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
-  const lastId = String(info.get("last-generated-id"));
-  const isFromKvrocks = plan.source.product === "Kvrocks";
+export async function readServerStream(stream: StreamKey): Promise<SourceStream> {
+  const { source, facts, key } = stream;
+  const readInfo = async () => fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
+  const isKvrocks = facts.product === "Kvrocks";
+  const first = await readInfo();
   // Kvrocks does not report the number of groups.
-  const groups = isFromKvrocks || Number(info.get("groups")) > 0 ? await readGroups(copy) : [];
-  const isForPika = plan.target.product === "Pika";
-  if (isForPika && groups.length > 0)
-    throw new OperatingError("Refused", "a stream of Pika cannot have consumer groups");
-  let lastEntryId: string | undefined;
-  const entries = readByIds(source, lastId, (from, count) => ["XRANGE", key, from, lastId, "COUNT", count]);
-  for await (const piece of entries) {
-    lastEntryId = String(piece.at(-1)?.[0]);
-    if (isFromKvrocks) countUnread(groups, piece);
-    yield piece.map(([id, fields]) => ["XADD", targetKey, String(id), ...stringsOf(fields)]);
-  }
-  if (lastEntryId === undefined) {
-    if (isForPika) throw new OperatingError("Refused", "a stream of Pika cannot be empty");
-    yield* createEmptyStream(targetKey);
-  }
-  if (Number(info.get("pids-tracked")) > 0) onLoss("its idempotent producers");
-  if (isForPika) {
-    if (lastEntryId !== lastId) onLoss(`its last id ${lastId}, because Pika has no XSETID`);
-    return;
-  }
-  const hasCounters = info.has("entries-added") && takesStreamCounters(plan.target);
-  const added = Number(info.get("entries-added"));
-  const counters = ["ENTRIESADDED", added, "MAXDELETEDID", String(info.get("max-deleted-entry-id"))];
-  yield [["XSETID", targetKey, lastId, ...(hasCounters ? counters : [])]];
-  for (const group of groups) {
-    // The `entries-read` of Kvrocks does not follow the group's reads.
-    const read = isFromKvrocks && group.lastId !== "0-0" ? Math.max(-1, added - group.unreadCount) : group.entriesRead;
-    yield [["XGROUP", "CREATE", targetKey, group.name, group.lastId, ...(hasCounters ? ["ENTRIESREAD", read] : [])]];
-    yield* readConsumers(copy, group.name);
-  }
+  const groups = isKvrocks || Number(first.get("groups")) > 0 ? await readGroups(stream) : [];
+  const lastPendingIds = await Promise.all(groups.map((group) => readLastPendingId(stream, group)));
+  // The last id is read after the groups, so that no group is ahead of the entries.
+  const info = groups.length === 0 ? first : await readInfo();
+  const lastId = toId(info.get("last-generated-id"));
+  const entriesAdded = Number(info.get("entries-added") ?? 0);
+  // The `entries-read` of Kvrocks does not follow the group's reads.
+  const entriesReadOf = (group: Group) =>
+    isKvrocks && group.lastId !== 0n ? Math.max(-1, entriesAdded - group.unreadCount) : group.entriesRead;
+  return {
+    isLive: true,
+    lastId,
+    counters: info.has("entries-added")
+      ? { entriesAdded: BigInt(entriesAdded), maxDeletedId: toId(info.get("max-deleted-entry-id")) }
+      : undefined,
+    hasProducers: Number(info.get("pids-tracked")) > 0,
+    groups: groups.map((group, index) => ({
+      ...readMembers(stream, group, lastPendingIds[index] as StreamId),
+      lastId: group.lastId,
+      entriesRead: () => BigInt(entriesReadOf(group)),
+    })),
+    async *entries() {
+      for await (const entries of readEntries(stream, lastId)) {
+        for (const group of isKvrocks ? groups : [])
+          group.unreadCount += entries.filter(({ id }) => id > group.lastId).length;
+        yield entries;
+      }
+    },
+  };
 }
 
-export function* createEmptyStream(key: Buffer): Generator<readonly Command[]> {
-  yield [["XGROUP", "CREATE", key, "pika-import", 0, "MKSTREAM"]];
-  yield [["XGROUP", "DESTROY", key, "pika-import"]];
-}
-
-/** A read of a consumer's pending entries creates it, also before Redis 6.2 with its CREATECONSUMER. */
-export function createConsumer(key: Buffer, group: Buffer, name: Buffer): Command {
-  return ["XREADGROUP", "GROUP", group, name, "STREAMS", key, 0];
-}
-
-/** Whether XSETID takes ENTRIESADDED, and XGROUP CREATE takes ENTRIESREAD. */
-export function takesStreamCounters(facts: ServerFacts): boolean {
-  return ["Pika cluster", "Kvrocks"].includes(facts.product) || isAtLeast(facts, 7);
-}
-
-/** Reports the pending entries of a group that XCLAIM has not rebuilt as they were. All claims must have been sent. */
-export async function reportPendingLosses(
-  { target, targetKey, onLoss }: Pick<StreamCopy, "target" | "targetKey" | "onLoss">,
-  group: Buffer,
-  { pendingCount, releasedCount }: { readonly pendingCount: number; readonly releasedCount: number },
-): Promise<void> {
-  if (pendingCount === 0) return;
-  // XCLAIM ignores an id that the stream does not have.
-  const [claimedCount] = itemsOf(await target.call(["XPENDING", targetKey, group], LARGEST_REPLY_BYTES));
-  const lostCount = pendingCount - Number(claimedCount);
-  const of = `of the ${pendingCount} pending entries of group ${quote(group)}`;
-  if (lostCount > 0) onLoss(`${lostCount} ${of}, which were deleted or trimmed from the stream`);
-  if (releasedCount > 0) onLoss(`the release by XNACK of ${releasedCount} ${of}`);
-}
-
-export async function readGroups({ source, key }: Pick<StreamCopy, "source" | "key">): Promise<Group[]> {
+export async function readGroups({ source, key }: StreamKey): Promise<Group[]> {
   const groups = itemsOf(await source.call(["XINFO", "GROUPS", key], LARGEST_REPLY_BYTES)).map(fieldsOf);
   return groups.map((fields) => ({
     name: fields.get("name") as Buffer,
-    lastId: String(fields.get("last-delivered-id")),
+    lastId: toId(fields.get("last-delivered-id")),
     entriesRead: Number(fields.get("entries-read") ?? -1),
+    consumerCount: Number(fields.get("consumers")),
+    pendingCount: Number(fields.get("pending")),
     unreadCount: 0,
   }));
 }
 
-function countUnread(groups: readonly Group[], entries: readonly (readonly Reply[])[]): void {
-  const ids = entries.map(([id]) => toNumber(String(id)));
-  for (const group of groups) {
-    const lastId = toNumber(group.lastId);
-    group.unreadCount += ids.filter((id) => id > lastId).length;
-  }
+/** The fields of XINFO CONSUMERS for each consumer. */
+export async function readConsumers({ source, facts, key }: StreamKey, { name, consumerCount }: Group) {
+  const rows = itemsOf(await source.call(["XINFO", "CONSUMERS", key, name], LARGEST_REPLY_BYTES)).map(fieldsOf);
+  // Kvrocks goes on to list the consumers of the groups that follow.
+  return facts.product === "Kvrocks" ? rows.slice(0, consumerCount) : rows;
 }
 
-/** An id as one number of 128 bits. */
-export function toNumber(id: string): bigint {
-  const [ms = 0n, sequence = 0n] = id.split("-").map(BigInt);
-  return (ms << 64n) + sequence;
+export function readEntries({ source, key }: StreamKey, lastId: StreamId): AsyncGenerator<SourceEntry[]> {
+  const commandFor = (from: string, count: number) => ["XRANGE", key, from, formatId(lastId), "COUNT", count];
+  return readByIds(source, lastId, {
+    commandFor,
+    toItem: ([id, fields]) => ({ id: toId(id), fields: stringsOf(fields) }),
+  });
 }
 
-async function* readConsumers(copy: StreamCopy, group: Buffer): AsyncGenerator<readonly Command[]> {
-  const { source, key, targetKey } = copy;
-  const consumers = itemsOf(await source.call(["XINFO", "CONSUMERS", key, group], LARGEST_REPLY_BYTES));
-  for (const consumer of consumers) yield [createConsumer(targetKey, group, fieldsOf(consumer).get("name") as Buffer)];
-  let pendingCount = 0;
-  let releasedCount = 0;
-  for await (const piece of readByIds(source, "", (from, count) => ["XPENDING", key, group, from, "+", count])) {
-    pendingCount += piece.length;
-    releasedCount += piece.filter(([, , idleMs]) => Number(idleMs) < 0).length;
-    yield piece.map(([id, consumer, idleMs, deliveries]) => [
-      ...["XCLAIM", targetKey, group, consumer as Buffer, 0, String(id)],
-      ...["IDLE", Number(idleMs), "RETRYCOUNT", Number(deliveries), "FORCE", "JUSTID"],
-    ]);
-  }
-  await reportPendingLosses(copy, group, { pendingCount, releasedCount });
+/** A group's pending entries up to `lastId`. A row has the id, the consumer, the idle time and the number of deliveries. */
+export function readPending<Item>(
+  { source, key }: StreamKey,
+  { group, lastId }: { readonly group: Buffer; readonly lastId: StreamId },
+  toItem: (row: readonly Reply[]) => Item,
+): AsyncGenerator<Item[]> {
+  // Kvrocks refuses or misreads any other end than `+`.
+  const commandFor = (from: string, count: number) => ["XPENDING", key, group, from, "+", count];
+  return readByIds(source, lastId, { commandFor, toItem });
 }
 
-/** Pieces of a range whose rows begin with their ids. */
-export async function* readByIds(source: Server, lastId: string, commandFor: (from: string, count: number) => Command) {
+export function toId(reply: Reply | undefined): StreamId {
+  const [ms = "", sequence = ""] = String(reply).split("-");
+  return makeId(BigInt(ms), BigInt(sequence));
+}
+
+/** 0 if nothing is pending. */
+async function readLastPendingId({ source, key }: StreamKey, { name, pendingCount }: Group): Promise<StreamId> {
+  if (pendingCount === 0) return 0n;
+  const [count, , lastId] = itemsOf(await source.call(["XPENDING", key, name], LARGEST_REPLY_BYTES));
+  return count === 0 ? 0n : toId(lastId);
+}
+
+function readMembers(stream: StreamKey, group: Group, lastId: StreamId): Omit<SourceGroup, "lastId" | "entriesRead"> {
+  const { name } = group;
+  const toClaim = ([id, consumer, idleMs, deliveryCount]: readonly Reply[]): Claim => ({
+    ...{ id: toId(id), consumer: consumer as Buffer, deliveryCount: Number(deliveryCount) },
+    delivery: ["IDLE", Number(idleMs)],
+    isReleased: Number(idleMs) < 0,
+  });
+  return {
+    name,
+    pendingIds: () => readPending(stream, { group: name, lastId }, ([id]) => toId(id)),
+    claims: () => readPending(stream, { group: name, lastId }, toClaim),
+    async *consumers() {
+      yield (await readConsumers(stream, group)).map((row) => row.get("name") as Buffer);
+    },
+  };
+}
+
+/** Pages through rows that begin with their ids, up to `lastId`. Only the items of a page stay in memory, not its reply. */
+async function* readByIds<Item>(
+  source: Server,
+  lastId: StreamId,
+  how: { commandFor: (from: string, count: number) => Command; toItem: (row: readonly Reply[]) => Item },
+): AsyncGenerator<Item[]> {
   const pacer = new Pacer(source);
-  for (let from = "-"; ; ) {
-    const rows = itemsOf(await pacer.read((count) => commandFor(from, count))).map(itemsOf);
-    if (rows.length > 0) yield rows;
-    const id = String(rows.at(-1)?.[0]);
-    if (rows.length < pacer.count || id === lastId) return;
-    const [ms = 0n, sequence = 0n] = id.split("-").map(BigInt);
-    from = sequence === LARGEST_SEQUENCE ? `${ms + 1n}-0` : `${ms}-${sequence + 1n}`;
-  }
+  let next = 0n;
+  const readPage = async () => {
+    const from = next === 0n ? "-" : formatId(next);
+    const rows = itemsOf(await pacer.read((count) => how.commandFor(from, count))).map(itemsOf);
+    next = rows.length < pacer.count ? MAX_ID + 1n : toId(rows.at(-1)?.[0]) + 1n;
+    return rows.slice(0, rows.findLastIndex(([id]) => toId(id) <= lastId) + 1).map(how.toItem);
+  };
+  while (lastId > 0n && next <= lastId) yield await readPage();
 }

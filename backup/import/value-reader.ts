@@ -11,20 +11,9 @@ import { elementCursorOf } from "../../operator/redis/kvrocks.ts";
 import type { Reply } from "../../operator/redis/reply-parser.ts";
 import { itemsOf, type Server, stringsOf, unlessRefused } from "../../operator/redis/server.ts";
 import { isPikaBefore4, type ServerFacts } from "../../operator/redis/survey.ts";
-import { FieldExpiryReader, type HashPiece } from "../writer/field-expiries.ts";
+import { FieldExpiryReader } from "../writer/field-expiries.ts";
+import { type Elements, LENGTH_COMMANDS, type ValueType } from "../writer/values.ts";
 import { OLDEST_RDB_VERSION } from "./preflight.ts";
-
-/** The commands that ask for the length of each type. */
-export const LENGTH_COMMANDS = {
-  string: "STRLEN",
-  list: "LLEN",
-  set: "SCARD",
-  hash: "HLEN",
-  zset: "ZCARD",
-  stream: "XLEN",
-} as const;
-
-export type ValueType = keyof typeof LENGTH_COMMANDS;
 
 export interface SourceValue {
   readonly key: Buffer;
@@ -32,9 +21,6 @@ export interface SourceValue {
   /** In elements, or in bytes for a string. 0 for a bitmap of Kvrocks. */
   readonly length: number;
 }
-
-/** Elements as the type's commands list them: a field before its value, a member before its score. A hash's may have expiries. */
-export type Elements = HashPiece;
 
 /** The limit of the reply that is one piece, unless a single element is larger. */
 export const PIECE_BYTES = 2 * 1024 * 1024;

@@ -17,18 +17,19 @@ import type { Server } from "../../operator/redis/server.ts";
 import { ByteBudget } from "../import/byte-budget.ts";
 import { WHOLE_BYTES } from "../import/key-copier.ts";
 import type { KeyPage, ScanPosition } from "../import/key-pages.ts";
-import type { TargetPlan } from "../import/preflight.ts";
-import { takesStreamCounters } from "../import/stream-reader.ts";
-import { type Elements, toPayload, type ValueType } from "../import/value-reader.ts";
+import { toPayload } from "../import/value-reader.ts";
+import { sharedChannel } from "../writer/channel.ts";
 import { withoutExpired } from "../writer/field-expiries.ts";
-import { type CopyOutcome, type Expiry, type KeyTask, KeyWriter } from "../writer/key-writer.ts";
+import { type CopyOutcome, type KeyTask, KeyWriter } from "../writer/key-writer.ts";
 import type { PieceWriter } from "../writer/piece-writer.ts";
+import { buildStream } from "../writer/stream-builder.ts";
+import type { Elements, Expiry, TargetPlan, ValueType } from "../writer/values.ts";
 import { isWorkKey } from "../writer/work-keys.ts";
 import { DamagedFile, FileCursor } from "./file-cursor.ts";
 import { type KeyRecord, RecordReader } from "./file-records.ts";
 import type { FileSurvey } from "./file-survey.ts";
 import type { InputFile } from "./input-file.ts";
-import { importStream } from "./stream-reader.ts";
+import { readFileStream } from "./stream-reader.ts";
 import { readValuePieces } from "./value-pieces.ts";
 
 export interface FileDatabase {
@@ -57,6 +58,8 @@ const DECODED_BYTES = 8 * 1024 * 1024;
 const STEP_BYTES = 4 * 1024 * 1024;
 
 export class FileKeys {
+  /** The size of the values that the target has taken. */
+  sentBytes = 0;
   readonly #source: FileDatabase;
   readonly #deps: FileKeysDeps;
   readonly #writer: KeyWriter;
@@ -68,12 +71,11 @@ export class FileKeys {
   constructor(source: FileDatabase, deps: FileKeysDeps) {
     this.#source = source;
     this.#deps = deps;
-    this.#writer = new KeyWriter(deps.target, deps.plan, deps.clock);
+    const onSent = (sizeBytes: number) => {
+      this.sentBytes += sizeBytes;
+    };
+    this.#writer = new KeyWriter(sharedChannel(deps.target), deps.plan, { clock: deps.clock, onSent });
     this.#cursor = new FileCursor(source.file, 0);
-  }
-
-  get sentBytes(): number {
-    return this.#writer.sentBytes;
   }
 
   /** Undefined behind the last page. */
@@ -200,19 +202,12 @@ export class FileKeys {
 
   async #fill(writer: PieceWriter, record: KeyRecord): Promise<void> {
     const { file } = this.#source;
-    const { target, plan, onLoss } = this.#deps;
     const { key, layout, valueStart, end } = record;
     if (layout.kind !== "stream") {
       for (const elements of this.#readPieces(record)) await writer.addElements(elements);
       return;
     }
-    await importStream({
-      cursor: new FileCursor(file, valueStart, end - valueStart),
-      version: layout.version,
-      target,
-      takesCounters: takesStreamCounters(plan.target),
-      writer,
-      onLoss: (part) => onLoss(key, part),
-    });
+    const stream = readFileStream(new FileCursor(file, valueStart, end - valueStart), layout.version);
+    await buildStream(writer, stream, (part) => this.#deps.onLoss(key, part));
   }
 }

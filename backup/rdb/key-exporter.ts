@@ -11,10 +11,9 @@ import { FIELD_EXPIRY_RDB_VERSION, MAX_FIELD_EXPIRY_MS } from "../../node/meta/f
 import type { Server } from "../../operator/redis/server.ts";
 import { isAtLeast, type ServerFacts } from "../../operator/redis/survey.ts";
 import { ByteBudget } from "../import/byte-budget.ts";
-import { hasDisputedEntry, WHOLE_BYTES } from "../import/key-copier.ts";
+import { hasDisputedEntry, toOtherWay, WHOLE_BYTES } from "../import/key-copier.ts";
 import { MEMORY_SAMPLES } from "../import/preflight.ts";
 import { type SourceValue, toPayload, ValueReader } from "../import/value-reader.ts";
-import { toOtherWay } from "../writer/key-writer.ts";
 import { NameSet } from "./name-set.ts";
 import { OPCODE } from "./opcodes.ts";
 import type { OutputFile } from "./output-file.ts";
@@ -45,6 +44,7 @@ const DISPUTED =
 export class KeyExporter {
   readonly #source: Server;
   readonly #deps: ExporterDeps;
+  readonly #facts: ServerFacts;
   readonly #reader: ValueReader;
   readonly #budget = new ByteBudget(BUDGET_BYTES);
   readonly #hasExpireTime: boolean;
@@ -56,6 +56,7 @@ export class KeyExporter {
   constructor(source: Server, facts: ServerFacts, deps: ExporterDeps) {
     this.#source = source;
     this.#deps = deps;
+    this.#facts = facts;
     this.#reader = new ValueReader(source, facts);
     const isLikeRedis = facts.product === "Redis" || facts.product === "Valkey";
     this.#canDump = facts.product === "Pika cluster" || isLikeRedis;
@@ -93,7 +94,9 @@ export class KeyExporter {
     try {
       this.#writeHead(key, value.type === "stream" ? RDB_TYPE.stream2 : RDB_TYPE[value.type], atMs);
       const stream =
-        value.type === "stream" ? await exportStream({ ...this.#deps, source: this.#source, key }) : undefined;
+        value.type === "stream"
+          ? await exportStream({ ...this.#deps, source: this.#source, facts: this.#facts, key })
+          : undefined;
       let hasContents = stream !== undefined || (await this.#writePieces(value, false));
       if (hasContents === "hasExpiries") {
         file.truncate(start);

@@ -1,6 +1,5 @@
 /** `pika export`: scans each database of a table into an RDB file, with a line of progress, and says how it ended. */
 
-import { every } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/format-bytes.ts";
 import { RDB_VERSION } from "../../node/datatypes/rdb-versions.ts";
@@ -19,7 +18,6 @@ import { NameSet } from "./name-set.ts";
 import { OPCODE } from "./opcodes.ts";
 import { OutputFile } from "./output-file.ts";
 
-const TICK_MS = 1000;
 /** Of a key that is refused or changes: it may have been given another type just then. */
 const TRIES = 3;
 const NAMED_PROBLEMS = 100;
@@ -149,19 +147,19 @@ class Export {
     file.fields.length(database);
     const countDone = () => this.#counts.written + this.#counts.gone + this.#counts.failed;
     const doneBefore = countDone();
-    const sample = () => ({
-      atMs: clock.monotonicMs(),
-      pass: "export" as const,
-      keys: countDone() - doneBefore,
+    const progress = new Progress(clock, () => ({
+      phase: "exporting",
+      unit: "keys",
+      done: countDone() - doneBefore,
+      total: totalKeys,
       bytes: file.offset,
-    });
-    const progress = new Progress(totalKeys, sample());
+    }));
     const onFlaw = (key: Buffer, flaw: string) => this.#noteProblem(`warning: ${quote(key)}${this.#where}: ${flaw}`);
     const exporter = new KeyExporter(source, facts, { file, clock, onFlaw });
     const pages = new KeyPages(source, facts);
     const listed = new NameSet(file.path);
     let hasGaps = false;
-    const ticker = every(clock, TICK_MS, () => output.status(progress.describe(sample())));
+    const hideProgress = progress.show(output);
     try {
       for (let position: ScanPosition = START_OF_PASS; ; ) {
         const page = await this.#patience.insist(() => pages.read(position));
@@ -180,8 +178,7 @@ class Export {
       }
       if (hasGaps) this.#counts.failed += Math.max(0, totalKeys - (countDone() - doneBefore));
     } finally {
-      ticker.cancel();
-      output.status("");
+      hideProgress();
       listed.close();
     }
   }

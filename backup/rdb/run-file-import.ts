@@ -17,14 +17,14 @@ import {
   reportFunctions,
 } from "../import/import-steps.ts";
 import { Journal, START } from "../import/journal.ts";
-import { preflightTarget, type TargetPlan } from "../import/preflight.ts";
-import { formatKeys, formatSeconds } from "../writer/progress.ts";
+import { preflightTarget } from "../import/preflight.ts";
+import { formatKeys, Progress } from "../writer/progress.ts";
+import type { TargetPlan } from "../writer/values.ts";
 import { DamagedFile } from "./file-cursor.ts";
 import { FileKeys } from "./file-keys.ts";
 import { type FileSurvey, surveyFile } from "./file-survey.ts";
 import { InputFile } from "./input-file.ts";
 
-const PROGRESS_MS = 1000;
 const NOTHING_WRITTEN = "Nothing was written to the target";
 
 /**
@@ -103,18 +103,14 @@ class FileImport {
   async #check(): Promise<FileSurvey> {
     const { clock, output, signal } = this.#deps;
     const { path, isSalvaging } = this.#options;
-    const { sizeBytes } = this.#file;
-    const startMs = clock.monotonicMs();
-    let shownMs = startMs;
+    const total = this.#file.sizeBytes;
+    let done = 0;
     const onProgress = (offset: number) => {
-      if (clock.monotonicMs() - shownMs < PROGRESS_MS) return;
-      shownMs = clock.monotonicMs();
-      const rate = (1000 * offset) / (shownMs - startMs);
-      const share = `${formatBytes(offset)} of ${formatBytes(sizeBytes)} (${Math.floor((100 * offset) / sizeBytes)} %)`;
-      output.status(
-        `checking the file: ${share}, ${formatBytes(rate)}/s, ${formatSeconds((sizeBytes - offset) / rate)} left`,
-      );
+      done = offset;
     };
+    const hideProgress = new Progress(clock, () => ({ phase: "checking the file", unit: "bytes", done, total })).show(
+      output,
+    );
     try {
       const survey = await surveyFile(this.#file, { signal, onProgress });
       this.#file.refuseChange();
@@ -125,7 +121,7 @@ class FileImport {
       if (!(error instanceof DamagedFile)) throw error;
       throw new OperatingError("DamagedFile", `${path} ${error.message}. ${NOTHING_WRITTEN}.`);
     } finally {
-      output.status("");
+      hideProgress();
     }
   }
 

@@ -9,16 +9,23 @@ import { RdbWriter } from "../../node/base/rdb-payload.ts";
 import { finishSteps } from "../../node/base/steps.ts";
 import { RAW_ID_BYTES } from "../../node/datatypes/rdb-stream-reader.ts";
 import { writeId, writeRawId, writeStreamNodes } from "../../node/datatypes/rdb-stream-writer.ts";
-import { fieldsOf, itemsOf, type Server, stringsOf } from "../../operator/redis/server.ts";
+import type { StreamId } from "../../node/datatypes/stream-id.ts";
+import { fieldsOf } from "../../operator/redis/server.ts";
 import { hasDisputedEntry } from "../import/key-copier.ts";
-import { readByIds, readGroups, toNumber } from "../import/stream-reader.ts";
+import {
+  type Group,
+  readConsumers,
+  readEntries,
+  readGroups,
+  readPending,
+  type StreamKey,
+  toId,
+} from "../import/stream-reader.ts";
 import { LARGEST_REPLY_BYTES } from "../import/value-reader.ts";
 import type { OutputFile } from "./output-file.ts";
 import { TemporaryFile } from "./temporary-file.ts";
 
-export interface StreamExport {
-  readonly source: Server;
-  readonly key: Buffer;
+export interface StreamExport extends StreamKey {
   readonly file: OutputFile;
   readonly clock: Clock;
 }
@@ -45,21 +52,21 @@ export async function exportStream(stream: StreamExport): Promise<StreamOutcome>
   // The groups are read first, so that none has read more than the stream has.
   const groups = await readGroups(stream);
   const info = fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
-  const lastId = String(info.get("last-generated-id"));
+  const lastId = toId(info.get("last-generated-id"));
   const { length, firstId, isDisputed } = await exportEntries(stream, lastId);
   const { fields } = file;
   fields.length(length);
-  const deletedId = toNumber(String(info.get("max-deleted-entry-id") ?? "0-0"));
-  for (const id of [toNumber(lastId), firstId, deletedId]) writeId(fields, id);
+  const deletedId = toId(info.get("max-deleted-entry-id") ?? "0-0");
+  for (const id of [lastId, firstId, deletedId]) writeId(fields, id);
   fields.length(Math.max(length, Number(info.get("entries-added") ?? 0)));
   fields.length(groups.length);
   for (const group of groups) {
     file.string(group.name);
-    writeId(fields, toNumber(group.lastId));
+    writeId(fields, group.lastId);
     fields.length(BigInt.asUintN(64, BigInt(group.entriesRead)));
     const owners = new TemporaryFile(file.path).unlink();
     try {
-      const consumers = await exportPending(stream, { group: group.name, lastId, owners });
+      const consumers = await exportPending(stream, { group, lastId, owners });
       exportConsumers(file, consumers, owners);
     } finally {
       owners.close();
@@ -68,12 +75,12 @@ export async function exportStream(stream: StreamExport): Promise<StreamOutcome>
   return { isDisputed, hasProducers: Number(info.get("pids-tracked")) > 0 };
 }
 
-async function exportEntries({ source, key, file }: StreamExport, lastId: string) {
+async function exportEntries(stream: StreamExport, lastId: StreamId) {
+  const { file } = stream;
   const setNodeCount = file.beginCount();
   const written = { length: 0, firstId: 0n, isDisputed: false };
   let nodeCount = 0;
-  for await (const rows of readByIds(source, lastId, (from, count) => ["XRANGE", key, from, lastId, "COUNT", count])) {
-    const entries = rows.map(([id, parts]) => ({ id: toNumber(String(id)), fields: stringsOf(parts) }));
+  for await (const entries of readEntries(stream, lastId)) {
     const nodes = new RdbWriter();
     nodeCount += finishSteps(writeStreamNodes(nodes, entries));
     file.raw(nodes.bytes.written());
@@ -87,9 +94,10 @@ async function exportEntries({ source, key, file }: StreamExport, lastId: string
 
 /** Writes the group's pending entries up to the stream's last id, and notes the consumer of each in `owners`. */
 async function exportPending(
-  { source, key, file, clock }: StreamExport,
-  { group, lastId, owners }: { group: Buffer; lastId: string; owners: TemporaryFile },
+  stream: StreamExport,
+  { group, lastId, owners }: { group: Group; lastId: StreamId; owners: TemporaryFile },
 ): Promise<readonly Consumer[]> {
+  const { file, clock } = stream;
   const consumers = new Map<string, Consumer>();
   const timeBefore = (idleMs: unknown) => Math.max(0, Math.floor(clock.wallMs()) - Math.max(0, Number(idleMs)));
   const consumerOf = (name: Buffer, idleMs: unknown): Consumer => {
@@ -103,18 +111,18 @@ async function exportPending(
     consumers.set(text, consumer);
     return consumer;
   };
-  for (const row of itemsOf(await source.call(["XINFO", "CONSUMERS", key, group], LARGEST_REPLY_BYTES)).map(fieldsOf)) {
+  for (const row of await readConsumers(stream, group)) {
     consumerOf(row.get("name") as Buffer, row.get("idle"));
   }
   const setCount = file.beginCount();
   let pendingCount = 0;
-  for await (const rows of readByIds(source, lastId, (from, count) => ["XPENDING", key, group, from, lastId, count])) {
+  for await (const rows of readPending(stream, { group: group.name, lastId }, (row) => row)) {
     const noted = new RdbWriter();
     for (const [id, name, idleMs, deliveries] of rows) {
       const consumer = consumerOf(name as Buffer, idleMs);
       consumer.pendingCount++;
       noted.bytes.u32(consumer.index);
-      for (const writer of [noted, file.fields]) writeRawId(writer, toNumber(String(id)));
+      for (const writer of [noted, file.fields]) writeRawId(writer, toId(id));
       file.fields.fixed(BigInt(timeBefore(idleMs)));
       file.fields.length(BigInt(Number(deliveries)));
     }

@@ -1,107 +1,96 @@
-/**
- * Builds a stream of an RDB file in the target by commands, in bounded memory. What no command can build is reported to
- * `onLoss`, as for a stream that is read from a server. The idle time of consumers starts again at 0.
- */
+/** Reads a stream from an RDB file (docs/formats/dump.md) in bounded memory. Damage is thrown as RefusedPayload or DamagedFile. */
 
 import { refuseUnless } from "../../node/datatypes/rdb-reader.ts";
-import { readStreamNode } from "../../node/datatypes/rdb-stream-reader.ts";
-import type { Command } from "../../operator/redis/connection.ts";
-import type { Server } from "../../operator/redis/server.ts";
-import { createConsumer, createEmptyStream, reportPendingLosses } from "../import/stream-reader.ts";
-import type { PieceWriter } from "../writer/piece-writer.ts";
+import { RAW_ID_BYTES, readStreamNode } from "../../node/datatypes/rdb-stream-reader.ts";
+import { makeId, type StreamId } from "../../node/datatypes/stream-id.ts";
+import type { Claim, SourceEntry, SourceGroup, SourceStream } from "../writer/stream-builder.ts";
 import { createReader, FileCursor } from "./file-cursor.ts";
 import { TIME_BYTES } from "./value-layouts.ts";
 
-export interface StreamImport {
-  /** Stands before the value. */
-  readonly cursor: FileCursor;
-  /** Of the stream's encoding, from 1 to 5. */
-  readonly version: number;
-  readonly target: Server;
-  readonly takesCounters: boolean;
-  readonly writer: PieceWriter;
-  readonly onLoss: (part: string) => void;
-}
-
-const BATCH_COMMANDS = 1000;
-const BATCH_BYTES = 1024 * 1024;
 const MAX_INDEX_ENTRIES = 65_536;
 const MIN_INDEX_STRIDE = 16;
 const PENDING_WINDOW_BYTES = 4096;
 const NO_CONSUMER = Buffer.alloc(0);
 
-/** @throws RefusedPayload where the stream is damaged. */
-export async function importStream(stream: StreamImport): Promise<void> {
-  const { cursor, version, writer } = stream;
-  await send(writer, readEntries(stream));
-  if (writer.isEmpty) for (const commands of createEmptyStream(writer.into)) await writer.add(commands);
-  const length = cursor.exact();
-  const setId = ["XSETID", writer.into, readId(cursor)];
-  if (version > 1) {
-    readId(cursor);
-    const deleted = readId(cursor);
-    const added = cursor.exact();
-    if (stream.takesCounters)
-      setId.push("ENTRIESADDED", String(added > length ? added : length), "MAXDELETEDID", deleted);
-  }
-  await writer.add([setId]);
-  for (let groupsLeft = cursor.length(); groupsLeft > 0; groupsLeft--) await importGroup(stream);
-  if (version < 4) return;
-  cursor.skipLengths(2);
-  if (cursor.length() > 0) stream.onLoss("its idempotent producers");
+/** @param cursor stands before the value, and is used by the stream's walks. @param version the stream's encoding, from 1 to 5. */
+export function readFileStream(cursor: FileCursor, version: number): SourceStream {
+  const start = cursor.offset;
+  for (let stringsLeft = 2 * cursor.length(); stringsLeft > 0; stringsLeft--) cursor.skipString();
+  cursor.skipLengths(1);
+  const lastId = readId(cursor);
+  if (version > 1) readId(cursor);
+  const counters = version > 1 ? { maxDeletedId: readId(cursor), entriesAdded: cursor.exact() } : undefined;
+  const groups: SourceGroup[] = [];
+  for (let groupsLeft = cursor.length(); groupsLeft > 0; groupsLeft--) groups.push(readGroup(cursor, version));
+  if (version >= 4) cursor.skipLengths(2);
+  const hasProducers = version >= 4 && cursor.length() > 0;
+  return { isLive: false, lastId, counters, hasProducers, groups, entries: () => [readEntries(cursor, start)] };
 }
 
-function* readEntries({ cursor, writer }: StreamImport): Generator<Command> {
+function* readEntries(cursor: FileCursor, offset: number): Generator<SourceEntry> {
+  cursor.offset = offset;
   for (let nodesLeft = cursor.length(); nodesLeft > 0; nodesLeft--) {
     const start = cursor.offset;
     cursor.skipString();
     cursor.skipString();
-    for (const { id, fields } of readStreamNode(createReader(cursor.since(start)))) {
-      yield ["XADD", writer.into, spellId(id), ...fields];
-    }
+    yield* readStreamNode(createReader(cursor.since(start)));
   }
 }
 
-async function importGroup(stream: StreamImport): Promise<void> {
-  const { cursor, version, writer } = stream;
-  const key = writer.into;
-  const group = cursor.string();
-  const create = ["XGROUP", "CREATE", key, group, readId(cursor)];
-  const entriesRead = version === 1 ? undefined : BigInt.asIntN(64, cursor.exact());
-  if (entriesRead !== undefined && stream.takesCounters) create.push("ENTRIESREAD", String(entriesRead));
-  await writer.add([create]);
-  const pending = new PendingIndex(cursor);
-  const claim = (consumer: Buffer): Command => {
-    const id = cursor.rawId();
-    return ["XCLAIM", key, group, consumer, 0, spellId(id), ...pending.optionsOf(id), "FORCE", "JUSTID"];
+/** Moves `cursor` behind the group. */
+function readGroup(cursor: FileCursor, version: number): SourceGroup {
+  const name = cursor.string();
+  const lastId = readId(cursor);
+  const entriesRead = version === 1 ? -1n : BigInt.asIntN(64, cursor.exact());
+  const pendingStart = cursor.offset;
+  let unownedCount = 0;
+  for (const _ of readPendingIds(cursor)) unownedCount++;
+  const ownersStart = cursor.offset;
+  /** Each consumer, and then the entries that XNACK has released. The cursor stands at the owner's ids meanwhile. */
+  function* readOwners(): Generator<{ readonly consumer: Buffer; readonly count: number }> {
+    cursor.offset = ownersStart;
+    for (let left = cursor.length(); left > (version >= 5 ? -1 : 0); left--) {
+      const consumer = left === 0 ? NO_CONSUMER : cursor.string();
+      if (left > 0) cursor.skip((version >= 3 ? 2 : 1) * TIME_BYTES);
+      const count = cursor.length();
+      const idsStart = cursor.offset;
+      yield { consumer, count };
+      cursor.offset = idsStart;
+      cursor.skip(count * RAW_ID_BYTES);
+    }
+  }
+  function* readClaims(): Generator<Claim> {
+    cursor.offset = pendingStart;
+    const index = new PendingIndex(cursor);
+    for (const { consumer, count } of readOwners()) {
+      const isReleased = consumer === NO_CONSUMER;
+      for (let left = count; left > 0; left--) yield { ...index.find(cursor.rawId()), consumer, isReleased };
+    }
+  }
+  for (const { count } of readOwners()) unownedCount -= count;
+  refuseUnless(unownedCount === 0);
+  const readNames = () => readOwners().map(({ consumer }) => consumer);
+  return {
+    name,
+    lastId,
+    entriesRead: () => entriesRead,
+    pendingIds: () => [
+      readPendingIds(
+        new FileCursor(cursor.file, pendingStart, Math.min(ownersStart - pendingStart, PENDING_WINDOW_BYTES)),
+      ),
+    ],
+    consumers: () => [readNames().filter((consumer) => consumer !== NO_CONSUMER)],
+    claims: () => [readClaims()],
   };
-  let releasedCount = 0;
-  function* readConsumers(): Generator<Command> {
-    for (let consumersLeft = cursor.length(); consumersLeft > 0; consumersLeft--) {
-      const name = cursor.string();
-      cursor.skip((version >= 3 ? 2 : 1) * TIME_BYTES);
-      yield createConsumer(key, group, name);
-      for (let left = cursor.length(); left > 0; left--) yield claim(name);
-    }
-    releasedCount = version >= 5 ? cursor.length() : 0;
-    for (let left = releasedCount; left > 0; left--) yield claim(NO_CONSUMER);
-  }
-  await send(writer, readConsumers());
-  await reportPendingLosses({ ...stream, targetKey: key }, group, { pendingCount: pending.count, releasedCount });
 }
 
-async function send(writer: PieceWriter, commands: Iterable<Command>): Promise<void> {
-  let batch: Command[] = [];
-  let sizeBytes = 0;
-  for (const command of commands) {
-    batch.push(command);
-    for (const part of command) sizeBytes += Buffer.isBuffer(part) ? part.length : 0;
-    if (batch.length < BATCH_COMMANDS && sizeBytes < BATCH_BYTES) continue;
-    await writer.add(batch);
-    batch = [];
-    sizeBytes = 0;
+function* readPendingIds(cursor: FileCursor): Generator<StreamId> {
+  for (let left = cursor.length(); left > 0; left--) {
+    const id = cursor.rawId();
+    cursor.skip(TIME_BYTES);
+    cursor.skipLengths(1);
+    yield id;
   }
-  if (batch.length > 0) await writer.add(batch);
 }
 
 /**
@@ -109,16 +98,15 @@ async function send(writer: PieceWriter, commands: Iterable<Command>): Promise<v
  * id, and later only the ids of each consumer. Memory holds the offset of every n-th entry.
  */
 class PendingIndex {
-  readonly count: number;
   readonly #cursor: FileCursor;
   readonly #end: number;
   readonly #marks: { readonly id: bigint; readonly offset: number }[] = [];
 
   /** Moves `cursor` behind the list. */
   constructor(cursor: FileCursor) {
-    this.count = cursor.length();
-    const stride = Math.max(MIN_INDEX_STRIDE, Math.ceil(this.count / MAX_INDEX_ENTRIES));
-    for (let index = 0; index < this.count; index++) {
+    const count = cursor.length();
+    const stride = Math.max(MIN_INDEX_STRIDE, Math.ceil(count / MAX_INDEX_ENTRIES));
+    for (let index = 0; index < count; index++) {
       const { offset } = cursor;
       const id = cursor.rawId();
       if (index % stride === 0) this.#marks.push({ id, offset });
@@ -129,14 +117,14 @@ class PendingIndex {
     this.#cursor = new FileCursor(cursor.file, this.#end, PENDING_WINDOW_BYTES);
   }
 
-  /** The options of XCLAIM that give an entry its last delivery. @throws RefusedPayload where the list lacks it. */
-  optionsOf(id: bigint): readonly string[] {
+  /** @throws RefusedPayload if the list lacks the id. */
+  find(id: StreamId): Omit<Claim, "consumer"> {
     const cursor = this.#cursor;
     cursor.offset = this.#marks[this.#countMarksUpTo(id) - 1]?.offset ?? this.#end;
     for (;;) {
       refuseUnless(cursor.offset < this.#end);
       const [found, deliveredMs, deliveryCount] = [cursor.rawId(), cursor.i64(), cursor.exact()];
-      if (found === id) return ["TIME", String(deliveredMs), "RETRYCOUNT", String(deliveryCount)];
+      if (found === id) return { id, delivery: ["TIME", String(deliveredMs)], deliveryCount };
       refuseUnless(found < id);
     }
   }
@@ -152,10 +140,6 @@ class PendingIndex {
   }
 }
 
-function readId(cursor: FileCursor): string {
-  return `${cursor.exact()}-${cursor.exact()}`;
-}
-
-function spellId(id: bigint): string {
-  return `${id >> 64n}-${BigInt.asUintN(64, id)}`;
+function readId(cursor: FileCursor): StreamId {
+  return makeId(cursor.exact(), cursor.exact());
 }

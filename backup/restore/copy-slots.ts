@@ -5,23 +5,23 @@ import { OperatingError } from "../../node/base/errors.ts";
 import type { SnapshotEntry } from "../../node/shard/replica-log.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
-import type { Target } from "../../operator/redis/routed-server.ts";
+import type { RoutedServer } from "../../operator/redis/routed-server.ts";
 import { damagedObject } from "../archive/container.ts";
 import type { ArchiveReader, PlannedSlot, RestorePlan } from "./archive-reader.ts";
-import { BatchWriter } from "./batch-writer.ts";
 import { Cut, linkOf } from "./core/cut.ts";
 import type { Journal } from "./journal.ts";
 import { LogSpool } from "./log-spool.ts";
-import type { Progress } from "./progress.ts";
+import type { RestoreStatus } from "./restore-status.ts";
 import { createScratchDirectory, removeScratch } from "./scratch-directory.ts";
 import { SlotRestorer } from "./slot-restorer.ts";
+import { WriteQueue } from "./write-queue.ts";
 
 export interface CopyJob {
   readonly archive: ArchiveReader;
   readonly plan: RestorePlan;
   readonly journal: Journal;
-  readonly target: Target;
-  readonly progress: Progress;
+  readonly target: RoutedServer;
+  readonly status: RestoreStatus;
   readonly scratchDir: string;
   /** Seconds. */
   readonly patience: number;
@@ -38,10 +38,10 @@ interface SortedLog {
 }
 
 export async function copySlots(job: CopyJob, deps: ImportDeps): Promise<void> {
-  const { plan, journal, progress } = job;
+  const { plan, journal, status } = job;
   const { doneSlots, keyCount } = journal.tally;
   const doneBytes = plan.slots.slice(0, doneSlots).reduce((sum, slot) => sum + sizeOf(slot), 0);
-  Object.assign(progress, { doneSlots, keyCount, doneBytes });
+  Object.assign(status, { doneSlots, keyCount, doneBytes });
   if (doneSlots === plan.slots.length) return;
   const directory = createScratchDirectory(job.scratchDir, journal.id);
   try {
@@ -60,12 +60,12 @@ function sizeOf({ base, logBytes }: PlannedSlot): number {
 }
 
 /** The slots that are done are read too, because the cut depends on all slots. */
-async function spoolLog({ archive, plan, journal, progress }: CopyJob, spool: LogSpool): Promise<Cut> {
+async function spoolLog({ archive, plan, journal, status }: CopyJob, spool: LogSpool): Promise<Cut> {
   const spans = plan.slots.map(({ base, last }) => ({ base: base.position, last }));
   const cut = new Cut(spans, plan.moment.timeMs);
   const download = { doneBytes: 0, totalBytes: plan.slots.reduce((sum, { logBytes }) => sum + logBytes, 0) };
-  progress.download = download;
-  progress.beginPhase();
+  status.download = download;
+  status.progress.restart();
   for await (const { key, slot, bodies } of archive.readLog(plan)) {
     for (const body of bodies) {
       const verdict = cut.take(slot, body);
@@ -78,7 +78,7 @@ async function spoolLog({ archive, plan, journal, progress }: CopyJob, spool: Lo
     }
   }
   spool.flush();
-  progress.download = undefined;
+  status.download = undefined;
   const slot = cut.findIncomplete();
   if (slot < 0) return cut;
   const problem = `the archived log of slot ${slot} does not lead to the position that ${plan.moment.logKey} names`;
@@ -103,14 +103,14 @@ async function keepTransactionsWhole(cut: Cut, spool: LogSpool, { output, signal
 }
 
 async function writeSlots(job: CopyJob, { cut, directory, spool }: SortedLog, deps: ImportDeps): Promise<void> {
-  const { archive, plan, journal, target, progress, fail } = job;
-  const writer = new BatchWriter({
+  const { archive, plan, journal, target, status, fail } = job;
+  const writer = new WriteQueue({
     target,
     patience: new Patience(job.patience, deps),
     permit: () => journal.permit(),
   });
   const restorer = new SlotRestorer(journal.tally, {
-    ...{ ...deps, directory, spool, writer, progress },
+    ...{ ...deps, directory, spool, writer, status },
     ...{ table: plan.moment.table, timeMs: plan.moment.timeMs, nowMs: () => target.nowMs() },
   });
   const firstSlot = journal.tally.doneSlots;
@@ -119,7 +119,7 @@ async function writeSlots(job: CopyJob, { cut, directory, spool }: SortedLog, de
     for (let left = count; left > 0; left--) yield (await parts.next()).value ?? [];
   }
   let recorded = Promise.resolve();
-  progress.beginPhase();
+  status.progress.restart();
   try {
     for (const [slot, planned] of plan.slots.entries()) {
       if (slot < firstSlot) continue;
@@ -129,7 +129,7 @@ async function writeSlots(job: CopyJob, { cut, directory, spool }: SortedLog, de
       const tally = { ...restorer.tally };
       recorded = Promise.all([recorded, writer.settled()]).then(() => {
         journal.tally = tally;
-        progress.doneSlots = tally.doneSlots;
+        status.doneSlots = tally.doneSlots;
       });
       recorded.catch(fail);
     }

@@ -15,8 +15,9 @@ import { decodeJson } from "../../node/base/decode.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
 import type { Command } from "../../operator/redis/connection.ts";
+import { interrupted } from "../../operator/redis/link.ts";
 import type { ImportDeps } from "../../operator/redis/patience.ts";
-import { interrupted, type Lane } from "../../operator/redis/routed-server.ts";
+import type { Lane } from "../../operator/redis/routed-server.ts";
 import { errorReplyOf } from "../../operator/redis/server.ts";
 import { notEmptyError, readGate } from "./target-table.ts";
 
@@ -25,10 +26,10 @@ const PERMIT_MS = 3000;
 const LEASE_MS = 5000;
 
 const tallySchema = z.object({
-  /** Slots are restored in ascending order. The counts are of the slots that are done. */
+  /** Slots are restored in ascending order. The counts cover the slots that are done. */
   doneSlots: countSchema,
   keyCount: countSchema,
-  /** Those of them without an expiry. */
+  /** The keys without an expiry. */
   lastingCount: countSchema,
   /** Keys that existed at the moment, and had expired when they were to be written. */
   expiredCount: countSchema,

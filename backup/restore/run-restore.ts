@@ -11,8 +11,9 @@ import { MAX_PROBLEM_LENGTH } from "../../node/meta/backup-api.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/backup-verbs.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";
+import { interrupted } from "../../operator/redis/link.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
-import { interrupted, type Lane, Target } from "../../operator/redis/routed-server.ts";
+import { type Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { formatTime } from "../archive/core/spans.ts";
 import { describeLayout, describeRanges, readLayout } from "../archive/table-layout.ts";
 import { openStore } from "../store/open-store.ts";
@@ -21,7 +22,7 @@ import { describeEvictionRisk, describeFull, parseRoom } from "../writer/target-
 import { ArchiveReader, type RestorePlan } from "./archive-reader.ts";
 import { copySlots } from "./copy-slots.ts";
 import { type FoundJournal, JOURNAL_KEY, Journal, NOTHING_DONE, readJournal } from "./journal.ts";
-import { Progress } from "./progress.ts";
+import { RestoreStatus } from "./restore-status.ts";
 import { abortGate, closeGate, countKeys, type KeyCounts, notEmptyError, readGate, report } from "./target-table.ts";
 
 const TICK_MS = 1000;
@@ -63,7 +64,10 @@ function readTimeMs(time: string): number | undefined {
 }
 
 /** Tries `work` once, on new connections that send no PKRESTORE BEGIN. Undefined if it fails. */
-async function tryBriefly<Result>(known: Target, work: (lane: Lane) => Promise<Result>): Promise<Result | undefined> {
+async function tryBriefly<Result>(
+  known: RoutedServer,
+  work: (lane: Lane) => Promise<Result>,
+): Promise<Result | undefined> {
   const target = known.clone();
   const timer = target.clock.after(FAREWELL_MS, () => target.close(ENDED));
   const lane = target.openLane();
@@ -76,11 +80,11 @@ async function tryBriefly<Result>(known: Target, work: (lane: Lane) => Promise<R
 class Restore {
   readonly #request: RestoreRequest;
   readonly #timeMs: number | undefined;
-  readonly #target: Target | undefined;
+  readonly #target: RoutedServer | undefined;
   /** Its signal also aborts at the first failure of anything that runs in the background. */
   readonly #deps: ImportDeps;
   readonly #stop = new AbortController();
-  readonly #progress: Progress;
+  readonly #status: RestoreStatus;
   #archive: ArchiveReader | undefined;
   #journal: Journal | undefined;
   #hasBegunSlots = false;
@@ -91,9 +95,9 @@ class Restore {
     const signal = AbortSignal.any([deps.signal, this.#stop.signal]);
     this.#request = request;
     this.#timeMs = readTimeMs(request.time);
-    this.#target = address && new Target(address, deps.clock);
+    this.#target = address && new RoutedServer(address, deps.clock);
     this.#deps = { ...deps, signal };
-    this.#progress = new Progress(deps.clock);
+    this.#status = new RestoreStatus(deps.clock);
     // Between the journal's removal and the end there is no way to resume.
     signal.addEventListener("abort", () => this.#isFinishing || this.#target?.close(signal.reason));
   }
@@ -177,7 +181,7 @@ class Restore {
     const { doneSlots } = found?.entry.tally ?? NOTHING_DONE;
     if (found !== undefined) output.line(`resuming an unfinished restore, which has done ${doneSlots} of ${slots}`);
     const totals = { totalSlots: plan.slots.length, totalBytes: baseBytes + logBytes };
-    Object.assign(this.#progress, { timeMs: moment.timeMs, ...totals });
+    Object.assign(this.#status, { timeMs: moment.timeMs, ...totals });
     return plan;
   }
 
@@ -207,13 +211,13 @@ class Restore {
     const { clock, output } = this.#deps;
     const { target } = lane;
     const [journalLane, reportLane] = [target.openLane(), target.openLane()];
-    const progress = this.#progress;
+    const status = this.#status;
     const fail = (error: unknown) => this.#stop.abort(error);
     const save = () => this.#insist(journalLane, () => journal.save(journalLane)).catch(fail);
     // Outside an attempt, because a manager that is down is no reason to look for new leaders.
-    const send = () => report(reportLane, "REPORT", progress.sample()).catch(() => reportLane.disconnect());
+    const send = () => report(reportLane, "REPORT", status.toReport()).catch(() => reportLane.disconnect());
     const saving = every(clock, TICK_MS, save);
-    const showing = every(clock, TICK_MS, () => output.status(progress.describe()));
+    const hideProgress = status.progress.show(output);
     const sending = every(clock, TICK_MS, () => target.isGated && send());
     const onSlots = () => {
       this.#hasBegunSlots = true;
@@ -221,7 +225,7 @@ class Restore {
     const archive = this.#archive as ArchiveReader;
     try {
       for (let isRepeated = false; ; isRepeated = true) {
-        await copySlots({ ...this.#request, archive, plan, journal, target, progress, onSlots, fail }, this.#deps);
+        await copySlots({ ...this.#request, archive, plan, journal, target, status, onSlots, fail }, this.#deps);
         const missingCount = journal.tally.lastingCount - (await this.#countKeys(lane)).lasting;
         if (missingCount <= 0) break;
         const problem = `the target has lost ${formatKeys(missingCount)} that it had acknowledged`;
@@ -233,10 +237,9 @@ class Restore {
       fail(error);
       throw error;
     } finally {
-      showing.cancel();
       sending.cancel();
       reportLane.disconnect();
-      output.status("");
+      hideProgress();
       await saving.stop();
     }
   }
@@ -255,7 +258,7 @@ class Restore {
   /** Clients must not see the journal, so it goes first. It is written again if the table cannot be opened. */
   async #finish(lane: Lane, journal: Journal): Promise<void> {
     const { target } = lane;
-    const end = { ...this.#progress.sample(), secondsLeft: 0 };
+    const end = { ...this.#status.toReport(), secondsLeft: 0 };
     let isRetry = false;
     this.#deps.signal.throwIfAborted();
     this.#isFinishing = true;
@@ -304,7 +307,7 @@ class Restore {
       if (!target.isGated) return;
       const reason = error instanceof OperatingError ? error.code : "Stopped";
       const problem = { reason, message: messageOf(error).slice(0, MAX_PROBLEM_LENGTH) };
-      await report(lane, "REPORT", { ...this.#progress.sample(), problem }).catch(() => {});
+      await report(lane, "REPORT", { ...this.#status.toReport(), problem }).catch(() => {});
       if (journal !== undefined && isUndone) await abortGate(lane);
     });
     if (journal !== undefined && !isUndone)

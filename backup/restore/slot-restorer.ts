@@ -9,19 +9,21 @@ import type { HashKey } from "../../node/base/hash.ts";
 import { readU64, viewOf } from "../../node/binlog/entry.ts";
 import type { PageSource, StoredRecord } from "../../node/commands/keys/stored-key.ts";
 import { isIndexKind, pageKey, recordKeyOffset } from "../../node/engine/key-codec.ts";
-import { isRecordExpired, isRecordTree } from "../../node/engine/record-format.ts";
+import { isRecordExpired, isRecordTree, recordEndMs } from "../../node/engine/record-format.ts";
 import type { Store, StoreIterator } from "../../node/engine/store.ts";
 import { INTERNAL_DATABASE } from "../../node/meta/databases.ts";
 import type { TableId } from "../../node/meta/ids.ts";
 import type { SnapshotEntry } from "../../node/shard/replica-log.ts";
 import type { ArchivedTable, BaseCopy } from "../archive/objects.ts";
-import { type BatchWriter, isBatchFull, type SmallValue } from "./batch-writer.ts";
+import type { WholeValue } from "../writer/key-writer.ts";
+import { isBatchFull } from "../writer/piece-writer.ts";
 import { TouchedKeys } from "./core/touched-keys.ts";
 import { JOURNAL_KEY, type Tally } from "./journal.ts";
 import type { LogSpool } from "./log-spool.ts";
-import type { Progress } from "./progress.ts";
+import type { RestoreStatus } from "./restore-status.ts";
 import { ScratchPlane, type ScratchSlot } from "./scratch-plane.ts";
 import { readLibraries, readValue } from "./stored-value.ts";
+import type { WriteQueue } from "./write-queue.ts";
 
 const MIB = 1024 * 1024;
 /** Opening a plane is slow, so small slots share one until it holds this much. */
@@ -38,7 +40,7 @@ export interface SlotJob {
   readonly slot: number;
   readonly base: BaseCopy;
   readonly parts: AsyncIterable<Iterable<SnapshotEntry>>;
-  /** Of the last log entry to replay. */
+  /** The index of the last log entry to replay. */
   readonly endIndex: number;
   /** The slot's share of the progress. */
   readonly sizeBytes: number;
@@ -49,8 +51,8 @@ export interface SlotRestorerDeps {
   readonly timeMs: number;
   readonly directory: string;
   readonly spool: LogSpool;
-  readonly writer: BatchWriter;
-  readonly progress: Progress;
+  readonly writer: WriteQueue;
+  readonly status: RestoreStatus;
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** The target's wall clock. */
@@ -58,7 +60,7 @@ export interface SlotRestorerDeps {
 }
 
 export class SlotRestorer {
-  /** Of all that was given to the writer. */
+  /** Counts all that was given to the writer. */
   readonly tally: Tally;
   readonly #deps: SlotRestorerDeps;
   readonly #hashKey: HashKey;
@@ -75,8 +77,8 @@ export class SlotRestorer {
 
   /** Resolves when the writer has been given all keys of the slot. */
   async restore(job: SlotJob): Promise<void> {
-    const { spool, progress } = this.#deps;
-    this.#slotEndBytes = progress.doneBytes + job.sizeBytes;
+    const { spool, status } = this.#deps;
+    this.#slotEndBytes = status.doneBytes + job.sizeBytes;
     const touched = new TouchedKeys(this.#hashKey, spool.sizeOf(job.slot));
     for await (const bodies of this.#readLog(job)) for (const body of bodies) touched.noteEntry(body);
     let scratch = touched.hasCommands ? await this.#beginScratch(job) : undefined;
@@ -90,7 +92,7 @@ export class SlotRestorer {
     if (scratch !== undefined) await this.#rebuild(job, scratch);
     spool.remove(job.slot);
     if (this.#planeBytes >= PLANE_BYTES) await this.close();
-    progress.doneBytes = this.#slotEndBytes;
+    status.doneBytes = this.#slotEndBytes;
     this.tally.doneSlots++;
   }
 
@@ -188,23 +190,23 @@ export class SlotRestorer {
     records: readonly StoredRecord[],
     { database, pages, weight }: { readonly database: number; readonly pages: PageSource; readonly weight: number },
   ): Promise<void> {
-    const { writer, progress, timeMs, nowMs } = this.#deps;
+    const { writer, status, timeMs, nowMs } = this.#deps;
     const { tally } = this;
     const onSent = (sizeBytes: number) => this.#advance(weight * sizeBytes);
     if (database === INTERNAL_DATABASE) {
       for (const library of records.flatMap((record) => [...readLibraries(record, pages)])) {
-        await writer.writeLarge(0, library, onSent);
+        await writer.writeLibrary(library);
         tally.libraryCount++;
       }
       return;
     }
     const targetMs = nowMs();
-    let values: SmallValue[] = [];
+    let values: WholeValue[] = [];
     let sizeBytes = 0;
     const flush = async () => {
       await writer.write(database, values);
       onSent(sizeBytes);
-      progress.keyCount = tally.keyCount;
+      status.keyCount = tally.keyCount;
       values = [];
       sizeBytes = 0;
     };
@@ -218,11 +220,11 @@ export class SlotRestorer {
       }
       const value = readValue(record, pages);
       tally.keyCount++;
-      if ((value.endMs ?? value.expireAtMs) === 0) tally.lastingCount++;
-      if ("build" in value) await writer.writeLarge(database, value, onSent);
+      if (recordEndMs(record.value, 0) === 0) tally.lastingCount++;
+      if ("fill" in value) await writer.writeLarge(database, value, onSent);
       else {
         values.push(value);
-        sizeBytes += value.sizeBytes;
+        sizeBytes += value.key.length + value.data.length;
         if (isBatchFull(values.length, sizeBytes)) await flush();
       }
     }
@@ -236,8 +238,8 @@ export class SlotRestorer {
   }
 
   #advance(sizeBytes: number): void {
-    const { progress, signal } = this.#deps;
+    const { status, signal } = this.#deps;
     signal.throwIfAborted();
-    progress.doneBytes = Math.min(this.#slotEndBytes, progress.doneBytes + sizeBytes);
+    status.doneBytes = Math.min(this.#slotEndBytes, status.doneBytes + sizeBytes);
   }
 }

@@ -2,7 +2,7 @@
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import type { RestoreProgress } from "../../node/meta/backup-api.ts";
-import type { Lane, Target } from "../../operator/redis/routed-server.ts";
+import type { Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { errorReplyOf, unlessRefused } from "../../operator/redis/server.ts";
 
 /** `ungated`: the target cannot keep clients out. */
@@ -10,13 +10,13 @@ export type GateState = "none" | "restoring" | "restored" | "ungated";
 
 export interface KeyCounts {
   readonly all: number;
-  /** Those without an expiry. */
+  /** The keys without an expiry. */
   readonly lasting: number;
 }
 
 const NO_GATE = /^(NOTSUPPORTED|ERR unknown command)/;
 
-export function notEmptyError({ address, isGated }: Target): OperatingError {
+export function notEmptyError({ address, isGated }: RoutedServer): OperatingError {
   const how = isGated ? "(docs/operations/restore-backup.md#start-over)" : "with FLUSHALL";
   const remedy = `restore into a new table, or empty this one ${how}`;
   return new OperatingError("TargetNotEmpty", `the target ${address.label} has keys; ${remedy}`);
@@ -54,7 +54,7 @@ export async function abortGate(lane: Lane): Promise<void> {
   await unlessRefused(lane.call(lane.target.entry, ["PKRESTORE", "ABORT"]));
 }
 
-/** Of all databases. A node that cannot reach every leader reports no keys. */
+/** Counts the keys of all databases. A node that cannot reach every leader reports no keys. */
 export async function countKeys(lane: Lane): Promise<KeyCounts> {
   const text = String(await lane.call(lane.target.entry, ["INFO", "keyspace"]));
   const counts = { all: 0, lasting: 0 };

@@ -1,8 +1,6 @@
-/**
- * The commands that build a value which is too large for one RESTORE, and the checks that the target has kept them all.
- * The commands begin by deleting the key, so they can be sent again from the start. Pages are read as commands are taken.
- */
+/** Gives the writer a stored value that is too large for one RESTORE. Pages are read as the pieces are sent. */
 
+import { assert, present } from "../../node/base/assert.ts";
 import type { OpenValue } from "../../node/commands/keys/stored-key.ts";
 import type { Collection } from "../../node/datatypes/collection.ts";
 import { Hash } from "../../node/datatypes/hash.ts";
@@ -10,11 +8,20 @@ import { List } from "../../node/datatypes/list.ts";
 import { RedisSet } from "../../node/datatypes/set.ts";
 import { copyFromString, stringSize } from "../../node/datatypes/string.ts";
 import { Zset } from "../../node/datatypes/zset.ts";
-import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_STREAM, RECORD_STRING } from "../../node/engine/record-format.ts";
+import {
+  RECORD_HASH,
+  RECORD_LIST,
+  RECORD_SET,
+  RECORD_STREAM,
+  RECORD_STRING,
+  RECORD_ZSET,
+} from "../../node/engine/record-format.ts";
 import type { View } from "../../node/engine/transaction.ts";
 import { MAX_COMMAND_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
-import { expectCount, type Pieces } from "./batch-writer.ts";
-import { buildStream } from "./stream-reader.ts";
+import type { PieceWriter } from "../writer/piece-writer.ts";
+import { buildStream } from "../writer/stream-builder.ts";
+import type { ValueType } from "../writer/values.ts";
+import { readStoredStream } from "./stream-reader.ts";
 
 const PIECE_ARGUMENTS = 1000;
 const PIECE_BYTES = 256 * 1024;
@@ -22,44 +29,57 @@ const PIECE_BYTES = 256 * 1024;
 const STRING_PIECE_BYTES = 16 * 1024;
 const ZEROS = Buffer.alloc(STRING_PIECE_BYTES);
 const BITS_OF_BYTE = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll("0", "").length);
+const TYPES = new Map<number, ValueType>([
+  [RECORD_STRING, "string"],
+  [RECORD_LIST, "list"],
+  [RECORD_SET, "set"],
+  [RECORD_HASH, "hash"],
+  [RECORD_ZSET, "zset"],
+  [RECORD_STREAM, "stream"],
+]);
 
 interface CollectionForm {
   readonly collection: Collection;
-  /** The commands that add and count elements. */
-  readonly add: string;
-  readonly count: string;
-  /** The arguments for the element at a position. Positions come in order, from 0. */
-  readonly read: (position: number) => readonly (string | Buffer)[];
+  /** The parts of the element at a position. Positions come in order, from 0. */
+  readonly read: (position: number) => readonly Buffer[];
 }
 
 export function copyOf({ buf, start, end }: Pick<View, "buf" | "start" | "end">): Buffer {
   return Buffer.from(buf.subarray(start, end));
 }
 
-export function* buildInPieces(value: OpenValue): Pieces {
-  const { key, record } = value;
-  yield ["DEL", key];
-  if (record.type === RECORD_STRING) return yield* buildString(value);
-  if (record.type === RECORD_STREAM) return yield* buildStream(key, value);
-  if (record.firstFieldExpiryMs !== 0) return yield* buildExpiringHash(value);
-  const { collection, add, count, read } = formOf(record.type);
+export function typeOf({ record }: OpenValue): ValueType {
+  return present(TYPES.get(record.type), "a known type of record");
+}
+
+export async function addPieces(writer: PieceWriter, value: OpenValue): Promise<void> {
+  const type = typeOf(value);
+  if (type === "string") return await addString(writer, value);
+  if (type === "stream") {
+    return await buildStream(writer, readStoredStream(value), (part) =>
+      assert(false, `a table has all of a stream: ${part}`),
+    );
+  }
+  if (value.record.firstFieldExpiryMs !== 0) return await addExpiringHash(writer, value);
+  const { collection, read } = formOf(type);
   collection.open(value.tx, value.argv, 1);
   const length = collection.count();
+  writer.expectedLength = length;
   for (let position = 0; position < length; ) {
-    const command = [add, key];
-    for (let sizeBytes = 0; position < length && sizeBytes < PIECE_BYTES && command.length < PIECE_ARGUMENTS; ) {
+    const piece: Buffer[] = [];
+    for (let sizeBytes = 0; position < length && sizeBytes < PIECE_BYTES && piece.length < PIECE_ARGUMENTS - 2; ) {
       for (const part of read(position++)) {
-        command.push(part);
+        piece.push(part);
         sizeBytes += part.length;
       }
     }
-    yield command;
+    await writer.addElements(piece);
   }
-  return [expectCount([count, key], length)];
 }
 
 /** One command gives a field its value and its expiry, so a failover cannot leave a field that never expires. */
-function* buildExpiringHash({ key, tx, argv, readAt }: OpenValue): Pieces {
+async function addExpiringHash(writer: PieceWriter, { tx, argv, readAt }: OpenValue): Promise<void> {
+  const key = writer.into;
   const hash = new Hash();
   hash.open(tx, argv, 1);
   hash.seek(0);
@@ -73,42 +93,42 @@ function* buildExpiringHash({ key, tx, argv, readAt }: OpenValue): Pieces {
     }
     for (const [timeMs, group] of Map.groupBy(fields, (field) => field.timeMs)) {
       const pairs = group.flatMap(({ pair }) => pair);
-      yield timeMs === 0 ? ["HSET", key, ...pairs] : ["HSETEX", key, "PXAT", timeMs, "FIELDS", group.length, ...pairs];
+      const head = timeMs === 0 ? ["HSET", key] : ["HSETEX", key, "PXAT", timeMs, "FIELDS", group.length];
+      await writer.add([...head, ...pairs]);
     }
   }
   const storedCount = hash.storedCount();
-  const isRight = (reply: unknown, untilMs: number) => {
+  writer.expect(["HLEN", key], (reply, untilMs) => {
     hash.open(readAt(untilMs), argv, 1);
     return Number(reply) >= hash.count() && Number(reply) <= storedCount;
-  };
-  return [{ command: ["HLEN", key], isRight }];
+  });
 }
 
-function formOf(type: number): CollectionForm {
-  if (type === RECORD_LIST) {
+function formOf(type: ValueType): CollectionForm {
+  if (type === "list") {
     const list = new List();
     const read = (position: number) => {
       if (position === 0) list.standOn(0);
       else list.move(false);
       return [copyOf(list.element)];
     };
-    return { collection: list, add: "RPUSH", count: "LLEN", read };
+    return { collection: list, read };
   }
-  if (type === RECORD_SET) {
+  if (type === "set") {
     const set = new RedisSet();
-    return { collection: set, add: "SADD", count: "SCARD", read: (position) => [readNext(set, position)] };
+    return { collection: set, read: (position) => [readNext(set, position)] };
   }
-  if (type === RECORD_HASH) {
+  if (type === "hash") {
     const hash = new Hash();
     const read = (position: number) => [readNext(hash, position), copyOf(hash.value)];
-    return { collection: hash, add: "HSET", count: "HLEN", read };
+    return { collection: hash, read };
   }
   const zset = new Zset();
   const read = (position: number) => {
     const member = readNext(zset, position);
-    return [String(zset.score).replace("Infinity", "inf"), member];
+    return [member, Buffer.from(String(zset.score).replace("Infinity", "inf"))];
   };
-  return { collection: zset, add: "ZADD", count: "ZCARD", read };
+  return { collection: zset, read };
 }
 
 function readNext(collection: RedisSet | Hash | Zset, position: number): Buffer {
@@ -118,7 +138,7 @@ function readNext(collection: RedisSet | Hash | Zset, position: number): Buffer 
 }
 
 /** A lost piece leaves zeros and the same length, so the bits are counted too. */
-function* buildString({ key, tx, record }: OpenValue): Pieces {
+async function addString(writer: PieceWriter, { tx, record }: OpenValue): Promise<void> {
   const sizeBytes = stringSize(record);
   let bitCount = 0;
   for (let offset = 0; offset < sizeBytes; offset += STRING_PIECE_BYTES) {
@@ -131,7 +151,8 @@ function* buildString({ key, tx, record }: OpenValue): Pieces {
     while (start < end - 1 && piece[start] === 0) start++;
     while (!isLast && piece[end - 1] === 0) end--;
     for (let at = start; at < end; at++) bitCount += BITS_OF_BYTE[piece[at] as number] as number;
-    yield ["SETRANGE", key, offset + start, piece.subarray(start, end)];
+    await writer.add(["SETRANGE", writer.into, offset + start, piece.subarray(start, end)]);
   }
-  return [expectCount(["STRLEN", key], sizeBytes), expectCount(["BITCOUNT", key], bitCount)];
+  writer.expectedLength = sizeBytes;
+  writer.expect(["BITCOUNT", writer.into], (reply) => reply === bitCount);
 }

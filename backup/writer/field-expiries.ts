@@ -6,14 +6,10 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import { MAX_COMMAND_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import type { Command } from "../../operator/redis/connection.ts";
+import type { Reply } from "../../operator/redis/reply-parser.ts";
 import { errorReplyOf, itemsOf, type Server } from "../../operator/redis/server.ts";
 import { isAtLeast, type ServerFacts } from "../../operator/redis/survey.ts";
-
-/** Fields and their values. */
-export interface HashPiece extends ReadonlyArray<Buffer> {
-  /** Of each field, ms since 1970, or 0 for never. Absent where no field has one. */
-  readonly expiries?: readonly number[];
-}
+import type { Elements } from "./values.ts";
 
 const NO_EXPIRY = -1;
 const NO_FIELD = -2;
@@ -33,13 +29,13 @@ export function withExpiries(
   pairs: readonly Buffer[],
   expiries: readonly number[],
   isGone = (_timeMs: number): boolean => false,
-): HashPiece {
+): Elements {
   const kept = pairs.filter((_, index) => !isGone(expiries[index >>> 1] as number));
   const times = expiries.filter((timeMs) => !isGone(timeMs)).map((timeMs) => Math.max(0, timeMs));
   return times.some((timeMs) => timeMs !== 0) ? Object.assign(kept, { expiries: times }) : kept;
 }
 
-export function withoutExpired(piece: HashPiece, nowMs: number): HashPiece {
+export function withoutExpired(piece: Elements, nowMs: number): Elements {
   return piece.expiries ? withExpiries(piece, piece.expiries, (timeMs) => timeMs !== 0 && timeMs <= nowMs) : piece;
 }
 
@@ -59,11 +55,12 @@ export class FieldExpiryReader {
   }
 
   /** Leaves out the fields that have gone since they were listed: they may have had an expiry. */
-  async addTo(key: Buffer, pairs: readonly Buffer[]): Promise<HashPiece> {
+  async addTo(key: Buffer, pairs: readonly Buffer[]): Promise<Elements> {
     if (!this.#mayHaveAny || pairs.length === 0) return pairs;
     const fields = pairs.filter((_, index) => index % 2 === 0);
     try {
-      return withExpiries(pairs, await readExpiries(this.#source, key, fields), (timeMs) => timeMs === NO_FIELD);
+      const reply = await this.#source.call(askExpiries(key, fields), REPLY_BYTES_A_FIELD * (fields.length + 1));
+      return withExpiries(pairs, itemsOf(reply).map(Number), (timeMs) => timeMs === NO_FIELD);
     } catch (error) {
       if (!this.#isUncertain || !UNSUPPORTED.test(errorReplyOf(error))) throw error;
       // A cluster's feature level may rise during the import.
@@ -73,24 +70,22 @@ export class FieldExpiryReader {
   }
 }
 
-/** Gives the fields of one growing hash their expiries, and knows what the target should have of them. */
+/** Builds the commands that give the fields of one growing hash their expiries, and the checks that the target has kept them. */
 export class FieldExpiryWriter {
-  readonly #target: Server;
   readonly #key: Buffer;
   readonly #nowMs: () => number;
   /** How many fields expire in each second, as far as a copy can last. */
   readonly #countsBySecond = new Map<number, number>();
-  /** Of each piece, the field that got its expiry last. */
+  /** For each piece, the field that got its expiry last. */
   readonly #witnesses: Buffer[] = [];
 
-  constructor(target: Server, key: Buffer, nowMs: () => number) {
-    this.#target = target;
+  constructor(key: Buffer, nowMs: () => number) {
     this.#key = key;
     this.#nowMs = nowMs;
   }
 
-  /** The fields of the piece must have been written. */
-  async add(piece: HashPiece): Promise<void> {
+  /** The commands must follow the one that writes the piece. */
+  commandsFor(piece: Elements): Command[] {
     const nowMs = this.#nowMs();
     const timed = (piece.expiries ?? []).flatMap((timeMs, index) =>
       timeMs === 0 ? [] : [{ timeMs: Math.min(timeMs, MAX_COMMAND_EXPIRY_MS), field: piece[2 * index] as Buffer }],
@@ -102,38 +97,35 @@ export class FieldExpiryWriter {
     }
     const witness = timed.findLast(({ field }) => field.length <= MAX_WITNESS_BYTES);
     if (witness !== undefined) this.#witnesses.push(Buffer.from(witness.field));
-    const commands = [...Map.groupBy(timed, ({ timeMs }) => timeMs)].map(
+    return [...Map.groupBy(timed, ({ timeMs }) => timeMs)].map(
       ([timeMs, group]): Command => ["HPEXPIREAT", this.#key, timeMs, "FIELDS", group.length, ...group.map(fieldOf)],
     );
-    for (const result of await Promise.allSettled(commands.map((command) => this.#target.call(command)))) {
-      if (result.status === "fulfilled") continue;
-      if (!UNSUPPORTED.test(errorReplyOf(result.reason))) throw result.reason;
-      throw new OperatingError(
-        "Refused",
-        "its fields have expiries, which need Redis 7.4, Valkey 9 or feature level 3 in the target",
-      );
-    }
   }
 
-  /** At most so many fields have expired in the target. */
+  /** At most this many fields have expired in the target. */
   countExpired(): number {
     const lastSecond = (this.#nowMs() + CLOCK_MARGIN_MS) / 1000;
     return this.#countsBySecond.entries().reduce((sum, [second, count]) => sum + (second <= lastSecond ? count : 0), 0);
   }
 
-  /** False where a failover has lost the expiries of a piece and kept its fields. */
-  async areKept(): Promise<boolean> {
+  /** A check fails if a failover has lost the expiries of a piece and kept its fields. */
+  *listChecks(): Generator<{ readonly command: Command; readonly isRight: (reply: Reply) => boolean }> {
     for (let at = 0; at < this.#witnesses.length; at += WITNESSES_A_CALL) {
-      const fields = this.#witnesses.slice(at, at + WITNESSES_A_CALL);
-      if ((await readExpiries(this.#target, this.#key, fields)).includes(NO_EXPIRY)) return false;
+      const command = askExpiries(this.#key, this.#witnesses.slice(at, at + WITNESSES_A_CALL));
+      yield { command, isRight: (reply) => !itemsOf(reply).includes(NO_EXPIRY) };
     }
-    return true;
   }
 }
 
-async function readExpiries(server: Server, key: Buffer, fields: readonly Buffer[]): Promise<number[]> {
-  const command = ["HPEXPIRETIME", key, "FIELDS", fields.length, ...fields];
-  return itemsOf(await server.call(command, REPLY_BYTES_A_FIELD * (fields.length + 1))).map(Number);
+/** The refusal of a command, with a clearer message if the target has no field expiries. */
+export function explainRefusal(command: Command | undefined, refusal: unknown): unknown {
+  if (command?.[0] !== "HPEXPIREAT" || !UNSUPPORTED.test(errorReplyOf(refusal))) return refusal;
+  const needed = "Redis 7.4, Valkey 9 or feature level 3";
+  return new OperatingError("Refused", `its fields have expiries, which need ${needed} in the target`);
+}
+
+function askExpiries(key: Buffer, fields: readonly Buffer[]): Command {
+  return ["HPEXPIRETIME", key, "FIELDS", fields.length, ...fields];
 }
 
 function fieldOf({ field }: { readonly field: Buffer }): Buffer {

@@ -1,15 +1,21 @@
 /**
- * Writes one key to the target, by RESTORE or piece by piece, wherever its value comes from. Many keys are written at
- * once, which pipelines their commands. A write may be repeated after any failure. It rejects as a Server's commands do.
+ * Writes keys to a target for an import, an RDB file or a restore: small values whole and in batches, and large ones in
+ * pieces. Any write may be repeated after any failure. The caller decides when to retry, and what a refused key means.
+ *
+ * Calls reject with an OperatingError: `Interrupted` if another try may succeed, `Refused` if the target does not take a
+ * value, and `Changed` if it has lost pieces of one.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import { errorReplyOf, type Server, unlessRefused } from "../../operator/redis/server.ts";
+import type { Command } from "../../operator/redis/connection.ts";
+import { interrupted } from "../../operator/redis/link.ts";
+import { repliesOf } from "../../operator/redis/routed-server.ts";
+import { errorReplyOf, unlessRefused } from "../../operator/redis/server.ts";
 import { cutsKeysAtZero, isAtLeast, isPikaBefore4 } from "../../operator/redis/survey.ts";
-import type { TargetPlan } from "../import/preflight.ts";
-import type { ValueType } from "../import/value-reader.ts";
-import { PieceWriter, planWorkKey } from "./piece-writer.ts";
+import { type Channel, call } from "./channel.ts";
+import { EXPIRY_MARGIN_MS, PieceWriter, placeValue } from "./piece-writer.ts";
+import type { Expiry, TargetPlan, ValueType } from "./values.ts";
 
 /** `kept`: the target had the key already. `gone`: it has expired or was deleted since it was listed. */
 export type CopyOutcome = "copied" | "kept" | "gone";
@@ -18,39 +24,54 @@ export type CopyOutcome = "copied" | "kept" | "gone";
 export interface KeyTask {
   readonly key: Buffer;
   readonly isReplacing: boolean;
-  /** An earlier try may have made the key without our hearing of it. */
+  /** An earlier try may have created the key, although its reply was lost. */
   mayBeWritten: boolean;
 }
 
-/**
- * When a key expires; undefined for never. A time of this process's monotonic clock is sent as the remaining time, so the
- * clocks of the two ends need not agree. A time since 1970 is sent as it is, if the target takes that.
- */
-export type Expiry = { readonly monotonicMs: number } | { readonly wallMs: number } | undefined;
+/** A value that one command creates together with its expiry. */
+export interface WholeValue {
+  readonly key: Buffer;
+  /** A payload for RESTORE, or with `isString` the string itself. */
+  readonly data: Buffer;
+  readonly isString?: boolean;
+  readonly expiry: Expiry;
+  /** For a hash that disappears with its last field: that time, in ms since 1970. */
+  readonly endMs?: number;
+}
 
 export interface PiecewiseValue {
   readonly type: ValueType;
-  /** Adds all pieces. A value without any counts as gone. */
+  /** Adds all pieces, from the first one at each call. A value without any counts as gone. */
   fill(writer: PieceWriter): Promise<void>;
   /** Called after the last piece. */
   readExpiry(): Expiry | Promise<Expiry>;
 }
 
+export interface KeyWriterDeps {
+  /** Its wall time must be the target's. */
+  readonly clock: Pick<Clock, "wallMs" | "monotonicMs">;
+  /** Called with the size of the data that the target has taken. */
+  readonly onSent: (sizeBytes: number) => void;
+}
+
+/** Both stay below what a node treats as an expensive command. */
+const MSET_ARGUMENTS = 800;
+const MSET_BYTES = 40 * 1024;
+/** Redis 2.8 has no error code for it. */
+const KEY_EXISTS = /^BUSYKEY|key name is busy/;
 /** Pika 3 keeps an expiry as seconds in 32 bits. */
 const PIKA_3_LAST_END_MS = (2 ** 31 - 2) * 1000;
 
 export class KeyWriter {
-  /** Of the values that were sent to the target. */
-  sentBytes = 0;
-  readonly #target: Server;
+  readonly #channel: Channel;
   readonly #plan: TargetPlan;
-  readonly #clock: Clock;
+  readonly #deps: KeyWriterDeps;
   readonly #takesWallTimes: boolean;
 
-  constructor(target: Server, plan: TargetPlan, clock: Clock) {
-    this.#target = target;
+  constructor(channel: Channel, plan: TargetPlan, deps: KeyWriterDeps) {
+    this.#channel = channel;
     this.#plan = plan;
-    this.#clock = clock;
+    this.#deps = deps;
     const { product } = plan.target;
     this.#takesWallTimes =
       product === "Pika cluster" || (["Redis", "Valkey"].includes(product) && isAtLeast(plan.target, 5));
@@ -58,41 +79,56 @@ export class KeyWriter {
 
   /** Whether the target has the key, and all of it. */
   async isInTarget(key: Buffer): Promise<boolean> {
-    const target = this.#target;
-    const isStream = async () =>
-      isPikaBefore4(this.#plan.target) && Number(await unlessRefused(target.call(["XLEN", key]))) > 0;
-    if ((await target.call(["EXISTS", key])) === 0 && !(await isStream())) return false;
+    const channel = this.#channel;
+    const [count] = repliesOf(await channel.send(key, [["EXISTS", key]]));
+    if (count === 0) {
+      const isStream =
+        isPikaBefore4(this.#plan.target) && Number(await unlessRefused(call(channel, ["XLEN", key]))) > 0;
+      if (!isStream) return false;
+    }
     return !(await this.#isUnfinished(key));
   }
 
-  /** Whether an earlier try has left a part of the value under its own name. */
-  async #isUnfinished(key: Buffer): Promise<boolean> {
-    if (this.#plan.canRename && this.#plan.target.distribution === undefined) return false;
-    const { name, canRename } = planWorkKey(key, this.#plan);
-    return !canRename && (await this.#target.call(["EXISTS", name])) !== 0;
+  /**
+   * Writes values of one node in one pipeline, and returns the outcome or the refusal of each. Strings that share an MSET
+   * share its refusal. The check for an existing key is part of each command, and so is atomic.
+   */
+  async writeBatch(values: readonly WholeValue[], isReplacing: boolean): Promise<(CopyOutcome | OperatingError)[]> {
+    const { writes, writeOf } = this.#toCommands(values, isReplacing);
+    const [first] = values;
+    if (first === undefined || writes.length === 0) return values.map(() => "gone");
+    const lasting = this.#channel.isConfirming ? this.#findLasting(values) : [];
+    const results = await this.#channel.send(first.key, writes, countKeys(lasting));
+    const outcomes = writeOf.map((index) => {
+      const result = results[index];
+      if (result instanceof OperatingError) return KEY_EXISTS.test(errorReplyOf(result)) ? "kept" : result;
+      return index < 0 ? "gone" : result === null ? "kept" : "copied";
+    });
+    const copied = values.filter((_, index) => outcomes[index] === "copied");
+    if (lasting.length > 0) {
+      // A key that was kept or refused must neither look lost nor hide a lost one.
+      const due = copied.length === values.length ? lasting : this.#findLasting(copied);
+      const [count = 0] = due === lasting ? results.slice(-1) : await this.#channel.send(first.key, [], countKeys(due));
+      if (count instanceof OperatingError) throw count;
+      if (count !== due.length) throw interrupted("the target has lost keys that it had acknowledged");
+    }
+    this.#deps.onSent(copied.reduce((sum, { data }) => sum + data.length, 0));
+    return outcomes;
   }
 
-  /** Undefined where the target does not take the payload. */
+  /** Writes one payload. Undefined means that the value must be written in another way. */
   async restore(task: KeyTask, payload: Buffer, expiry: Expiry): Promise<CopyOutcome | undefined> {
-    const leftMs = this.#leftMs(expiry);
-    if (leftMs === 0) return "gone";
     const { key, isReplacing, mayBeWritten } = task;
-    const atMs = this.#wallMs(expiry);
-    const options = [...(isReplacing ? ["REPLACE"] : []), ...(atMs === undefined ? [] : ["ABSTTL"])];
+    let outcome: CopyOutcome | OperatingError | undefined;
     try {
-      await this.#target.call(["RESTORE", key, atMs ?? leftMs ?? 0, payload, ...options]);
+      [outcome] = await this.writeBatch([{ key, data: payload, expiry }], isReplacing);
     } catch (error) {
-      // Redis 2.8 has no code word for it.
-      if (/^BUSYKEY|key name is busy/.test(errorReplyOf(error))) {
-        if (await this.#isUnfinished(key)) return undefined;
-        return mayBeWritten ? "copied" : "kept";
-      }
       if (errorReplyOf(error).startsWith("OOM")) return undefined;
       if (codeOf(error) === "Interrupted") task.mayBeWritten = true;
-      return toOtherWay(error);
+      throw error;
     }
-    this.sentBytes += payload.length;
-    return "copied";
+    if (outcome instanceof OperatingError || (outcome === "kept" && (await this.#isUnfinished(key)))) return undefined;
+    return outcome === "kept" && mayBeWritten ? "copied" : outcome;
   }
 
   async writePieces(task: KeyTask, value: PiecewiseValue): Promise<CopyOutcome> {
@@ -100,18 +136,17 @@ export class KeyWriter {
     if (cutsKeysAtZero(this.#plan.target) && key.includes(0) && key.at(-1) !== 0) {
       throw new OperatingError("Refused", "this Pika would lose what follows the key's last zero byte");
     }
-    const onSent = (sizeBytes: number) => {
-      this.sentBytes += sizeBytes;
-    };
-    const nowMs = () => this.#clock.wallMs();
-    const writer = new PieceWriter(this.#target, this.#plan, { key, type: value.type, onSent, nowMs });
     if (!isReplacing && (await this.isInTarget(key))) return task.mayBeWritten ? "copied" : "kept";
+    const { clock, onSent } = this.#deps;
+    const growing = { key, type: value.type, onSent, nowMs: () => clock.wallMs() };
+    const writer = new PieceWriter(this.#channel, this.#plan, growing);
     await writer.begin();
     try {
       await value.fill(writer);
+      await writer.flush();
       const expiry = await value.readExpiry();
       const leftMs = this.#leftMs(expiry);
-      if (leftMs === 0 || writer.isEmpty || (await writer.hasExpired())) {
+      if (leftMs === 0 || (await writer.isGone())) {
         await writer.discard();
         return "gone";
       }
@@ -126,21 +161,68 @@ export class KeyWriter {
     }
   }
 
-  /** Pika would take these, and then lose the expiry or the key. */
+  /** `writeOf` has the index of each value's command, or -1 if it has expired. An MSET costs the target half of its SETs. */
+  #toCommands(values: readonly WholeValue[], isReplacing: boolean): { writes: Command[]; writeOf: number[] } {
+    const writes: Command[] = [];
+    let mset: (string | Buffer)[] = [];
+    let msetIndex = -1;
+    let msetBytes = MSET_BYTES;
+    const writeOf = values.map(({ key, data, isString, expiry }) => {
+      if (isString && isReplacing && expiry === undefined) {
+        if (msetBytes >= MSET_BYTES || mset.length >= MSET_ARGUMENTS) {
+          mset = ["MSET"];
+          msetIndex = writes.push(mset) - 1;
+          msetBytes = 0;
+        }
+        mset.push(key, data);
+        msetBytes += key.length + data.length;
+        return msetIndex;
+      }
+      const [leftMs, atMs] = [this.#leftMs(expiry), this.#wallMs(expiry)];
+      if (leftMs === 0) return -1;
+      const command = isString ? ["SET", key, data] : ["RESTORE", key, atMs ?? leftMs ?? 0, data];
+      if (isString) {
+        if (leftMs !== undefined) command.push(atMs === undefined ? "PX" : "PXAT", atMs ?? leftMs);
+        if (!isReplacing) command.push("NX");
+      } else {
+        if (isReplacing) command.push("REPLACE");
+        if (atMs !== undefined) command.push("ABSTTL");
+      }
+      return writes.push(command) - 1;
+    });
+    return { writes, writeOf };
+  }
+
+  /** The keys that cannot expire before they are read back. */
+  #findLasting(values: readonly WholeValue[]): Buffer[] {
+    const untilMs = this.#deps.clock.wallMs() + EXPIRY_MARGIN_MS;
+    const isLasting = ({ expiry, endMs }: WholeValue) =>
+      (!endMs || endMs > untilMs) && (this.#leftMs(expiry) ?? Number.POSITIVE_INFINITY) > EXPIRY_MARGIN_MS;
+    return values.filter(isLasting).map(({ key }) => key);
+  }
+
+  /** Whether an earlier try has left a part of the value under its own name. */
+  #isUnfinished(key: Buffer): Promise<boolean> | false {
+    if (this.#plan.canRename && this.#plan.target.distribution === undefined) return false;
+    const { marker } = placeValue(key, this.#plan);
+    return marker !== undefined && call(this.#channel, ["EXISTS", marker]).then((count) => count !== 0);
+  }
+
+  /** Pika would accept these expiries, and then lose the expiry or the key. */
   #refuseUnkeptExpiry(leftMs: number, type: ValueType): void {
     const { target } = this.#plan;
     if (target.product === "Pika" && type === "stream") {
       throw new OperatingError("Refused", "a stream of Pika cannot expire");
     }
-    if (isPikaBefore4(target) && this.#clock.wallMs() + leftMs > PIKA_3_LAST_END_MS) {
+    if (isPikaBefore4(target) && this.#deps.clock.wallMs() + leftMs > PIKA_3_LAST_END_MS) {
       throw new OperatingError("Refused", "this Pika keeps no expiry that ends after January 2038");
     }
   }
 
-  /** 0 where that time has come, and undefined where it never does. */
+  /** 0 if the expiry has passed, and undefined if there is none. */
   #leftMs(expiry: Expiry): number | undefined {
     if (expiry === undefined) return undefined;
-    const clock = this.#clock;
+    const { clock } = this.#deps;
     const leftMs = "wallMs" in expiry ? expiry.wallMs - clock.wallMs() : expiry.monotonicMs - clock.monotonicMs();
     return Math.min(Math.max(0, Math.ceil(leftMs)), Number.MAX_SAFE_INTEGER);
   }
@@ -152,8 +234,6 @@ export class KeyWriter {
   }
 }
 
-/** A value that one way refuses is tried by the next, which says why if it cannot be copied at all. */
-export function toOtherWay(error: unknown): undefined {
-  if (codeOf(error) === "Refused" || codeOf(error) === "TooLarge") return undefined;
-  throw error;
+function countKeys(keys: readonly Buffer[]): Command[] {
+  return keys.length === 0 ? [] : [["EXISTS", ...keys]];
 }

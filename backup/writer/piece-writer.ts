@@ -1,172 +1,213 @@
 /**
- * Builds one value in the target from pieces. It grows under a work key of the same slot and gets its name last, so nobody
- * sees half of it. Where no key can be renamed to it, it grows under its own name, and the work key marks it as unfinished.
+ * Builds one value in the target from pieces. It grows under a work key in the same slot and is renamed last, so no client
+ * sees half of it. If that is impossible, it grows under its own name, and the work key marks it as unfinished.
  *
- * No piece is ever sent again: after a failure the whole value is begun anew. A failover may drop pieces that were
- * acknowledged, so the length is compared with what the replies add up to, less the fields that may have expired.
+ * No piece is ever sent twice: after a failure the whole value starts again. A failover may drop acknowledged pieces, so the
+ * length and the reader's own checks are verified at the end.
  */
 
-import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { OperatingError } from "../../node/base/errors.ts";
 import type { Command } from "../../operator/redis/connection.ts";
-import type { Server } from "../../operator/redis/server.ts";
+import type { Reply } from "../../operator/redis/reply-parser.ts";
+import { repliesOf } from "../../operator/redis/routed-server.ts";
 import { isAtLeast } from "../../operator/redis/survey.ts";
-import type { TargetPlan } from "../import/preflight.ts";
-import { type Elements, LENGTH_COMMANDS, type ValueType } from "../import/value-reader.ts";
-import { FieldExpiryWriter } from "./field-expiries.ts";
+import { type Channel, call } from "./channel.ts";
+import { explainRefusal, FieldExpiryWriter } from "./field-expiries.ts";
+import { type Elements, LENGTH_COMMANDS, type TargetPlan, type ValueType } from "./values.ts";
 import { workKeyOf } from "./work-keys.ts";
 
-/** What an import that is never resumed leaves behind goes by itself after this time. */
+/** Data that expires within this time may be missing when it is read back. */
+export const EXPIRY_MARGIN_MS = 2000;
+/** The work key of a run that is never resumed expires after this time. */
 const WORK_KEY_SECONDS = 24 * 60 * 60;
+const BATCH_COMMANDS = 1000;
+const BATCH_BYTES = 512 * 1024;
+/** Each argument is an object in memory, so a batch of tiny elements needs a limit too. */
+const BATCH_ARGUMENTS = 32 * 1024;
 
-/** The work key of a key in this target, and whether the value grows there. Otherwise it only marks the value as unfinished. */
-export function planWorkKey(key: Buffer, plan: TargetPlan): { readonly name: Buffer; readonly canRename: boolean } {
-  const { name, isInSlot } = workKeyOf(key, plan.target.distribution?.ranges);
-  return { name, canRename: plan.canRename && isInSlot };
+interface Placement {
+  /** The key under which the value grows. */
+  readonly into: Buffer;
+  /** A key that exists while the value is unfinished under its own name. */
+  readonly marker?: Buffer;
 }
 
 interface GrowingValue {
   readonly key: Buffer;
   readonly type: ValueType;
-  /** Called with the size of each batch of pieces that the target has taken. */
-  readonly onSent?: (sizeBytes: number) => void;
-  /** Milliseconds since 1970. */
+  readonly onSent: (sizeBytes: number) => void;
+  /** The target's time, in ms since 1970. */
   readonly nowMs: () => number;
+}
+
+interface Check {
+  readonly command: Command;
+  /** @param untilMs data that expires before this time may be missing. */
+  readonly isRight: (reply: Reply, untilMs: number) => boolean;
 }
 
 interface Finish {
   /** Undefined for no expiry. */
   readonly leftMs: number | undefined;
   /** The same expiry as a time since 1970, which is then sent instead. */
-  readonly atMs?: number | undefined;
+  readonly atMs: number | undefined;
   readonly isReplacing: boolean;
   /** Called before the value may appear under its name. */
   readonly onNaming: () => void;
 }
 
-export class PieceWriter {
-  /** The key that pieces are written to. */
-  readonly into: Buffer;
-  readonly #target: Server;
-  readonly #plan: TargetPlan;
-  readonly #key: Buffer;
-  readonly #workKey: Buffer;
-  readonly #canRename: boolean;
-  readonly #type: ValueType;
-  readonly #onSent: GrowingValue["onSent"];
-  readonly #expiries: FieldExpiryWriter;
-  /** NaN where the replies do not tell. */
-  #length = 0;
-  #isMade = false;
+export function placeValue(key: Buffer, plan: TargetPlan): Placement {
+  if (plan.isClosed) return { into: key };
+  const { name, isInSlot } = workKeyOf(key, plan.target.distribution?.ranges);
+  return plan.canRename && isInSlot ? { into: name } : { into: key, marker: name };
+}
 
-  constructor(target: Server, plan: TargetPlan, value: GrowingValue) {
-    this.#target = target;
-    this.#plan = plan;
-    this.#key = value.key;
-    this.#type = value.type;
-    this.#onSent = value.onSent;
-    const { name, canRename } = planWorkKey(value.key, plan);
-    this.#workKey = name;
-    this.#canRename = canRename;
-    this.into = canRename ? name : value.key;
-    this.#expiries = new FieldExpiryWriter(target, this.into, value.nowMs);
+export function isBatchFull(commandCount: number, sizeBytes: number): boolean {
+  return commandCount >= BATCH_COMMANDS || sizeBytes >= BATCH_BYTES;
+}
+
+export function lostPieces(): OperatingError {
+  return new OperatingError("Changed", "the target has lost pieces of it");
+}
+
+export class PieceWriter {
+  /** The key that pieces must be written to. */
+  readonly into: Buffer;
+  readonly plan: TargetPlan;
+  /** A reader that knows the final length sets it. Otherwise the length is added up from commands and replies. */
+  expectedLength: number | undefined;
+  readonly #channel: Channel;
+  readonly #value: GrowingValue;
+  readonly #marker: Buffer | undefined;
+  readonly #expiries: FieldExpiryWriter;
+  readonly #checks: Check[] = [];
+  #batch: { readonly commands: Command[]; sizeBytes: number; argumentCount: number };
+  /** NaN if the replies do not tell. */
+  #length = 0;
+  #isEmpty = true;
+
+  constructor(channel: Channel, plan: TargetPlan, value: GrowingValue) {
+    const { into, marker } = placeValue(value.key, plan);
+    this.into = into;
+    this.plan = plan;
+    this.#channel = channel;
+    this.#value = value;
+    this.#marker = marker;
+    this.#expiries = new FieldExpiryWriter(into, value.nowMs);
+    this.#batch = { commands: [["DEL", into]], sizeBytes: 0, argumentCount: 0 };
   }
 
   async begin(): Promise<void> {
-    if (!this.#canRename) await this.#target.call(["SET", this.#workKey, "unfinished"]);
-    await this.#target.call(["DEL", this.into]);
+    if (this.#marker) await call(this.#channel, ["SET", this.#marker, "unfinished"]);
   }
 
   async addElements(elements: Elements): Promise<void> {
-    const { target } = this.#plan;
+    const { target } = this.plan;
+    const { type } = this.#value;
     const hasLongHset = target.product === "Pika cluster" || (target.product !== "Pika" && isAtLeast(target, 4));
-    // The replicas of a Pika get an empty string for an APPEND that makes the key.
-    const string = target.product === "Pika" && !this.#isMade ? "SET" : "APPEND";
+    // The replicas of a Pika get an empty string for an APPEND that creates the key.
+    const string = target.product === "Pika" && this.#isEmpty ? "SET" : "APPEND";
     const names = { string, list: "RPUSH", set: "SADD", hash: hasLongHset ? "HSET" : "HMSET", zset: "ZADD" };
-    const parts = this.#type === "zset" ? elements.map((_, index) => elements[index ^ 1] as Buffer) : elements;
-    await this.add([[names[this.#type as keyof typeof names], this.into, ...parts]]);
-    if (elements.expiries !== undefined) await this.#expiries.add(elements);
+    const parts = type === "zset" ? elements.map((_, index) => elements[index ^ 1] as Buffer) : elements;
+    await this.add([names[type as keyof typeof names], this.into, ...parts]);
+    if (elements.expiries) for (const command of this.#expiries.commandsFor(elements)) await this.add(command);
   }
 
-  async add(commands: readonly Command[]): Promise<void> {
-    const sent = commands.map((command) => this.#target.call(command));
-    const results = await Promise.allSettled(sent);
-    for (const [index, result] of results.entries()) {
-      if (result.status === "rejected") throw findCause(results);
-      this.#length += growthBy(commands[index] as Command, Number(result.value));
-    }
-    this.#onSent?.(commands.reduce((sum, command) => sum + sizeOfArguments(command), 0));
-    this.#isMade = true;
-    if (this.#canRename) await this.#target.call(["EXPIRE", this.into, WORK_KEY_SECONDS]);
+  /** Queues a command, and sends the batch if it is full. The caller must wait for that, and must not change the command. */
+  add(command: Command): Promise<unknown> | undefined {
+    const batch = this.#batch;
+    this.#isEmpty = false;
+    batch.commands.push(command);
+    batch.argumentCount += command.length;
+    for (const part of command) if (typeof part === "object" && part !== this.into) batch.sizeBytes += part.length;
+    const isFull = isBatchFull(batch.commands.length, batch.sizeBytes) || batch.argumentCount >= BATCH_ARGUMENTS;
+    return isFull ? this.flush() : undefined;
   }
 
-  /** Gives the value its expiry and its name. False where the key exists and may not be replaced. */
-  async finish(options: Finish): Promise<boolean> {
-    const target = this.#target;
-    const { leftMs, atMs, isReplacing } = options;
-    const prepare = async () => {
-      const expiry = leftMs === undefined ? ["PERSIST", this.into] : this.#expiryAfter(leftMs, atMs);
-      const [length] = await Promise.all([target.call([LENGTH_COMMANDS[this.#type], this.into]), target.call(expiry)]);
-      const missingCount = this.#length - Number(length);
-      return Number.isNaN(this.#length) || (missingCount >= 0 && missingCount <= this.#expiries.countExpired());
-    };
-    if (!(await this.#expiries.areKept()) || !(await prepare())) throw lostPieces();
-    options.onNaming();
-    if (!this.#canRename) {
-      await target.call(["DEL", this.#workKey]);
-      return true;
-    }
-    // The leader may have changed since, so both are sent once more, together with the renaming.
-    const rename = [isReplacing ? "RENAME" : "RENAMENX", this.into, this.#key];
-    const [isWhole, renamed] = await Promise.all([prepare(), target.call(rename)]);
+  /** Adds a check that the finished value must pass. */
+  expect(command: Command, isRight: Check["isRight"]): void {
+    this.#checks.push({ command, isRight });
+  }
+
+  /** Sends the queued commands, and returns the replies to `reads`, which run after them. */
+  async flush(reads: readonly Command[] = []): Promise<Reply[]> {
+    const { commands, sizeBytes } = this.#batch;
+    if (commands.length + reads.length === 0) return [];
+    this.#batch = { commands: [], sizeBytes: 0, argumentCount: 0 };
+    // The work key gets its expiry directly after the DEL and the first piece, so that a broken batch does not leave it forever.
+    if (this.#hasWorkKey) commands.splice(2, 0, ["EXPIRE", this.into, WORK_KEY_SECONDS]);
+    const results = await this.#channel.send(this.into, commands, reads);
+    const refused = results.findIndex((result) => result instanceof OperatingError);
+    if (refused >= 0) throw explainRefusal(commands[refused], results[refused]);
+    for (const [index, command] of commands.entries()) this.#length += growthBy(command, results[index] as Reply);
+    this.#value.onSent(sizeBytes);
+    return results.slice(commands.length) as Reply[];
+  }
+
+  /** Whether the value got no piece, or is a hash all of whose fields have expired. */
+  async isGone(): Promise<boolean> {
+    const expiredCount = this.#expiries.countExpired();
+    const mayBeGone = expiredCount > 0 && expiredCount >= this.#length;
+    return this.#isEmpty || (mayBeGone && (await call(this.#channel, ["EXISTS", this.into])) === 0);
+  }
+
+  /** Verifies the flushed value, and gives it its expiry and its name. False if the key exists and may not be replaced. */
+  async finish({ leftMs, atMs, isReplacing, onNaming }: Finish): Promise<boolean> {
+    const { into } = this;
+    const { key, type, nowMs } = this.#value;
+    const send = async (writes: Command[], reads?: Command[]) =>
+      repliesOf(await this.#channel.send(into, writes, reads));
+    const checks = [...this.#checks, ...this.#expiries.listChecks()];
+    // The length is read first, because a short expiry may delete the key.
+    const ending = [[LENGTH_COMMANDS[type], into], this.#toExpiryCommand(leftMs, atMs)];
+    const reads = leftMs === undefined ? [] : [["PTTL", into]];
+    const replies = await send([...checks.map(({ command }) => command), ...ending], reads);
+    const [length, , ttlMs] = replies.slice(checks.length);
+    const untilMs = nowMs() + EXPIRY_MARGIN_MS;
+    const passes = ({ isRight }: Check, index: number) => isRight(replies[index] as Reply, untilMs);
+    if (!this.#isWhole(length) || ttlMs === -1 || !checks.every(passes)) throw lostPieces();
+    onNaming();
+    if (this.#marker) await call(this.#channel, ["DEL", this.#marker]);
+    if (!this.#hasWorkKey) return true;
+    // The leader may have changed since, so the ending is sent again together with the renaming.
+    const [lastLength, , renamed] = await send([...ending, [isReplacing ? "RENAME" : "RENAMENX", into, key]]);
     if (renamed === 0) await this.discard();
-    else if (!isWhole) {
-      await target.call(["DEL", this.#key]);
+    else if (!this.#isWhole(lastLength)) {
+      await call(this.#channel, ["DEL", key]);
       throw lostPieces();
     }
     return renamed !== 0;
   }
 
-  get isEmpty(): boolean {
-    return !this.#isMade;
-  }
-
-  /** Whether it is a hash all of whose fields have expired. */
-  async hasExpired(): Promise<boolean> {
-    const expiredCount = this.#expiries.countExpired();
-    const mayBeGone = expiredCount > 0 && expiredCount >= this.#length;
-    return mayBeGone && (await this.#target.call(["EXISTS", this.into])) === 0;
-  }
-
   async discard(): Promise<void> {
-    await this.#target.call(["DEL", this.into]);
-    if (!this.#canRename) await this.#target.call(["DEL", this.#workKey]);
+    await call(this.#channel, ["DEL", this.into]);
+    if (this.#marker) await call(this.#channel, ["DEL", this.#marker]);
+  }
+
+  get #hasWorkKey(): boolean {
+    return this.into !== this.#value.key;
+  }
+
+  #isWhole(length: Reply | undefined): boolean {
+    const expected = this.expectedLength ?? this.#length;
+    const missingCount = expected - Number(length);
+    return Number.isNaN(expected) || (missingCount >= 0 && missingCount <= this.#expiries.countExpired());
   }
 
   /** Pika 3 rounds a PEXPIRE down to seconds, which may delete the key, and the replicas of Pika 4.0 always delete it. */
-  #expiryAfter(leftMs: number, atMs: number | undefined): Command {
+  #toExpiryCommand(leftMs: number | undefined, atMs: number | undefined): Command {
+    if (leftMs === undefined) return ["PERSIST", this.into];
     if (atMs !== undefined) return ["PEXPIREAT", this.into, atMs];
-    const isInSeconds = this.#plan.target.product === "Pika";
+    const isInSeconds = this.plan.target.product === "Pika";
     return isInSeconds ? ["EXPIRE", this.into, Math.ceil(leftMs / 1000)] : ["PEXPIRE", this.into, leftMs];
   }
 }
 
-function lostPieces(): OperatingError {
-  return new OperatingError("Changed", "the target has lost pieces of it");
-}
-
-/** Commands that follow an interrupted one may be refused for that alone. */
-function findCause(results: readonly PromiseSettledResult<unknown>[]): unknown {
-  const reasons = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
-  return reasons.find((reason) => codeOf(reason) !== "Refused") ?? reasons[0];
-}
-
-function sizeOfArguments([, , ...parts]: Command): number {
-  return parts.reduce<number>((sum, part) => sum + (Buffer.isBuffer(part) ? part.length : 0), 0);
-}
-
-function growthBy([name, , ...parts]: Command, reply: number): number {
-  if (name === "APPEND" || name === "SET") return (parts[0] as Buffer).length;
-  if (name === "RPUSH") return parts.length;
-  if (name === "XADD") return 1;
-  return String(name).startsWith("X") ? 0 : reply;
+/** By how much a command has made the value longer. NaN if that is unknown. */
+function growthBy(command: Command, reply: Reply): number {
+  const [name] = command;
+  if (name === "APPEND" || name === "SET") return (command[2] as Buffer).length;
+  if (name === "RPUSH") return command.length - 2;
+  if (name === "SADD" || name === "HSET" || name === "ZADD") return Number(reply);
+  return name === "DEL" || name === "EXPIRE" || name === "HPEXPIREAT" ? 0 : Number.NaN;
 }

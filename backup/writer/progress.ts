@@ -1,47 +1,86 @@
-/** The line that says how far a pass is, how fast it goes and how long it will take, and how output shows numbers and keys. */
+/** How far an import, an export or a restore is, how fast it goes and how long it will take; and how output shows numbers and keys. */
 
+import { type Clock, every } from "../../node/base/clock.ts";
 import { formatBytes } from "../../node/base/format-bytes.ts";
+import type { Printer } from "../../operator/redis/patience.ts";
 
 export interface ProgressSample {
-  readonly atMs: number;
-  readonly pass: keyof typeof PASS_NAMES;
-  readonly keys: number;
-  readonly bytes: number;
+  /** Begins the line, as in `copying`. The rates start again when it changes. */
+  readonly phase: string;
+  /** What `done` and `total` count. */
+  readonly unit: "keys" | "bytes";
+  readonly done: number;
+  /** 0 if it is unknown. */
+  readonly total: number;
+  /** The bytes that were moved, if the unit is keys. */
+  readonly bytes?: number;
+  readonly details?: readonly string[];
 }
 
-/** Rates are those of this much time before now. */
+interface Measurement extends ProgressSample {
+  /** Undefined for the first sample of a phase. */
+  readonly perSecond: { readonly done: number; readonly bytes: number } | undefined;
+  readonly secondsLeft: number | undefined;
+}
+
+const TICK_MS = 1000;
+/** Rates are averages over this much time. */
 const WINDOW_MS = 30_000;
 const SHOWN_KEY_BYTES = 100;
-const PASS_NAMES = { copy: "copying", check: "checking", export: "exporting" } as const;
 
 export class Progress {
-  readonly #totalKeys: number;
-  #samples: ProgressSample[];
+  readonly #clock: Clock;
+  readonly #read: () => ProgressSample;
+  #samples: (ProgressSample & { readonly atMs: number })[] = [];
 
-  /** @param totalKeys 0 where the source cannot tell. */
-  constructor(totalKeys: number, first: ProgressSample) {
-    this.#totalKeys = totalKeys;
-    this.#samples = [first];
+  constructor(clock: Clock, read: () => ProgressSample) {
+    this.#clock = clock;
+    this.#read = read;
   }
 
-  describe(now: ProgressSample): string {
-    const isOfThisRun = ({ pass, keys }: ProgressSample) => pass === now.pass && keys <= now.keys;
+  /** Measures the rates from now on. */
+  restart(): void {
+    this.#samples = [];
+    this.measure();
+  }
+
+  /** Updates the status line every second, until the returned function is called. */
+  show(output: Printer): () => void {
+    this.restart();
+    const ticker = every(this.#clock, TICK_MS, () => output.status(this.#describe()));
+    return () => {
+      ticker.cancel();
+      output.status("");
+    };
+  }
+
+  measure(): Measurement {
+    const now = { ...this.#read(), atMs: this.#clock.monotonicMs() };
     const lastAtMs = this.#samples.at(-1)?.atMs ?? now.atMs;
-    const samples = this.#samples.filter((sample) => isOfThisRun(sample) && lastAtMs - sample.atMs < WINDOW_MS);
+    const samples = this.#samples.filter(
+      ({ phase, done, atMs }) => phase === now.phase && done <= now.done && lastAtMs - atMs < WINDOW_MS,
+    );
     const [first = now] = samples;
     this.#samples = [...samples, now];
     const seconds = (now.atMs - first.atMs) / 1000;
-    const total = this.#totalKeys;
-    const share =
-      now.keys < total ? ` of ${formatNumber(total)} keys (${Math.floor((100 * now.keys) / total)} %)` : " keys";
-    const parts = [`${PASS_NAMES[now.pass]}: ${formatNumber(now.keys)}${share}`];
-    if (seconds > 0) {
-      const rate = (now.keys - first.keys) / seconds;
-      parts.push(`${formatNumber(rate)} keys/s`);
-      if (now.bytes > first.bytes) parts.push(`${formatBytes((now.bytes - first.bytes) / seconds)}/s`);
-      if (rate > 0 && now.keys < total) parts.push(`${formatSeconds((total - now.keys) / rate)} left`);
-    }
-    return parts.join(", ");
+    if (seconds <= 0) return { ...now, perSecond: undefined, secondsLeft: undefined };
+    const done = (now.done - first.done) / seconds;
+    const bytes = now.unit === "bytes" ? done : ((now.bytes ?? 0) - (first.bytes ?? 0)) / seconds;
+    const secondsLeft = done > 0 && now.done < now.total ? (now.total - now.done) / done : undefined;
+    return { ...now, perSecond: { done, bytes }, secondsLeft };
+  }
+
+  #describe(): string {
+    const { phase, unit, done, total, details = [], perSecond, secondsLeft } = this.measure();
+    const percent = `(${total === 0 ? 100 : Math.floor((100 * done) / total)} %)`;
+    const keys =
+      done < total ? `${formatNumber(done)} of ${formatNumber(total)} keys ${percent}` : `${formatNumber(done)} keys`;
+    const parts = [unit === "keys" ? keys : `${formatBytes(done)} of ${formatBytes(total)} ${percent}`, ...details];
+    if (perSecond && unit === "keys") parts.push(`${formatNumber(perSecond.done)} keys/s`);
+    if (unit === "bytes" || (perSecond && perSecond.bytes > 0))
+      parts.push(`${formatBytes(Math.round(perSecond?.bytes ?? 0))}/s`);
+    if (secondsLeft !== undefined) parts.push(`${formatSeconds(secondsLeft)} left`);
+    return `${phase}: ${parts.join(", ")}`;
   }
 }
 
@@ -55,7 +94,7 @@ export function formatNumber(value: number): string {
   return Math.round(value).toLocaleString("en-US");
 }
 
-export function formatSeconds(exact: number): string {
+function formatSeconds(exact: number): string {
   const seconds = Math.ceil(exact);
   if (seconds < 120) return `${seconds} s`;
   const minutes = Math.round(seconds / 60);

@@ -1,10 +1,10 @@
 /** The size limit of a target, from its INFO: a table's `quota.maxBytes`, or Redis's `maxmemory`. A copy must not lose keys to it unnoticed. */
 
 import { type Clock, delay } from "../../node/base/clock.ts";
-import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/format-bytes.ts";
 import type { Address } from "../../operator/redis/address.ts";
-import { Server, unlessRefused } from "../../operator/redis/server.ts";
+import { errorReplyOf, Server, unlessRefused } from "../../operator/redis/server.ts";
 import { formatKeys } from "./progress.ts";
 
 /** From this share of its limit on, a cache is about to evict. */
@@ -72,7 +72,7 @@ export class RoomWatch {
 
   /** The error, with its cause in plain words if the import gave up on a full target. */
   async explain(error: unknown): Promise<unknown> {
-    if (codeOf(error) !== "GaveUp" || !messageOf(error).includes("OOM")) return error;
+    if (codeOf(error) !== "GaveUp" || !errorReplyOf((error as Error).cause).startsWith("OOM")) return error;
     const room = await this.#read().catch(() => undefined);
     if (room === undefined || room.usedBytes <= room.maxBytes) return error;
     return new OperatingError("GaveUp", `${describeFull(room)}, and run this command again`, { cause: error });

@@ -1,84 +1,66 @@
 /**
- * The table that a restore writes to: its nodes, its clock, and the lanes of connections to it. Keys go straight to their
- * leaders, which saves the forwarding. A leader that cannot be reached, as behind a forwarded port, is asked through the URL.
- *
- * Calls reject with an OperatingError. Its code is `Interrupted` where another try may succeed, `Refused` for any other error
- * reply, and `NotLoggedIn` for a wrong user or password.
+ * A server whose leaders and clock are known in advance, and lanes of dedicated connections to it, which WAIT and WATCH need.
+ * Keys go straight to their leaders, which saves the forwarding. A leader that cannot be reached, as behind a forwarded
+ * port, is reached through the URL. A lane follows no redirection: MOVED is an interruption, after which the leaders are read again.
  */
 
-import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { KeyRanges } from "../../node/meta/key-ranges.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../node/meta/slot.ts";
-import type { Address } from "./address.ts";
-import { type Command, Connection } from "./connection.ts";
+import type { Command } from "./connection.ts";
+import { type ClusterNode, interrupted, isClusterDisabled, type Link, toError } from "./link.ts";
 import { ErrorReply, type Reply } from "./reply-parser.ts";
-import { type ClusterNode, errorReplyOf, isClusterDisabled, itemsOf, readNodeId, unlessRefused } from "./server.ts";
+import { errorReplyOf, itemsOf, Server, unlessRefused } from "./server.ts";
 import { ASK_RANGES, parseRanges, parseReplicas, type TableRanges } from "./table-ranges.ts";
 
+/** A reply, or the error with the code `Refused` for an error reply. */
+export type Result = Reply | OperatingError;
+
 /** XINFO STREAM has two entries in its reply, and each may be as large as a command. */
-const REPLY_BYTES = 2 * 1024 * 1024 * 1024;
-const PASSING =
-  /^(MOVED|ASK|CLUSTERDOWN|TRYAGAIN|LOADING|MASTERDOWN|BUSY|NOREPLICAS|READONLY|MISCONF|OOM|ERR outcome unknown|ERR max number of clients)\b/;
-const NOT_LOGGED_IN = /^(NOAUTH|WRONGPASS|DENIED|ERR table '.*' does not exist)/;
+export const REPLY_BYTES = 2 * 1024 * 1024 * 1024;
 const WAIT_MS = 2000;
 /** After a WAIT has timed out, the table is taken to have no followers for this long. */
 const NO_WAIT_MS = 60_000;
 /** Leaders change without an error, too. */
 const SURVEY_MS = 15_000;
-/** A node that could not be reached is left alone for so many times as long as the try took. */
+/** A node that could not be reached is avoided for this many times the duration of the failed try. */
 const UNREACHABLE_FACTOR = 20;
 
-interface Link {
-  readonly connection: Connection;
-  readonly ready: Promise<void>;
+interface LaneLink extends Link {
   database: number;
 }
 
-export function interrupted(message: string): OperatingError {
-  return new OperatingError("Interrupted", message);
+/** @throws the first refusal. */
+export function repliesOf(results: Result[]): Reply[] {
+  for (const result of results) if (result instanceof OperatingError) throw result;
+  return results as Reply[];
 }
 
-export class Target {
-  readonly address: Address;
-  readonly clock: Clock;
+export class RoutedServer extends Server {
   /** Whether new connections send PKRESTORE BEGIN. */
   isGated = false;
   /** In monotonic ms. Infinity if the table has one node. */
   noWaitUntilMs = 0;
-  /** Of a Range table, after a survey. */
+  /** A Range table's ranges, after a survey. */
   ranges: KeyRanges | undefined;
   readonly #lanes = new Set<Lane>();
   readonly #unreachableUntilMs = new Map<string, number>();
-  /** Those that can be reached: by range in a Range table, and otherwise by Redis slot. */
+  /** The leaders that can be reached: by range in a Range table, and otherwise by Redis slot. */
   #leaders: readonly (ClusterNode | undefined)[] = [];
-  /** Tried in turn when the node of the URL fails. */
-  #nodes: readonly ClusterNode[] = [];
-  #entryIndex = 0;
   #survey: Promise<void> | undefined;
   #surveyedMs = 0;
   #isRedirecting = false;
   #clockOffsetMs = 0;
-  #closedBy: unknown;
-
-  constructor(address: Address, clock: Clock) {
-    this.address = address;
-    this.clock = clock;
-  }
 
   /** The same table without any connection, and not gated. */
-  clone(): Target {
-    const clone = new Target(this.address, this.clock);
-    clone.#nodes = this.#nodes;
-    clone.#entryIndex = this.#entryIndex;
+  clone(): RoutedServer {
+    const clone = new RoutedServer(this.address, this.clock);
+    clone.otherNodes = this.otherNodes;
+    clone.entryIndex = this.entryIndex;
     clone.#isRedirecting = this.#isRedirecting;
     clone.noWaitUntilMs = this.noWaitUntilMs;
     for (const [name, untilMs] of this.#unreachableUntilMs) clone.#unreachableUntilMs.set(name, untilMs);
     return clone;
-  }
-
-  get entry(): ClusterNode {
-    return this.#nodes[this.#entryIndex - 1] ?? this.address;
   }
 
   /** The target's wall clock, by which keys expire. */
@@ -111,7 +93,7 @@ export class Target {
   noteUnreachable(node: ClusterNode, sinceMs: number): void {
     const nowMs = this.clock.monotonicMs();
     this.#unreachableUntilMs.set(nameOf(node), nowMs + UNREACHABLE_FACTOR * (nowMs - sinceMs));
-    if (nameOf(node) === nameOf(this.entry)) this.#entryIndex = (this.#entryIndex + 1) % (this.#nodes.length + 1);
+    if (nameOf(node) === nameOf(this.entry)) this.leave(this.entry);
   }
 
   /** A MOVED says that the table does not forward, so its leaders must be tried again. */
@@ -120,13 +102,8 @@ export class Target {
     this.#unreachableUntilMs.clear();
   }
 
-  throwIfClosed(): void {
-    if (this.#closedBy !== undefined) throw this.#closedBy;
-  }
-
-  /** Rejects all calls with `reason`, later ones too. */
-  close(reason: unknown): void {
-    this.#closedBy ??= reason;
+  override close(reason: unknown): void {
+    super.close(reason);
     for (const lane of this.#lanes) lane.disconnect(reason);
   }
 
@@ -145,7 +122,7 @@ export class Target {
     await Promise.all([...direct].map(async (node) => (await isDirect(node)) || direct.delete(node)));
     this.ranges = distribution?.ranges;
     this.#leaders = leaders.map((leader) => (leader !== undefined && direct.has(leader) ? leader : undefined));
-    if (nodes.length > 1) this.#nodes = nodes;
+    if (nodes.length > 1) this.otherNodes = nodes;
     if (nodes.length <= 1) this.noWaitUntilMs = Number.POSITIVE_INFINITY;
     else if (this.noWaitUntilMs === Number.POSITIVE_INFINITY) this.noWaitUntilMs = 0;
   }
@@ -174,10 +151,10 @@ export class Target {
 
 /** Connections to the target's nodes, for one sequence of calls at a time. */
 export class Lane {
-  readonly target: Target;
-  readonly #links = new Map<string, Link>();
+  readonly target: RoutedServer;
+  readonly #links = new Map<string, LaneLink>();
 
-  constructor(target: Target) {
+  constructor(target: RoutedServer) {
     this.target = target;
   }
 
@@ -197,37 +174,30 @@ export class Lane {
     return (await this.pipeline(node, [command]))[0] as Reply;
   }
 
-  /** Sends the commands together. A refusal has the position of its command as `data.index`. */
-  async pipeline(node: ClusterNode, commands: readonly Command[], database = 0): Promise<Reply[]> {
-    const link = this.#linkTo(node);
-    await link.ready;
-    const { connection } = link;
-    if (link.database !== database) {
-      this.#check([await connection.send(["SELECT", database], REPLY_BYTES)]);
-      link.database = database;
-    }
-    return this.#check(await Promise.all(commands.map((command) => connection.send(command, REPLY_BYTES))));
+  /** Sends the commands together. Rejects if one is refused. */
+  async pipeline(node: ClusterNode, commands: readonly Command[]): Promise<Reply[]> {
+    return repliesOf(await this.#send(node, commands, 0));
   }
 
   /**
-   * As `pipeline`, but the `reads` run once a follower has the `writes`. If they find the writes, a failover keeps those.
-   * A table without a follower that keeps up is not waited for. Returns the replies to the `reads`.
+   * Sends the commands together, and returns a result for each. The `reads` run once a follower has the `writes`, so a failover
+   * keeps the writes that they find. A table without a follower that keeps up is not waited for.
    */
   async replicate(
     node: ClusterNode,
     { writes, reads }: { readonly writes: readonly Command[]; readonly reads: readonly Command[] },
     database = 0,
-  ): Promise<Reply[]> {
+  ): Promise<Result[]> {
     const { clock } = this.target;
     const startMs = clock.monotonicMs();
     const wait = startMs < this.target.noWaitUntilMs ? [] : [["WAIT", 1, WAIT_MS]];
-    const replies = await this.pipeline(node, [...writes, ...wait, ...reads], database);
-    if (wait.length > 0 && replies[writes.length] === 0) {
+    const results = await this.#send(node, [...writes, ...wait, ...reads], database);
+    if (repliesOf(results.splice(writes.length, wait.length))[0] === 0) {
       if (clock.monotonicMs() - startMs >= WAIT_MS / 2) this.target.noWaitUntilMs = clock.monotonicMs() + NO_WAIT_MS;
       // After a failover, WAIT gives 0 at once to the connections that wrote before it.
       else this.#drop(node, interrupted("the target has failed over"));
     }
-    return replies.slice(writes.length + wait.length);
+    return results;
   }
 
   disconnect(reason: unknown = interrupted("the connection to the target was replaced")): void {
@@ -240,16 +210,30 @@ export class Lane {
     this.#links.delete(nameOf(node));
   }
 
-  #linkTo(node: ClusterNode): Link {
+  async #send(node: ClusterNode, commands: readonly Command[], database: number): Promise<Result[]> {
+    const link = this.#linkTo(node);
+    await link.ready;
+    const { connection } = link;
+    if (link.database !== database) {
+      repliesOf(this.#toResults([await connection.send(["SELECT", database], REPLY_BYTES)]));
+      link.database = database;
+    }
+    return this.#toResults(await Promise.all(commands.map((command) => connection.send(command, REPLY_BYTES))));
+  }
+
+  /** A broken link is not replaced before `disconnect`, because a WATCH or a WAIT would silently lose its meaning. */
+  #linkTo(node: ClusterNode): LaneLink {
     const { target } = this;
-    target.throwIfClosed();
     const known = this.#links.get(nameOf(node));
     if (known !== undefined) return known;
     const startMs = target.clock.monotonicMs();
-    const connection = new Connection(target.address, node, target.clock);
-    const ready = this.#logIn(connection, node).then(
+    const { connection, ready: loggedIn } = target.connect(node);
+    // A login without a password sends nothing, and so does not show whether the node can be reached.
+    const reached =
+      target.address.password === "" ? loggedIn.then(() => connection.send(["PING"], REPLY_BYTES)) : loggedIn;
+    const ready = reached.then(
       async () => {
-        if (target.isGated) this.#check([await connection.send(["PKRESTORE", "BEGIN"], REPLY_BYTES)]);
+        if (target.isGated) repliesOf(this.#toResults([await connection.send(["PKRESTORE", "BEGIN"], REPLY_BYTES)]));
       },
       (error: unknown) => {
         if (this.#links.get(nameOf(node))?.connection === connection) {
@@ -264,33 +248,14 @@ export class Lane {
     return link;
   }
 
-  async #logIn(connection: Connection, node: ClusterNode): Promise<void> {
-    const { user, password } = this.target.address;
-    const login = password === "" ? ["PING"] : ["AUTH", ...(user === "" ? [] : [user]), password];
-    const reply = await connection.send(login, REPLY_BYTES);
-    if (password !== "" && reply instanceof ErrorReply) {
-      // A server without AUTH repeats the arguments in its error.
-      const text = reply.text.replace(/, with args beginning with.*/, "").replaceAll(password, "…");
-      // An announced address may lead to another server.
-      const code = PASSING.test(text) || node.id !== undefined ? "Interrupted" : "NotLoggedIn";
-      throw new OperatingError(code, `the target refuses the login: ${text}`);
-    }
-    if (node.id !== undefined && (await readNodeId(connection)) !== node.id) {
-      throw interrupted(`${node.host}:${node.port} is not the node that the target announces there`);
-    }
-  }
-
-  /** A refusal may be the mere consequence of an interruption, so that is reported first. */
-  #check(replies: readonly (Reply | undefined)[]): Reply[] {
-    if (!replies.some((reply) => reply instanceof ErrorReply)) return replies as Reply[];
-    const errors = replies.filter((reply) => reply instanceof ErrorReply);
-    const passing = errors.find(({ text }) => PASSING.test(text));
-    const error = passing ?? (errors[0] as ErrorReply);
-    const { text } = error;
-    if (text.startsWith("MOVED")) this.target.noteRedirected();
-    const code = passing ? "Interrupted" : NOT_LOGGED_IN.test(text) ? "NotLoggedIn" : "Refused";
-    throw new OperatingError(code, `the target answers: ${text}`, {
-      data: { reply: text, index: replies.indexOf(error) },
+  /** Throws for an error reply that is not a refusal. The refusals around an interruption may be mere consequences of it. */
+  #toResults(replies: readonly (Reply | undefined)[]): Result[] {
+    return replies.map((reply) => {
+      if (!(reply instanceof ErrorReply)) return reply as Reply;
+      if (reply.text.startsWith("MOVED")) this.target.noteRedirected();
+      const error = toError(this.target.address, reply);
+      if (error.code !== "Refused") throw error;
+      return error;
     });
   }
 }

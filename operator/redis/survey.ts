@@ -3,7 +3,8 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import { parseAnnounced } from "./address.ts";
 import { countKvrocksDatabases } from "./kvrocks.ts";
-import { type ClusterNode, itemsOf, type Server, unlessRefused } from "./server.ts";
+import type { ClusterNode } from "./link.ts";
+import { itemsOf, type Server, unlessRefused } from "./server.ts";
 import { ASK_RANGES, parseRanges, type TableRanges } from "./table-ranges.ts";
 
 /** `Pika` is OpenAtomFoundation/pika, and `Pika cluster` this project. */

@@ -2,8 +2,9 @@
 
 import { KeyRanges } from "../../node/meta/key-ranges.ts";
 import type { Command } from "./connection.ts";
+import type { ClusterNode } from "./link.ts";
 import type { Reply } from "./reply-parser.ts";
-import { type ClusterNode, itemsOf, stringsOf } from "./server.ts";
+import { itemsOf, stringsOf } from "./server.ts";
 
 /** Releases without Range tables refuse it, and so does a table to a user who may not read every key. */
 export const ASK_RANGES: Command = ["PKCLUSTER", "RANGES"];

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { firstKeysOf } from "../../../node/meta/split-keys.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
-import { Target } from "../../../operator/redis/routed-server.ts";
+import { RoutedServer } from "../../../operator/redis/routed-server.ts";
 import { Server } from "../../../operator/redis/server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
 import {
@@ -99,7 +99,7 @@ test("a restore sends each key to its range's leader, and an import knows all no
   const announced = [...topology.value.nodes.values()].map((node, i) => ({ ...node, announcePort: ports[i] ?? 0 }));
   topology.replace({ nodes: new Map(announced.map((node) => [node.id, node])) });
   const address = readAddress("target", { url: `redis://127.0.0.1:${ports[0]}` });
-  const [target, server] = [new Target(address, new SystemClock()), new Server(address, new SystemClock())];
+  const [target, server] = [new RoutedServer(address, new SystemClock()), new Server(address, new SystemClock())];
   for (const end of [target, server]) onTestFinished(() => end.close(new Error("the test is over")));
 
   await target.survey(target.openLane());

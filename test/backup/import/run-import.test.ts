@@ -203,19 +203,24 @@ test("into a Redis Cluster, and out of all its masters", async () => {
   expect([await readAll(one, other), await readAll(table)]).toEqual([expected, expected]);
 });
 
-test("pending entries that a stream no longer has are named, also by the run that resumes the import", async () => {
+test("a pending entry that could not be rebuilt is named, also by the run that resumes the import", async () => {
   const [redis, table] = await Promise.all([startRedis("--rename-command", "DUMP", ""), startTable()]);
   const lines = ["XADD s 1 f v", "XADD s 2 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >", "XDEL s 1"];
   await redis.send(lines.map((line) => line.split(" ")));
+  // The first listing misses the deleted entry, as if it were delivered and deleted during the copy.
+  let listingCount = 0;
+  const source = await startProxy(redis, (command) =>
+    command[0] === "XPENDING" && command[3] === "-" && ++listingCount === 1 ? command.with(3, "2") : command,
+  );
   const stop = new AbortController();
   const target = await startProxy(table, (command) => {
     if (command[0] === "RENAMENX" && command[2] === "s") stop.abort(new Error("stopped"));
     return command;
   });
   const stateFile = `${makeFolder()}/state.json`;
-  expect((await importBetween(redis.url, target, { stateFile, signal: stop.signal })).result).toBe("stopped");
+  expect((await importBetween(source, target, { stateFile, signal: stop.signal })).result).toBe("stopped");
   await waitFor(async () => (await table.ask("EXISTS", "s")) === 1);
-  expect(await importBetween(redis.url, target, { stateFile })).toEqual({
+  expect(await importBetween(source, target, { stateFile })).toEqual({
     result: false,
     text: expect.stringContaining(
       'not copied: part of "s": 1 of the 2 pending entries of group "g", which were deleted',

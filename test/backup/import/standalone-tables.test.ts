@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
-import { Target } from "../../../operator/redis/routed-server.ts";
+import { RoutedServer } from "../../../operator/redis/routed-server.ts";
 import { Server } from "../../../operator/redis/server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
 import { importBetween, readAll, startRedis, startTable } from "../../support/import-bench.ts";
@@ -60,7 +60,7 @@ test("a read-only user, who may not list the nodes, can be a source", async () =
 
 test("a restore sends each key to its leader, and waits for followers", async () => {
   const { ports, address } = await startSpread();
-  const target = new Target(address, new SystemClock());
+  const target = new RoutedServer(address, new SystemClock());
   onTestFinished(() => target.close(new Error("the test is over")));
   await target.survey(target.openLane());
   expect(["b", "c", "d"].map((key) => target.leaderOf(Buffer.from(key)).port)).toEqual(ports);

@@ -1,20 +1,17 @@
 /** The parser on truncated, changed and random files: it ends, reads only what the file has, and throws only its own errors. */
 
 import { expect, test } from "vitest";
-import type { TargetPlan } from "../../../backup/import/preflight.ts";
 import { DamagedFile, FileCursor } from "../../../backup/rdb/file-cursor.ts";
 import { HEADER_BYTES, RecordReader, readDialect } from "../../../backup/rdb/file-records.ts";
 import { surveyFile } from "../../../backup/rdb/file-survey.ts";
 import type { ByteSource } from "../../../backup/rdb/input-file.ts";
-import { importStream } from "../../../backup/rdb/stream-reader.ts";
+import { readFileStream } from "../../../backup/rdb/stream-reader.ts";
 import { readStringPieces, STRING_PIECE_BYTES } from "../../../backup/rdb/string-pieces.ts";
 import { readValuePieces } from "../../../backup/rdb/value-pieces.ts";
-import { PieceWriter } from "../../../backup/writer/piece-writer.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { finishSteps } from "../../../node/base/steps.ts";
 import { measureLzf, unpackLzf } from "../../../node/datatypes/lzf.ts";
 import { RefusedPayload } from "../../../node/datatypes/rdb-reader.ts";
-import type { Server } from "../../../operator/redis/server.ts";
 import { budget, seedOr } from "../../support/random-budget.ts";
 import { EXAMPLES, STREAMS } from "../../support/rdb-examples.ts";
 import { type Bytes, bytesOf, inMemory, key, length, rdbFile, text, time } from "../../support/rdb-files.ts";
@@ -38,9 +35,6 @@ const RECORDS: readonly Bytes[] = [
 ];
 const WHOLE = rdbFile(15, RECORDS);
 
-/** Takes every command. */
-const target = { call: () => Promise.resolve([0]) } as unknown as Server;
-
 /** Splits the file and decodes each value, as an import does. Returns the number of values that could be decoded. */
 async function decodeAll(file: ByteSource): Promise<number> {
   const templates = new Map();
@@ -55,20 +49,9 @@ async function decodeAll(file: ByteSource): Promise<number> {
     try {
       if (record.layout.kind !== "stream") Array.from(readValuePieces(file, record, templates));
       else {
-        const writer = new PieceWriter(target, { canRename: false, target: {} } as TargetPlan, {
-          key: record.key,
-          type: "stream",
-          nowMs: () => 0,
-        });
-        const cursor = new FileCursor(file, record.valueStart, 64);
-        await importStream({
-          cursor,
-          version: record.layout.version,
-          target,
-          takesCounters: true,
-          writer,
-          onLoss: () => {},
-        });
+        const stream = readFileStream(new FileCursor(file, record.valueStart, 64), record.layout.version);
+        const walks = stream.groups.flatMap((group) => [group.pendingIds(), group.consumers(), group.claims()]);
+        for (const pages of [stream.entries(), ...walks]) for await (const page of pages) Array.from<unknown>(page);
       }
       count++;
     } catch (error) {

@@ -201,7 +201,7 @@ test("a missing or misplaced part is named, and the restore resumes once it is b
 });
 
 test("a key that the target refuses is named", async () => {
-  bench.filter = (text) => text.replace("$6\r\nABSTTL", "$6\r\nNOSUCH");
+  bench.filter = (text) => text.replace("$7\r\nREPLACE", "$7\r\nUNKNOWN");
   expect(await failureOf(bench.restore())).toMatch(
     /^2 KeyRefused: cannot restore the key "{a}list" of database 0: .*syntax/,
   );

@@ -1,0 +1,80 @@
+/** A connection to one node with its login, and the meaning of that node's error replies. */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { OperatingError } from "../../node/base/errors.ts";
+import type { Address, HostAndPort } from "./address.ts";
+import { type Command, Connection } from "./connection.ts";
+import { ErrorReply } from "./reply-parser.ts";
+
+export interface ClusterNode extends HostAndPort {
+  /** The expected reply to CLUSTER MYID. An announced address may lead to another server, as behind a forwarded port. */
+  readonly id?: string;
+}
+
+export interface Link {
+  readonly connection: Connection;
+  /** Resolves after the login. If the login fails, the connection is closed. */
+  readonly ready: Promise<void>;
+}
+
+/** The limit for a reply that holds no value. */
+export const SMALL_REPLY_BYTES = 64 * 1024;
+const NODES_BYTES = 4 * 1024 * 1024;
+const TEMPORARY =
+  /^(MOVED|ASK|CLUSTERDOWN|TRYAGAIN|LOADING|MASTERDOWN|BUSY|NOREPLICAS|READONLY|MISCONF|OOM|ERR outcome unknown|ERR max number of clients)\b/;
+const NOT_LOGGED_IN = /^(NOAUTH|WRONGPASS|DENIED|ERR table '.*' does not exist)/;
+
+export function openLink(address: Address, node: ClusterNode, clock: Clock): Link {
+  const connection = new Connection(address, node, clock);
+  const ready = logIn(connection, address, node).catch((error: unknown) => {
+    connection.close(error);
+    throw error;
+  });
+  return { connection, ready };
+}
+
+/** A failure after which another try may succeed. */
+export function interrupted(message: string): OperatingError {
+  return new OperatingError("Interrupted", message);
+}
+
+/** The error's code is `Interrupted` if a later try may succeed, `NotLoggedIn` for bad credentials, and otherwise `Refused`. */
+export function toError({ side }: Address, { text }: ErrorReply): OperatingError {
+  const code = TEMPORARY.test(text) ? "Interrupted" : NOT_LOGGED_IN.test(text) ? "NotLoggedIn" : "Refused";
+  return new OperatingError(code, `the ${side} answers: ${text}`, { data: { reply: text } });
+}
+
+/** Whether this is the error of a server without cluster support. A Standalone table then answers PKCLUSTER. */
+export function isClusterDisabled(errorText: string): boolean {
+  return errorText.includes("cluster support disabled");
+}
+
+async function logIn(connection: Connection, address: Address, node: ClusterNode): Promise<void> {
+  const { side, user, password, database = 0 } = address;
+  const demand = async (command: Command, what: string) => {
+    const reply = await connection.send(command, SMALL_REPLY_BYTES);
+    if (!(reply instanceof ErrorReply)) return;
+    // A server without AUTH repeats the arguments in its error, shortened.
+    const told = reply.text.replace(/, with args beginning with.*/, "");
+    const text = password === "" ? told : told.replaceAll(password, "…");
+    // A refusal at an announced address may come from an unrelated server.
+    const code = TEMPORARY.test(text) || node.id !== undefined ? "Interrupted" : "NotLoggedIn";
+    throw new OperatingError(code, `the ${side} refuses ${what}: ${text}`);
+  };
+  if (user !== "") await demand(["AUTH", user, password], `the user '${user}'`);
+  else if (password !== "") await demand(["AUTH", password], "the password");
+  if (database !== 0) await demand(["SELECT", database], `database ${database}`);
+  if (node.id !== undefined && (await readNodeId(connection)) !== node.id) {
+    throw interrupted(`${node.host}:${node.port} is not the node that the ${side} announces there`);
+  }
+}
+
+async function readNodeId(connection: Connection): Promise<string | undefined> {
+  let id = await connection.send(["CLUSTER", "MYID"], SMALL_REPLY_BYTES);
+  if (id instanceof ErrorReply && isClusterDisabled(id.text)) {
+    id = await connection.send(["PKCLUSTER", "MYID"], SMALL_REPLY_BYTES);
+  }
+  if (!(id instanceof ErrorReply)) return String(id);
+  // Kvrocks has no CLUSTER MYID.
+  return /^(\S+) \S+ myself/m.exec(String(await connection.send(["CLUSTER", "NODES"], NODES_BYTES)))?.[1];
+}
