@@ -3,6 +3,12 @@
 import { z } from "zod";
 
 export const errorReplySchema = z.object({
-  error: z.object({ code: z.string(), message: z.string(), path: z.string().optional() }),
+  error: z.object({
+    code: z.string(),
+    message: z.string(),
+    path: z.string().optional(),
+    /** The feature level that the field at `path` needs, if that is why it is refused. */
+    neededLevel: z.int().optional(),
+  }),
 });
 export type ErrorReply = z.infer<typeof errorReplySchema>;

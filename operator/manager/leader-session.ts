@@ -21,7 +21,7 @@ import type {
   RegisterRequest,
   TellTopologyRequest,
 } from "../../node/meta/manager-api.ts";
-import { type ApiReply, answer, fault } from "./api/api-reply.ts";
+import { type ApiReply, answer, fault, faultOf } from "./api/api-reply.ts";
 import { BackupBook } from "./backup-book.ts";
 import { ConsensusKeeper } from "./consensus-keeper.ts";
 import { type ClusterState, findTable, isRetired, type Observations, toTopology } from "./core/cluster-state.ts";
@@ -505,7 +505,7 @@ export class LeaderSession {
       result = change(current);
       return result.ok ? result.state : current;
     });
-    if (result?.ok === false) return fault(result.fault.code, result.fault.message, result.fault.path);
+    if (result?.ok === false) return faultOf(result.fault);
     await this.plan();
     return answer({ clusterId: state.clusterId, epoch: this.#loaded.epoch });
   }

@@ -55,3 +55,8 @@ export function fault(code: FaultCode, message: string, path?: string): ApiReply
 export function answer(body: object): ApiReply {
   return { status: 200, body };
 }
+
+/** The reply for a refusal that may have more fields than `fault` takes. */
+export function faultOf(error: ErrorReply["error"] & { readonly code: FaultCode }): ApiReply {
+  return { status: FAULT_STATUS[error.code], body: { error } satisfies ErrorReply };
+}

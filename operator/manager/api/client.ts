@@ -75,6 +75,7 @@ import {
   type MovesReply,
   movesReplySchema,
 } from "../../../node/meta/moves-api.ts";
+import { releaseOfLevel } from "../../../node/meta/protocol-version.ts";
 import {
   type ProposalQuery,
   type ProposalReply,
@@ -240,8 +241,8 @@ export class ManagerClient {
       return await this.#ask({ method: "PUT", path: tablePath(name), body }, changedSchema);
     } catch (error) {
       if (!(isRange && error instanceof OperatingError && error.data.path === "spec.slots")) throw error;
-      const { message, path } = describeLevelRefusal({ field: "distribution", level: ORDERED_KEYS_LEVEL });
-      throw new OperatingError("NotSupported", message, { data: { path }, cause: error });
+      const { message, ...data } = describeLevelRefusal({ field: "distribution", level: ORDERED_KEYS_LEVEL });
+      throw new OperatingError("NotSupported", message, { data, cause: error });
     }
   }
 
@@ -348,10 +349,16 @@ export class ManagerClient {
     try {
       return await this.#ask({ method: "GET", path }, schema);
     } catch (error) {
-      if (codeOf(error) !== "NotFound" || !messageOf(error).includes("there is no /v1/")) throw error;
+      // An unknown path and an unknown table have the same code, so the manager's version decides.
+      if (codeOf(error) !== "NotFound" || !(await this.#isOlderThan(since))) throw error;
       const text = `managers before version ${since} cannot show ${what}: upgrade the cluster (docs/operations/upgrade.md)`;
       throw new OperatingError("ManagerTooOld", text, { cause: error });
     }
+  }
+
+  async #isOlderThan(version: string): Promise<boolean> {
+    const release = releaseOfLevel((await this.status()).maxFeatureLevel ?? 1);
+    return release !== undefined && release.localeCompare(version, "en", { numeric: true }) < 0;
   }
 
   async #ask<T>(call: ApiCall, schema: z.ZodType<T>): Promise<T> {

@@ -45,6 +45,7 @@ export interface DesiredFault {
   readonly code: "GenerationTooOld" | "OtherOwner" | "Immutable" | "NotFound" | UsersFault["code"];
   readonly message: string;
   readonly path: string | undefined;
+  readonly neededLevel?: number;
 }
 
 export type DesiredResult =
@@ -143,10 +144,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const change = current && findRangeChange(current.spec, spec);
   if (change) return refuse("Immutable", `table ${name} ${change.message}`, `spec.${change.field}`);
   const field = state.assignments.size > 0 ? findLaterField(state, spec) : findUnstorableField(state, spec);
-  if (field !== undefined) {
-    const { message, path } = describeLevelRefusal(field);
-    return refuse("NotSupported", message, path);
-  }
+  if (field !== undefined) return { ok: false, fault: { code: "NotSupported", ...describeLevelRefusal(field) } };
   if (current === undefined) return createTable(state, spec, input);
   const fault = intentFault(state, `table ${name}`, { current, wish: request });
   if (fault) return { ok: false, fault };

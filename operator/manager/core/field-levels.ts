@@ -21,6 +21,8 @@ export interface FieldLevel {
 
 type FieldRow = FieldLevel & { readonly isUsed: (spec: RequestedSpec) => boolean };
 
+const SPEC_PATH = "spec.";
+
 /** The feature level that brought `redisVersion` and the routing Standalone. */
 const IDENTITY_LEVEL = 3;
 
@@ -59,15 +61,20 @@ export function findUnstorableField({ settings }: ClusterState, spec: RequestedS
   return UNSTORABLE_FIELDS.find(({ level, isUsed }) => settings.featureLevel < level && isUsed(spec));
 }
 
-/** The message and path of a `NotSupported` refusal. */
-export function describeLevelRefusal({ field, level }: FieldLevel): { message: string; path: string } {
+/** The fields of a `NotSupported` refusal. */
+export function describeLevelRefusal({ field, level }: FieldLevel): {
+  message: string;
+  path: string;
+  neededLevel: number;
+} {
   const message = `${field} needs feature level ${level}: wait until all processes are upgraded and the level has risen`;
-  return { message, path: `spec.${field}` };
+  return { message, path: `${SPEC_PATH}${field}`, neededLevel: level };
 }
 
 /** The field and level of such a refusal, as the managers' client throws it; undefined for any other error. */
 export function readLevelRefusal(error: unknown): FieldLevel | undefined {
   if (!(error instanceof OperatingError) || error.code !== "NotSupported") return undefined;
-  const [, field, level] = /^(\w+)\S* needs feature level (\d+)/.exec(error.message) ?? [];
-  return field === undefined ? undefined : { field, level: Number(level) };
+  const { path, neededLevel } = error.data;
+  if (typeof path !== "string" || typeof neededLevel !== "number") return undefined;
+  return { field: path.slice(SPEC_PATH.length), level: neededLevel };
 }

@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
+import type { HttpReply } from "../../../node/base/http-client.ts";
+import { readRefusal } from "../../../node/base/proven-caller.ts";
 import { putOrDefer } from "../../../operator/cli/deferred-fields.ts";
+import { faultOf } from "../../../operator/manager/api/api-reply.ts";
 import { describeLevelRefusal } from "../../../operator/manager/core/field-levels.ts";
 
 /** A spec with fields that no release has, to show that only the refusal matters. */
@@ -17,7 +20,11 @@ function managerAt(currentLevel: number) {
       { field: "colour", level: 7, isUsed: spec.colour === "red" },
       { field: "shape", level: 8, isUsed: spec.shape !== undefined },
     ].find(({ level, isUsed }) => isUsed && level > currentLevel);
-    if (later) throw new OperatingError("NotSupported", describeLevelRefusal(later).message);
+    if (later) {
+      // Through the wire format, and in other words than the manager's.
+      const { status, body } = faultOf({ code: "NotSupported", ...describeLevelRefusal(later), message: "later" });
+      throw readRefusal({ status, body: Buffer.from(JSON.stringify(body)) } as HttpReply);
+    }
     if (spec.password === "") throw new OperatingError("NotSupported", "it needs a password");
     accepted.push(spec);
   };
