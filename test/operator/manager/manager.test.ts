@@ -216,6 +216,16 @@ describe("one manager on the embedded store", () => {
     expect(await Promise.all([client.nodes(), client.tables()])).toEqual([[], []]);
   });
 
+  test("is too old for a client's question only if its version lacks the route", async () => {
+    const { manager } = await play.manager(await play.embedded());
+    await waitForLeader([manager]);
+    const client = play.client([manager]);
+    await expect(client.tableSlots("nosuch")).rejects.toMatchObject({ code: "NotFound" });
+    const status = await client.status();
+    client.status = async () => ({ ...status, maxFeatureLevel: 2 });
+    await expect(client.tableSlots("nosuch")).rejects.toMatchObject({ code: "ManagerTooOld" });
+  });
+
   test("refuses nodes with the wrong secret or of another cluster", async () => {
     const { manager } = await play.manager(await play.embedded());
     await waitForLeader([manager]);
