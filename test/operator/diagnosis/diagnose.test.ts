@@ -213,6 +213,28 @@ describe("rules", () => {
     ]);
   });
 
+  test("a table is fragile by the mode that it has now, and a change of mode names both", () => {
+    const spec = { ...tableReply(1).spec, consistency: "Consistent", minInSyncReplicas: 2 } as const;
+    const findingsOf = (over: Partial<TableReply>) =>
+      readTableFindings(snapshotOf(), tableReply(1, { spec, replicas: 3, ...over }));
+    expect(findingsOf({})).toEqual([]);
+    expect(reasonsOf(findingsOf({ replicas: 1 }))).toEqual(["SingleReplica"]);
+    expect(findingsOf({ presentConsistency: "Asynchronous" })).toMatchObject([
+      { reason: "ChangingConsistency", text: expect.stringContaining("from Asynchronous to Consistent") },
+      { reason: "NoSpareFollower" },
+    ]);
+  });
+
+  test("RocksDB is recommended only where a node could convert, and a blocker is one line", () => {
+    const findingsOf = (storage: NodeLoad["storage"], featureLevel = 3) =>
+      readFindings(snapshotOf({ nodes: [loaded(0, { storage })] }, { featureLevel }));
+    expect(findingsOf({ engine: "LevelDB" })).toMatchObject([{ text: expect.stringContaining("1 of 1 nodes") }]);
+    expect(findingsOf({ engine: "LevelDB" }, 2)).toEqual([]);
+    expect(findingsOf({ engine: "LevelDB", blocker: "No room:\nenlarge the volume.\n" })).toMatchObject([
+      { reason: "EngineBlocked", text: "demo-nodes-0: No room: enlarge the volume" },
+    ]);
+  });
+
   test("a table that leads together outgrows only its own leader, and keeps the finding down to 70 %", () => {
     const table = tableReply(1, { isTogether: true, bytes: 5e9 });
     const textsAt = (percent: number, led: number, previous: Finding[] = []) => {
