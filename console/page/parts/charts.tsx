@@ -22,6 +22,7 @@ export function Charts({ history, scope }: { history: History; scope: "cluster" 
         title="Throughput"
         timesMs={timesMs}
         format={formatCount}
+        scale="whole"
         series={[
           { label: "ops/s", values: history.opsPerSecond, color: "accent" },
           { label: "errors/s", values: history.errorsPerSecond, color: "error" },
@@ -68,6 +69,7 @@ export function UsageCharts({ view: { history, lookupsPerSecond } }: { view: Tab
         title="Evictions"
         timesMs={timesMs}
         format={formatCount}
+        scale="whole"
         // A rate needs an earlier sample, and every sample has the table's size.
         whenNull={(index) => (typeof history.diskBytes[index - 1] === "number" ? undefined : "Measuring…")}
         series={[{ label: "keys/s", values: history.evictionsPerSecond, color: "teal" }]}
