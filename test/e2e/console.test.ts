@@ -291,8 +291,8 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     await nodeRowOf(page, "shop-nodes-2", /Down/).waitFor();
     const problem = cardOf(page, "Health")
       .getByRole("listitem")
-      .filter({ hasText: /shop-nodes-2 is down/ });
-    expect(await problem.first().textContent()).toContain("pika logs");
+      .filter({ has: page.getByText(/: shop-nodes-2 is down$/) });
+    expect(await problem.textContent()).toContain("its log");
 
     await visit("events?kind=failover&table=default&level=problems");
     const events = cardOf(page, "Time line").getByRole("listitem");
