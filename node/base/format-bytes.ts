@@ -1,13 +1,14 @@
-/** Sizes as people read them. Pure. */
+/** The one format of sizes that people read. Pure, and without imports, because the console's page bundles it. */
 
-/** `12.3 MB`, `940 B`: decimal, three digits. */
+const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+
+/** `940 B`, `12.3 MiB`, `4 GiB`: binary units, as in Kubernetes' quantities, and at most three digits. */
 export function formatBytes(bytes: number): string {
-  const units = ["B", "kB", "MB", "GB", "TB", "PB"];
   let value = bytes;
   let unit = 0;
-  while (value >= 999.5 && unit < units.length - 1) {
-    value /= 1000;
+  while (value >= 999.5 && unit < UNITS.length - 1) {
+    value /= 1024;
     unit++;
   }
-  return `${unit === 0 || value >= 99.95 ? Math.round(value) : value.toFixed(1)} ${units[unit]}`;
+  return `${unit === 0 || value >= 99.95 ? Math.round(value) : Number(value.toFixed(1))} ${UNITS[unit]}`;
 }

@@ -4,6 +4,7 @@
  */
 
 import { OperatingError } from "../base/errors.ts";
+import { formatBytes } from "../base/format-bytes.ts";
 import { isSameData } from "../base/plain-data.ts";
 import { applyUserRules, MAX_CHANGE_LENGTH } from "./acl/rules.ts";
 import {
@@ -63,7 +64,7 @@ function findLimitFault(dynamic: readonly TableUser[]): string | undefined {
   if (dynamic.length > MAX_USERS_OF_KIND)
     return `ACL SETUSER can create at most ${MAX_USERS_OF_KIND} users in a table: ${remedy}`;
   if (measureUsers(dynamic) > MAX_DYNAMIC_BYTES)
-    return `the users of ACL SETUSER may take at most ${MAX_DYNAMIC_BYTES / 1024} KiB in a table: shorten their rules, or ${remedy}`;
+    return `the users of ACL SETUSER may take at most ${formatBytes(MAX_DYNAMIC_BYTES)} in a table: shorten their rules, or ${remedy}`;
   return undefined;
 }
 

@@ -6,6 +6,7 @@
  */
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
+import { formatBytes } from "../base/format-bytes.ts";
 import type { Logger } from "../base/log.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
 import { DiskHealth } from "./disk-health.ts";
@@ -117,7 +118,7 @@ export class DiskRoom {
   refuseCopy(sizeBytes: number): string | undefined {
     const { marginBytes } = this.#measureSpace();
     if (this.roomBytes >= sizeBytes + marginBytes) return undefined;
-    return `the target's disk has room for ${toMib(this.roomBytes)} MiB, but the copy needs ${Math.ceil(sizeBytes / MIB)} MiB and must leave ${toMib(marginBytes)} MiB to clients: enlarge the disk`;
+    return `the target's disk has room for ${formatBytes(this.roomBytes)}, but the copy needs ${formatBytes(sizeBytes)} and must leave ${formatBytes(marginBytes)} to clients: enlarge the disk`;
   }
 
   /** The error text for commands that need room; undefined while there is some. */
@@ -183,8 +184,10 @@ export class DiskRoom {
       this.#error = undefined;
       this.#reserve?.grow(targetBytes);
     } else {
-      const reserve = lackingBytes > 0 ? ` and ${toMib(lackingBytes)} MiB for the reserve` : "";
-      this.#setFull(`${toMib(availableBytes)} MiB are left on the disk, less than ${toMib(wantedBytes)} MiB${reserve}`);
+      const reserve = lackingBytes > 0 ? ` and ${formatBytes(lackingBytes)} for the reserve` : "";
+      this.#setFull(
+        `${formatBytes(availableBytes)} are left on the disk, less than ${formatBytes(wantedBytes)}${reserve}`,
+      );
     }
     this.sources.check(this.#space);
     const { roomBytes } = this;
@@ -199,8 +202,4 @@ export class DiskRoom {
     this.#hasRoom = false;
     this.#error = `OOM ${what}: writes are refused until there is room, deletes are not`;
   }
-}
-
-function toMib(bytes: number): number {
-  return Math.floor(bytes / MIB);
 }

@@ -9,9 +9,9 @@
  */
 
 import { OperatingError } from "../base/errors.ts";
+import { formatBytes } from "../base/format-bytes.ts";
 import type { StoreIterator } from "../engine/store.ts";
 
-const MIB = 1024 * 1024;
 /** The disk is filling if it has lost the slack within so many checks, which are a second apart. */
 const RECENT_CHECKS = 10;
 /** The slack, as a share of the margin. A snapshot that began below the watermark may cost this much. */
@@ -96,6 +96,6 @@ function isCostly(start: SourceSpace, now: SourceSpace): boolean {
 }
 
 function shortError({ roomBytes }: SourceSpace, consequence: string): OperatingError {
-  const room = `the source's disk has ${Math.floor(roomBytes / MIB)} MiB left above its watermark`;
+  const room = `the source's disk has ${formatBytes(roomBytes)} left above its watermark`;
   return new OperatingError("SourceDiskShort", `${room}, and ${consequence}: ${REMEDY}`);
 }

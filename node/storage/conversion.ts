@@ -6,6 +6,7 @@
 import { readdir, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { OperatingError } from "../base/errors.ts";
+import { formatBytes } from "../base/format-bytes.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import type { DiskStore } from "../engine/disk-store.ts";
 import type { StoreEntry, StoreRange } from "../engine/store.ts";
@@ -34,8 +35,8 @@ export async function refuseForRoom({ databasePath }: DataDirectory): Promise<st
   const neededBytes = ROOM_FACTOR * (await sizeOfFiles(databasePath)) + ROOM_MARGIN_BYTES;
   const { bavail, bsize } = await statfs(databasePath);
   if (bavail * bsize >= neededBytes) return undefined;
-  const [needed, free] = [Math.ceil(neededBytes / MIB), Math.floor((bavail * bsize) / MIB)];
-  return `the conversion needs ${needed} MiB of free disk space, and ${free} MiB are free: enlarge the volume, then restart the node`;
+  const [needed, free] = [neededBytes, bavail * bsize].map(formatBytes);
+  return `the conversion needs ${needed} of free disk space, and ${free} are free: enlarge the volume, then restart the node`;
 }
 
 /** @throws what the stores throw, and OperatingError `Stopping`. The directory then has its former database. */

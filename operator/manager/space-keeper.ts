@@ -5,6 +5,7 @@
 
 import { type Clock, every, type Timer } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
+import { formatBytes } from "../../node/base/format-bytes.ts";
 import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
 import type { StoreMembers } from "./store/store-members.ts";
@@ -34,7 +35,7 @@ export class SpaceKeeper implements Service {
   /** Why the store takes no writes, for people; undefined while it has room. */
   get fault(): string | undefined {
     if (!this.#hasFault) return undefined;
-    const use = `${Math.ceil(this.#bytesInUse / 2 ** 20)} MiB`;
+    const use = formatBytes(this.#bytesInUse);
     return `etcd's quota is used up by live data (${use}): raise spec.etcd.managed.storage.size`;
   }
 

@@ -110,7 +110,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
   const checkColumns = async (): Promise<boolean> => {
     const printed = await kubectl("get", "pkc,pkt", "-o", "wide");
     const count = expect.stringMatching(/^\d+$/);
-    const size = expect.stringMatching(/^[\d.]+[kMG]?B$/);
+    const size = expect.stringMatching(/^[\d.]+([KMG]i)?B$/);
     const age = expect.stringMatching(/^\d+m?(\d+)?s?$/);
     expect(rowOf(printed, "pikacluster.pika.io/demo")).toEqual({
       ...{

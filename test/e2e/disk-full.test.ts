@@ -87,7 +87,7 @@ describe.skipIf(!canMount())("a full disk", () => {
       ),
     );
     expect(refusal).toMatch(
-      /^OOM \d+ MiB are left on the disk, less than 16 MiB( and \d+ MiB for the reserve)?: writes are refused until there is room/,
+      /^OOM [\d.]+ ([KM]i)?B are left on the disk, less than 16 MiB( and [\d.]+ ([KM]i)?B for the reserve)?: writes are refused until there is room/,
     );
     expect(await redis.get("kept")).toBe("a");
     expect(await redis.del("deleted")).toBe(1);

@@ -196,8 +196,11 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(await usages()).toEqual(told);
     [keys, tableBytes, diskBytes] = [300_000, 400_000_000, 1e9];
     await waitFor(async () => (await usages()).keys === 900_000, { timeoutMs: 60_000, what: "the new number of keys" });
-    await waitFor(async () => (await usages()).storageSize === "3GB", { timeoutMs: 60_000, what: "the new disk use" });
-    expect(await usages()).toMatchObject({ bytes: 1_200_000_000, size: "1.2GB" });
+    await waitFor(async () => (await usages()).storageSize === "2.8GiB", {
+      timeoutMs: 60_000,
+      what: "the new disk use",
+    });
+    expect(await usages()).toMatchObject({ bytes: 1_200_000_000, size: "1.1GiB" });
   }, 120_000);
 
   test("tells of managers that do not answer once that lasts, and writes nothing for some seconds of it", async () => {

@@ -4,6 +4,8 @@
  * refuses its own clients in time.
  */
 
+import { formatBytes } from "../../base/format-bytes.ts";
+
 const MIB = 1024 * 1024;
 /** What the subscriptions of one table's clients may take at one node: about 160,000 with short names. */
 const MAX_TABLE_BYTES = 64 * MIB;
@@ -29,6 +31,6 @@ export function refuseSubscriptions(use: SubscriptionUse, limitBytes: number): s
 }
 
 function noRoomText(owner: string, limitBytes: number): string {
-  const limit = `${(limitBytes / MIB).toFixed(1)} MiB`;
+  const limit = formatBytes(limitBytes);
   return `OOM too many subscriptions: those of ${owner} would take more than ${limit} of this node's memory; ${REMEDY}`;
 }

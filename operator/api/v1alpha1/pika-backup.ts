@@ -34,7 +34,7 @@ export const namedBackupStatus = z
       .meta({ format: "int64" })
       .optional()
       .describe("Its base copies as they are stored, plus the log since them before compression."),
-    size: z.string().max(16).optional().describe("sizeBytes for people, such as 1.2GB."),
+    size: z.string().max(16).optional().describe("sizeBytes for people, such as 1.2GiB."),
     conditions: conditions.optional(),
   })
   .describe("The state that the operator last observed.");

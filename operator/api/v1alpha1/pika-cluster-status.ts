@@ -97,7 +97,7 @@ export const clusterStatus = z
       .meta({ format: "int64" })
       .optional()
       .describe("Bytes stored, rounded to two significant digits."),
-    storageSize: z.string().max(16).optional().describe("storageBytes for people, such as 1.2GB."),
+    storageSize: z.string().max(16).optional().describe("storageBytes for people, such as 1.2GiB."),
     usageTime: usageTime.optional(),
     volumes: z
       .strictObject({

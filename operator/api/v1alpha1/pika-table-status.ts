@@ -43,7 +43,7 @@ export const tableStatus = z
       .meta({ format: "int64" })
       .optional()
       .describe("Bytes stored, rounded to two significant digits."),
-    size: z.string().max(16).optional().describe("bytes for people, such as 1.2GB."),
+    size: z.string().max(16).optional().describe("bytes for people, such as 1.2GiB."),
     usageTime: usageTime.optional(),
     address: z.string().max(512).optional().describe("The address that clients connect to."),
     binding: z
@@ -70,7 +70,7 @@ export const tableStatus = z
           .min(0)
           .optional()
           .describe("bytes as a percentage of quota.maxBytes. It is as coarse as bytes, and can exceed 100."),
-        summary: z.string().max(40).optional().describe("size and quota.maxBytes for people, such as 1.2GB/21.5GB."),
+        summary: z.string().max(40).optional().describe("size and quota.maxBytes for people, such as 1.2GiB/20GiB."),
       })
       .optional()
       .describe("Use of the quota. Present while quota.maxBytes is in force."),

@@ -4,6 +4,7 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
+import { formatBytes } from "../../../node/base/format-bytes.ts";
 
 export type ShownReply =
   | { readonly kind: "status" | "error" | "integer" | "double" | "bignum" | "boolean"; readonly text: string }
@@ -103,7 +104,7 @@ export class ReplyReader {
   #count(sizeBytes: number): void {
     this.#replyBytes += sizeBytes;
     if (this.#replyBytes <= MAX_REPLY_BYTES) return;
-    const text = `the reply is larger than ${MAX_REPLY_BYTES / 2 ** 20} MiB: read it in parts, with a range or a SCAN`;
+    const text = `the reply is larger than ${formatBytes(MAX_REPLY_BYTES)}: read it in parts, with a range or a SCAN`;
     throw new OperatingError("TooLarge", text);
   }
 }

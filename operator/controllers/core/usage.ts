@@ -46,9 +46,9 @@ export function settleUsage<T extends Readonly<Record<string, number>>>(
   return { values, time: `${new Date(nowMs).toISOString().slice(0, 19)}Z` };
 }
 
-/** For a column of `kubectl get`: `1.2GB`. It has no space, because scripts split the columns there. */
+/** For a column of `kubectl get`: `1.2GiB`. It has no space, because scripts split the columns there. */
 export function sizeText(roundedBytes: number): string {
-  return formatBytes(roundedBytes).replace(/(\.0)? /, "");
+  return formatBytes(roundedBytes).replace(" ", "");
 }
 
 /** Bytes that all members' data take on their disks; undefined until each has measured them. */

@@ -4,6 +4,7 @@
  */
 
 import { present } from "../../../node/base/assert.ts";
+import { formatBytes } from "../../../node/base/format-bytes.ts";
 import type { Obstacle } from "../../../node/meta/moves-api.ts";
 import type { ClusterState, TableRecord } from "./cluster-state.ts";
 import { at, Fleet, type MoveView, TableLayout } from "./move-layout.ts";
@@ -89,8 +90,9 @@ function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount 
 
 /** Two digits keep the text the same while the disks change a little. */
 export function explainRoom(node: string, roomBytes: number, neededBytes: number): string {
-  const mebibytes = (bytes: number) => Number(Math.ceil(Math.max(0, bytes) / 2 ** 20).toPrecision(2));
-  return `${node} has room for ${mebibytes(roomBytes)} MiB, and a move needs ${mebibytes(neededBytes || 1)} MiB`;
+  const rough = (bytes: number) =>
+    formatBytes(2 ** 20 * Number(Math.ceil(Math.max(0, bytes) / 2 ** 20).toPrecision(2)));
+  return `${node} has room for ${rough(roomBytes)}, and a move needs ${rough(neededBytes || 1)}`;
 }
 
 export function listNames(names: readonly string[]): string {

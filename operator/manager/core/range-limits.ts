@@ -1,18 +1,15 @@
 /** How much room the first keys of Range tables may take, so that a topology stays small. Pure. */
 
+import { formatBytes } from "../../../node/base/format-bytes.ts";
 import type { TopologyTable } from "../../../node/meta/topology.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
-/** Of all tables. Every node writes them to its disk in each epoch. */
+/** The limit for all tables together. Every node writes them to its disk in each epoch. */
 const MAX_FIRST_KEYS_BYTES = 2 * 1024 * 1024;
 
 /** As JSON: each has two quotes and a comma. */
 function measureFirstKeys({ firstKeys = [] }: TopologyTable): number {
   return firstKeys.reduce((sum, key) => sum + key.length + 3, 0);
-}
-
-function kibibytes(bytes: number): string {
-  return `${Math.ceil(bytes / 1024)} KiB`;
 }
 
 /** Why the topology has no room for the first keys of a new table. */
@@ -22,7 +19,7 @@ export function findRangeSizeFault(state: ClusterState, table: TopologyTable): s
   const takenBytes = state.tables.values().reduce((sum, record) => sum + measureFirstKeys(record.table), 0);
   if (takenBytes + sizeBytes <= MAX_FIRST_KEYS_BYTES) return undefined;
   return (
-    `spec.splitKeys take ${kibibytes(sizeBytes)} in the topology, those of the other tables ${kibibytes(takenBytes)}, ` +
-    `and the limit for all is ${kibibytes(MAX_FIRST_KEYS_BYTES)}. Use fewer or shorter keys`
+    `spec.splitKeys take ${formatBytes(sizeBytes)} in the topology, those of the other tables ${formatBytes(takenBytes)}, ` +
+    `and the limit for all is ${formatBytes(MAX_FIRST_KEYS_BYTES)}. Use fewer or shorter keys`
   );
 }

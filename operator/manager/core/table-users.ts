@@ -8,6 +8,7 @@
  * 4. A relayed change is applied once, also if it arrives again at another manager.
  */
 
+import { formatBytes } from "../../../node/base/format-bytes.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
 import { declaredRules, findRulesFault } from "../../../node/meta/acl/rules.ts";
 import {
@@ -45,7 +46,7 @@ export function findDeclaredFault(
   users: readonly TableUser[] = [],
 ): UsersFault | undefined {
   if (users.length === 0) return undefined;
-  const limit = `${MAX_USERS_OF_KIND} users, of ${MAX_DECLARED_BYTES / 1024} KiB in all`;
+  const limit = `${MAX_USERS_OF_KIND} users, of ${formatBytes(MAX_DECLARED_BYTES)} in all`;
   const tooMany: UsersFault = { code: "NotSupported", message: `spec.users may have ${limit}`, path: "spec.users" };
   if (users.length > MAX_USERS_OF_KIND || measureUsers(users) > MAX_DECLARED_BYTES) return tooMany;
   const tableNames = new Set(state.tables.values().map((record) => record.table.name));
@@ -65,7 +66,7 @@ export function findDeclaredFault(
   const declared = listDeclared(declareUsers(state, before, users));
   if (measureUsers(declared) > MAX_DECLARED_BYTES) return tooMany;
   if (hasRoom(state, listDeclared, measureUsers(declared) - measureUsers(listDeclared(before)))) return undefined;
-  const message = `spec.users: the declared users of all tables may take ${MAX_CLUSTER_BYTES / 1024} KiB: remove users, or shorten their rules`;
+  const message = `spec.users: the declared users of all tables may take ${formatBytes(MAX_CLUSTER_BYTES)}: remove users, or shorten their rules`;
   return { code: "NotSupported", message, path: "spec.users" };
 }
 
@@ -128,7 +129,7 @@ export function relayChange(state: ClusterState, { id, table: tableId, change }:
   const { users, deletedCount } = changed;
   if (users === before.table.users) return { ok: true, state, record: before, deletedCount };
   if (!hasRoom(state, listDynamic, measureUsers(listDynamic(users)) - measureUsers(listDynamic(before.table.users)))) {
-    const message = `the users of ACL SETUSER may take at most ${MAX_CLUSTER_BYTES / 1024} KiB in all tables: delete some, or declare this one in spec.users`;
+    const message = `the users of ACL SETUSER may take at most ${formatBytes(MAX_CLUSTER_BYTES)} in all tables: delete some, or declare this one in spec.users`;
     return { ok: false, code: "UserRefused", message };
   }
   const record: TableRecord = {

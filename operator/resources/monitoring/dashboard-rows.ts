@@ -357,7 +357,7 @@ function trafficPanels(names: Names): Panel[] {
       value("clients_blocked", " blocked"),
     ),
     chart(
-      ["Client traffic", "Bps"],
+      ["Client traffic", "binBps"],
       "Bytes from and to clients.",
       rated("client_input_bytes_total", " in"),
       rated("client_output_bytes_total", " out"),
@@ -427,7 +427,7 @@ function failoverPanels(names: Names): Panel[] {
       events("moves_failed_total", "failed"),
     ),
     chart(
-      ["Copy traffic", "Bps"],
+      ["Copy traffic", "binBps"],
       "What each node receives for moves, and for followers that start again from a snapshot.",
       byNode(names).rated("copy_received_bytes_total"),
     ),
@@ -450,7 +450,7 @@ function backupPanels(names: Names): Panel[] {
       enabled(count("backup_is_healthy"), ""),
     ),
     chart(
-      ["Uploads", "Bps"],
+      ["Uploads", "binBps"],
       "Compressed bytes written to the archive.",
       enabled(rateBy(CLUSTER, manager("backup_uploaded_bytes_total")), ""),
     ),

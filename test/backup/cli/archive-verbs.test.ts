@@ -32,7 +32,7 @@ async function runVerb(
     .replaceAll(directory, "/archive")
     .replaceAll("c".repeat(32), "C")
     .replaceAll("-0000000000000000", "");
-  return { result, text: short.replace(/\([\d.]+ k?B\)/, "(…)") };
+  return { result, text: short.replace(/\([\d.]+ (Ki)?B\)/, "(…)") };
 }
 
 /** Four hours of `orders` with a second base copy in the last, and a table `users` that has nothing yet. */
@@ -66,7 +66,7 @@ test("list shows each window of each table, and the named backups", async () => 
     "users 2 2 - - - - - N",
     "",
     "BACKUP TIME STORED TABLES",
-    "nightly 2026-01-01T03:00:00 1.0 kB orders",
+    "nightly 2026-01-01T03:00:00 1 KiB orders",
     "",
   ]);
 });

@@ -118,7 +118,7 @@ test("a full disk names its node and largest table, and a silent node the slots 
   const full = await client.until(({ health }) => health.level === "error");
   expect(full.health.sentence).toBe("The disk is full on n1.");
   expect(full.problems).toMatchObject([
-    { nodes: ["n1"], tables: ["orders"], remedy: expect.stringMatching(/9\.0 kB/) },
+    { nodes: ["n1"], tables: ["orders"], remedy: expect.stringMatching(/8\.8 KiB/) },
   ]);
   loads.clear();
   await nodes[2]?.agent.stop();

@@ -113,13 +113,13 @@ test("a wait shows progress and outlasts a restart of the manager", async () => 
     return { moves: seconds < 5 ? MOVING : REST };
   });
   expect(error).toBe("");
-  expect(text).toContain("moves: 5 % done, 1 running, 0 to come, 2.0 kB to copy\nall moves are done");
+  expect(text).toContain("moves: 5 % done, 1 running, 0 to come, 2 KiB to copy\nall moves are done");
 });
 
 test("a dry run shows the plan and asks for nothing", async () => {
   const { asked, text } = await pika("rebalance --dry-run", () => ({}));
   expect(asked).toEqual([]);
-  expect(text).toMatch(/^2 moves, 4.0 kB.*t\/0 +a +b +2.0 kB +planned\nand 1 more.*a +3 → 1 +6.0 kB → 2.0 kB/s);
+  expect(text).toMatch(/^2 moves, 3.9 KiB.*t\/0 +a +b +2 KiB +planned\nand 1 more.*a +3 → 1 +5.9 KiB → 2 KiB/s);
   expect(JSON.parse((await pika("rebalance --dry-run -o json", () => ({}))).text)).toEqual(PLAN);
 });
 

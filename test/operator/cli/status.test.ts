@@ -103,7 +103,7 @@ test("shows moves and what blocks them", async () => {
   const obstacles = [{ reason: "NoRoom", text: "n is full", nodes: [] }];
   const moves = { running: 2, pending: 5, bytes: 3e9, percent: 40, isBalanced: false, obstacles };
   const lines = await print({ moves }, {}, { isTogether: false });
-  expect(lines).toContainEqual(["moves", "40 % done, 2 running, 5 to come, 3.0 GB to copy"]);
+  expect(lines).toContainEqual(["moves", "40 % done, 2 running, 5 to come, 2.8 GiB to copy"]);
   expect(lines.flat().filter((line) => line.includes("is full"))).toEqual(["warning: n is full"]);
   expect(lines.find(([name]) => name === "t")).toContain("gathering");
 });
@@ -161,7 +161,7 @@ test("shows quotas with their use, and users, only where a table has them", asyn
   const spec = { passwordHashes: [], users, quota: { maxBytes: 4e9, maxOpsPerSecond: 50 } } as never;
   const quota = { isFull: true, isThrottled: true, opsPerSecond: 49, evictedKeys: 0 };
   const lines = await print({}, {}, { spec, quota, bytes: 3.9e9, dynamicUsers: ["job"] });
-  expect(lines).toContainEqual(["t", "full,throttled", "3.9 GB (98%)", "4.0 GB", "noeviction", "0", "49", "50"]);
+  expect(lines).toContainEqual(["t", "full,throttled", "3.6 GiB (98%)", "3.7 GiB", "noeviction", "0", "49", "50"]);
   expect(lines).toContainEqual(["t_reader", "spec", expect.stringMatching(/^on ~\\x1b\[2Jk+…$/)]);
   expect(lines).toContainEqual(["t_job", "ACL SETUSER", "see ACL GETUSER"]);
   expect(lines.join("\n")).toMatch(/^error: table t: .*OOM.*^warning: table t: .*delayed/ms);

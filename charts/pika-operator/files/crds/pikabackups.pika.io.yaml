@@ -125,7 +125,7 @@ spec:
                   maximum: 9007199254740991
                 size:
                   type: string
-                  description: sizeBytes for people, such as 1.2GB.
+                  description: sizeBytes for people, such as 1.2GiB.
                   maxLength: 16
                 conditions:
                   type: array

@@ -1437,7 +1437,7 @@ spec:
                   maximum: 9007199254740991
                 storageSize:
                   type: string
-                  description: storageBytes for people, such as 1.2GB.
+                  description: storageBytes for people, such as 1.2GiB.
                   maxLength: 16
                 usageTime:
                   type: string

@@ -593,7 +593,7 @@ spec:
                   maximum: 9007199254740991
                 size:
                   type: string
-                  description: bytes for people, such as 1.2GB.
+                  description: bytes for people, such as 1.2GiB.
                   maxLength: 16
                 usageTime:
                   type: string
@@ -648,7 +648,7 @@ spec:
                       maximum: 9007199254740991
                     summary:
                       type: string
-                      description: size and quota.maxBytes for people, such as 1.2GB/21.5GB.
+                      description: size and quota.maxBytes for people, such as 1.2GiB/20GiB.
                       maxLength: 40
                 restore:
                   type: object

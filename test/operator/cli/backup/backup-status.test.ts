@@ -53,7 +53,7 @@ test("shows each window, base copies in progress and the newest named backups", 
   expect(rows.slice(2, 5)).toEqual([
     ["orders", at(1), at(2)],
     ["orders", at(4), at(5), at(4), "-"],
-    ["new", "-", "-", "-", "1/8 slots, 5.0 kB"],
+    ["new", "-", "-", "-", "1/8 slots, 4.9 KiB"],
   ]);
   expect(rows.slice(-2)).toEqual([
     ["first", "ready", at(5), "7 B", "yes", "all"],
@@ -75,8 +75,8 @@ test("lists what backups wait for and how far restores are, and leaves failed ba
 });
 
 test.each([
-  [{ secondsLeft: 600 }, `30% to ${at(1)}, 1/4 slots, 9 keys, 2.0 MB/s, 10 min left`],
-  [{ doneBytes: 100 }, `99% to ${at(1)}, 1/4 slots, 9 keys, 2.0 MB/s`],
+  [{ secondsLeft: 600 }, `30% to ${at(1)}, 1/4 slots, 9 keys, 1.9 MiB/s, 10 min left`],
+  [{ doneBytes: 100 }, `99% to ${at(1)}, 1/4 slots, 9 keys, 1.9 MiB/s`],
   [{ totalBytes: 0, problem: { reason: "X", message: "no such table" } }, "stopped at 0%: no such table"],
 ])("describes a restore with %j", (over, text) => {
   expect(describeRestore({ state: "restoring", progress: { ...PROGRESS, ...over } })).toBe(text);

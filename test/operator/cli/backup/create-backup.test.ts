@@ -38,7 +38,7 @@ test("waits for a long first base copy, and through a change of manager", async 
     if (ms > 1000 && ms < 5000) throw new OperatingError("NoLeader", "no manager leads");
     return ms < 90_000 ? {} : READY;
   });
-  expect(text).toMatch(/no manager leads.*backup b is ready: it restores 1970-01-01T00:00:01.500Z, from 2.0 kB\n$/s);
+  expect(text).toMatch(/no manager leads.*backup b is ready: it restores 1970-01-01T00:00:01.500Z, from 2 KiB\n$/s);
 });
 
 test("gives up on an archiver that keeps failing, and says why", async () => {

@@ -32,7 +32,7 @@ async function print(proposals: ProposalReply[], format: RangesOptions["format"]
 
 test("shows what is known without a leader, and names the nodes that are missing", async () => {
   const text = await print([SILENT], "text");
-  expect(text).toMatch(/^0 +- +- +2.0 kB +0 +\(start\) +"a\\"b"$/m);
+  expect(text).toMatch(/^0 +- +- +2 KiB +0 +\(start\) +"a\\"b"$/m);
   expect(text).toContain("proposal: none\n\nwarning: slot 0 is hot\nnote: no node gave a sample\nnote: n0 is down");
   expect(text).not.toContain("splitKeys");
   await expect(print([SILENT], "yaml")).rejects.toThrow(/no split keys for table t1.*n1 did not answer/s);

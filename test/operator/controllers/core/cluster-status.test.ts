@@ -284,7 +284,7 @@ describe("storageBytes", () => {
 
   test("is the sum of all nodes to two digits, with its time", () => {
     const { status } = look(observe({}, { manager: manager([1234, 1111]) }));
-    expect(status).toMatchObject({ storageBytes: 2300, storageSize: "2.3kB", usageTime: "2026-01-02T03:05:00Z" });
+    expect(status).toMatchObject({ storageBytes: 2300, storageSize: "2.2KiB", usageTime: "2026-01-02T03:05:00Z" });
   });
 
   test("is told first when all nodes have come, and then whoever is missing", () => {

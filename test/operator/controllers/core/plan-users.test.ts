@@ -249,7 +249,7 @@ test("the status shows the use of the quota, and a condition while it holds clie
     const quota = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0, ...over };
     return see(spec, { known: store(see(spec), { bytes: 1_512_345_678, quota }) });
   };
-  expect(statusOf(seen({})).quota).toEqual({ usedPercent: 75, summary: "1.5GB/2GB" });
+  expect(statusOf(seen({})).quota).toEqual({ usedPercent: 75, summary: "1.4GiB/1.9GiB" });
   const states = [{}, { isThrottled: true }, { isThrottled: true, isFull: true }].map(seen);
   expect(states.map((each) => conditionOf(each, "QuotaReached")?.reason)).toEqual([
     undefined,

@@ -118,5 +118,5 @@ test("a table's are known when every leader has told its own", () => {
 });
 
 test("a size is one short word", () => {
-  expect([0, 940, 12_000, 1_200_000_000, 3e12].map(sizeText)).toEqual(["0B", "940B", "12kB", "1.2GB", "3TB"]);
+  expect([0, 940, 12_000, 1_200_000_000, 3e12].map(sizeText)).toEqual(["0B", "940B", "11.7KiB", "1.1GiB", "2.7TiB"]);
 });

@@ -93,7 +93,7 @@ describe("a Range table", () => {
     for (const name of ["r1", "r2", "r3", "r4"])
       expect(await put(cluster, name, { splitKeys: LARGEST })).toHaveProperty("epoch");
     expect(await put(cluster, "r5", { splitKeys: LARGEST })).toMatchObject(
-      refusal("NotSupported", "spec.splitKeys", "the limit for all is 2048 KiB"),
+      refusal("NotSupported", "spec.splitKeys", "the limit for all is 2 MiB"),
     );
     expect(await put(cluster, "r4", { splitKeys: LARGEST, replicas: 1 })).toHaveProperty("epoch");
     expect(await put(cluster, "small", { splitKeys })).toHaveProperty("epoch");
