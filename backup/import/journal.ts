@@ -9,7 +9,7 @@ import { replaceFile } from "../../node/base/whole-file.ts";
 const count = z.int().nonnegative();
 
 const positionSchema = z.object({
-  /** Of an import of all databases: the one that the rest is about, and whether an earlier one lacks keys. */
+  /** In an import of all databases: the current one, and whether an earlier one lacks keys. */
   database: count.default(0),
   isIncomplete: z.boolean().default(false),
   /** All keys are copied first. Then each is looked for in the target, and copied where it is missing. */
@@ -23,7 +23,7 @@ const positionSchema = z.object({
   copied: count,
   kept: count,
   gone: count,
-  /** Of the check: keys that the target has, and those of them that the check had to copy. */
+  /** The keys that the check found in the target, and how many of them it had to copy. */
   present: count,
   late: count,
   /** Keys that the target lacks, and keys whose old value it still has in spite of `--replace`. */
@@ -40,7 +40,7 @@ const fileSchema = z.object({
   losses: z.array(z.string()).default([]),
 });
 
-/** Of the parts of values that were left out, this many are named. */
+/** At most this many lost parts of values are named. */
 const NAMED_LOSSES = 100;
 const MORE_LOSSES = "parts of further keys";
 

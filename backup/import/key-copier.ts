@@ -28,7 +28,7 @@ const BUDGET_BYTES = 64 * 1024 * 1024;
 export const WHOLE_BYTES = 4 * 1024 * 1024;
 /** What a payload may have beside twice its estimate. */
 const SPARE_BYTES = 64 * 1024;
-/** Of a collection that is read by its type in one command. */
+/** The limit for a collection that is read by its type in one command. */
 const SMALL_COLLECTION_BYTES = 256 * 1024;
 
 /** The heads of a listpack's strings of 16,378 and 2,097,146 bytes. */

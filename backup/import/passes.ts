@@ -27,9 +27,9 @@ interface Task extends KeyTask {
   triesLeft: number;
 }
 
-/** Of a key that is refused or changes: it may have been given another type just then. */
+/** Tries for a key that is refused or changes, since its type may just have changed. */
 const TRIES = 3;
-/** Of work that an interruption of the target puts in doubt. Without a limit, a bad network could keep an import from ending. */
+/** Limits how often work is repeated after an interruption of the target, so that an import ends on a bad network too. */
 const MAX_REPEATS = 10;
 const NAMED_FAILURES = 20;
 /** A lost replacement leaves the old value, which the check cannot tell from the new one, so this much is copied again. */

@@ -7,7 +7,7 @@ import type { ByteSource } from "./input-file.ts";
 const STEP_BYTES = 1024 * 1024;
 
 export class FileChecksum {
-  /** Of the bytes before `offset`. */
+  /** The checksum of the bytes before `offset`. */
   value = 0n;
   offset = 0;
   readonly #file: Pick<ByteSource, "read">;

@@ -16,9 +16,9 @@ export function damageAt(offset: number, problem: string): DamagedFile {
 /** The beginning of a string. */
 export interface StringHead {
   readonly form: "plain" | "integer" | "lzf";
-  /** Of what follows the head in the file. */
+  /** The size of what follows the head in the file. */
   readonly storedBytes: number;
-  /** Of the string itself; of an integer, the most that it can have. */
+  /** The size of the string itself. For an integer, an upper bound. */
   readonly sizeBytes: number;
 }
 

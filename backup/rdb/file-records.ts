@@ -30,7 +30,7 @@ export interface KeyRecord {
   readonly start: number;
   readonly valueStart: number;
   readonly end: number;
-  /** Of the value, with its strings unpacked. */
+  /** The size of the value, with its strings unpacked. */
   readonly sizeBytes: number;
   /** Milliseconds since 1970. */
   readonly expiresAtMs: number | undefined;
@@ -55,7 +55,7 @@ const MAX_KEY_BYTES = 1024 * 1024;
 const MAX_AUX_BYTES = 256;
 const MAX_LIBRARY_BYTES = 64 * 1024 * 1024;
 const MAX_TEMPLATES = 1_000_000;
-/** Of the newest files whose types are all known. Types never change their layout, so newer files are tried too. */
+/** The version of the newest files whose types are all known. Types never change their layout, so newer files are tried too. */
 const NEWEST_VERSIONS = { redis: 17, valkey: 81 };
 const OTHER_FILES: readonly (readonly [pattern: RegExp, advice: string])[] = [
   [/^(1f8b|28b52ffd|fd377a58|425a68|504b0304|04224d18)/, "it is compressed, so unpack it first"],
@@ -82,7 +82,7 @@ export class RecordReader {
   readonly #dialect: Dialect;
   readonly #templates: Templates;
   #database: number;
-  /** Of the key whose expiry or other attributes have been read. */
+  /** Belongs to the key whose expiry or other attributes have been read. */
   #start = 0;
   #expiresAtMs: number | undefined;
   #hasMetadata = false;

@@ -33,7 +33,7 @@ export interface ExporterDeps {
 const BUDGET_BYTES = 64 * 1024 * 1024;
 /** What a payload may have beside twice its estimate. */
 const SPARE_BYTES = 16 * 1024;
-/** Of a value that is read by its type in one command. */
+/** The limit for a value that is read by its type in one command. */
 const SMALL_VALUE_BYTES = 256 * 1024;
 const NEVER = -1;
 const GONE = -2;

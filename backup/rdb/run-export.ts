@@ -18,7 +18,7 @@ import { NameSet } from "./name-set.ts";
 import { OPCODE } from "./opcodes.ts";
 import { OutputFile } from "./output-file.ts";
 
-/** Of a key that is refused or changes: it may have been given another type just then. */
+/** Tries for a key that is refused or changes, since its type may just have changed. */
 const TRIES = 3;
 const NAMED_PROBLEMS = 100;
 const NEWER_FORMAT =
@@ -59,7 +59,7 @@ class Export {
   /** The first ones; `#problemCount` has all. */
   readonly #problems: string[] = [];
   #problemCount = 0;
-  /** Of the database that is being written, for messages. */
+  /** Names the database that is being written, for messages. */
   #where = "";
 
   constructor(

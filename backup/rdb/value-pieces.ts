@@ -19,7 +19,7 @@ import { type CollectionLayout, type TemplateLayout, type Templates, TIME_BYTES 
 
 const PIECE_PARTS = 2000;
 const PIECE_BYTES = 1024 * 1024;
-/** Of the items that are decoded together, as they are in the file. */
+/** The size in the file of the items that are decoded together. */
 const BATCH_BYTES = 128 * 1024;
 const SMALL_TEMPLATE_BYTES = 512;
 

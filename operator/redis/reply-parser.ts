@@ -34,7 +34,7 @@ export class ReplyParser {
   readonly #receiver: ReplyReceiver;
   readonly #arrays: { readonly items: Reply[]; left: number }[] = [];
   #line = "";
-  /** Of the bulk string that is arriving: its pieces, and the bytes still to come with its CR LF. */
+  /** The pieces of the bulk string that is arriving, and the bytes still to come with its CR LF. */
   #pieces: Buffer[] = [];
   #bulkLeft = 0;
   #sizeBytes = 0;

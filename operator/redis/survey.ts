@@ -17,7 +17,7 @@ export interface ServerFacts {
   readonly isSharded: boolean;
   /** The fields of INFO. */
   readonly info: ReadonlyMap<string, string>;
-  /** Of a Range table, if the user may ask for its ranges. */
+  /** A Range table's ranges, if the user may ask for them. */
   readonly distribution?: TableRanges | undefined;
 }
 

@@ -12,7 +12,7 @@ export const ASK_RANGES: Command = ["PKCLUSTER", "RANGES"];
 export interface TableRanges {
   /** Its slots are numbered in key order, whatever their numbers in the table are. */
   readonly ranges: KeyRanges;
-  /** Of each range, in key order. Undefined while it has none. */
+  /** The leader of each range, in key order. Undefined while it has none. */
   readonly leaders: readonly (ClusterNode | undefined)[];
   /** Each node that has a replica, once. `leaders` has the same objects. */
   readonly nodes: readonly ClusterNode[];
@@ -26,7 +26,7 @@ export function parseRanges(reply: Reply): TableRanges | undefined {
   return { ranges: new KeyRanges(firstKeys), ...parseReplicas(rows) };
 }
 
-/** Of the rows of PKCLUSTER RANGES or CLUSTER SLOTS. Both have two fields, and then the leader and its followers. */
+/** Parses the rows of PKCLUSTER RANGES or CLUSTER SLOTS. Both have two fields, and then the leader and its followers. */
 export function parseReplicas(rows: readonly (readonly Reply[])[]): Omit<TableRanges, "ranges"> {
   const nodes = new Map<string, ClusterNode>();
   const toNode = (member: Reply) => {
