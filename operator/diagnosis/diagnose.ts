@@ -8,6 +8,7 @@ import type { Finding } from "../../node/meta/findings-api.ts";
 import type { ClusterFacts, Rule, RuleInput, TableFacts } from "./facts.ts";
 import { nodeStateOf } from "./node-state.ts";
 import { REASONS, rowOf } from "./reasons.ts";
+import { isRemark } from "./remarks.ts";
 import { findBackupFaults, findFailedBackups } from "./rules/backups.ts";
 import { findSlotsAhead, findWrongClocks } from "./rules/clocks.ts";
 import { findMemberCount, findStoreFault, findUnapplied, findUnappliedPasswords } from "./rules/control-plane.ts";
@@ -85,10 +86,9 @@ export function diagnose(facts: ClusterFacts): Diagnosis {
   return { ofCluster, ofTable };
 }
 
-/** A mere remark comes after all problems, except that a settling manager qualifies everything else. */
 function rank(findings: readonly Finding[]): Finding[] {
-  const rankOf = ({ reason, severity }: Finding) =>
-    (RANKS.get(reason) ?? RANKS.size) + (severity === "info" && reason !== "ManagerSettling" ? RANKS.size + 1 : 0);
+  const rankOf = (finding: Finding) =>
+    (RANKS.get(finding.reason) ?? RANKS.size) + (isRemark(finding) ? RANKS.size + 1 : 0);
   const byReason = Map.groupBy(
     findings.toSorted((a, b) => rankOf(a) - rankOf(b)),
     ({ reason }) => reason,
