@@ -56,6 +56,7 @@ rbac:
   #   named  only those in secretNames. A cluster named c needs c-admin, c-secret, c-ca, c-tls-etcd, c-tls-manager,
   #          c-tls-node and c-tls-operator. Add c-tls-clients for client TLS, c-tls-issued for tls.certManager, each
   #          connectionSecret, and every Secret that a spec names. If one is not listed, the resource reports Forbidden with its name.
+  #          Add c-read-only-token for viewerRoles. Without it, the cluster works and has no such token.
   secrets: watch
   secretNames: []
   # With watchNamespaces, adds a ClusterRole that allows patching PikaTables. When a watched namespace is deleted, the
@@ -74,6 +75,9 @@ rbac:
   # Adds the Pika resources to the roles view, edit and admin, and lets Service Binding controllers read PikaTables.
   # Also creates an unbound role for users of kubectl pika.
   aggregateRoles: true
+  # Clusters that get an unbound Role <cluster>-viewer, each as namespace/cluster. It allows the commands of kubectl pika
+  # that only read, and no change. The namespace must exist.
+  viewerRoles: []
 
 # For an API server that throttles service accounts (429). Gives the operator its own priority level, and serves its Lease
 # first. These objects are cluster-scoped.

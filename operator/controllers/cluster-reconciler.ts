@@ -54,6 +54,7 @@ import type { OrphanVolumes } from "./orphan-volumes.ts";
 import { PauseTeller } from "./pause-teller.ts";
 import { MissingPods } from "./pod-refusals.ts";
 import { findHold, type RenewCall, renewPod } from "./pod-renewer.ts";
+import { ReadOnlyTokenKeeper } from "./read-only-token-keeper.ts";
 import { removeUnbound } from "./unbound-remover.ts";
 
 export interface ClusterReconcilerDeps {
@@ -75,12 +76,14 @@ export class ClusterReconciler implements Reconciler {
   readonly #deps: ClusterReconcilerDeps;
   readonly #pauses: PauseTeller;
   readonly #monitoring: MonitoringKeeper;
+  readonly #token: ReadOnlyTokenKeeper;
   readonly #missing = new MissingPods();
 
   constructor(deps: ClusterReconcilerDeps) {
     this.#deps = deps;
     this.#pauses = new PauseTeller(deps.runtime.events);
     this.#monitoring = new MonitoringKeeper(deps);
+    this.#token = new ReadOnlyTokenKeeper(deps);
   }
 
   async reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
@@ -93,6 +96,7 @@ export class ClusterReconciler implements Reconciler {
       this.#pauses.forget(key);
       this.#missing.forget(key);
       this.#monitoring.forget(key);
+      this.#token.forget(key);
       looks.forget(key);
       this.#deps.metrics.forget({ namespace, name: key.slice(namespace.length + 1) });
       return {};
@@ -202,6 +206,8 @@ export class ClusterReconciler implements Reconciler {
     const unfinished = firstUnfinished(plan.outcomes, trouble);
     const archiver = trouble === OWNER_GONE ? undefined : await this.#keepArchiver(observation, plan, signal);
     const monitoring = trouble === OWNER_GONE ? undefined : await this.#monitoring.keep(observation, signal);
+    // A plan has no children if this operator sees an outdated spec.
+    if (trouble !== OWNER_GONE && plan.children.length > 0) await this.#token.keep(observation, signal);
     const requeueAfterMs = await this.#writeStatus(
       { observation, plan, unfinished, trouble, archiver, monitoring },
       signal,

@@ -2,8 +2,10 @@
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import type { StepDeps } from "../cli/at-epoch.ts";
+import { quote } from "../cli/state-directory.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { type Condition, conditionOf, describeCondition } from "./cluster-objects.ts";
+import { listScopeWords } from "./kube-scope.ts";
 import { awaitOperator } from "./object-wait.ts";
 
 interface BackupObject {
@@ -39,8 +41,8 @@ export async function createBackup(link: ClusterLink, options: BackupOptions, de
     );
   });
   deps.output.line(`PikaBackup ${name} is created; retention keeps its moment until you delete it`);
-  if (!options.waits)
-    return deps.output.line(`\`kubectl get pikabackup ${name} -n ${namespace}\` shows when it is ready`);
+  const flags = listScopeWords(kubectl.scope).map(quote).join(" ");
+  if (!options.waits) return deps.output.line(`\`kubectl get pikabackup ${name} ${flags}\` shows when it is ready`);
   let backup: BackupObject = {};
   const poll = async (): Promise<string | undefined> => {
     backup = await kubectl.get<BackupObject>("pikabackups.pika.io", name);

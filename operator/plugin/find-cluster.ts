@@ -57,8 +57,12 @@ async function pinContext(kubectl: Kubectl): Promise<void> {
     if (codeOf(error) === "KubectlFailed" && String(error).includes("current-context must exist")) return;
     throw error;
   }
-  const { kubeconfig, context = view["current-context"], namespace } = kubectl.scope;
-  kubectl.scope = { kubeconfig, context, namespace: namespace || view.contexts?.[0]?.context?.namespace || "default" };
+  const { context = view["current-context"], namespace } = kubectl.scope;
+  kubectl.scope = {
+    ...kubectl.scope,
+    context,
+    namespace: namespace || view.contexts?.[0]?.context?.namespace || "default",
+  };
 }
 
 const MAX_SUGGESTED = 5;

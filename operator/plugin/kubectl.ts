@@ -8,14 +8,8 @@ import type { Readable } from "node:stream";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Stdio } from "../cli/cluster-finder.ts";
+import { type KubeScope, listScopeFlags } from "./kube-scope.ts";
 import { readFailure } from "./kubectl-failure.ts";
-
-/** kubectl's own flags, which every call gets. */
-export interface KubeScope {
-  readonly kubeconfig?: string | undefined;
-  readonly context?: string | undefined;
-  readonly namespace?: string | undefined;
-}
 
 export interface KubectlDeps {
   readonly clock: Clock;
@@ -66,7 +60,7 @@ export class Kubectl {
     if (this.#isClosed) throw new OperatingError("Stopped", "the command has ended");
     const signal = AbortSignal.any([this.#deps.signal, ...(options.signal ? [options.signal] : [])]);
     signal.throwIfAborted();
-    const flags = Object.entries(this.scope).flatMap(([flag, value]) => (value ? [`--${flag}=${value}`] : []));
+    const flags = listScopeFlags(this.scope).map(([flag, value]) => `${flag}=${value}`);
     const stdin = options.input === undefined ? (options.mayLogIn && stdio.stdin.isTTY ? "inherit" : "ignore") : "pipe";
     const child = spawn("kubectl", [verb, ...flags, ...args], { stdio: [stdin, "pipe", "pipe"], env: environment });
     this.#children.add(child);

@@ -1,6 +1,5 @@
 /** A cluster on Kubernetes, for the verbs that `pika` has too. Managers and nodes are reached through port-forwards. */
 
-import { splitSecrets } from "../../node/base/cluster-secret.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Finding } from "../../node/meta/findings-api.ts";
 import { readPasswords, type SecretKeyRef } from "../api/v1alpha1/passwords.ts";
@@ -14,6 +13,8 @@ import { PORTS, secretNames } from "../resources/child-names.ts";
 import { ADMIN_KEY } from "../resources/configuration.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { listClusterFindings, type Pod, rankPods, tableNameOf } from "./cluster-objects.ts";
+import { listScopeWords } from "./kube-scope.ts";
+import { readManagerCredential } from "./manager-credential.ts";
 import { PodLogs } from "./pod-logs.ts";
 import { LOOPBACK } from "./port-relay.ts";
 
@@ -32,13 +33,13 @@ export class KubernetesCluster implements FoundCluster {
 
   describe(): ClusterDescription {
     const { name, namespace } = this.link;
-    const { context, kubeconfig } = this.link.kubectl.scope;
-    const flags = [...(kubeconfig ? ["--kubeconfig", kubeconfig] : []), ...(context ? ["--context", context] : [])];
+    const { scope } = this.link.kubectl;
+    const { context } = scope;
     return {
       name,
       program: "kubectl pika",
       place: `${context ? `context ${context}, ` : ""}namespace ${namespace}`,
-      flags: [...flags, "-n", namespace, "--cluster", name],
+      flags: [...listScopeWords({ ...scope, namespace }), "--cluster", name],
       namespace,
       findResource: async (table) => {
         const found = (await this.link.listMembers("pikatables")).find((object) => tableNameOf(object) === table);
@@ -49,13 +50,7 @@ export class KubernetesCluster implements FoundCluster {
 
   async connectManagers(): Promise<ManagerClient> {
     const { link } = this;
-    const rereadSecret = async () =>
-      splitSecrets((await link.readOwnSecret(secretNames.cluster(link.name))).secret ?? "")[0] ?? "";
-    const [secret, { "ca.crt": ca = "" }, pods] = await inOrder([
-      rereadSecret(),
-      link.readOwnSecret(secretNames.certificate(link.name, "operator")),
-      link.listPods("manager"),
-    ]);
+    const [credential, pods] = await inOrder([readManagerCredential(link), link.listPods("manager")]);
     // The others would pass each call on to the leader.
     const isLeader = (name: string) => Number(name === link.object.status?.managerLeader);
     const running = rankPods(pods).sort((one, other) => isLeader(other) - isLeader(one));
@@ -73,7 +68,7 @@ export class KubernetesCluster implements FoundCluster {
       const managers = [...relays.slice(index), ...relays.slice(0, index)].map(
         ({ port }) => `https://${LOOPBACK}:${port}`,
       );
-      const options = { managers, secret, rereadSecret, tls: { ca }, timeoutMs: MANAGER_TIMEOUT_MS };
+      const options = { managers, ...credential, timeoutMs: MANAGER_TIMEOUT_MS };
       return new ManagerClient({ ...options, caller: "cli" }, link.clock);
     }
     const why = failures.length > 0 ? failures.join("; ") : "none of their pods is running";

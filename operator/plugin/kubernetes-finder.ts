@@ -6,7 +6,8 @@ import type { NameLookup } from "../cli/completion/complete-line.ts";
 import { ClusterLink } from "./cluster-link.ts";
 import { type NamedObject, tableNameOf } from "./cluster-objects.ts";
 import { CLUSTERS, findCluster } from "./find-cluster.ts";
-import { Kubectl, type KubectlDeps, type KubeScope } from "./kubectl.ts";
+import { type KubeScope, readScope } from "./kube-scope.ts";
+import { Kubectl, type KubectlDeps } from "./kubectl.ts";
 import { KubernetesCluster } from "./kubernetes-cluster.ts";
 
 /** A shell waits this long for the names that complete a word. */
@@ -29,21 +30,18 @@ export class KubernetesFinder implements ClusterFinder {
   }
 
   async find(name: string | undefined, command: Command): Promise<KubernetesCluster> {
-    const { kubeconfig, context, namespace, cluster } = command.optsWithGlobals<KubeScope & { cluster?: string }>();
+    const { cluster, ...scope } = command.optsWithGlobals<KubeScope & { cluster?: string }>();
     if (name !== undefined && cluster !== undefined && name !== cluster)
       command.error(`error: two clusters are named, ${name} and ${cluster}`);
-    const kubectl = new Kubectl({ kubeconfig, context, namespace }, this.#deps);
+    const kubectl = new Kubectl(scope, this.#deps);
     this.#kubectl = kubectl;
     const object = await findCluster(kubectl, name ?? cluster);
     this.#found = new KubernetesCluster(new ClusterLink(object, kubectl, this.#deps.clock));
     return this.#found;
   }
 
-  readonly lookUp: NameLookup = async (kind, { values }) => {
-    const [kubeconfig, context, namespace] = ["kubeconfig", "context", "namespace"].map((flag) =>
-      values.get(`--${flag}`),
-    );
-    const kubectl = new Kubectl({ kubeconfig, context, namespace }, this.#deps);
+  readonly lookUp: NameLookup = async (kind, walk) => {
+    const kubectl = new Kubectl(readScope(walk), this.#deps);
     const timer = this.#deps.clock.after(LOOKUP_MS, () => kubectl.close());
     const namesOf = (objects: readonly NamedObject[]) => objects.map(({ metadata }) => metadata.name);
     try {
@@ -52,7 +50,7 @@ export class KubernetesFinder implements ClusterFinder {
       if (kind === "namespace" || kind === "cluster")
         return namesOf(await kubectl.list([kind === "cluster" ? CLUSTERS : "namespaces"]));
       if (!["table", "node", "target", "process"].includes(kind)) return [];
-      const link = new ClusterLink(await findCluster(kubectl, values.get("--cluster")), kubectl, this.#deps.clock);
+      const link = new ClusterLink(await findCluster(kubectl, walk.values.get("--cluster")), kubectl, this.#deps.clock);
       if (kind === "table") return (await link.listMembers("pikatables")).map(tableNameOf);
       return namesOf(await link.listPods(kind === "process" ? undefined : "node"));
     } finally {

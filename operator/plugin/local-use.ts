@@ -8,8 +8,8 @@ import type { Command } from "commander";
 import { isRunning } from "../../node/base/process-mark.ts";
 import { walkCommands } from "../cli/completion/command-walk.ts";
 import { listClusters, StateDirectory } from "../cli/state-directory.ts";
+import { SCOPE_FLAGS } from "./kube-scope.ts";
 
-const KUBERNETES_FLAGS = ["--namespace", "--context", "--kubeconfig"];
 const LOCAL_FLAGS = ["--data-dir", "--manager", "--url"];
 
 /** `explicit`: the line says so. `ifRunning`: it would mean a local cluster that runs from the working directory. */
@@ -20,7 +20,7 @@ export function findLocalUse(
   trees: { readonly pika: Command; readonly plugin: Command },
 ): LocalUse {
   const onKubernetes = walkCommands(trees.plugin, words);
-  if (KUBERNETES_FLAGS.some((flag) => onKubernetes.values.has(flag))) return "no";
+  if (SCOPE_FLAGS.some((flag) => onKubernetes.values.has(flag))) return "no";
   const { path, operands, values, command } = walkCommands(trees.pika, words);
   if (path.length === 0) return "no";
   if (path.join() !== onKubernetes.path.join() || LOCAL_FLAGS.some((flag) => values.has(flag))) return "explicit";

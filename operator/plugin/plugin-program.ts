@@ -34,6 +34,9 @@ export function createPluginProgram(finder: KubernetesFinder, deps: PluginDeps):
     .option("-n, --namespace <namespace>", "namespace of the PikaCluster (default: that of the context)")
     .option("--context <context>", "kubeconfig context to use")
     .option("--kubeconfig <file>", "kubeconfig file to use")
+    .option("--as <user>", "user or service account to impersonate, as in kubectl")
+    .option("--as-group <group>", "group to impersonate; can be repeated", addGroup)
+    .option("--as-uid <uid>", "UID to impersonate")
     .configureHelp({ showGlobalOptions: true })
     .showHelpAfterError(`(${PLUGIN_NAME} --help lists the commands)`)
     .addHelpText("after", MORE_HELP)
@@ -49,6 +52,11 @@ export function createPluginProgram(finder: KubernetesFinder, deps: PluginDeps):
   groupHelp(program);
   pointToHelp(program, PLUGIN_NAME);
   return program;
+}
+
+/** A group's name may have commas, as in LDAP. */
+function addGroup(group: string, previous: readonly string[] = []): readonly string[] {
+  return [...previous, group];
 }
 
 function timeoutOption(): Option {

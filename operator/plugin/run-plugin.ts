@@ -7,6 +7,7 @@ import { completeLine } from "../cli/completion/complete-line.ts";
 import { COMPLETE } from "../cli/completion/completion-verb.ts";
 import { Output, type Terminal } from "../cli/output.ts";
 import { DEFAULT_DATA_DIR, quote } from "../cli/state-directory.ts";
+import { listScopeWords, readScope } from "./kube-scope.ts";
 import { KubernetesFinder } from "./kubernetes-finder.ts";
 import { findLocalUse, hasRunningCluster } from "./local-use.ts";
 import { createPluginProgram, PLUGIN_NAME, type PluginDeps } from "./plugin-program.ts";
@@ -55,7 +56,7 @@ function listCommands(command: Command): Command[] {
 
 /**
  * Managers and verbs write remedies as `pika drain NODE`. Here they become commands that can be pasted: they start with
- * `kubectl pika`, and end with the flags by which this command chose its cluster.
+ * `kubectl pika`, and end with the flags by which this command chose its cluster and its user.
  */
 function rewordRemedies(text: string, plugin: Command, words: readonly string[]): string {
   return text.replaceAll(/`pika ([^`\n]+)`/g, (whole, line: string) => {
@@ -63,10 +64,10 @@ function rewordRemedies(text: string, plugin: Command, words: readonly string[])
     if (command.commands.length > 0) return whole;
     const given = walkCommands(plugin, words);
     const named = given.command.registeredArguments[0]?.name() === "cluster" ? given.operands[0] : undefined;
-    const flags = ["--kubeconfig", "--context", "--namespace", "--cluster"].flatMap((flag) => {
-      const value = given.values.get(flag) ?? (flag === "--cluster" ? named : undefined);
-      return value === undefined ? [] : [flag === "--namespace" ? "-n" : flag, quote(value)];
-    });
+    const cluster = given.values.get("--cluster") ?? named;
+    const flags = [...listScopeWords(readScope(given)), ...(cluster === undefined ? [] : ["--cluster", cluster])].map(
+      quote,
+    );
     return `\`${[PLUGIN_NAME, line, ...flags].join(" ")}\``;
   });
 }

@@ -124,9 +124,11 @@ export function podHost(
 export const secretNames = {
   /** Password of `admin`, where the operator makes it. */
   admin: (cluster: string) => `${cluster}-admin`,
-  /** By which nodes, managers and the operator prove themselves to each other. */
+  /** The cluster secret, with which nodes, managers and the operator authenticate each other. */
   cluster: (cluster: string) => `${cluster}-secret`,
-  /** The authority of the inner certificates, with its key: no pod mounts it. */
+  /** The read-only token and the internal CA's certificate, for people who watch the cluster. No pod mounts it. */
+  readOnlyToken: (cluster: string) => `${cluster}-read-only-token`,
+  /** The internal CA with its key. No pod mounts it. */
   authority: (cluster: string) => `${cluster}-ca`,
   /** A role's inner certificate. */
   certificate: (cluster: string, role: CertificateRole) => `${cluster}-tls-${role}`,

@@ -2,6 +2,9 @@
  * Secrets and ConfigMaps of a cluster. Secrets keep the value that is there: a new one is made only where there is none.
  */
 
+import { splitSecrets } from "../../node/base/cluster-secret.ts";
+import { readOnlyTokenOf } from "../../node/base/read-only-token.ts";
+import { decodeText } from "../../node/base/text-encoding.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
 import { labelsOf, nameOf, secretNames } from "./child-names.ts";
 import { type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
@@ -40,6 +43,22 @@ export function secrets(
   const cluster = opaqueSecret(blueprint, place, choices.cluster);
   if (choices.admin === undefined) return [cluster];
   return [cluster, opaqueSecret(blueprint, { name: secretNames.admin(name), key: ADMIN_KEY }, choices.admin)];
+}
+
+/**
+ * `<c>-read-only-token`: the token of the cluster secret that is in use, and the CA that verifies the managers.
+ * Undefined if the cluster secret is empty. @param sources in base64.
+ */
+export function readOnlyTokenSecret(
+  place: Pick<ClusterBlueprint, "namespace" | "name">,
+  sources: { readonly clusterSecret: string; readonly ca: string },
+): PlannedChild | undefined {
+  const [secret] = splitSecrets(decodeText(Buffer.from(sources.clusterSecret, "base64")));
+  if (secret === undefined) return undefined;
+  const metadata = childMetadata(place, secretNames.readOnlyToken(place.name), labelsOf(place.name));
+  const data = { [CLUSTER_SECRET_KEY]: btoa(readOnlyTokenOf(secret)), "ca.crt": sources.ca };
+  const object = { metadata, type: "Opaque", data };
+  return { resource: SECRETS, object };
 }
 
 /**

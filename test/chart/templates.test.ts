@@ -28,6 +28,7 @@ const CASES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     extraArgs: ["--lease-namespace=locks"],
     env: [{ name: "TZ", value: "UTC" }],
     omitUserIds: true,
+    "rbac.viewerRoles": ["shop/demo"],
     podSecurityContext: { supplementalGroups: [5] },
     flowControl: { enabled: true, concurrencyShares: 20 },
     "serviceAccount.annotations": { "cloud.example/role": "pika" },

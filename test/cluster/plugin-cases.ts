@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Overview, SessionReply } from "../../console/api/views.ts";
+import { render } from "../chart/helm.ts";
 import type { Stage } from "../kube/stage.ts";
 import type { StageNamespace } from "../kube/stage-namespace.ts";
 import { findLeaks, KubectlPlugin, unpackReport } from "../support/kubectl-plugin.ts";
@@ -42,6 +43,7 @@ export function definePluginCases(groundOf: () => PluginGround): void {
   afterAll(() => runner?.plugin.close());
   test("cli, export and import log in with the cluster's passwords", () => checkData(runner));
   test("status, handover, failover, move, drain and rebalance reach the managers", () => checkSteps(runner));
+  test("the viewer's role reads the status, and changes nothing", () => checkViewer(runner));
   test("backup and lost-writes run in the pods", () => checkPods(runner));
   test("report holds each pod's log and metrics, and nothing that was planted", () => checkReport(runner));
   test("logs and the console outlive a restart", () => checkRestart(runner));
@@ -75,6 +77,25 @@ async function checkSteps({ place, pika }: Runner): Promise<void> {
   expect(await pika("drain demo-nodes-2")).toContain("demo-nodes-2 is draining");
   expect(await pika("drain demo-nodes-2 --cancel")).toContain("demo-nodes-2 is active");
   await pika("rebalance --wait");
+}
+
+async function checkViewer({ plugin, place, pika }: Runner): Promise<void> {
+  const flags = ["--show-only", "templates/viewer-roles.yaml"];
+  const role = render({ "rbac.viewerRoles": [`${place.name}/demo`] }, { flags });
+  expect(await plugin.start(["apply", "-f", "-"], role).ended).toMatchObject({ code: 0 });
+  await place.kubectl(["create", "rolebinding", "viewers", "--role=demo-viewer", "--group=viewers"]);
+  const viewer = "--as ada --as-group viewers";
+  const run = (line: string) => plugin.run(["-n", place.name, ...`${line} ${viewer}`.split(" ")]);
+  await place.wait("the role to hold", async () => (await run("status")).code === 0);
+  const [table, drain, prompt] = await Promise.all([
+    pika(`status --table orders ${viewer}`),
+    run("drain demo-nodes-2"),
+    run("cli -- set a b"),
+  ]);
+  expect(table).toContain("the read-only token shows no hot or large keys");
+  expect(table).not.toContain(KEY);
+  expect(drain).toMatchObject({ code: 1, stderr: expect.stringContaining('missing right: get secrets "demo-secret"') });
+  expect(prompt).toMatchObject({ code: 1, stderr: expect.stringContaining("missing right: create pods/portforward") });
 }
 
 async function checkPods({ plugin, place, pika }: Runner): Promise<void> {

@@ -103,6 +103,10 @@ describe.runIf(hasControlPlane() && hasHelm())("the operator without a right", {
       table({ passwordSecretRef: { name: "given", key: "password" } }),
     ]);
     await place.ready("pikaclusters", "demo");
+    // The list is one for 0.3.0, without the read-only token. That is only an event.
+    const isReported = async () =>
+      /no current read-only token.*demo-read-only-token/.test(JSON.stringify(await place.list("v1", "events")));
+    await waitFor(isReported, { what: "an event about the read-only token" });
     await saysForbidden(place, ["pikatables", "orders"], /cannot get resource "secrets".*given|"given"/);
     await place.api.post(place.path("rbac.authorization.k8s.io/v1", "roles"), {
       metadata: { name: "more" },

@@ -3,6 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { readOnlyTokenOf } from "../../node/base/read-only-token.ts";
 import { hasHelm, readObjects, render } from "../chart/helm.ts";
 import { findLeaks, KubectlPlugin, unpackReport } from "../support/kubectl-plugin.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -128,6 +129,71 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     },
     120_000,
   );
+
+  test.runIf(hasHelm())(
+    "the viewer's role reads the token and reaches the managers, and nothing else",
+    async () => {
+      const rendered = readObjects(render({ "rbac.viewerRoles": [`${place.namespace}/shop`] }));
+      await place.api.post(
+        place.path(RBAC, "roles"),
+        rendered.find(({ metadata }) => metadata.name === "shop-viewer") ?? {},
+      );
+      await place.api.post(place.path(RBAC, "rolebindings"), {
+        metadata: { name: "viewers" },
+        subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "Group", name: "cn=viewers,dc=example" }],
+        roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "shop-viewer" },
+      });
+      const may = async (verb: string, what: string, name = ""): Promise<boolean> => {
+        const [, resource, group = "", subresource = ""] = /^([^./]+)(?:\.([^/]+))?(?:\/(.+))?$/.exec(what) ?? [];
+        const resourceAttributes = { namespace: place.namespace, verb, group, resource, subresource, name };
+        const spec = { user: "ada", groups: ["cn=viewers,dc=example"], resourceAttributes };
+        const review = await place.api.post("/apis/authorization.k8s.io/v1/subjectaccessreviews", { spec });
+        return (review as { status: { allowed: boolean } }).status.allowed;
+      };
+      const allowed = async (verb: string, what: string): Promise<string[]> => {
+        const names = (await place.list("v1", what.split("/")[0] ?? "")).map(({ metadata }) => metadata.name);
+        const answers = await Promise.all(names.map((name) => may(verb, what, name)));
+        return names.filter((_, index) => answers[index]);
+      };
+      await waitFor(() => may("list", "pods"), { what: "the role to hold" });
+      expect(await allowed("get", "secrets")).toEqual(["shop-read-only-token"]);
+      expect([await may("list", "secrets"), await may("watch", "secrets")]).toEqual([false, false]);
+      for (const verb of ["get", "create"]) {
+        expect(await allowed(verb, "pods/portforward")).toEqual(["shop-manager-0"]);
+        for (const what of ["pods/exec", "pods/attach", "pods/proxy", "services/proxy"])
+          expect(await allowed(verb, what), `${verb} ${what}`).toEqual([]);
+      }
+      const kinds = ["pikaclusters.pika.io", "pikatables.pika.io", "pikabackups.pika.io", "statefulsets.apps", "pods"];
+      for (const verb of ["create", "update", "patch", "delete"])
+        for (const what of [...kinds, "secrets"]) expect(await may(verb, what), `${verb} ${what}`).toBe(false);
+
+      const asViewer = (line: string) => pika(`${line} --as ada --as-group cn=viewers,dc=example --as-uid 7`);
+      const [status, prompt, stranger] = await Promise.all([
+        asViewer("status"),
+        asViewer("cli orders"),
+        pika("status --as ada"),
+      ]);
+      // It has passed every check of rights. These pods run on no machine.
+      expect(status.stderr).toContain("no manager of shop can be reached");
+      expect(prompt.stderr).toMatch(/missing right: get secrets "orders" .*for user ada;/);
+      expect(stranger.stderr).toMatch(/missing right: list pikaclusters .*for user ada;/);
+    },
+    120_000,
+  );
+
+  test("the read-only token's Secret has no key, and follows a rotation", async () => {
+    const read = async (name: string) =>
+      (await place.api.get<{ data: Record<string, string> }>(place.path("v1", "secrets", name))).data;
+    const secret = atob((await read("shop-secret")).secret ?? "").trim();
+    const ca = (await read("shop-tls-operator"))["ca.crt"];
+    expect(await read("shop-read-only-token")).toEqual({ secret: btoa(readOnlyTokenOf(secret)), "ca.crt": ca });
+    const data = { secret: btoa(`next\n${secret}\n`) };
+    await place.api.patch(place.path("v1", "secrets", "shop-secret"), { data });
+    await waitFor(async () => (await read("shop-read-only-token")).secret === btoa(readOnlyTokenOf("next")), {
+      timeoutMs: 30_000,
+      what: "the next token",
+    });
+  }, 60_000);
 
   test("a report notes what it cannot read, and holds nothing that was planted", async () => {
     const { code, stdout } = await pika("report --file report.tar.gz");

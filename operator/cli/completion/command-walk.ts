@@ -10,6 +10,8 @@ export interface CommandWalk {
   readonly operands: readonly string[];
   /** The known options that were given, by their long names; "" for one without a value. */
   readonly values: ReadonlyMap<string, string>;
+  /** The same in their order, with each repetition. */
+  readonly given: readonly (readonly [flag: string, value: string])[];
   /** The last word was this option, and its value is missing. */
   readonly pending: Option | undefined;
   /** There was a `--`, after which all words are operands. */
@@ -27,22 +29,22 @@ export function walkCommands(program: Command, words: readonly string[]): Comman
   let isLiteral = false;
   const path: string[] = [];
   const operands: string[] = [];
-  const values = new Map<string, string>();
+  const given: [string, string][] = [];
   for (const word of words) {
     const verb: Command | undefined = command.commands.find((one) => one.name() === word);
     if (pending) {
-      values.set(pending.long ?? "", word);
+      given.push([pending.long ?? "", word]);
       pending = undefined;
     } else if (!isLiteral && word === "--") isLiteral = true;
     else if (!isLiteral && /^-./.test(word)) {
       const [, flag, value] = /^(--[^=]+)=(.*)$/s.exec(word) ?? /^(-[^-])=?(.+)$/s.exec(word) ?? [word, word];
       const option = listOptions(command).find(({ long, short }) => long === flag || short === flag);
       if (option?.required && value === undefined) pending = option;
-      else if (option) values.set(option.long ?? "", value ?? "");
+      else if (option) given.push([option.long ?? "", value ?? ""]);
     } else if (verb && operands.length === 0) {
       command = verb;
       path.push(word);
     } else operands.push(word);
   }
-  return { command, path, operands, values, pending, isLiteral };
+  return { command, path, operands, values: new Map(given), given, pending, isLiteral };
 }

@@ -352,6 +352,61 @@ rules:
     resources: [leases]
     verbs: [create]
 ---
+# Source: pika-operator/templates/viewer-roles.yaml
+# For people who watch one cluster with `kubectl pika`: docs/operations/teams.md#read-only-access. It is bound to nobody.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: "demo-viewer"
+  namespace: "shop"
+  labels:
+    app.kubernetes.io/name: pika-operator
+    app.kubernetes.io/instance: "pika-operator"
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: pika
+    helm.sh/chart: pika-operator-0.4.0
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: ["demo-read-only-token"]
+    verbs: [get]
+  # Only to the managers, of which there are at most seven. A node's port would open the tables without a password.
+  - apiGroups: [""]
+    resources: [pods/portforward]
+    resourceNames:
+      - "demo-manager-0"
+      - "demo-manager-1"
+      - "demo-manager-2"
+      - "demo-manager-3"
+      - "demo-manager-4"
+      - "demo-manager-5"
+      - "demo-manager-6"
+    verbs: [get, create]
+  - apiGroups: [pika.io]
+    resources: [pikaclusters, pikatables, pikabackups]
+    verbs: [get, list]
+  - apiGroups: [""]
+    resources: [pods, pods/log]
+    verbs: [get, list]
+  # The rest is for `kubectl pika report`.
+  - apiGroups: [""]
+    resources: [events, services, persistentvolumeclaims]
+    verbs: [list]
+  - apiGroups: [apps]
+    resources: [statefulsets, deployments]
+    verbs: [list]
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [list]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list]
+
+---
 # Source: pika-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -22,6 +22,7 @@ test.each([
   ["status", "ifRunning"],
   ["cli -- set --manager -n", "ifRunning"],
   ["status -nshop", "no"],
+  ["status --as ada", "no"],
   ["--context up failover a", "no"],
   ["import redis://a orders", "no"],
   ["lost-writes demo-nodes-0", "no"],
@@ -33,7 +34,7 @@ test.each([
 });
 
 test.each([
-  ["re", "rebalance retire report restart :4"],
+  ["re", "report rebalance retire restart :4"],
   ["-n shop backup ", "create list verify :4"],
   ["logs --level ", "debug info warn error :4"],
   ["logs --role=m", "manager :4"],

@@ -10,7 +10,7 @@ import { sha256 } from "../../../../node/base/mac.ts";
 import { ProvenCaller } from "../../../../node/base/proven-caller.ts";
 import { readOnlyTokenOf } from "../../../../node/base/read-only-token.ts";
 import { answer } from "../../../../operator/manager/api/api-reply.ts";
-import type { ManagerClient } from "../../../../operator/manager/api/client.ts";
+import { ManagerClient } from "../../../../operator/manager/api/client.ts";
 import { answerReadOnly } from "../../../../operator/manager/api/read-only.ts";
 import type { Route } from "../../../../operator/manager/api/routes/route.ts";
 import { ROUTES } from "../../../../operator/manager/api/routes.ts";
@@ -152,6 +152,13 @@ test("the console previews, confirms nothing, and says why it shows no keys", as
   expect(preview).toMatchObject({ blockers: [], confirmation: null });
   await expect(client.confirm({ ...preview, confirmation: "any" })).rejects.toThrow(/^403.*with the cluster secret/);
 }, 30_000);
+
+test("a refused change names the right that the cluster secret would need", async () => {
+  const options = { managers: [managers.leader.url], secret: TOKEN, caller: "test", readOnlyCause: "missing right: x" };
+  const client = new ManagerClient(options, new SystemClock());
+  play.defer(async () => client.close());
+  await expect(client.cancelMoves()).rejects.toThrow(/does not allow POST \/v1\/moves\/cancel.*\nmissing right: x$/);
+});
 
 test("a manager before 0.4.0 is named as too old, and the next one is tried", async () => {
   // This is how 0.1.0 to 0.3.0 answer a proof that they do not know.

@@ -1,0 +1,42 @@
+/** kubectl's own flags, which the plugin takes, passes to every kubectl that it runs, and repeats in printed commands. Pure. */
+
+import type { CommandWalk } from "../cli/completion/command-walk.ts";
+
+export interface KubeScope {
+  readonly kubeconfig?: string | undefined;
+  readonly context?: string | undefined;
+  readonly as?: string | undefined;
+  readonly asGroup?: readonly string[] | undefined;
+  readonly asUid?: string | undefined;
+  readonly namespace?: string | undefined;
+}
+
+const FLAGS = {
+  kubeconfig: "--kubeconfig",
+  context: "--context",
+  as: "--as",
+  asGroup: "--as-group",
+  asUid: "--as-uid",
+  namespace: "--namespace",
+} as const satisfies Record<keyof KubeScope, string>;
+
+export const SCOPE_FLAGS: readonly string[] = Object.values(FLAGS);
+
+/** The scope that a command line names. */
+export function readScope({ values, given }: CommandWalk): KubeScope {
+  const last = Object.entries(FLAGS).map(([name, flag]) => [name, values.get(flag)]);
+  const asGroup = given.filter(([flag]) => flag === FLAGS.asGroup).map(([, group]) => group);
+  return { ...Object.fromEntries(last), asGroup };
+}
+
+/** Each flag that has a value, and `--as-group` once for each group. */
+export function listScopeFlags(scope: KubeScope): (readonly [flag: string, value: string])[] {
+  return Object.entries(FLAGS).flatMap(([name, flag]) =>
+    [scope[name as keyof KubeScope]].flat().flatMap((value) => (value ? [[flag, value] as const] : [])),
+  );
+}
+
+/** The same as a person types them. They are not quoted. */
+export function listScopeWords(scope: KubeScope): string[] {
+  return listScopeFlags(scope).flatMap(([flag, value]) => [flag === FLAGS.namespace ? "-n" : flag, value]);
+}

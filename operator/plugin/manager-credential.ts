@@ -1,0 +1,52 @@
+/** What the plugin shows the managers: the cluster secret if its user may read that, and otherwise the read-only token. */
+
+import { splitSecrets } from "../../node/base/cluster-secret.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import type { ManagerClientOptions } from "../manager/api/client.ts";
+import { secretNames } from "../resources/child-names.ts";
+import { CLUSTER_SECRET_KEY } from "../resources/configuration.ts";
+import type { ClusterLink } from "./cluster-link.ts";
+
+export type ManagerCredential = Pick<ManagerClientOptions, "secret" | "rereadSecret" | "tls" | "readOnlyCause">;
+
+type Values = Readonly<Record<string, string>>;
+
+/** @throws OperatingError `Forbidden` if neither can be read, and as `readOwnSecret`. */
+export async function readManagerCredential(link: ClusterLink): Promise<ManagerCredential> {
+  const name = secretNames.cluster(link.name);
+  const certificate = link.readOwnSecret(secretNames.certificate(link.name, "operator"));
+  certificate.catch(() => {});
+  try {
+    return follow(link, name, { ...(await link.readOwnSecret(name)), "ca.crt": (await certificate)["ca.crt"] ?? "" });
+  } catch (error) {
+    if (codeOf(error) !== "Forbidden") throw error;
+    return await readToken(link, messageOf(error));
+  }
+}
+
+/** @param missing the right that the cluster secret would need. */
+async function readToken(link: ClusterLink, missing: string): Promise<ManagerCredential> {
+  const name = secretNames.readOnlyToken(link.name);
+  const refuse = (why: string) => new OperatingError("Forbidden", `${missing}\n${why}`);
+  const values = await link.readSecret(name).catch((error: unknown) => {
+    if (codeOf(error) !== "Forbidden") throw error;
+    throw refuse(
+      `for commands that only read, get secrets "${name}" is enough; see docs/operations/teams.md#read-only-access`,
+    );
+  });
+  if (values === undefined)
+    throw refuse(
+      `the Secret ${name} does not exist: it needs an operator of 0.4.0 or later; see the PikaCluster's events`,
+    );
+  return { ...follow(link, name, values), readOnlyCause: missing };
+}
+
+/** After a rotation, the same Secret is read again. */
+function follow(link: ClusterLink, name: string, values: Values): ManagerCredential {
+  const secretOf = (read: Values): string => splitSecrets(read[CLUSTER_SECRET_KEY] ?? "")[0] ?? "";
+  return {
+    secret: secretOf(values),
+    rereadSecret: async () => secretOf(await link.readOwnSecret(name)),
+    tls: { ca: values["ca.crt"] ?? "" },
+  };
+}

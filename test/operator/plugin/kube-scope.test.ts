@@ -1,0 +1,61 @@
+/** kubectl's flags on their way through the plugin, to a kubectl that records its arguments. */
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { SystemClock } from "../../../node/base/clock.ts";
+import { COMPLETE } from "../../../operator/cli/completion/completion-verb.ts";
+import { createProgram, type ProgramDeps } from "../../../operator/cli/program.ts";
+import { type RunPluginDeps, runPlugin } from "../../../operator/plugin/run-plugin.ts";
+
+const AS = ["--as", "ada", "--as-group", "cn=ops,dc=example", "--as-group=dev", "--as-uid", "7"];
+const PASSED = "--as=ada --as-group=cn=ops,dc=example --as-group=dev --as-uid=7";
+const PRINTED = "--as ada --as-group cn=ops,dc=example --as-group dev --as-uid 7";
+const CLUSTER = { metadata: { name: "demo", namespace: "shop" }, spec: { backup: {} } };
+
+let directory: string;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "pika-scope-"));
+  const script = `#!/bin/sh
+echo "$*" >> "${directory}/calls"
+case "$*" in *pikaclusters*) echo '${JSON.stringify({ items: [CLUSTER] })}';; *) echo '{}';; esac`;
+  writeFileSync(join(directory, "kubectl"), script, { mode: 0o755 });
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+async function run(...words: string[]): Promise<{ printed: string; calls: string[] }> {
+  let printed = "";
+  const write = (text: string): void => {
+    printed += text;
+  };
+  const deps = {
+    version: "0",
+    processes: [],
+    clock: new SystemClock(),
+    signal: new AbortController().signal,
+    stdio: { stdin: {}, stderr: { write } },
+    environment: { PATH: directory },
+    terminal: { isTty: false, columns: 80, write },
+  };
+  const pika = createProgram(deps as unknown as ProgramDeps);
+  await runPlugin(words, { ...deps, pika } as unknown as RunPluginDeps).catch((error: Error) => write(error.message));
+  return { printed, calls: readFileSync(join(directory, "calls"), "utf8").trim().split("\n") };
+}
+
+test.each([
+  [["backup", "create", "now", ...AS], `\`kubectl get pikabackup now ${PRINTED} -n shop\``],
+  [[...AS, "status"], "no manager of demo can be reached"],
+  [[COMPLETE, "cli", ...AS, ""], ":4"],
+])("%j impersonates in every kubectl", async (words, expected) => {
+  const { printed, calls } = await run(...words);
+  expect(calls.length).toBeGreaterThan(2);
+  expect(calls.filter((call) => !call.includes(PASSED))).toEqual([]);
+  expect(printed).toContain(expected);
+});
+
+test("a remedy repeats the flags", async () => {
+  writeFileSync(join(directory, "calls"), "");
+  const { printed } = await run("-n", "shop", ...AS, "cancel", "--help");
+  expect(printed.replaceAll(/\s+/g, " ")).toContain(`\`kubectl pika rebalance ${PRINTED} -n shop\``);
+});
