@@ -34,7 +34,7 @@ test.each([
 });
 
 test.each([
-  ["re", "report rebalance retire restart :4"],
+  ["re", "rebalance retire report restart :4"],
   ["-n shop backup ", "create list verify :4"],
   ["logs --level ", "debug info warn error :4"],
   ["logs --role=m", "manager :4"],
