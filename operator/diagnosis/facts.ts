@@ -10,7 +10,7 @@ export type StatusFacts = Pick<
   "featureLevel" | "nodes" | "behind" | "moves" | "spread" | "backup" | "storeFault" | "isSettling"
 >;
 export type TableFacts = Omit<TableReply, "notes" | "findings">;
-export type PreviousFinding = Pick<Finding, "reason" | "tables">;
+export type PreviousFinding = Pick<Finding, "reason" | "tables"> & Partial<Pick<Finding, "nodes">>;
 
 export interface ClusterFacts {
   readonly status: StatusFacts;

@@ -58,7 +58,9 @@ export function findSoleLeader(
 
 export function findOverload(input: RuleInput): Finding[] {
   return listRunning(input).flatMap(({ name, load, word }) => {
-    if (word === "busy" || load?.thread === undefined || load.thread.busyPercent < FULL_PERCENT) return [];
+    const wasOverloaded = input.previous.some((one) => one.reason === "NodeOverloaded" && one.nodes?.includes(name));
+    const threshold = FULL_PERCENT - (wasOverloaded ? RELIEF_PERCENT : 0);
+    if (word === "busy" || load?.thread === undefined || load.thread.busyPercent < threshold) return [];
     const { busyPercent, mainTable } = load.thread;
     const table = input.tables.find(({ id }) => id === mainTable);
     const crowding = table && judgeCrowding(table, input);
@@ -66,7 +68,7 @@ export function findOverload(input: RuleInput): Finding[] {
     const cause = table ? `, mostly with table ${table.name}` : "";
     return makeFinding("NodeOverloaded", {
       title: `${name} is overloaded${cause}`,
-      text: `the thread of ${name} is busy at least ${FULL_PERCENT} % of the time${cause}`,
+      text: `the thread of ${name} is busy most of the time${cause}`,
       remedy: table
         ? "look at the table's hottest keys and slow commands, limit it with quota.maxOpsPerSecond, or add nodes"
         : "add nodes, or limit tables with quota.maxOpsPerSecond",

@@ -6,10 +6,10 @@ import { renderCommands } from "../../../diagnosis/commands.ts";
 import type { PreviousFinding } from "../../../diagnosis/facts.ts";
 import { describeFinding } from "../../../diagnosis/finding.ts";
 import { readFindings, readTableFindings } from "../../../diagnosis/read-findings.ts";
-import type { ConditionedStatus } from "../../../kube/core/status-change.ts";
 import type { ClusterObservation } from "../cluster-observation.ts";
 import type { ResourceKind } from "../reasons/condition-types.ts";
 import type { TableObservation } from "../table-observation.ts";
+import type { ReportedStatus } from "./notices.ts";
 import { type Route, routeFinding } from "./routing.ts";
 
 export interface ShownFinding extends Finding {
@@ -40,8 +40,11 @@ function route(findings: readonly Finding[], kind: ResourceKind): Health {
 }
 
 /** For managers before 0.4.0, which apply no hysteresis themselves. */
-function listPrevious(status: ConditionedStatus | undefined, tables: string[]): PreviousFinding[] {
-  return (status?.conditions ?? []).map(({ reason }) => ({ reason, tables }));
+function listPrevious(status: ReportedStatus | undefined, tables: string[]): PreviousFinding[] {
+  return [
+    ...(status?.conditions ?? []).map(({ reason }) => ({ reason, tables })),
+    ...(status?.reported ?? []).map(({ reason, subjects }) => ({ reason, tables, nodes: subjects })),
+  ];
 }
 
 export function findingsOfCondition(health: Health, type: string): Health {

@@ -2,10 +2,11 @@
 
 import { expect, test } from "vitest";
 import type { Finding } from "../../../../../node/meta/findings-api.ts";
+import type { NodeLoad } from "../../../../../node/meta/manager-api.ts";
 import { routeFinding } from "../../../../../operator/controllers/core/health/routing.ts";
 import { makeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import { isWritten } from "../../../../../operator/kube/core/status-change.ts";
-import { leads } from "../../../../support/cluster-observations.ts";
+import { leads, memberReply } from "../../../../support/cluster-observations.ts";
 import { Reconciles } from "../../../../support/reconciles.ts";
 
 function serving(...findings: Finding[]) {
@@ -59,4 +60,16 @@ test("each further loss of slots is an event", () => {
 test("a table shows only the further findings that name it", () => {
   expect(routeFinding(later(), "PikaTable").condition).toBeUndefined();
   expect(routeFinding(later({ tables: ["t"] }), "PikaTable").condition).toBe("Degraded");
+});
+
+test("a load near the threshold is one event and one write", () => {
+  const cluster = new Reconciles();
+  const busy = (busyPercent: number) => {
+    const load = { tables: [], thread: { busyPercent } } as unknown as NodeLoad;
+    return { manager: leads(3, { members: [memberReply("demo-nodes-0", { load })] }) };
+  };
+  cluster.next(busy(79));
+  const states = [81, 79, 82, 69].map((percent) => [...cluster.next(busy(percent)), ...cluster.states("Degraded")]);
+  const on = "True NodeOverloaded";
+  expect(states).toEqual([["Warning NodeOverloaded", on], [on], [on], [undefined]]);
 });
