@@ -44,7 +44,7 @@ export function reportLastEnd(pods: readonly Pod[], nowMs: number): Report {
 }
 
 /** The last such end of any pod's main container. */
-export function lastEnd(pods: readonly Pod[], nowMs: number): ProcessEnd | undefined {
+function lastEnd(pods: readonly Pod[], nowMs: number): ProcessEnd | undefined {
   const ends = pods.flatMap((pod) => {
     const status = mainStatus(pod);
     const end = status && endOf(pod, status);

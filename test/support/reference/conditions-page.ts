@@ -25,7 +25,7 @@ function reasonsOfFindings(
 }
 
 /** Each condition with all its reasons: the operator's own, and those of the findings that feed it. */
-export function listConditions(): [string, ConditionRow][] {
+function listConditions(): [string, ConditionRow][] {
   const ofRows = Object.values(REASONS).flatMap(({ condition, about }): [string, ConditionRow][] => {
     if (condition === undefined || condition === "Ready" || condition in CONDITIONS) return [];
     const on = about === "table" ? "PikaTable" : "PikaCluster";
@@ -43,7 +43,7 @@ export function listConditions(): [string, ConditionRow][] {
   });
 }
 
-export function listReadyReasons(): Record<string, string> {
+function listReadyReasons(): Record<string, string> {
   const all = { ...reasonsOfFindings(({ ready }) => ready), ...READY_REASONS };
   const { Ready, Suspended, ...others } = all;
   return { Ready, Suspended, ...Object.fromEntries(Object.entries(others).toSorted(([a], [b]) => a.localeCompare(b))) };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Pod } from "../../../../operator/controllers/core/cluster-observation.ts";
-import { lastEnd } from "../../../../operator/controllers/core/pod-ends.ts";
+import { reportLastEnd } from "../../../../operator/controllers/core/pod-ends.ts";
 
 const AT = "2026-01-01T00:00:00Z";
 const NOW_MS = Date.parse(AT) + 3_600_000;
@@ -18,16 +18,17 @@ function pod(
   } as unknown as Pod;
 }
 
+const lastEnd = (pods: readonly Pod[], nowMs: number) => reportLastEnd(pods, nowMs).conditions[0];
 const ended = (exitCode: number, reason = "Error", finishedAt = AT) => ({ exitCode, reason, finishedAt });
 
 test("a node that needed more than its limit says which, and what to change", () => {
   expect(lastEnd([pod(ended(137, "OOMKilled"), { limit: "200Mi" })], NOW_MS)).toEqual({
+    type: "ProcessEnded",
+    status: "True",
     reason: "OOMKilled",
-    pod: "demo-nodes-1",
     message:
       "demo-nodes-1 was killed at 2026-01-01T00:00:00Z because it exceeded its memory limit of 200Mi (OOMKilled): " +
       "raise spec.nodes.podTemplate.resources.limits.memory, or lower spec.nodes.config.cacheBytes",
-    atMs: Date.parse(AT),
   });
   expect(lastEnd([pod(ended(137, "OOMKilled"))], NOW_MS)?.message).toContain("its Kubernetes node ran out of memory");
 });
