@@ -6,7 +6,8 @@ import { walkCommands } from "../cli/completion/command-walk.ts";
 import { completeLine } from "../cli/completion/complete-line.ts";
 import { COMPLETE } from "../cli/completion/completion-verb.ts";
 import { Output, type Terminal } from "../cli/output.ts";
-import { DEFAULT_DATA_DIR, quote } from "../cli/state-directory.ts";
+import { DEFAULT_DATA_DIR } from "../cli/state-directory.ts";
+import { type CommandTarget, renderCommands } from "../diagnosis/commands.ts";
 import { listScopeWords, readScope } from "./kube-scope.ts";
 import { KubernetesFinder } from "./kubernetes-finder.ts";
 import { findLocalUse, hasRunningCluster } from "./local-use.ts";
@@ -22,9 +23,10 @@ export interface RunPluginDeps extends Omit<PluginDeps, "output"> {
 export async function runPlugin(words: readonly string[], deps: RunPluginDeps): Promise<void> {
   const { terminal, stdio, pika } = deps;
   const finder = new KubernetesFinder(deps);
-  const reword = (text: string) => rewordRemedies(finder.namePods(text), plugin, words);
+  const reword = (text: string) => renderCommands(finder.namePods(text), target);
   const output = new Output({ ...terminal, write: (text) => terminal.write(reword(text)) });
   const plugin: Command = createPluginProgram(finder, { ...deps, output });
+  const target = readTarget(plugin, words);
   if (words[0] === COMPLETE) return output.line(await completeLine(plugin, words.slice(1), finder.lookUp));
   const use = findLocalUse(words, { pika, plugin });
   if (use === "explicit" || (use === "ifRunning" && hasRunningCluster(DEFAULT_DATA_DIR))) {
@@ -54,20 +56,11 @@ function listCommands(command: Command): Command[] {
   return [command, ...command.commands.flatMap(listCommands)];
 }
 
-/**
- * Managers and verbs write remedies as `pika drain NODE`. Here they become commands that can be pasted: they start with
- * `kubectl pika`, and end with the flags by which this command chose its cluster and its user.
- */
-function rewordRemedies(text: string, plugin: Command, words: readonly string[]): string {
-  return text.replaceAll(/`pika ([^`\n]+)`/g, (whole, line: string) => {
-    const { command } = walkCommands(plugin, line.split(" "));
-    if (command.commands.length > 0) return whole;
-    const given = walkCommands(plugin, words);
-    const named = given.command.registeredArguments[0]?.name() === "cluster" ? given.operands[0] : undefined;
-    const cluster = given.values.get("--cluster") ?? named;
-    const flags = [...listScopeWords(readScope(given)), ...(cluster === undefined ? [] : ["--cluster", cluster])].map(
-      quote,
-    );
-    return `\`${[PLUGIN_NAME, line, ...flags].join(" ")}\``;
-  });
+/** The flags by which this command line chose its cluster and its user. The commands in remedies repeat them. */
+function readTarget(plugin: Command, words: readonly string[]): CommandTarget {
+  const given = walkCommands(plugin, words);
+  const named = given.command.registeredArguments[0]?.name() === "cluster" ? given.operands[0] : undefined;
+  const cluster = given.values.get("--cluster") ?? named;
+  const flags = [...listScopeWords(readScope(given)), ...(cluster === undefined ? [] : ["--cluster", cluster])];
+  return { program: PLUGIN_NAME, flags };
 }
