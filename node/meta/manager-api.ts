@@ -464,7 +464,6 @@ export type Incident = z.infer<typeof incidentSchema>;
 
 /** `reason` is `DiskFull`, `DiskWriteFailed`, `DataDamaged` or `PeerUnreachable`, and later versions may add others. */
 const writeFaultSchema = z.object({ reason: z.string(), text: z.string() });
-export type WriteFault = z.infer<typeof writeFaultSchema>;
 
 export const statusReplySchema = z.object({
   clusterId: clusterIdSchema,
