@@ -134,7 +134,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   ],
   "backup/cli": [...ARCHIVE, "operator/cli"],
   "console/api": [],
-  "console/page": ["console/api"],
+  "console/page": ["console/api", "node/base"],
   "console/server": [
     "node/base",
     "node/meta",

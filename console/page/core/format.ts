@@ -1,5 +1,7 @@
 /** Figures and times as people read them. A figure that is not known is a dash, never a zero. */
 
+import { formatBytes as formatKnownBytes } from "../../../node/base/format-bytes.ts";
+
 const UNKNOWN = "–";
 /** Where there is room for words, they replace the dash. */
 export const NOT_REPORTED = "Not reported";
@@ -8,7 +10,6 @@ const SHORT = new Intl.NumberFormat("en-US", { notation: "compact", maximumSigni
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const DAY = new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", year: "numeric" });
 const DATE = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
-const BYTE_UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 
 function threeDigits(value: number): string {
   return `${Number(value.toPrecision(3))}`;
@@ -30,10 +31,7 @@ export function formatRate(perSecond: number | null): string {
 }
 
 export function formatBytes(bytes: number | null): string {
-  if (bytes === null) return UNKNOWN;
-  let [value, unit] = [Math.round(bytes), 0];
-  for (; value >= 999.5 && unit < BYTE_UNITS.length - 1; unit++) value /= 1024;
-  return `${value < 1 ? Number(value.toFixed(2)) : threeDigits(value)} ${BYTE_UNITS[unit]}`;
+  return bytes === null ? UNKNOWN : formatKnownBytes(bytes);
 }
 
 export function formatLatency(ms: number | null): string {

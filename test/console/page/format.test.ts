@@ -17,7 +17,7 @@ test("a figure that is not known is no zero", () => {
 });
 
 test("figures have three digits", () => {
-  expect([999, 1000, 1024, 1536, 2 ** 40].map(formatBytes)).toEqual(["999 B", "0.98 KiB", "1 KiB", "1.5 KiB", "1 TiB"]);
+  expect([999, 1000, 1024, 1536, 2 ** 40].map(formatBytes)).toEqual(["999 B", "1 KiB", "1 KiB", "1.5 KiB", "1 TiB"]);
   expect([0.04, 0.44, 12.6, 12_345, 999_999].map(formatCount)).toEqual(["<0.1", "0.4", "13", "12.3K", "1M"]);
   expect([0.0001, 0.25, 0.9999, 12.34, 999.9].map(formatLatency)).toEqual(["1 µs", "250 µs", "1 ms", "12.3 ms", "1 s"]);
 });

@@ -62,6 +62,13 @@ test("puts problems first with their remedies and remarks last, as text and in J
   ]);
 });
 
+test("shows a blocked node as busy, with its table and command", async () => {
+  const busy = { durationMs: 4000, table: "t", command: "LTRIM", within: "EVAL" };
+  const text = await printText(sourceOf({}, { isAlive: false, busy }, {}));
+  expect(text).toMatch(/^warning: n is busy.* LTRIM \(in EVAL\) on table t.*^n .* busy /ms);
+  expect(text).not.toContain("is down");
+});
+
 test("shows the commands that a node executes, or those of its clients if it is older", async () => {
   const load = { opsPerSecond: 7, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] };
   const rateOf = async (node: Partial<NodeReply>) => (await print({}, node, {})).find(([name]) => name === "n")?.[6];
