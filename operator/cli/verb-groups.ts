@@ -22,18 +22,10 @@ export function addVerb(program: Command, name: string, group: VerbGroup): Comma
   return program.command(name).helpGroup(headingOf(GROUPS[group]));
 }
 
-/** The groups that have verbs, in their order. */
-export function listVerbGroups(program: Command): { readonly title: string; readonly verbs: Command[] }[] {
-  return Object.values(GROUPS)
-    .map((title) => ({ title, verbs: program.commands.filter((verb) => verb.helpGroup() === headingOf(title)) }))
-    .filter(({ verbs }) => verbs.length > 0);
-}
-
 /** Makes the program's help list its verbs by group. To be called after the last verb is added. */
 export function groupHelp(program: Command): void {
-  const grouped = listVerbGroups(program).flatMap(({ verbs }) => verbs);
-  assert(grouped.length === program.commands.length, "every verb is added with a group");
   const headings = Object.values(GROUPS).map(headingOf);
+  for (const verb of program.commands) assert(headings.includes(verb.helpGroup()), "every verb is added with a group");
   program.configureHelp({
     ...program.configureHelp(),
     // Commander would print the groups in the order of their first verbs.

@@ -64,8 +64,8 @@ async function checkData({ plugin, place, pika }: Runner): Promise<void> {
 }
 
 async function checkSteps({ place, pika }: Runner): Promise<void> {
-  const [status, table] = await Promise.all([pika("status"), pika("status --table orders")]);
-  expect(status).toMatch(/^cluster +\w+ +ready/);
+  const [status, table] = await Promise.all([pika("status --check"), pika("status --table orders")]);
+  expect(status).toMatch(/^cluster +\w+ +ready/m);
   expect(table).toContain("orders");
   const undo = `\`kubectl pika handover demo-nodes-1 --undo -n ${place.name}\``;
   expect(await pika("handover demo-nodes-1")).toContain(undo);

@@ -96,7 +96,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     expect(await there("status", "two")).toMatchObject({
       code: 1,
       stderr: expect.stringMatching(
-        /has not created the Secret two-secret yet\nnote: PikaCluster two is not ready: it has no status/,
+        /has not created the Secret two-secret yet\nwarning: PikaCluster two is not ready: it has no status/,
       ),
     });
   });

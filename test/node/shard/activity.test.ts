@@ -1,6 +1,7 @@
 /** Which command a node names while it runs, and which commands it counts as executed. */
 
 import { expect, test, vi } from "vitest";
+import { Activity } from "../../../node/base/activity.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
 import { runningCommandSchema } from "../../../node/meta/node-busy.ts";
 import { ActivityNames } from "../../../node/status/activity-names.ts";
@@ -14,7 +15,7 @@ function watchIncr(shards: TestShards): unknown[] {
   const incr = dataCommands.find(({ name }) => name === "incr") as (typeof dataCommands)[number];
   const { execute } = incr;
   vi.spyOn(incr, "execute").mockImplementationOnce((context) => {
-    const current = shards.node.activity.read();
+    const current = new Activity(shards.node.activity.memory).read();
     seen.push(current && names.describe(current));
     return execute(context);
   });

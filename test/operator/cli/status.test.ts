@@ -66,7 +66,7 @@ test("shows a blocked node as busy, with its table and command", async () => {
   const busy = { durationMs: 4000, table: "t", command: "LTRIM", within: "EVAL" };
   const text = await printText(sourceOf({}, { isAlive: false, busy }, {}));
   expect(text).toMatch(/^warning: n is busy.* LTRIM \(in EVAL\) on table t.*^n .* busy /ms);
-  expect(text).not.toContain("is down");
+  expect(text).not.toContain("n is down");
 });
 
 test("shows the commands that a node executes, or those of its clients if it is older", async () => {

@@ -5,7 +5,6 @@ import { archiverOptions } from "../../../backup/archiver/archiver-options.ts";
 import type { OptionTable } from "../../../node/base/options.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { createProgram, FIRST_STEP, type ProgramDeps } from "../../../operator/cli/program.ts";
-import { listVerbGroups } from "../../../operator/cli/verb-groups.ts";
 import { etcdMemberOptions } from "../../../operator/etcd-member-options.ts";
 import { managerOptions } from "../../../operator/manager-options.ts";
 import { operatorOptions } from "../../../operator/operator-options.ts";
@@ -32,11 +31,13 @@ export function cliText(): string {
   const program = createProgram({ version: "", processes } as unknown as ProgramDeps);
   const commands = listVerbs(program);
   const shared = sharedOptions(commands);
-  const overview = listVerbGroups(program).map(({ title, verbs }) => {
+  const all = [...program.commands];
+  const groups = program.createHelp().groupItems(all, all, (verb) => verb.helpGroup());
+  const overview = [...groups].map(([heading, verbs]) => {
     const rows = verbs
       .flatMap((verb) => (verb.commands.length > 0 ? listVerbs(verb) : [verb]))
       .map((command) => [`[\`pika ${nameOf(command)}\`](#${anchorOf(command)})`, prose(command.description())]);
-    return `## ${title}\n${table(["command", "what it does"], rows)}`;
+    return `## ${heading.slice(0, -1)}\n${table(["command", "what it does"], rows)}`;
   });
   return `# Command line
 ${GENERATED_NOTE} \`pika COMMAND --help\` prints the same.
