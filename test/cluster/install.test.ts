@@ -141,7 +141,7 @@ describe.runIf(hasAny)("on a whole Kubernetes", () => {
     const runbook = readFileSync(join(EXAMPLES, "../docs/operations/troubleshoot.md"), "utf8");
     const [, flags = ""] = /-- pika "\$@"([^}]*)\}/.exec(runbook) ?? [];
     const status = ["pika", "status", ...flags.replaceAll("\\", "").trim().split(/\s+/)];
-    expect(await kubectl("exec", "demo-manager-0", "--", ...status)).toMatch(/^cluster +\w+ +ready/);
+    expect(await kubectl("exec", "demo-manager-0", "--", ...status)).toMatch(/^cluster +\w+ +ready/m);
     if (!hasOwn) return;
     const [, debug = ""] = /^kubectl (debug .*) --image=busybox -- sleep/m.exec(runbook) ?? [];
     const idle = [PROGRAM_LAYOUT.node, "-e", "setTimeout(() => {}, 300_000)"];

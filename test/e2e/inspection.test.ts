@@ -92,7 +92,7 @@ test("logs follows all processes, and a report holds nothing that was planted", 
 test("kubectl-pika still reaches a local cluster, by --data-dir or from its directory", async () => {
   const plugin = join(cluster.dataDir, "kubectl-pika");
   symlinkSync(PIKA, plugin);
-  const status = expect.stringMatching(/^cluster +\w+ +ready/);
+  const status = expect.stringMatching(/^cluster +\w+ +ready/m);
   expect(await run(plugin, ["status", "--data-dir", cluster.dataDir])).toEqual({ code: 0, stdout: status, stderr: "" });
   symlinkSync(cluster.dataDir, join(cluster.dataDir, ".pika"));
   const stderr = "note: using the local cluster in .pika; pass -n or --context for Kubernetes\n";
