@@ -16,7 +16,14 @@ import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { SlotAssignment, TopologyNode } from "../../node/meta/topology.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "./core/cluster-state.ts";
-import { explainObstacle, formerLeaderOf, isStranding, planFailover, type Replacement } from "./core/failover.ts";
+import {
+  explainObstacle,
+  type FailoverBlocker,
+  formerLeaderOf,
+  isStranding,
+  planFailover,
+  type Replacement,
+} from "./core/failover.ts";
 import { cancelHandOvers, finishHandOvers, planRelief, relieveUnfit, settleMarks } from "./core/hand-overs.ts";
 import { holdingsOf } from "./core/holdings.ts";
 import { spreadLeaders } from "./core/leader-spread.ts";
@@ -62,6 +69,8 @@ const HAND_OVER_LIMIT_MS = 10_000;
 const AFTER_FAILED_MS = 60_000;
 /** For so long after its registration a node is replaced wherever a follower has all that it has. */
 const RESTART_MS = 1500;
+/** A failover that has waited longer than this for its lease voters is reported as blocked. */
+const USUAL_WAIT_MS = 1000;
 
 export class Leadership {
   /** Failovers that people wait for. */
@@ -76,6 +85,8 @@ export class Leadership {
   readonly #markedMs = new WeakMap<SlotAssignment, number>();
   #finishedMs = Number.NEGATIVE_INFINITY;
   #failed: readonly NodeId[] = [];
+  /** Since when the lease of each node has been revoked. */
+  #revokedMs = new Map<NodeId, number>();
   #timer: Timer | undefined;
   #nextLookMs = 0;
   #isSettled = false;
@@ -186,8 +197,10 @@ export class Leadership {
     return failed.flatMap((node) => {
       const name = state.nodes.get(node)?.node.name ?? node;
       const manual = { text: "failover.mode is Manual", remedy: `run \`pika failover ${name}\`` };
-      const blocker = explainObstacle(state, { node }, view) ?? (isAutomatic(state) ? undefined : manual);
-      if (blocker === undefined) return [];
+      const blocker: FailoverBlocker | undefined =
+        explainObstacle(state, { node }, view) ?? (isAutomatic(state) ? undefined : manual);
+      const waitedMs = view.nowMs - (this.#revokedMs.get(node) ?? view.nowMs);
+      if (blocker === undefined || (blocker.isUsualStep && waitedMs < USUAL_WAIT_MS)) return [];
       return makeFinding("NoFailoverCandidate", {
         title: `The failover of ${name} is blocked`,
         text: `${name} is down and still leads slots; ${blocker.text}`,
@@ -228,7 +241,9 @@ export class Leadership {
       if (isBarred(before?.settings.leases, node) && !isBarred(after.settings.leases, node))
         this.#restartedMs.delete(node);
     }
-    if (memberIds(after).some((node) => isBarred(after.settings.leases, node))) this.lookSoon(LOOK_MS);
+    const revoked = memberIds(after).filter((node) => isBarred(after.settings.leases, node));
+    this.#revokedMs = new Map(revoked.map((node) => [node, this.#revokedMs.get(node) ?? clock.monotonicMs()]));
+    if (revoked.length > 0) this.lookSoon(LOOK_MS);
   }
 
   #replacements(state: ClusterState, nowMs: number): Replacement[] {

@@ -131,12 +131,17 @@ export function formerLeaderOf(state: ClusterState, slot: SlotAssignment): NodeI
   return leaderNodeOf(slot) ?? slot.replicas.find(({ node }) => isRetired(state, node))?.node;
 }
 
+export interface FailoverBlocker extends Explanation {
+  /** Every failover passes through this state for a moment. */
+  readonly isUsualStep?: true;
+}
+
 /** Why some slots of the node get no successor; undefined if nothing blocks the failover. */
 export function explainObstacle(
   state: ClusterState,
   replacement: Replacement,
   view: LossView,
-): Explanation | undefined {
+): FailoverBlocker | undefined {
   const { node, acceptsLoss = false } = replacement;
   const choice = new SuccessorChoice(state, replacement, view);
   const slots = slotsToFailOver(state, replacement, view);
@@ -165,7 +170,7 @@ export function explainObstacle(
     : { text: `${stuck.length} slots have no other replica that could lead`, remedy: `bring ${name} back` };
 }
 
-function explainBar(state: ClusterState, node: NodeId, view: FailoverView): Explanation | undefined {
+function explainBar(state: ClusterState, node: NodeId, view: FailoverView): FailoverBlocker | undefined {
   if (!isBarred(state.settings.leases, node)) return undefined;
   const isLate = (by: NodeId) =>
     by !== node && view.isAlive(by) && !Number.isFinite(promiseOf(state, { node, by }, view));
@@ -176,6 +181,7 @@ function explainBar(state: ClusterState, node: NodeId, view: FailoverView): Expl
   return {
     text: `the failover waits for ${names.slice(0, 3).join(", ")} to write the topology`,
     remedy: "if this persists, free disk space there or repair the disk",
+    isUsualStep: true,
   };
 }
 

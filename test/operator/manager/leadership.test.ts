@@ -340,7 +340,9 @@ describe("two faults at once", () => {
     const play = await ScriptedNodes.start(3);
     play.node(2).writesTopology = false;
     play.node(0).pulse = "gone";
-    await play.pass(2000);
+    await play.pass(800);
+    expect(notesOf(play)).not.toContain("to write the topology");
+    await play.pass(1200);
     expect(notesOf(play)).toContain("waits for demo-nodes-2 to write the topology");
   });
 });
