@@ -292,7 +292,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     const problem = cardOf(page, "Health")
       .getByRole("listitem")
       .filter({ has: page.getByText(/: shop-nodes-2 is down$/) });
-    expect(await problem.textContent()).toContain("its log");
+    expect(await problem.textContent()).toContain("pika logs");
 
     await visit("events?kind=failover&table=default&level=problems");
     const events = cardOf(page, "Time line").getByRole("listitem");

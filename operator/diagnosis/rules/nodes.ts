@@ -20,7 +20,7 @@ function describeDown({ name, isAlive, isRelieved, leads }: Member): Finding {
     ...(isRelieved && leads === 0 && { severity: "warning" }),
     title: `${name} is down`,
     text: `${name} is down: ${isAlive ? "its peers cannot reach it" : "it sends no heartbeats"}`,
-    remedy: "check its process or pod and its log, and bring it back",
+    remedy: "check its process or pod, read `pika logs`, and bring it back",
     nodes: [name],
     ...(leads > 0 && { slots: leads, figures: [`it still leads ${countOf(leads, "slot")}`] }),
   });

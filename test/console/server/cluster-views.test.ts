@@ -114,12 +114,12 @@ test("a wrong clock names its node, and slots that are ahead their table", async
 test("a full disk names its node and largest table, and a silent node the slots that it leads", async () => {
   const { client, managers, loads, nodes } = await start({ target: ON_KUBERNETES });
   const { id } = await managers.table("orders");
+  await managers.putTable("carts", putTableRequest({ slots: 4, replicas: 2 }));
+  await client.until(({ health, tables }) => health.level === "ok" && tables.length === 2);
   loads.set("n1", { disk: { state: "Full", sizeBytes: 100, availableBytes: 0 }, tables: [[id, 5, 9000]] });
   const full = await client.until(({ health }) => health.level === "error");
   expect(full.health.sentence).toBe("The disk is full on n1.");
-  expect(full.problems).toMatchObject([
-    { nodes: ["n1"], tables: ["orders"], remedy: expect.stringMatching(/8\.8 KiB/) },
-  ]);
+  expect(full.problems).toMatchObject([{ nodes: ["n1"], remedy: expect.stringMatching(/orders, with 8\.8 KiB/) }]);
   loads.clear();
   await nodes[2]?.agent.stop();
   const down = await client.until(({ problems }) => problems.some(({ title }) => title === "n2 is down"));
