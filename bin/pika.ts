@@ -259,7 +259,7 @@ export async function runProgram(signal: AbortSignal, environment: NodeJS.Proces
   }
 }
 
-/** Of what the command line's reader throws, and of the reason to end. */
+/** The exit code for an error of the command-line parser, or for a reason to exit. */
 function exitCodeOf(error: unknown): number | undefined {
   return error instanceof Error && "exitCode" in error && typeof error.exitCode === "number"
     ? error.exitCode

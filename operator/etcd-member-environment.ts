@@ -28,7 +28,7 @@ const TEXTS = new Set([
   "experimental-distributed-tracing-service-name",
 ]);
 
-/** Those that may be said as 1 and 0, too. */
+/** The settings that also accept 1 and 0. */
 const SWITCHES = new Set([
   "auto-tls",
   "enable-distributed-tracing",

@@ -65,7 +65,7 @@ export const baseCopySchema = z.object({
   /** Parts are numbered from 0. An empty slot has none. */
   partCount: countSchema,
   entryCount: countSchema,
-  /** Of all keys and values, and of the parts as they are stored. */
+  /** The size of all keys and values, and of the parts as they are stored. */
   sizeBytes: countSchema,
   storedBytes: countSchema,
   // The other fields are those of the snapshot's SnapshotBegin.
@@ -84,7 +84,7 @@ export type BaseCopy = z.infer<typeof baseCopySchema>;
 
 /** backups/<name>.json. */
 export const namedBackupSchema = z.object({
-  /** Of the request, which tells a repeated request from another one with the same name. */
+  /** The request's id, which distinguishes a repeated request from another one with the same name. */
   id: z.string().max(64),
   name: backupNameSchema,
   timeMs: countSchema,

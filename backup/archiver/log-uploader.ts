@@ -125,7 +125,7 @@ export class LogUploader {
     this.#description = description;
   }
 
-  /** Those of the newest readable object's archiver, newest first. */
+  /** The headers from the archiver that wrote the newest readable object, newest first. */
   async #readHeaders(keys: readonly string[], signal: AbortSignal): Promise<StoredLog[]> {
     const { store, logger, table } = this.#context;
     const found: StoredLog[] = [];

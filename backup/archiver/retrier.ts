@@ -8,7 +8,7 @@ import { type ArchiverContext, problemOf } from "./table-context.ts";
 const BACKOFF = { initialMs: 250, maxMs: 10_000 };
 
 export class Retrier {
-  /** Of the last attempt, if it failed. */
+  /** The problem of the last attempt, if it failed. */
   problem: BackupProblem | undefined;
   readonly #context: Pick<ArchiverContext, "clock" | "logger">;
   readonly #fields: Readonly<Record<string, string>>;

@@ -7,7 +7,7 @@
 export interface StoreLocation {
   /** `s3://bucket/prefix` or `file:///directory`. */
   readonly url: string;
-  /** Of an S3 server other than AWS. This and the next two are "" where they are not set. */
+  /** The URL of an S3 server other than AWS. This and the next two are "" where they are not set. */
   readonly endpoint: string;
   readonly region: string;
   /** PEM file with the CA certificates that verify the endpoint. */

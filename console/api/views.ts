@@ -176,7 +176,7 @@ export interface MovesView {
   readonly pending: number;
   readonly percent: number;
   readonly isBalanced: boolean;
-  /** Those that run, then those to come; at most 100. In a TableView only the table's. */
+  /** The running moves, then the pending ones; at most 100. A TableView has only the table's. */
   readonly moves: readonly MoveView[];
 }
 

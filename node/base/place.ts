@@ -20,7 +20,7 @@ export interface Place {
 /** Gives a file's text; undefined where it cannot be read. */
 type Read = (path: string) => string | undefined;
 
-/** Of a machine without groups: the system and other programs need some, too. */
+/** The usable share of a machine without cgroups. The system and other programs need memory too. */
 const MACHINE_SHARE = 3 / 4;
 
 export function measurePlace(read: Read = readText, machineBytes = totalmem()): Place {

@@ -191,7 +191,7 @@ export interface ProvenRequest {
 
 /** What a caller knows of a reply before it trusts it. */
 export interface ReceivedReply {
-  /** Of the request, as `prove` gave it. */
+  /** The request, as `prove` returned it. */
   readonly asked: ProvenRequest;
   readonly status: number;
   readonly headers: Headers;
@@ -199,7 +199,7 @@ export interface ReceivedReply {
 }
 
 export interface CallerOptions {
-  /** Of several secrets the first is used. */
+  /** If there are several secrets, the first is used. */
   readonly secret: string | SecretSource;
   /** Who calls, for the manager's log: a node's id, "cli", "operator". */
   readonly caller: string;

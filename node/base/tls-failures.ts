@@ -11,7 +11,7 @@ const OTHER_AUTHORITY =
 const NO_TLS = "it does not speak TLS, or not a supported version: both sides need --inner-tls-dir, or neither";
 const NO_CERTIFICATE = "it presents no certificate: it needs --inner-tls-dir";
 
-/** Of the certificate that the other side shows, seen from here. */
+/** The failures of the other side's certificate, as seen from here. */
 const FAILURES: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "its certificate has expired, or that of its CA: issue a new one",
   CERT_NOT_YET_VALID: "its certificate is not valid yet: compare the clocks of both machines",

@@ -32,7 +32,7 @@ export class EntryHeader {
   slot = 0;
   table = 0;
   term = 0;
-  /** Of raft state: the commit index. */
+  /** In a raft state entry, this is the commit index. */
   index = 0;
   nowMs = 0;
   seed = 0;

@@ -30,7 +30,7 @@ export function isGrouped(body: Buffer): boolean {
   return body[1] === FLAG_GROUPED;
 }
 
-/** Of a well-formed entry that belongs to a group. */
+/** Reads the link of a well-formed entry that belongs to a group. */
 export function readGroupLink(body: Buffer): GroupLink {
   const at = body.length - GROUP_LINK_BYTES;
   const readNumber = (from: number) => Number(body.readBigUInt64BE(from));

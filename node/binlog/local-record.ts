@@ -45,7 +45,7 @@ export interface SlotPositionRecord {
   readonly term: number;
   readonly index: number;
   readonly crc: number;
-  /** Of a snapshot: the crc of the entry that the database stood at before it. While it still does, it has not switched. */
+  /** For a snapshot: the CRC of the database's last entry before it. While the database is still at that entry, it has not switched. */
   readonly replacedCrc?: number;
 }
 

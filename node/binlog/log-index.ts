@@ -51,15 +51,15 @@ export class SlotLog {
   readonly table: TableId;
   readonly slot: number;
   replica: ReplicaId;
-  /** Of the last entry. */
+  /** The term of the last entry. */
   term = 0;
   index = 0;
   crc = 0;
-  /** Of the entries that this node makes while it leads. */
+  /** The term of the entries that this node makes while it leads. */
   leadTerm = 0;
   /** Set while a consistent table is led over several slots: the entry that the next one here must not outlive. */
   findDependency: (() => GroupLink | undefined) | undefined = undefined;
-  /** Of all entries since the start, also those that were taken back. */
+  /** The size of all entries since the start, also those that were taken back. */
   appendedBytes = 0;
   ranges: SlotRange[] = [];
   /** The turn that last touched it; its state before that turn is in the `saved` fields. */

@@ -17,7 +17,7 @@ export interface Chunk extends Output {
   baseOffset: number;
   /** What was encoded lies in `buf[0, length)`. */
   length: number;
-  /** Of which `buf[0, writtenBytes)` is in the file. */
+  /** `buf[0, writtenBytes)` is in the file. */
   writtenBytes: number;
 }
 

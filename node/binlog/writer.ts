@@ -97,7 +97,7 @@ export class LogWriter {
   /** Records of the turn, in the last segment that it reaches. */
   #turnRecordCount = 0;
   #touched: SlotLog[] = [];
-  /** Those of the turn before: the two arrays take turns. */
+  /** The slots of the previous turn. The two arrays alternate. */
   #written: SlotLog[] = [];
   /** The durable place that the log itself says. */
   #recordedDurable: LogPlace = { segment: 0, offset: 0 };

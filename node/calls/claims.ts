@@ -7,7 +7,7 @@ import type { TableId } from "../meta/ids.ts";
 import type { SlotCall } from "./slot-call.ts";
 
 export type Claim = number;
-/** Of a reply that tells nothing of this node's data. */
+/** The claim of a reply that reveals nothing about this node's data. */
 export const NO_CLAIM: Claim = 0;
 /** Room for each slot and for LED_SLOTS. */
 const SLOT_CODES = 32_768;

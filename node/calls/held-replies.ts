@@ -69,7 +69,7 @@ export class HeldReplies {
   #endedEpoch = 0;
   #begunEpoch = 0;
   #timer: Timer | undefined;
-  /** Of the time in which replies have been held without a break. */
+  /** The stalls during the time in which replies have been held without a break. */
   #stalls: StallTime | undefined;
   #forgetProgress: (() => void) | undefined;
 

@@ -56,9 +56,9 @@ export class Lane implements CallLane, Pace {
   readonly throttle: WriteThrottle | undefined;
   caller = PATIENT_CALLER;
   origin: CallOrigin | undefined;
-  /** Of the last call that was executed within `call`. A peer's lane keeps none. */
+  /** The claim of the last call that was executed within `call`. A peer's lane keeps none. */
   claim = NO_CLAIM;
-  /** Of a peer's lane: the epoch by which its last call was sent. */
+  /** In a peer's lane: the epoch by which its last call was sent. */
   askedEpoch = 0;
   /** The output limit where the caller does not know it: that of a peer's client, or of the call that this is a part of. */
   askedLimitBytes = Number.POSITIVE_INFINITY;

@@ -79,9 +79,9 @@ export interface LocalSlotsDeps {
 }
 
 export class LocalSlots {
-  /** Of the call that is being executed. Blocked calls and the steps of long ones have none. */
+  /** The origin of the call that is being executed. Blocked calls and the steps of long ones have none. */
   origin: CallOrigin | undefined;
-  /** Of the call that is being executed. */
+  /** The output limit of the call that is being executed. */
   outputLimitBytes = Number.POSITIVE_INFINITY;
   readonly readAhead: ReadAhead;
   readonly #deps: LocalSlotsDeps;

@@ -20,7 +20,7 @@ export class ReplyGate implements TurnGate {
   readonly #held: HeldReplies;
   readonly #executors: Executors;
   readonly #tables: Tables;
-  /** Of the turn that is ending. */
+  /** Whether the lease covers the turn that is ending. */
   #isLeased = true;
   #nowMs = 0;
 

@@ -34,7 +34,7 @@ interface CallBase extends CallTarget {
   readonly isWrite: boolean;
   /** The bytes of the arguments, and something for each: a measure of both memory and work. */
   readonly weightBytes: number;
-  /** Of a call that may concern other slots than its own: those that it has changed here. */
+  /** For a call that may touch other slots than its own: the slots that it has changed here. */
   writtenSlots?: readonly number[];
 }
 

@@ -11,7 +11,7 @@ export interface ThrottledClient {
 export interface TableLimits {
   readonly maxBytes: number | undefined;
   readonly policy: EvictionPolicy;
-  /** Of all slots, as far as this node knows. */
+  /** The size of all slots, as far as this node knows. */
   readonly usedBytes: number;
   /** By all nodes, since this one started or its statistics were reset. */
   readonly evictedKeys: number;

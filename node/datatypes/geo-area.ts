@@ -152,7 +152,7 @@ interface Edges {
   readonly north: number;
 }
 
-/** Of an area that reaches less than an eighth of the way around the earth. It is widest at the edge nearer to a pole. */
+/** The bounds of an area that reaches less than an eighth of the way around the earth. It is widest at the edge nearer to a pole. */
 function boundsOf({ centre: { longitude, latitude }, halfWidth, halfHeight, metersPerUnit }: GeoArea): Edges {
   const height = (metersPerUnit * halfHeight) / EARTH_RADIUS_METERS / RADIANS_PER_DEGREE;
   const shrinking = cosine((Math.abs(latitude) + height) * RADIANS_PER_DEGREE);

@@ -95,7 +95,7 @@ function middleOf(stripe: number, max: number): number {
   return Math.min(middle, max);
 }
 
-/** Of the low 16 bits of each. */
+/** Interleaves the low 16 bits of each. */
 function interleave(odd: number, even: number): number {
   return 2 * spreadBits(odd) + spreadBits(even);
 }

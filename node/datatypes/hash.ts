@@ -32,7 +32,7 @@ const ABSENT = -1;
 
 export class Hash extends KeyedCollection<InlineHash> {
   readonly value: ByteRange = new ByteRange();
-  /** Of the field that `find` has found, ms since 1970; 0 for never. */
+  /** The expiry of the field that `find` has found, ms since 1970; 0 for never. */
   expireAtMs = 0;
   /** Whether it is in the form that has room for expiries. */
   hasExpiries = false;
@@ -179,7 +179,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     return this.nextStored();
   }
 
-  /** Of the field stood on. */
+  /** Whether the current field has expired. */
   isExpired(): boolean {
     return this.mayHaveExpired && this.#hasPassed(this.readExpiry());
   }

@@ -51,7 +51,7 @@ export class HyperLogLog {
     this.#start = record.exists ? record.payloadStart : 0;
     this.#size = record.exists ? stringSize(record) : EMPTY.length;
     if (record.isTree) {
-      // Of a value that is too long to be valid only the header is looked at.
+      // If a value is too long to be valid, only its header is read.
       this.#buf = Buffer.allocUnsafe(this.#isOverlong ? HEADER_BYTES : this.#size);
       this.#start = 0;
       copyFromString(tx, { record, offset: 0 }, this.#buf);

@@ -64,7 +64,7 @@ export abstract class KeyedCollection<Inline extends KeyedEntries> extends Colle
     return this.next();
   }
 
-  /** Of a tree: the hash of the element stood on. */
+  /** In a tree: the hash of the current element. */
   hash(): number {
     return this.tree.hash();
   }

@@ -15,11 +15,11 @@ import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 export class RdbElement {
   /** The element of a list, a member, or a field. */
   readonly name: ByteRange = new ByteRange();
-  /** Of a hash. */
+  /** The value of a hash's field. */
   readonly value: ByteRange = new ByteRange();
-  /** Of a sorted set; never NaN. */
+  /** The score of a sorted set's member; never NaN. */
   score = 0;
-  /** Of a field, ms since 1970; 0 for never. It may have passed. */
+  /** The expiry of a field, ms since 1970; 0 for never. It may have passed. */
   expireAtMs = 0;
 
   get sizeBytes(): number {

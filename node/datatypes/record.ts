@@ -73,7 +73,7 @@ export class LiveRecord {
   isTree = false;
   /** When the live value expires, 0 for never. What `write` stores: change it before to change the expiry. */
   expireAtMs = 0;
-  /** Of a live hash with field expiries, as in its header; else 0. `write` stores them where `kind` has HAS_FIELD_EXPIRIES. */
+  /** The field expiries of a live hash with field expiries, as in its header; else 0. `write` stores them where `kind` has HAS_FIELD_EXPIRIES. */
   firstFieldExpiryMs = 0;
   lastFieldExpiryMs = 0;
   /** The payload lies in `buf[payloadStart, payloadEnd)`. */

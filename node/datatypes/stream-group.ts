@@ -175,7 +175,7 @@ export class StreamGroup {
 
   // ---- pending entries
 
-  /** Those of one consumer, or all. */
+  /** Counts the pending entries of one consumer, or all. */
   countPending(owner?: number): number {
     return this.#tree.countWith(owner === undefined ? this.#pendingPrefix : this.#prefixOf(OWNED, owner));
   }

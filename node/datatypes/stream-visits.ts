@@ -11,7 +11,7 @@ export const VISIT_LEVEL = 3;
 export interface Visit {
   readonly name: Buffer;
   readonly nowMs: number;
-  /** Of the log entry. */
+  /** The feature level of the log entry. */
   readonly level: number;
   /** `empty`: it got nothing. `served`: it got a reply that made nothing pending. `active`: entries became pending for it. */
   readonly outcome: "empty" | "served" | "active";

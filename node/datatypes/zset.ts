@@ -222,7 +222,7 @@ export class Zset extends Collection {
     return true;
   }
 
-  /** Of a tree: the hash of the member that `nextByHash` stands on. */
+  /** In a tree: the hash of the member that `nextByHash` is at. */
   hash(): number {
     return this.#members.hash();
   }

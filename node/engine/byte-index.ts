@@ -83,7 +83,7 @@ export class ByteIndex {
    */
   #pages = new Int32Array(FIRST_PAGE_PLACES);
   #pageCount = 0;
-  /** Of what is looked for. */
+  /** The key that is being looked up. */
   #generation = 0;
   /** What lay there: read by nobody, so that the read is made. */
   touched = 0;

@@ -82,7 +82,7 @@ export class DeadBytes {
     else this.#trees.delete(tree);
   }
 
-  /** Of all records with their trees, the abandoned ones included. */
+  /** The size of all records with their trees, the abandoned ones included. */
   #recordBytes({ sizeBytes, unseenPages, frozen }: Counts): number {
     const unseenCount = unseenPages.count + (frozen === undefined || frozen.isAbandoned ? 0 : frozen.unseenPages.count);
     return sizeBytes - this.#treeBytes - unseenCount * FULL_PAGE_BYTES;

@@ -33,9 +33,9 @@ export interface IncomingDeps {
 
 export class IncomingGenerations {
   readonly #deps: IncomingDeps;
-  /** Those that no copy writes to now. */
+  /** The generations that no copy writes to now. */
   readonly #kept = new Map<string, Slot & { readonly generation: Generation }>();
-  /** Those that a full disk kept from being given to the collector. */
+  /** The generations that a full disk kept from being given to the collector. */
   readonly #undiscarded = new Set<Generation>();
 
   constructor(deps: IncomingDeps) {

@@ -74,7 +74,7 @@ export class LoadedRanges {
   readonly #ranges: LoadedRange[] = [];
   #recordCount = 0;
 
-  /** Of the pieces that a scan from `fromHash` can begin with, the one that reaches farthest. */
+  /** Among the pieces that a scan from `fromHash` can begin with, the one that reaches farthest. */
   find({ space, keyspace, fromHash }: ScanStart): LoadedRange | undefined {
     let best: LoadedRange | undefined;
     for (const range of this.#ranges) {

@@ -105,7 +105,7 @@ export class Misses {
     const { ranges } = this.#reads;
     const found = ranges.find(start);
     if (found !== undefined) return found;
-    // Of a range that a flush has made stale so much is wanted again: a long scan would not end if it began anew.
+    // This much of a range that a flush has made stale is requested again. A long scan would never end if it started over.
     return this.#missRecords(start, ranges.lastFrom(start)?.limit ?? this.#firstRangeEntries());
   }
 

@@ -24,9 +24,9 @@ export class OverlayEntry {
   state: number = OVERLAY_VOID;
   /** FLAG_PAGE or 0. */
   pageFlag = 0;
-  /** Of a record it is salted (keyspace-salt.ts). */
+  /** A record's hash is salted (keyspace-salt.ts). */
   hash = 0;
-  /** Of a record: its key space, and the database in which it was last changed. */
+  /** For a record: its key space, and the database in which it was last changed. */
   keyspace: Keyspace = 0;
   database = 0;
   tree: TreeId = 0;
@@ -39,11 +39,11 @@ export class OverlayEntry {
   /** Whether it existed before the transaction, and its key and value bytes then. */
   existed = false;
   oldBytes = 0;
-  /** Of a record: whether it had an expiry before the transaction. */
+  /** For a record: whether it had an expiry before the transaction. */
   hadExpiry = false;
-  /** Of a record that the database has, or gets by a flush that has begun: the time of its expiry entry; else 0. */
+  /** For a record that the database has, or gets by a flush that has begun: the time of its expiry entry; else 0. */
   storedDueMs = 0;
-  /** Of a record that existed: what the ordered index says of it. */
+  /** For a record that existed: what the ordered index says of it. */
   oldType = 0;
   oldEndMs = 0;
   /** The value is `head` and then `body[bodyStart, bodyEnd)`. */
@@ -99,7 +99,7 @@ export class OverlayEntry {
   }
 
   /**
-   * Of a record that existed, and whose value lay at `buf[start]`.
+   * For a record that existed, and whose value lay at `buf[start]`.
    * @param isStored whether the database has it, or gets it by a flush that has begun.
    */
   setPreviousExpiry(buf: Buffer, start: number, isStored: boolean): void {
@@ -149,22 +149,22 @@ export class OverlayEntry {
     return this.state === OVERLAY_WRITTEN;
   }
 
-  /** Of a written record: whether its new value has an expiry. */
+  /** For a written record: whether its new value has an expiry. */
   get hasExpiry(): boolean {
     return this.head.length > 0 ? hasRecordExpiry(this.head, 0) : hasRecordExpiry(this.body, this.bodyStart);
   }
 
-  /** Of a written record: when its new value or the first of its fields expires, or 0. */
+  /** For a written record: when its new value or the first of its fields expires, or 0. */
   get dueMs(): number {
     return this.head.length > 0 ? recordDueMs(this.head, 0) : recordDueMs(this.body, this.bodyStart);
   }
 
-  /** Of a written record: the type of its new value. */
+  /** For a written record: the type of its new value. */
   get type(): number {
     return this.head.length > 0 ? recordType(this.head, 0) : recordType(this.body, this.bodyStart);
   }
 
-  /** Of a written record: from when its new value counts as absent, or 0. */
+  /** For a written record: from when its new value counts as absent, or 0. */
   get endMs(): number {
     return this.head.length > 0 ? recordEndMs(this.head, 0) : recordEndMs(this.body, this.bodyStart);
   }

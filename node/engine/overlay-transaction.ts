@@ -127,7 +127,7 @@ export class OverlayTransaction implements Transaction {
     if (this.#isLasting) space.lastingCount++;
   }
 
-  /** Of a lasting transaction, after each of its commands: Views into the cache end here. */
+  /** A lasting transaction calls this after each of its commands. Views into the cache end here. */
   endCommand(): void {
     if (this.#trimmedAtReads === this.#reads.syncReadCount) return;
     this.#trimmedAtReads = this.#reads.syncReadCount;

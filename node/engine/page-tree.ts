@@ -83,7 +83,7 @@ export abstract class PageTree extends TreePages {
   protected readonly parts: readonly Part[] = Array.from({ length: MAX_PARTS }, () => new Part());
   /** Whether the inner page below has lost a child. */
   #hasLostEntry = false;
-  /** Of the pages on the way of a change, by level. */
+  /** The edges of the pages on the path of a change, by level. */
   readonly #edges: number[] = [];
   readonly #left = new View();
   readonly #right = new View();

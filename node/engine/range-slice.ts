@@ -10,7 +10,7 @@ const FIRST_BOUNDS = 256;
 export interface PackedSlices {
   /** The bytes of all entries, and their bounds. */
   readonly chunks: Chunks;
-  /** Of each slice. */
+  /** The record count of each slice. */
   readonly counts: readonly number[];
   readonly areEnds: readonly boolean[];
 }
@@ -20,7 +20,7 @@ export class SlicePacker {
   #bounds = new Int32Array(FIRST_BOUNDS);
   #length = 0;
   #boundCount = 1;
-  /** Of the slice that is being filled. */
+  /** The start of the slice that is being filled. */
   #start = 0;
   #count = 0;
   readonly #counts: number[] = [];

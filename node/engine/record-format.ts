@@ -30,7 +30,7 @@ export type RecordType =
 const TYPE_MASK = 0x0f;
 const HAS_EXPIRY = 0x10;
 const TREE_FORM = 0x20;
-/** Of a hash, from feature level 3 on. */
+/** Set for a hash, from feature level 3 on. */
 export const HAS_FIELD_EXPIRIES = 0x40;
 
 const EXPIRY_BYTES = 8;
@@ -92,7 +92,7 @@ export function recordDueMs(buf: Uint8Array, start: number): number {
   return hasFieldExpiries(buf, start) ? earlierExpiry(expireAtMs, firstFieldExpiryMs(buf, start)) : expireAtMs;
 }
 
-/** Of two times, either of which may be 0 for never. */
+/** The earlier of two times, either of which may be 0 for never. */
 export function earlierExpiry(oneMs: number, otherMs: number): number {
   return oneMs === 0 || (otherMs !== 0 && otherMs < oneMs) ? otherMs : oneMs;
 }

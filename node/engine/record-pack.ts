@@ -20,7 +20,7 @@ export class RecordPack {
   #bytes = Buffer.allocUnsafeSlow(FIRST_BYTES);
   #usedBytes = 0;
   #hashes = new Uint32Array(FIRST_COUNT);
-  /** Of each record: where its key starts and where its value does; a value ends where the next key starts. */
+  /** For each record: where its key starts and where its value does; a value ends where the next key starts. */
   #offsets = new Uint32Array(2 * FIRST_COUNT);
 
   /** Adds a record of the database; its key is at or behind the last one. */

@@ -43,7 +43,7 @@ export interface SampledRecord {
   readonly database: number;
   /** One character a byte. */
   readonly key: string;
-  /** Of the key, without a salt. */
+  /** The hash of the key, without a salt. */
   readonly hash: number;
   /** 0 where it has no expiry. */
   readonly expireAtMs: number;

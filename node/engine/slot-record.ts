@@ -48,14 +48,14 @@ export interface SlotRecord {
   readonly nowMs: number;
   /** All records of the generation: those of every database, and those that wait for the collector. */
   readonly keyCount: number;
-  /** Those of them that have an expiry. */
+  /** The keys that have an expiry. */
   readonly expiringCount: number;
   readonly nextTreeId: number;
   /** Estimated bytes of keys and values of records and pages. */
   readonly sizeBytes: number;
   /** `sizeBytes` was checked against the stored entries (size-check.ts). Older releases ignore and clear it. */
   readonly isSizeVerified?: boolean;
-  /** Of the terms before the applied one, the oldest first. Kept from feature level 2 on. */
+  /** The ends of the terms before the applied one, the oldest first. Kept from feature level 2 on. */
   readonly termEnds?: readonly TermEnd[] | undefined;
   /** Undefined while the generation has used database 0 alone. */
   readonly databases?: SlotDatabases | undefined;

@@ -76,7 +76,7 @@ export class SlotSpace {
   nowMs: number;
   /** All records of the generation: those of every database, and those that wait for the collector. */
   keyCount: number;
-  /** Those of them that have an expiry, over or not. */
+  /** The keys that have an expiry, over or not. */
   expiringCount: number;
   /** Undefined while the generation has used database 0 alone. */
   databases: DatabaseMap | undefined;

@@ -124,7 +124,7 @@ export interface Transaction {
   scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined;
   /** Records of the database, expired ones that are not collected yet included. */
   recordCount(): number;
-  /** Those of them that have an expiry. */
+  /** The keys that have an expiry. */
   expiringCount(): number;
   /** Empties the database. Like the next two, it takes the same time however many records there are. */
   flushDatabase(): void;
@@ -135,6 +135,6 @@ export interface Transaction {
 
   /** From this time on the command would have another effect, because a field expires. For commands that run in steps. */
   noteDeadline?(atMs: number): void;
-  /** Of the key that was looked up last. For keyspace events. */
+  /** Notes a change to the key that was looked up last. For keyspace events. */
   noteFieldChange?(change: FieldChange): void;
 }

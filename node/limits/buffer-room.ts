@@ -20,9 +20,9 @@ export interface BufferRoomDeps {
 const COLLECT_EVERY_MS = 250;
 
 export interface RoomLimits {
-  /** Of all buffers that are not known. */
+  /** The limit for all buffers that are not known. */
   readonly bufferBytes: number;
-  /** Of the whole process. */
+  /** The limit for the whole process. */
   readonly processBytes: number;
 }
 

@@ -14,7 +14,7 @@ export const GLOBALS = -10_002;
 export const FIRST_UPVALUE = -10_003;
 export const SECOND_UPVALUE = -10_004;
 
-/** Of `lua_gc`. */
+/** An option of `lua_gc`. */
 export const COUNT_KIB = 3;
 
 /** The size of `lua_Debug`, and where it has the chunk's name and the current line. */

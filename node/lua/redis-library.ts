@@ -36,11 +36,11 @@ const PIECE_BYTES = 16 * 1024;
 const scratch = { argv: new Argv(), piece: Buffer.alloc(0), usedBytes: 0, reply: undefined as ReplyWriter | undefined };
 
 export class RedisLibrary {
-  /** Of the script that runs. */
+  /** The environment of the script that runs. */
   world: ScriptWorld;
   /** In which the commands of that script answer. */
   protocol: Protocol = 2;
-  /** Of the table whose scripts these are. */
+  /** Set by the table whose scripts these are. */
   isRedis74 = false;
 
   constructor(world: ScriptWorld) {

@@ -95,7 +95,7 @@ export class ReplyFromLua {
     }
   }
 
-  /** Of the table on top of the stack. */
+  /** Writes the members of the table on top of the stack. */
   #writeMembers(isMap: boolean, depth: number): void {
     const lua = this.#lua;
     const table = lua.top;

@@ -338,7 +338,7 @@ function refuseMissingField(lua: LuaMachine): number {
   throw new LuaError(`Script attempted to access nonexistent global variable '${lineAt(lua, 2)}'`);
 }
 
-/** Of the table on top of the stack. */
+/** Applies to the table on top of the stack. */
 function refuseMissingFields(lua: LuaMachine): void {
   lua.pushTable();
   lua.setFields({ __index: refuseMissingField });

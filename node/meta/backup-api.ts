@@ -49,7 +49,7 @@ const namedBackupStateSchema = z.object({
   id: backupIdSchema,
   name: backupNameSchema,
   state: z.enum(["pending", "ready", "failed"]),
-  /** Of one that is ready. */
+  /** Present once the backup is ready. */
   timeMs: countSchema.optional(),
   sizeBytes: countSchema.optional(),
   /** Why it failed, or what it waits for. */
@@ -169,7 +169,7 @@ export const backupStatusSchema = z.object({
 });
 export type BackupStatus = z.infer<typeof backupStatusSchema>;
 
-/** Of a table that is closed for a restore, or whose restore has finished. */
+/** The status of a table that is closed for a restore, or whose restore has finished. */
 export const restoreStatusSchema = z.object({
   state: z.enum(["restoring", "restored"]),
   /** The last report; its `problem` says why the restore has stopped. Absent until the first one. */

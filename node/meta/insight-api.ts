@@ -9,7 +9,7 @@ import { changedReplySchema } from "./leadership-api.ts";
 import { movesReplySchema } from "./moves-api.ts";
 import { countSchema, nodeIdSchema, nodeNameSchema, tableNameSchema } from "./schemas.ts";
 
-/** Of each list of keys. */
+/** The limit for each list of keys. */
 export const MAX_SHOWN_KEYS = 20;
 export const MAX_SLOW_COMMANDS = 50;
 /** Longer keys are cut. */
@@ -84,11 +84,11 @@ const holderSchema = z.object({
   leads: countSchema,
   follows: countSchema,
   learns: countSchema,
-  /** Those of its replicas that are not in sync. */
+  /** Its replicas that are not in sync. */
   outOfSync: countSchema,
-  /** Of all its replicas. */
+  /** The size of all its replicas. */
   bytes: countSchema,
-  /** Of the slots that it leads; `keys` is null if it did not answer. */
+  /** The figures of the slots that it leads; `keys` is null if it did not answer. */
   keys: countSchema.nullable(),
   opsPerSecond: rateSchema,
 });
@@ -133,7 +133,7 @@ const hotKeySchema = z.object({
   opsPerSecond: rateSchema,
   /** The true rate lies within this distance about 19 times out of 20. */
   errorPerSecond: rateSchema,
-  /** Of all uses of the table's keys, from 0 to 1. */
+  /** Its share of all uses of the table's keys, from 0 to 1. */
   share: rateSchema,
 });
 export type HotKey = z.infer<typeof hotKeySchema>;
@@ -218,7 +218,7 @@ export const clusterEventSchema = z.object({
   kind: z.string(),
   severity: z.enum(["info", "warning", "error"]),
   node: nodeNameSchema.optional(),
-  /** Of an event about one range of one table. */
+  /** Present in an event about one range of one table. */
   slot: countSchema.optional(),
   /** The first MAX_EVENT_TABLES of the `tableCount` tables that it concerns. */
   tables: z.array(tableNameSchema),

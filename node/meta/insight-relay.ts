@@ -86,7 +86,7 @@ const sampledKeysSchema = z.array(z.tuple([z.string().max(MAX_SPLIT_KEY_BYTES), 
 
 const slotSampleSchema = z.object({
   slot: countSchema,
-  /** Of this slot, and of those that it stands for on a node with very many. */
+  /** The keys of this slot, and of those that it stands for on a node with very many. */
   keys: countSchema,
   bytes: countSchema,
   /** At random, over all databases. Empty where time ran out. */

@@ -191,7 +191,7 @@ export const heartbeatRequestSchema = z.object({
   positions: z.array(replicaPositionSchema).max(MAX_POSITIONS),
   load: nodeLoadSchema,
   peers: z.array(peerReportSchema).max(MAX_NODES),
-  /** Of the cluster's secrets that it accepts, the one in use first (node/base/cluster-secret.ts). */
+  /** The ids of the cluster's secrets that it accepts, the one in use first (node/base/cluster-secret.ts). */
   secretIds: secretIdsSchema.optional(),
   /** Tables that it holds something of under ids that other tables have, by the names that they had. */
   displacedTables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
@@ -210,7 +210,7 @@ export const heartbeatRequestSchema = z.object({
   intactReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
   /** Replicas that cannot lead, because the term that a manager gave them is already in use. */
   usedTerms: z.array(usedTermSchema).max(MAX_POSITIONS).optional(),
-  /** Of all slots that it leads and that have data or load. Sent with every full report, and every few seconds. */
+  /** The loads of all slots that it leads and that have data or load. Sent with every full report, and every few seconds. */
   slotLoads: z.array(slotLoadSchema).max(MAX_POSITIONS).optional(),
   /** The copies that it is taking, or has failed to take. */
   copies: z.array(copyReportSchema).max(MAX_POSITIONS).optional(),
@@ -436,7 +436,7 @@ export const nodeReplySchema = z.object({
   load: nodeLoadSchema.nullable(),
   /** Its storage engine. Absent until this manager has heard the node, and while an empty database has none. */
   engine: z.string().max(32).optional(),
-  /** Of the cluster's secrets that it accepts, the one in use first; absent: it did not say. */
+  /** The ids of the cluster's secrets that it accepts, the one in use first. Absent if it did not report them. */
   secretIds: secretIdsSchema.optional(),
   /** What it says of its peers. */
   unreachablePeers: z.array(nodeIdSchema),
@@ -448,7 +448,7 @@ export const nodeReplySchema = z.object({
   isBarred: z.boolean().optional(),
   /** Who had it drained; null where nobody did. Absent from managers of 0.1.0 and older. */
   drainedBy: z.string().nullable().default(null),
-  /** Of its last restart that this manager saw; null where it led nothing, or none was seen. */
+  /** The pause of its last restart that this manager saw; null where it led nothing, or none was seen. */
   lastPause: leadPauseSchema.nullable().default(null),
   /** When a replica of it last had all that its leader has, for the first time since the node started; ms since 1970. */
   lastSyncMs: countSchema.optional(),
@@ -472,7 +472,7 @@ export const statusReplySchema = z.object({
   /** The highest level that the leading manager knows; absent from 0.1.0, which knows 1. */
   maxFeatureLevel: countSchema.optional(),
   leader: z.object({ id: startIdSchema, url: urlSchema }),
-  /** Of the cluster's secrets that the leader accepts, the one in use first. */
+  /** The ids of the cluster's secrets that the leader accepts, the one in use first. */
   secretIds: secretIdsSchema.optional(),
   managers: managersSchema,
   nodes: z.object({ desired: countSchema, registered: countSchema, alive: countSchema, ready: countSchema }),

@@ -60,7 +60,7 @@ export const moveSummarySchema = z.object({
   pending: countSchema,
   /** What these still have to copy. */
   bytes: countSchema,
-  /** Of all moves since the cluster was last at rest, in steps of 5; 100 at rest. */
+  /** The progress of all moves since the cluster was last at rest, in steps of 5; 100 at rest. */
   percent: countSchema,
   /** When a copy last got further, ms since 1970; absent if this manager has seen none. */
   progressedMs: countSchema.optional(),
@@ -88,7 +88,7 @@ const holdingSchema = z.object({ replicas: countSchema, bytes: countSchema });
 export const movesReplySchema = z.object({
   ...changedReplySchema.shape,
   summary: moveSummarySchema,
-  /** Of all of them. `moves` has the first thousand. */
+  /** The number of all moves. `moves` has the first thousand. */
   count: countSchema,
   bytes: countSchema,
   moves: z.array(shownMoveSchema),

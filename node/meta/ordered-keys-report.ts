@@ -24,7 +24,7 @@ export type OrderedKeysReport = z.infer<typeof orderedKeysReportSchema>;
 export const orderedKeysStatusSchema = z.object({
   /** Every replica has confirmed that its index is complete. Learners, which serve nobody yet, do not count here. */
   isReady: z.boolean(),
-  /** Of the keys of all replicas. It is 100 only if `isReady`. */
+  /** The indexed share of the keys of all replicas. It is 100 only if `isReady`. */
   percent: z.int().min(0).max(100),
   readyReplicas: countSchema,
   replicas: countSchema,

@@ -16,6 +16,6 @@ const quotaStateShape = {
 export const quotaReportSchema = z.object({ table: tableIdSchema, ...quotaStateShape, evictedKeys: countSchema });
 export type QuotaReport = z.infer<typeof quotaReportSchema>;
 
-/** Of all live nodes. `evictedKeys` is their sum, so it falls when a node restarts. */
+/** The quota's state on all live nodes. `evictedKeys` is their sum, so it falls when a node restarts. */
 export const quotaStatusSchema = z.object({ ...quotaStateShape, evictedKeys: countSchema });
 export type QuotaStatus = z.infer<typeof quotaStatusSchema>;

@@ -10,7 +10,7 @@ import { MAX_SPLIT_KEYS } from "./split-keys.ts";
 
 export const MIN_RANGES = 2;
 export const MAX_RANGES = MAX_SPLIT_KEYS + 1;
-/** Of a proposal for a table that has no ranges yet. */
+/** The ranges of a proposal for a table that has no ranges yet. */
 export const DEFAULT_RANGES = 16;
 
 /** What a proposal evens out. */

@@ -57,9 +57,9 @@ export const tableNameSchema = z
   .max(63)
   .regex(/^[0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?$/, "must be letters, digits, '.', '_' and '-'")
   .refine((name) => name !== "admin", "'admin' is reserved for the administrator");
-/** Of the `slots` of a table with hash distribution. */
+/** The fault for the `slots` of a table with hash distribution. */
 export const HASH_SLOTS_FAULT = "must be a power of two from 1 to 16384";
-/** Of any table. A Range table has as many slots as ranges. */
+/** The slot count of any table. A Range table has as many slots as ranges. */
 export const anySlotCountSchema = z.int().min(1).max(REDIS_SLOT_COUNT);
 export const splitKeysSchema = z
   .array(z.string({ error: "must be a string: put the key in quotes" }))

@@ -12,7 +12,7 @@ export const MAX_SPLIT_KEY_BYTES = 256;
 export const SORT_REMEDY = "sort the keys by their UTF-8 bytes, as LC_ALL=C sort does";
 
 export interface SplitKeyFault {
-  /** Of the key at fault; absent if the fault is the whole list's. */
+  /** The index of the key at fault; absent if the fault is the whole list's. */
   readonly index?: number;
   /** Follows the name of the field or of its element: `splitKeys.2: may not be empty…`. */
   readonly message: string;

@@ -20,7 +20,7 @@ import type { TopologyTable } from "./topology.ts";
 import { MAX_USER_WORDS, type UserStore } from "./user-store.ts";
 import type { UserChange } from "./users-api.ts";
 
-/** Of the dynamic users of one table, as JSON. */
+/** The limit for the dynamic users of one table, as JSON. */
 export const MAX_DYNAMIC_BYTES = 64 * 1024;
 
 export interface ChangedUsers {

@@ -5,7 +5,7 @@
  */
 
 export const USER_CHANGE_TIMEOUT_MS = 5000;
-/** Of one table at one node. */
+/** The limit for one table at one node. */
 export const MAX_WAITING_CHANGES = 256;
 
 /** The most words of one ACL SETUSER, and the most names of one ACL DELUSER. */

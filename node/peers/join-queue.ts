@@ -13,7 +13,7 @@ const MAX_WAITING_MESSAGES = 4096;
 interface Waiting {
   readonly type: number;
   readonly id: number;
-  /** Those that are not copied yet, the next one last. */
+  /** The pieces that are not copied yet, the next one last. */
   readonly pieces: Buffer[];
   readonly sizeBytes: number;
 }

@@ -118,7 +118,7 @@ export class PeerLink {
   #wasBulkFull = false;
   #hasHeard = false;
   #silentIntervals = 0;
-  /** Those of them in which the peer was busy. */
+  /** The intervals in which the peer was busy. */
   #excusedIntervals = 0;
   /** Intervals of silence that are allowed beyond the limit, for long messages; one less with each that was not silent. */
   #extraIntervals = 0;

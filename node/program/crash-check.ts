@@ -37,7 +37,7 @@ export class CrashCheck {
   #readUpTo: number;
   /** Whether the managers refused, since the last stop in order, to replace the node for its damage. */
   #wasRefused: boolean;
-  /** Those that are still to be read. */
+  /** The SST files that are still to be read. */
   #unread: readonly LevelTable[];
   readonly #all: readonly LevelTable[];
 

@@ -20,7 +20,7 @@ import type { NodeOptions } from "../options/node-options.ts";
 const ASK_FOR_MS = 45_000;
 const ASK_EVERY_MS = 1000;
 const CALL_TIMEOUT_MS = 5000;
-/** Of the reason that managers are told. */
+/** The limit for the reason that is reported to the managers. */
 const MAX_TEXT = 1000;
 
 /** What a damaged database or log is refused with, where another copy would help. */

@@ -19,7 +19,7 @@ export function useHashOf(keyHash: number, database: number): number {
 
 export class KeyRanking {
   readonly among: SampleRequest["among"];
-  /** Of the policies that go by use. */
+  /** Present for the policies that rank keys by use. */
   readonly sketch: UseSketch | undefined;
   readonly #random: Prng;
 

@@ -19,14 +19,14 @@ import { Throttle } from "./throttle.ts";
 
 /** Only a restore sees it, so it need not be Redis's text. */
 const FULL_IN_RESTORE = "OOM the table has reached quota.maxBytes, and a restore never evicts keys: raise the quota";
-/** Of a command with more keys, only these count as used. Hashing a million would stall the thread. */
+/** In a command with more keys, only these count as used. Hashing a million would stall the thread. */
 const MAX_USED_KEYS = 4096;
 const NO_SIZES = { flags: { wantsSizes: false, canEvict: false }, sizes: [], coldness: 0 };
 const NO_OPS = { opCount: 0, waiting: 0, debtMs: 0 };
 
 export class LimitedTable implements TableLimits, SlotQuota {
   readonly view: TableView;
-  /** Of this node, since the table got its quota or the node started. */
+  /** The counts of this node, since the table got its quota or the node started. */
   readonly counts = { opCount: 0, throttledMs: 0, evictedKeys: 0, refusedWrites: 0 };
   size: SizeLimit | undefined;
   throttle: Throttle | undefined;
@@ -215,7 +215,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
     if (size !== undefined) this.#stopping = Promise.all([this.#stopping, size.stop()]).then(() => undefined);
   }
 
-  /** Of the keys that the command uses. */
+  /** Hashes the keys that the command uses. */
   #hashKeys(command: DataCommand, argv: Argv): readonly number[] {
     const positions =
       command.isProgram || command.traits.includes("noTouch") ? [] : findKeyPositions(command.keys, argv);

@@ -35,7 +35,7 @@ interface PeerState {
 export class SizeLimit {
   readonly ledger: SizeLedger;
   evictor: Evictor | undefined;
-  /** Of the slots that this node leads, as of the last tick. */
+  /** The keys of the slots that this node leads, as of the last tick. */
   ledKeyCount = 0;
   readonly #owner: SizeLimitOwner;
   readonly #world: QuotaWorld;
@@ -213,7 +213,7 @@ export class SizeLimit {
     const waiters = this.#waiters;
     this.#waiters = [];
     setImmediate(() => {
-      // Those that have no room yet keep their places before the ones that have just had their turn.
+      // Waiters that still have no room keep their places before those that have just had their turn.
       const count = waiters.findIndex((again) => {
         if (this.#owner.view.limits?.delaysGrowth) return true;
         again();

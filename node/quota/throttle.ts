@@ -37,7 +37,7 @@ export interface ThrottleDeps {
 }
 
 export class Throttle {
-  /** Of this node, in the last whole second. */
+  /** The rate of this node, in the last whole second. */
   opsPerSecond = 0;
   readonly #budget: OpBudget;
   readonly #deps: ThrottleDeps;

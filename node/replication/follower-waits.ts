@@ -1,5 +1,5 @@
 /**
- * Those who wait until followers have what was written (WAIT): what a slot's followers acknowledged against where its
+ * Clients who wait until followers have what was written (WAIT): what a slot's followers acknowledged against where its
  * log stood. A follower counts while its stream lasts and its log has the entry; whether it is on its disk, it need
  * not be.
  * Invariant: a wait ends with its count, its time, its signal, or with the leadership of one of its slots.

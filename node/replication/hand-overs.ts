@@ -116,7 +116,7 @@ export class HandOvers {
 
   readonly #isLed = ({ log, term }: Handed): boolean => !this.#isStopped && log.role === "leader" && log.term === term;
 
-  /** Those of the slots whose successor has executed all but the last moments of the log. */
+  /** The slots whose successor has executed all but the last moments of the log. */
   async #catchUp(node: NodeId, slots: readonly Handed[]): Promise<readonly Handed[]> {
     const { clock, applies } = this.#deps;
     let near = slots;
@@ -147,7 +147,7 @@ export class HandOvers {
     return left;
   }
 
-  /** Those of the slots of which, within the time, the successor and enough followers have all that is executed now. */
+  /** The slots whose successor and enough followers acknowledge, within the time, all that is executed now. */
   async #acknowledged(slots: readonly Handed[], timeoutMs: number): Promise<readonly Handed[]> {
     const { leader, clock } = this.#deps;
     const targets = slots.map((one) => ({ ...one, index: Math.max(one.log.applied.index, one.log.last.index) }));

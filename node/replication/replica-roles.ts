@@ -223,7 +223,7 @@ export class ReplicaRoles {
     if (count > 0) this.#deps.logger.info({ count }, "dropped the replicas of deleted tables");
   }
 
-  /** Those that may lead at once, and those that ask the others first. */
+  /** Separates the replicas that may lead at once from those that ask the others first. */
   #splitLeaders(plan: RolePlan): { leadNow: readonly WantedReplica[]; wishes: readonly CandidateWish[] } {
     const { host, candidacies } = this.#deps;
     const leadNow: WantedReplica[] = [...plan.leadRaised];

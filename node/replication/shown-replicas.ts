@@ -16,7 +16,7 @@ export type ReplicaFinder = Pick<ReplicaHost, "find">;
 export class ShownReplicas implements ReplicaFinder {
   readonly #source: Pick<TopologySource, "current">;
   readonly #host: ReplicaFinder;
-  /** Of this topology. */
+  /** The topology that they were computed from. */
   #topology: Topology | undefined;
   #displaced: ReadonlySet<TableId> = new Set();
 

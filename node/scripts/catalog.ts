@@ -21,7 +21,7 @@ export interface Library {
   readonly name: string;
   /** With its first line. */
   readonly code: string;
-  /** Of the code. */
+  /** The SHA-1 of the code. */
   readonly sha: string;
   readonly functions: readonly FunctionInfo[];
 }

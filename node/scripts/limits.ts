@@ -10,9 +10,9 @@ const MIB = 1024 * 1024;
 export const SHORT_RUN_MS = 30;
 /** Redis's limit for the code that registers a library's functions. It holds for compiling, too. */
 export const LOAD_MS = 500;
-/** Of one script or library. It is sent to every node. */
+/** The limit for one script or library. It is sent to every node. */
 export const MAX_SOURCE_BYTES = 4 * MIB;
-/** Of all libraries of a table, as they are stored. */
+/** The limit for all libraries of a table, as they are stored. */
 export const MAX_LIBRARY_BYTES = 8 * MIB;
 export const MAX_SANDBOXES = 64;
 /** Every node has room for so much, and measuring memory costs more than a small script. */
@@ -28,7 +28,7 @@ export function cacheLimitBytes(): number {
   return Math.min(64 * MIB, commandLimit.bytes);
 }
 
-/** Of one running script: its Lua values, garbage included. Its reply and one argument list may each take as much. */
+/** The memory limit for one running script: its Lua values, garbage included. Its reply and one argument list may each take as much. */
 function scriptLimitBytes(): number {
   return Math.min(512 * MIB, replyLimit.bytes);
 }

@@ -95,7 +95,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
   readonly #kept = new KeptWrites();
   #isCommitAwaited = false;
   #hasEffects = true;
-  /** Of the command that the script is paused for. */
+  /** The reply to the command that the script is paused for. */
   #awaited: Promise<LaterReply> | undefined;
   #laterReply: LaterReply | undefined;
 

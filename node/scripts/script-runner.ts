@@ -22,7 +22,7 @@ const SEED_STEP = 0x9e3779b9;
 
 export class ScriptRunner {
   readonly sandboxes = new Sandboxes();
-  /** Of the call that is being tried again, if it is attended. */
+  /** Present while an attended call is being tried again. */
   attendance: Attendance | undefined;
   /** The client server adds its commands. */
   directory: CommandDirectory;

@@ -27,7 +27,7 @@ interface KeyedCommand {
 /** The keys that a command may read or write. */
 class KeySet {
   readonly #names: ReadonlySet<string>;
-  /** Those of SORT's patterns. The empty prefix stands for the whole table. */
+  /** The prefixes of SORT's patterns. The empty prefix stands for the whole table. */
   readonly #prefixes: readonly string[];
 
   constructor({ command, argv }: KeyedCommand) {

@@ -20,7 +20,7 @@ const SWEEP_EVERY_MS = 60 * 1000;
 export interface KeyExpiry {
   /** When its record ends. */
   readonly endMs: number;
-  /** Of a hash: the next expiry of a field, and the latest one that has passed. */
+  /** For a hash: the next expiry of a field, and the latest one that has passed. */
   readonly nextFieldMs?: number;
   readonly lastFieldMs?: number;
 }

@@ -36,7 +36,7 @@ interface TimedSlot {
 export class Leaderships {
   /** Replicas here whose tables are consistent. */
   replicaCount = 0;
-  /** Those that have uncommitted entries or held replies. */
+  /** The leaderships that have uncommitted entries or held replies. */
   readonly unsettled = new Set<Leadership>();
   /** Tells the calls that a slot may serve again. */
   readonly tellServing: () => void;

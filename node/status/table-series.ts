@@ -26,7 +26,7 @@ export interface TableSample {
   readonly name: string;
   readonly commands: CommandCounts;
   readonly keyspace: KeyspaceCounts;
-  /** Of a consistent table. */
+  /** Present for a consistent table. */
   readonly commits: Durations | undefined;
   readonly led: LedSlots | undefined;
   readonly clientCount: number;
@@ -81,7 +81,7 @@ interface KnownTable extends RankedTable {
 export class TableSeries {
   /** The option `metricsTables`. */
   limit: number;
-  /** Of the last update. The shared row comes last, if any table is in it. */
+  /** The rows of the last update. The shared row comes last, if any table is in it. */
   rows: readonly TableRow[] = [];
   aggregatedCount = 0;
   readonly #other = new TableRow(OTHER_TABLES);

@@ -64,7 +64,7 @@ export const binlogSyncCodec: MessageCodec<BinlogSync> = {
 
 export const binlogSyncProbeCodec = record({
   term: U64,
-  /** Of the leader's log, by ascending index. */
+  /** Positions in the leader's log, by ascending index. */
   positions: list(POSITION),
 });
 export type BinlogSyncProbe = ValueOf<typeof binlogSyncProbeCodec>;
@@ -79,7 +79,7 @@ export interface StreamAck {
   readonly durableIndex: number;
 }
 
-/** Of all streams of a link whose position moved in a turn. */
+/** The positions of all streams of a link whose position moved in a turn. */
 export interface BinlogSyncAck {
   readonly streams: readonly StreamAck[];
 }

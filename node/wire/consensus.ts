@@ -18,7 +18,7 @@ export const voteAskCodec = joined(
     replica: U64,
     /** False: it only asks whether the promise would be made. */
     isBinding: BOOLEAN,
-    /** Of the topology on its disk, and of the group's voters in that. */
+    /** The epoch of the topology on its disk, and of the group's voters in that. */
     epoch: U64,
     fingerprint: U32,
     /** The last term whose leader has said that it stopped leading. */

@@ -24,7 +24,7 @@ const ASKED_SLOT = record({
 export type AskedSlot = ValueOf<typeof ASKED_SLOT>;
 
 export const positionsAskCodec = record({
-  /** Of the topology that the asker goes by. */
+  /** The epoch of the sender's topology. */
   epoch: U64,
   /** Asks for a durable promise to follow nobody in an older term. */
   wantsPromise: BOOLEAN,

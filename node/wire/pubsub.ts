@@ -41,7 +41,7 @@ export interface SentPublication {
   readonly isSharded: boolean;
   readonly channel: Buffer;
   readonly message: Buffer;
-  /** Those of the receiver's patterns that match the channel. */
+  /** The receiver's patterns that match the channel. */
   readonly patterns: readonly string[];
 }
 

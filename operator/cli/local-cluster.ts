@@ -84,7 +84,7 @@ const REPLAN_MS = 3000;
 
 /** So many tables are put one after the other: they are made in the order of the manifests. */
 const FEW_TABLES = 32;
-/** Of more, so many at once: managers place together what came together, and nodes hear of it once. */
+/** This many tables are applied at once. The managers place them together, and the nodes get one topology for them. */
 const TABLES_AT_ONCE = 16;
 
 /** The longest time that a plan of so many tables may take, whatever progress it makes, unless replicas are being copied. */

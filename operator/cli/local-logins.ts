@@ -27,13 +27,13 @@ export interface LocalLogin {
 export interface LocalFeatures {
   /** Absent: the table has none of them. */
   readonly features?: TableFeatures;
-  /** Of the declared users. Absent: none. */
+  /** The logins of the declared users. Absent: none. */
   readonly logins?: readonly LocalLogin[];
 }
 
 function lookupIn({ secrets }: Manifest): SecretLookup {
   return (name) => {
-    // Of two with one name the later holds, as where they are applied to Kubernetes.
+    // If two have one name, the later one wins, as when they are applied to Kubernetes.
     const object = secrets.findLast((one) => one.object.metadata.name === name)?.object;
     if (object === undefined) return undefined;
     const keys = Object.keys({ ...object.data, ...object.stringData });

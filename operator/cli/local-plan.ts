@@ -73,7 +73,7 @@ export interface LocalPlan {
   /** Absent: each node keeps its engine. */
   readonly engine?: StorageEngine | undefined;
   readonly managerPorts: readonly number[];
-  /** Of `spec.nodes.config`: what nodes are started with, by flag, and what they take over while they run. */
+  /** From `spec.nodes.config`: the startup options by flag, and the options that nodes apply while they run. */
   readonly startFlags: Readonly<Record<string, string>>;
   readonly liveConfig: Readonly<Record<string, string>>;
   /** Above which the feature level does not rise. */

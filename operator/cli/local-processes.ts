@@ -22,7 +22,7 @@ export function specifyProcesses(
   options: {
     readonly state: StateDirectory;
     readonly etcd: readonly string[];
-    /** Of a cluster that has run before. Its nodes then rebuild an empty store, instead of being refused by a new cluster. */
+    /** The id of a cluster that has run before. Its nodes then rebuild an empty store, instead of being refused by a new cluster. */
     readonly clusterId?: string | undefined;
   },
 ): ProcessSpec[] {

@@ -15,7 +15,7 @@ export interface ScalingDeps {
   readonly removeData: (process: string) => void;
 }
 
-/** Of the drains for a lower number of nodes. Those of `pika drain` are not lifted here. */
+/** The owner of the drains for a lower number of nodes. Those of `pika drain` are not lifted here. */
 const OWNER = "local";
 
 interface LocalMember extends NodeReply {

@@ -20,7 +20,7 @@ export interface NodeStepSource {
   retire(idOrName: string, request: RetireRequest): Promise<NodeStepReply>;
 }
 
-/** Of drainings that people asked for; the operator has one of its own, and cancels no others. */
+/** The owner of drains that people requested. The operator has its own, and cancels no others. */
 const OWNER = "cli";
 
 /** @throws OperatingError `MovesBlocked` or `NotDraining` where the node keeps replicas, or the client's error. */

@@ -282,7 +282,7 @@ class UpRun {
       noteMoves({ text: "applying" });
       let { notes } = await this.#cluster.settle(plan, noteMoves, signal);
       await this.#backups.settle(plan, noteMoves, signal);
-      // Those notes said that tables are closed.
+      // The earlier notes said that tables are closed.
       if (this.#restoring.length > 0) ({ notes } = await this.#cluster.settle(plan, noteMoves, signal));
       this.#restoring = [];
       noteMoves(undefined, notes);

@@ -45,7 +45,7 @@ export async function keepBinding(
 }
 
 class BindingKeeper {
-  /** Of the Secrets that the table and its users have, as far as is known. */
+  /** The names of the Secrets that the table and its users have, as far as is known. */
   readonly names: Set<string>;
   readonly #observation: TableObservation;
   readonly #runtime: OperatorRuntime;

@@ -40,9 +40,9 @@ const CHILD_KINDS: readonly Resource[] = [
   JOBS,
 ];
 
-/** Of a child, pod or volume: `namespace/name` of its PikaCluster. */
+/** For a child, pod or volume: `namespace/name` of its PikaCluster. */
 export const BY_CLUSTER = "cluster";
-/** Of a PikaCluster or PikaTable: the Secrets that it names. */
+/** For a PikaCluster or PikaTable: the Secrets that it names. */
 const BY_SECRET = "secret";
 
 export interface NamespaceCaches {
@@ -143,7 +143,7 @@ export class Caches {
     this.#byNamespace = new Map(watched.map((name) => [name ?? "", makeCaches(runtime, name)]));
   }
 
-  /** Those that have the objects of a namespace. */
+  /** The caches that have the objects of a namespace. */
   of(namespace: string): NamespaceCaches {
     const caches = this.#byNamespace.get(namespace) ?? this.#byNamespace.get("");
     if (!caches) throw new Error(`the namespace ${namespace} is not watched`);
@@ -215,7 +215,7 @@ export class Caches {
       tables.onChange((change) => {
         wakeTable(change.key, tables.hasSynced && isEdit(change));
         for (const cluster of namesIn(change.object, TABLE_CLUSTER)) {
-          // Of two for one table the newer waits for the older.
+          // If two objects name one table, the newer waits for the older.
           if (change.kind !== "updated") wakeTablesOf(cluster);
           if (isEdit(change)) wakeCluster(cluster, false);
         }

@@ -93,7 +93,7 @@ export function isAnyMissing(children: readonly PlannedChild[], caches: Namespac
 /** Kinds of which a cluster may have fewer than before; they hold nothing. */
 const REMOVABLE = [NETWORK_POLICIES, DISRUPTION_BUDGETS, SERVICES];
 
-/** Of Services, only those of single nodes come and go. */
+/** Among Services, only those of single nodes come and go. */
 function mayGo(resource: Resource, { metadata }: KubeObject): boolean {
   return resource !== SERVICES || metadata.labels?.[NODE_LABEL] !== undefined;
 }

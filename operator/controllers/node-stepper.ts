@@ -17,7 +17,7 @@ export interface StepCall {
   readonly runtime: Pick<OperatorRuntime, "isLeading" | "events">;
   readonly port: ManagerPort;
   readonly cluster: KubeObject;
-  /** Of the cluster that was planned on. */
+  /** The epoch of the cluster that was planned on. */
   readonly epoch: number;
 }
 

@@ -32,7 +32,7 @@ export interface PikaOperatorOptions {
   readonly readsNodes?: boolean;
   /** The start of each alert's `runbook_url`. */
   readonly runbookBaseUrl?: string;
-  /** Of this process alone. */
+  /** Unique to this process. */
   readonly identity: string;
   readonly leaseNamespace: string;
   readonly leaseName: string;

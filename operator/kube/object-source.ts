@@ -6,7 +6,7 @@ import type { KubeObject } from "./core/api-object.ts";
 
 export interface ObjectPage {
   readonly items: readonly KubeObject[];
-  /** Of the whole list: the same on each page. */
+  /** The version of the whole list: the same on each page. */
   readonly resourceVersion: string;
   /** For the next page; empty on the last one. */
   readonly continueToken: string;

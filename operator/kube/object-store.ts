@@ -31,7 +31,7 @@ export const MAX_TOMBSTONES = 10_000;
 
 interface Tombstone {
   readonly uid: string | undefined;
-  /** Of the end; undefined: nobody told it, and the UID never comes back. */
+  /** The version at deletion. Undefined if it was never reported; the UID then never comes back. */
   readonly resourceVersion: string | undefined;
 }
 

@@ -50,7 +50,7 @@ export class FailureDetector {
     return this.#watched.get(node)?.goneSinceMs;
   }
 
-  /** Those of the absent leaders that have failed. */
+  /** The absent leaders that have failed. */
   findFailed(state: ClusterState, absences: ReadonlyMap<NodeId, Absence>): NodeId[] {
     const nowMs = this.#deps.clock.monotonicMs();
     const leaders = [...absences.keys()].filter((node) => slotsAssignedTo(state, node).length > 0);

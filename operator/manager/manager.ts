@@ -65,7 +65,7 @@ export interface ManagerOptions {
 
 export interface ManagerDeps {
   readonly store: MetadataStore;
-  /** Those of the store itself, where they are ours to exchange. */
+  /** The store's own members, if the managers may replace them. */
   readonly members?: StoreMembers;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -19,7 +19,7 @@ export interface MoveProgressDeps {
   readonly loads: SlotLoadBook;
 }
 
-/** Of the replicas that are moving or being added. */
+/** The progress of the replicas that are moving or being added. */
 interface Measure {
   readonly count: number;
   readonly missingBytes: number;

@@ -16,7 +16,7 @@ export class PodLogs {
     this.#kubectl = kubectl;
   }
 
-  /** Of our own containers that have started. Sidecars are left out. */
+  /** The logs of our own containers that have started. Sidecars are left out. */
   list(pods: readonly Pod[]): LogSource[] {
     const present = new Set(pods.map(({ metadata }) => metadata.name));
     this.#known = new Map([...this.#known].filter(([, log]) => present.has(log.pod)));

@@ -45,7 +45,7 @@ export const CLUSTER_ID = "pika.io/cluster-id";
 export const MEMBERS = "pika.io/members";
 /** On the StatefulSet of a zone that is to get its share of the nodes: it was added and they have not joined, or it is not listed. */
 export const UNFILLED = "pika.io/unfilled";
-/** Of etcd's StatefulSet: the size of a volume, as the spec had it, that its quota is a share of. */
+/** On etcd's StatefulSet: the volume size, as the spec had it, from which its quota is derived. */
 export const QUOTA_SIZE = "pika.io/quota-size";
 /** On a volume that goes with its node: the id of that node. */
 export const RETIRING_NODE = "pika.io/retiring-node";

@@ -56,7 +56,7 @@ export interface PodParts {
   readonly graceSeconds: number;
   /** Clients find it by a Service: it goes on for a moment after it was taken out of that, before it is asked to stop. */
   readonly isServing?: boolean;
-  /** Of the main container, where the user's template says nothing of memory; absent: no limit. */
+  /** The main container's memory if the user's template names none. Absent means no limit. */
   readonly memoryBytes?: number | undefined;
   /** Where its pods must be, if anywhere. */
   readonly zone?: string;

@@ -339,7 +339,7 @@ function etcdTlsFlags(blueprint: ClusterBlueprint) {
   };
 }
 
-/** Of the volume, what the log and a defragmentation leave; etcd itself advises against more than 8 GiB. */
+/** The share of the volume that the log and a defragmentation leave. etcd itself advises against more than 8 GiB. */
 const QUOTA_SHARE = 0.6;
 const MAX_QUOTA_BYTES = 8 * 2 ** 30;
 
@@ -392,7 +392,7 @@ function statefulSet(blueprint: ClusterBlueprint, { role, name, template, choice
 interface StorageSpec {
   readonly size: string;
   readonly storageClassName?: string | undefined;
-  /** Of an etcd, which has the same members for ever: told by its volumes to a cluster that is made again over them. */
+  /** For etcd, whose number of members never changes. Its volumes report the number to a cluster that is re-created over them. */
   readonly members?: number;
 }
 

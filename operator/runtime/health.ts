@@ -10,7 +10,7 @@ export interface WatchedCache {
   readonly name: string;
   readonly isSettled: boolean;
   readonly isForbidden: boolean;
-  /** Of the resource that all begins with. */
+  /** Whether it watches the resource that everything else depends on. */
   readonly isEssential: boolean;
   /** On the monotonic clock. */
   readonly lastStepMs: number;

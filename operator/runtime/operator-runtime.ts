@@ -32,7 +32,7 @@ import { ControllerMetrics } from "./controller-metrics.ts";
 import { findHanging, findUnready, type WatchedCache } from "./health.ts";
 
 export interface OperatorRuntimeOptions {
-  /** Of this process alone: pod name and random text. */
+  /** Unique to this process: the pod's name and random text. */
   readonly identity: string;
   readonly programVersion: string;
   /** Where the Lease is. */

@@ -41,7 +41,7 @@ export interface Chains {
   readonly logBytes: readonly number[];
   /** Oldest first. */
   readonly logs: readonly ChainLog[];
-  /** Of the base copies and the runs, uncompressed. */
+  /** The size of the base copies and the runs, uncompressed. */
   readonly totalBytes: number;
 }
 

@@ -33,7 +33,7 @@ export interface SlotGrid {
   readonly states: readonly SlotState[];
   /** Only nodes that hold some of the table. */
   readonly lanes: readonly Lane[];
-  /** Of the whole table, so that a shade means the same at each zoom. */
+  /** The highest value of the whole table, so that a shade means the same at each zoom. */
   readonly highest: number;
 }
 

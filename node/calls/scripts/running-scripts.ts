@@ -21,7 +21,7 @@ export interface RunningScript {
   readonly command: readonly string[];
   /** By this node's monotonic clock. */
   readonly sinceMs: number;
-  /** Of the table, which cannot be asked while the script holds it. */
+  /** The table's libraries. The table cannot be asked while the script holds it. */
   readonly libraryCount: number;
   readonly functionCount: number;
 }

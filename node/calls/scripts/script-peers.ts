@@ -58,7 +58,7 @@ export class ScriptPeers implements ScriptSharing, FunctionSharing {
     if (found !== undefined && !wasFlushed()) this.#keep(table, found.slice(1), found.startsWith("1"));
   }
 
-  /** Those of the scripts that a living peer has. */
+  /** The scripts among these that a live peer has. */
   async findExisting(table: number, shas: readonly string[]): Promise<Set<string>> {
     const existing = new Set<string>();
     for (let first = 0; first < shas.length; first += MAX_ASKED) {

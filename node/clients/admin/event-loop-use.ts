@@ -2,7 +2,7 @@
 
 import { performance } from "node:perf_hooks";
 
-/** Of the smoothed figures: the weight of the newest second. */
+/** The weight of the newest second in the smoothed figures. */
 const WEIGHT = 0.25;
 
 interface Use {

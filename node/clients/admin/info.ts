@@ -37,7 +37,7 @@ export interface InfoSources {
   readonly port: () => number;
   readonly maxClients: () => number;
   readonly cacheBytes: number;
-  /** Of the data plane: lines by section. */
+  /** The data plane's lines, by section. */
   readonly extra: (section: string) => InfoLines;
 }
 
@@ -66,7 +66,7 @@ function wantedSections(asked: readonly string[]): readonly string[] {
 /** Records of one database of a table, expired ones that are not collected yet included. */
 export interface KeyCounts {
   readonly all: number;
-  /** Those that have an expiry. */
+  /** The keys that have an expiry. */
   readonly expiring: number;
 }
 
@@ -108,7 +108,7 @@ export class InfoText {
     return parts.join("\r\n");
   }
 
-  /** Of one section, but for the keyspace. */
+  /** The lines of one section, except the keyspace. */
   lines(section: string, table: TableView): InfoLines {
     const all = {
       ...INFO_FIELDS[section],

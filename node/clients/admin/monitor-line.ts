@@ -4,7 +4,7 @@ import type { Argv } from "../../base/argv.ts";
 import type { MonitorLine } from "../../wire/monitor.ts";
 import { REDACTED, secretsOf } from "../auth/secret-arguments.ts";
 
-/** Of the arguments of one command. Each is counted with its quotes and a space. */
+/** The limit for the arguments of one command. Each is counted with its quotes and a space. */
 export const MAX_SHOWN_BYTES = 256 * 1024;
 const ESCAPES: Readonly<Record<string, string>> = {
   "\\": "\\\\",

@@ -19,7 +19,7 @@ export interface SaveTarget {
 export interface SaveState {
   readonly isRunning: boolean;
   readonly isLastFailed: boolean;
-  /** Of the last one, and of the one that goes on; -1 where there is none. */
+  /** The duration of the last save and of the running one; -1 if there is none. */
   readonly lastTookSeconds: number;
   readonly runsForSeconds: number;
 }

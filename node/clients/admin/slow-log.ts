@@ -13,7 +13,7 @@ import type { SlowEntry, SlowLogView } from "../commands/session.ts";
 
 const MAX_ARGUMENTS = 32;
 const MAX_ARGUMENT_BYTES = 128;
-/** Of all tables together: beyond it the table that has the most gives up its oldest entry. */
+/** The limit for all tables together. Beyond it, the table that has the most loses its oldest entry. */
 const MAX_BYTES = 16 * 1024 * 1024;
 /** Counted for each entry, and for each of its arguments, beside their bytes. */
 const ENTRY_BYTES = 200;

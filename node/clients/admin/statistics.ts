@@ -25,7 +25,7 @@ import type { SlowCommand, SlowLog } from "./slow-log.ts";
 /** Weight of the newest second in the shown rates. */
 const RATE_WEIGHT = 0.25;
 
-/** Of an error's first word; Redis's are shorter. */
+/** The limit for an error's first word. Redis's are shorter. */
 const ERROR_NAME_BYTES = 32;
 /** Errors have some twenty names: more would be a mistake, and must not fill the memory. */
 const MAX_ERROR_NAMES = 128;
@@ -45,14 +45,14 @@ export interface AwaitedCommand {
   readonly argv: Argv;
   /** When it began, monotonic ms. */
   readonly begunMs: number;
-  /** Of an EXEC: what it runs. */
+  /** For an EXEC: the commands that it runs. */
   readonly queued?: readonly QueuedCommand[];
 }
 
 export class Statistics implements ReplyWatcher<AwaitedCommand> {
   readonly memory = new MemoryPeak();
   readonly eventLoop = new EventLoopUse();
-  /** Of all tables, and of clients that have none. Each table has its own in its view. */
+  /** The counts of all tables, and of clients that have none. Each table has its own in its view. */
   readonly totals = new CommandCounts();
   inputBytes = 0;
   outputBytes = 0;

@@ -47,7 +47,7 @@ interface BlockingRequest extends Request {
 
 export class UserGate {
   readonly #deps: UserGateDeps;
-  /** Of the connections whose last command may block. */
+  /** The requests of the connections whose last command may block. */
   readonly #blocking = new WeakMap<Client, BlockingRequest>();
   /** The plans that stand in for queued commands which EXEC denies, by command and error. */
   readonly #standIns = new Map<string, CommandPlan>();

@@ -31,7 +31,7 @@ export interface AclLogEntry {
   readonly client: string;
   /** Since the last one. */
   readonly ageMs: number;
-  /** Of the first and the last one, ms since 1970. */
+  /** The times of the first and the last one, ms since 1970. */
   readonly createdMs: number;
   readonly updatedMs: number;
 }

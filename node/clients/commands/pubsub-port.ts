@@ -12,7 +12,7 @@ export interface SessionPubSub {
   unsubscribe(kind: SubscriptionKind, names: readonly Buffer[], reply: ReplyWriter): void | Promise<LaterReply>;
   /** The number of listeners, or the error. */
   publish(publication: Publication): number | string | Promise<number | string>;
-  /** Of `notify-keyspace-events` (meta/event-classes.ts). */
+  /** The classes of `notify-keyspace-events` (meta/event-classes.ts). */
   readonly eventClasses: number;
   /** Resolves when they are in force at every living node: with undefined, or the error. */
   setEventClasses(classes: number): Promise<string | undefined>;

@@ -21,7 +21,7 @@ export interface Master extends Instance {
 export interface SentinelView {
   /** Whether the connection could enter any Standalone table. Without one, SENTINEL is an unknown command. */
   readonly isAvailable: boolean;
-  /** Of the Standalone tables that the connection could enter, by name. */
+  /** The masters of the Standalone tables that the connection could enter, by name. */
   masters(): readonly Master[];
   /** Undefined alike for a table that does not exist, is not Standalone, or is closed to the connection. */
   find(name: string): Master | undefined;

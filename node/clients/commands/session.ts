@@ -179,7 +179,7 @@ export interface NodeControl {
   info(sections: readonly string[]): Promise<string>;
   /** The lines of one of INFO's sections, but for the keyspace. */
   infoLines(section: string): Readonly<Record<string, string | number>>;
-  /** Of the commands that were called. */
+  /** The latencies of the commands that were called. */
   latencies(): readonly CommandLatency[];
   /** What V8 says of its heap. */
   describeHeap(): string;

@@ -16,7 +16,7 @@ import {
   type TrackingState,
 } from "./tracking-port.ts";
 
-/** Of one connection. Each is compared with each other one. */
+/** The limit for one connection. Each is compared with each other one. */
 const MAX_PREFIXES = 1024;
 
 const AFTER_DISABLING = "before disabling tracking for this client, and then re-enabling it with a different mode.";

@@ -29,7 +29,7 @@ export class ClientMemory {
   evictedCount = 0;
   /** The largest reply to one command, of late: what the next one may need. */
   largestReplyBytes = 0;
-  /** Of sizeable replies since a command last found room. Those that are sent already take memory until they are collected. */
+  /** The size of large replies since a command last found room. Replies that were sent take memory until they are collected. */
   uncheckedBytes = 0;
   readonly #holders = new Set<MemoryHolder>();
   readonly #waiting = new Set<MemoryHolder>();

@@ -69,7 +69,7 @@ export class Listener implements Service {
   readonly #external: ExternalPort;
   #hasLoggedProtection = false;
   readonly #connections = new Set<Connection>();
-  /** Those of them that use TLS. */
+  /** The connections that use TLS. */
   readonly #secure = new Set<Connection>();
   readonly #adminDoor: AdminDoor;
   readonly #gate: TlsGate;
@@ -221,7 +221,7 @@ export class Listener implements Service {
   #refuse(socket: Socket, text = "ERR max number of clients reached"): void {
     this.#deps.statistics.rejectedConnections++;
     socket.on("error", () => socket.destroy());
-    // Those that wait at the gate without a place share these open files.
+    // Connections that wait for their handshake without a place share these open files.
     if (this.#refusedCount >= MAX_REFUSED - (this.#deps.tls.mode === "disabled" ? 0 : MAX_SURPLUS)) {
       socket.destroy();
       return;

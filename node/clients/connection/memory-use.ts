@@ -19,7 +19,7 @@ const LARGE_BYTES = 1024 * 1024;
 const COPIES = 3;
 /** These copy their value only once, page by page into the cache. */
 const STORES_STRING = /^(set|setnx|p?setex)$/i;
-/** Of a large value that is read from the database and answered. */
+/** Copies in memory of a large value that is read from the database and answered. */
 const READ_COPIES = 3;
 /** How long a command waits for room, and how often it looks. */
 const ROOM_WAIT_MS = 5_000;
@@ -57,7 +57,7 @@ export class MemoryUse implements MemoryHolder {
   readonly #user: MemoryUser;
   readonly #memory: ClientMemory;
   readonly #clock: Clock;
-  /** Of the last reply. */
+  /** The size of the last reply. */
   #replyBytes = 0;
   /** When a command that waits for room is refused; 0 while none does. */
   #deadlineMs = 0;

@@ -21,7 +21,7 @@ export const DEFAULT_OUTPUT_LIMITS: OutputLimits = {
   softSeconds: 60,
 };
 
-/** Of connections with subscriptions, as in Redis: those who publish are not slowed down for them. */
+/** The limits for connections with subscriptions, as in Redis. Publishers are not slowed down for them. */
 export const DEFAULT_PUBSUB_LIMITS: OutputLimits = {
   hardBytes: 32 * 1024 * 1024,
   softBytes: 8 * 1024 * 1024,

@@ -28,7 +28,7 @@ const LINGER_MS = 250;
 const joiner = new PushJoiner();
 
 export class Output {
-  /** Of what was added in this turn. */
+  /** The size of what was added in this turn. */
   turnBytes = 0;
   readonly #socket: Socket;
   readonly #statistics: Statistics;
@@ -58,7 +58,7 @@ export class Output {
     });
   }
 
-  /** Of earlier turns. */
+  /** Unsent bytes of earlier turns. */
   get unsentBytes(): number {
     return this.#isDiscarding ? 0 : this.#socket.writableLength + this.#queuedBytes;
   }

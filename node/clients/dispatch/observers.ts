@@ -28,7 +28,7 @@ const MONITOR_HAS_NO_KEYS = "ERR Replica can't interact with the keyspace";
 
 /** The dispatcher, as its observers use it. */
 export interface ObservedDispatcher {
-  /** Of the command dispatched last, if it ran. */
+  /** The plan of the command dispatched last, if it ran. */
   readonly plan: CommandPlan | undefined;
   planOf(argv: Argv): CommandPlan | undefined;
   run(client: Client, argv: Argv): Verdict;

@@ -22,7 +22,7 @@ export type PauseScope = number | "every";
 export class ClientPause {
   readonly #clock: Clock;
   readonly #pauses = new Map<PauseScope, Pause>();
-  /** Of the pause that ends first. */
+  /** The timer of the pause that ends first. */
   #timer: Timer | undefined;
   #waiting = new Set<Waiter>();
 

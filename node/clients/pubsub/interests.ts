@@ -14,7 +14,7 @@ import { TableChannels } from "./table-channels.ts";
 
 /** What a subscription is counted as beside its name: its entries in the tables of its node. */
 export const SUBSCRIPTION_BYTES = 400;
-/** Of one message on the bus. */
+/** The limit for one message on the bus. */
 const MESSAGE_INTERESTS = 4096;
 
 export class Interests {
@@ -26,7 +26,7 @@ export class Interests {
   readonly #bus: Bus;
   readonly #turn: Turn;
   readonly #topic: Topic<readonly Interest[]>;
-  /** Those whose local count the peers have not been told yet. */
+  /** The audiences whose local count has not been reported to the peers yet. */
   #changed = new Set<Audience>();
   #told: Promise<unknown> | undefined;
 

@@ -15,11 +15,11 @@ const REMEDY = "unsubscribe from others, or raise the nodes' memory limit";
 
 /** Bytes as they would be with the new subscriptions. */
 export interface SubscriptionUse {
-  /** Of the table's clients at this node. */
+  /** The subscriptions of the table's clients at this node. */
   readonly localBytes: number;
-  /** Of the table's clients at all nodes. */
+  /** The subscriptions of the table's clients at all nodes. */
   readonly tableBytes: number;
-  /** Of all tables at all nodes. */
+  /** The subscriptions of all tables at all nodes. */
   readonly totalBytes: number;
 }
 

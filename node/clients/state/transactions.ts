@@ -44,7 +44,7 @@ export class Transaction implements SessionTransaction {
   readonly #calls: ExecCalls;
   #commands: QueuedCommand[] = [];
   #slot = NO_KEYS;
-  /** Of the next command that is queued. A SELECT is executed behind the data commands, so it takes effect here first. */
+  /** The database of the next command that is queued. A SELECT is executed behind the data commands, so it takes effect here first. */
   #database = 0;
   #isSpoilt = false;
   #queuedBytes = 0;
@@ -63,7 +63,7 @@ export class Transaction implements SessionTransaction {
     return this.#commands;
   }
 
-  /** Of what is queued. */
+  /** The size of the queued commands. */
   get queuedBytes(): number {
     return this.#queuedBytes;
   }

@@ -33,7 +33,7 @@ export interface VisitorSession {
 /** What the visitors of one node share. */
 export class Visitors {
   readonly tables: Tables;
-  /** Those that have wishes. */
+  /** The visitors that have interests. */
   readonly active = new Set<Visitor>();
   readonly usedBytes = new WeakMap<TableView, number>();
 

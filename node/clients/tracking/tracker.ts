@@ -56,7 +56,7 @@ export class Tracker implements TrackingState {
   hasSpoken = true;
   /** A script of it is on its way whose reads are to be tracked. */
   awaitsScript = false;
-  /** Of its last command that may block. */
+  /** The keys of its last command that may block. */
   blockedOn: { readonly keys: ReadonlySet<string>; readonly isWrite: boolean } | undefined;
   /** Undefined once tracking is off. Tables may still name the tracker then, and must not keep the connection. */
   client: Client | undefined;

@@ -22,7 +22,7 @@ import { KEY_BYTES } from "./invalidation.ts";
 import { Tracker } from "./tracker.ts";
 import type { Tracking } from "./tracking.ts";
 
-/** Of all prefixes that the clients of one table listen to at one node. */
+/** The limit for all prefixes that the clients of one table listen to at one node. */
 export const MAX_PREFIX_BYTES = 1024 * 1024;
 const TOO_MANY_PREFIXES = "ERR the clients of this table track too many prefixes at this node";
 

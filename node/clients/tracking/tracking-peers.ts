@@ -12,7 +12,7 @@ import { KEY_BYTES } from "./invalidation.ts";
 import type { Notices } from "./notices.ts";
 import { PrefixIndex } from "./prefix-index.ts";
 
-/** Of the keys of the peer and table that has the most, this share goes when there are too many. */
+/** When there are too many keys, the peer and table that have the most lose this share. */
 const DROPPED_SHARE = 1 / 64;
 
 export interface PeerTable {

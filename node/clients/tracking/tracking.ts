@@ -27,7 +27,7 @@ import { UncommittedChanges } from "./uncommitted-changes.ts";
 
 /** Redis's default of `tracking-table-max-keys`. */
 export const DEFAULT_MAX_KEYS = 1_000_000;
-/** Of the keys of the table that has the most, this share goes beside those that are too many, so that it is rarely needed. */
+/** The table that has the most keys loses this share beyond the excess, so that eviction is rare. */
 const EVICTED_SHARE = 1 / 256;
 /** While a leader cannot be reached, listeners of prefixes are told so often to forget all. */
 const UNLINKED_REPEAT_MS = 1000;
@@ -89,7 +89,7 @@ export class Tracking implements KeyListener {
     };
   }
 
-  /** Of the clients of this node, for INFO. */
+  /** The counts for the clients of this node, for INFO. */
   get counts(): { readonly keys: number; readonly readers: number; readonly prefixes: number } {
     return {
       keys: this.#sum((table) => table.keyCount),

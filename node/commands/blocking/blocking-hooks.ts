@@ -26,12 +26,12 @@ export const BLOCKING_MULTI_POP: CommandExtras = {
   overKey: numberedPopOverKey,
 };
 
-/** Of `BLPOP key [key …] timeout` and its like. */
+/** For `BLPOP key [key …] timeout` and its like. */
 function popOverKey(argv: Argv, key: Buffer): Argv {
   return argv.derive(argv.view(0), key, argv.view(argv.count - 1));
 }
 
-/** Of `BLMPOP timeout numkeys key [key …] LEFT|RIGHT [COUNT count]` and its like; the arguments make sense. */
+/** For `BLMPOP timeout numkeys key [key …] LEFT|RIGHT [COUNT count]` and similar commands, whose arguments are valid. */
 function numberedPopOverKey(argv: Argv, key: Buffer): Argv {
   const behind = 3 + (readClampedInteger(argv, 2) ?? 0);
   const options = Array.from({ length: argv.count - behind }, (_, i) => argv.view(behind + i));

@@ -32,7 +32,7 @@ const GROUP = 5;
 /** The answer of READY. */
 export interface Readiness {
   readonly count: number;
-  /** Of a stream: the id behind which it is read. */
+  /** For a stream: the id after which it is read. */
   readonly start?: string | undefined;
 }
 

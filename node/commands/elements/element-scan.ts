@@ -23,7 +23,7 @@ export interface ScannedCollection {
   seekHash(hash: number): void;
   nextByHash(): boolean;
   hash(): number;
-  /** Of a hash: whether the field stood on is absent. */
+  /** For a hash: whether the current field has expired. */
   isExpired?(): boolean;
 }
 

@@ -29,7 +29,7 @@ interface PickedCollection extends Collection {
 interface PickedValues {
   readonly word: Uint8Array;
   readonly reply: (reply: ReplyWriter) => void;
-  /** Of a collection in which not every position has an element: picks the positions. Undefined while each has one. */
+  /** For a collection in which not every position has an element: picks the positions. Undefined while each has one. */
   readonly choose?: (count: number) => Steps<Iterable<number>> | undefined;
 }
 

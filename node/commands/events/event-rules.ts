@@ -15,7 +15,7 @@ export const always: Condition = () => true;
 export const counted: Condition = (run) => run.count > 0;
 export const written: Condition = (run) => run.hasWritten;
 
-/** Of a write that has no events of its own. */
+/** The rule for a write that has no events of its own. */
 export const NO_EVENTS: EventRule = () => {};
 
 export const missesFirstKey: MissRule = (run) => [run.at(1)];

@@ -86,7 +86,7 @@ export class CommandEvents {
     return this.#finished.journal.find(this.argv.database, this.argv.text(index));
   }
 
-  /** Of all arguments that are keys, with repetitions. */
+  /** The stories of all arguments that are keys, with repetitions. */
   keys(): (KeyStory | undefined)[] {
     return (findKeyPositions(this.#finished.command.keys, this.argv) ?? []).map((index) => this.at(index));
   }

@@ -13,7 +13,7 @@ const SPARSE_SHARE = 8;
 
 /** An open hash as the collection of its stored fields. */
 export class StoredFields {
-  /** Of the field that `next` has gone to. */
+  /** Whether the field that `next` has moved to is live. */
   isLive = false;
   readonly #hash: Hash;
 

@@ -27,7 +27,7 @@ const HASH_LISTPACK_MAX_ENTRIES = 512;
 const ZSET_LISTPACK_MAX_ENTRIES = 128;
 const SET_LISTPACK_MAX_ENTRIES = 128;
 const LISTPACK_MAX_VALUE_BYTES = 64;
-/** Of a list's elements, with about what a listpack adds to each. */
+/** The size of a list's elements, with about what a listpack adds to each. */
 const LIST_LISTPACK_MAX_BYTES = 8192;
 export const INTSET_MAX_ENTRIES = 512;
 

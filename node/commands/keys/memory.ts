@@ -16,7 +16,7 @@ import { defineCommands } from "../table/command-rows.ts";
 import { INSPECT } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
 
-/** Of a record or a page in the cache: its header, and its place in the index. */
+/** The overhead of a record or a page in the cache: its header, and its place in the index. */
 const ENTRY_BYTES = 48;
 /** Where a descriptor tells the next page number, and the bytes of its elements. */
 const NEXT_PAGE_OFFSET = 12;

@@ -23,7 +23,7 @@ export const MAX_RESTARTS = 7;
 const SERIALS = Math.floor((END_OF_CURSORS - FIRST_CURSOR) / TAGS / (MAX_RESTARTS + 1));
 /** What a place takes beside its key. It also bounds their number. */
 export const PLACE_BYTES = 256;
-/** Of the places at which walks will go on, and of those that were used. */
+/** The memory for cursors that are open, and for cursors that were used. */
 export const ROOM_BYTES = { open: 16 * 1024 * 1024, used: 1024 * 1024 };
 
 /** What a walk goes over. */

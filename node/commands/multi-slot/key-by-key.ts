@@ -22,7 +22,7 @@ const SHORTEST_MS = 1;
 export interface KeyPart {
   /** Where the key is in the arguments. */
   readonly position: number;
-  /** Of a stream: the id that it is read behind, once a leader has said what it stands for. */
+  /** For a stream: the id after which it is read, once a leader has resolved it. */
   start?: string | undefined;
 }
 
@@ -35,9 +35,9 @@ export interface KeyByKey {
   ask(key: KeyPart, mode: "NOW" | "WAIT"): Argv;
   /** The command over that key alone. */
   take(key: KeyPart, isWoken: boolean): Argv;
-  /** Of XREADGROUP: the write that notes its consumer in a key that has nothing. */
+  /** For XREADGROUP: the write that notes its consumer in a key that has nothing. */
   readonly note?: ((key: KeyPart) => Argv) | undefined;
-  /** Of a pop: the write that undoes the one with this reply. */
+  /** For a pop: the write that undoes the one with this reply. */
   putBack?(reply: Buffer): Argv;
 }
 

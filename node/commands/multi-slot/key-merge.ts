@@ -63,7 +63,7 @@ interface Sizing {
 
 class Source {
   readonly slots: readonly number[];
-  /** Those from `at` on are not merged yet. */
+  /** The keys from `at` on are not merged yet. */
   keys: readonly string[] = [];
   at = 0;
   /** Where its next piece begins. Undefined after the last. */

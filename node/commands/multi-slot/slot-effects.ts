@@ -65,7 +65,7 @@ function* replaceValue({ command, argv, tx, reply }: Omit<Trial, "mark">, { data
   );
 }
 
-/** Of the value that `record` stands at. The count of a string's tree includes its holes, which a payload fills. */
+/** Estimates the size of the value that `record` stands at. The count of a string's tree includes its holes, which a payload fills. */
 function estimateBytes(record: LiveRecord): number {
   if (!record.isTree) return record.payloadSize;
   const at = record.payloadStart + descriptorsOffset(record.type);

@@ -23,7 +23,7 @@ export interface Stepping {
   /** The command writes the header of its reply last, so no part of the reply may leave before the end. */
   readonly keepsReply: boolean;
   /**
-   * Of a write with a time that counts from now, and that is stored in too many places for an AtCommit: the same command with
+   * For a write with a time that counts from now, and that is stored in too many places for an AtCommit: the same command with
    * the absolute time. That is what the log gets, because its entry has the time of the last step.
    */
   readonly pinTime?: ((argv: Argv, nowMs: number) => Argv) | undefined;

@@ -151,7 +151,7 @@ function executeXclaim(context: DataContext): string | void {
 
 interface Sweep {
   readonly first: StreamId;
-  /** Of claimed and forgotten entries together. */
+  /** The limit for claimed and forgotten entries together. */
   readonly maxCount: number;
 }
 

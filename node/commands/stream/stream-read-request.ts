@@ -20,7 +20,7 @@ export interface ReadRequest {
   timeoutMs: number | undefined;
   /** Where that timeout is. 0 without BLOCK. */
   timeoutIndex: number;
-  /** Of each stream. 0 for all. */
+  /** The limit for each stream. 0 for all. */
   maxCount: number;
   /** Where the group's name is, with the consumer's behind it. 0 without GROUP. */
   groupIndex: number;

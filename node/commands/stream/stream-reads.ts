@@ -41,11 +41,11 @@ function notWithGroupText(sign: "$" | "+"): string {
 const UNDELIVERED_WITHOUT_GROUP =
   "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.";
 
-/** Of the last execution that answered BLOCK: the ids that it waits behind, if it had `$` or `+` among them. */
+/** From the last execution that answered BLOCK: the ids after which it waits, if it had `$` or `+` among them. */
 let blockedStart: string | undefined;
-/** Of the same execution, until they are taken. */
+/** The notes of the same execution, until they are taken. */
 let blockedNotes: readonly Argv[] = [];
-/** Of the last XREADGROUP: the positions of the keys in which it has only noted an attempt that its table does not show. */
+/** From the last XREADGROUP: the positions of the keys in which it has only noted an attempt that its table does not show. */
 let unshownKeys: ReadonlySet<number> = NO_KEYS;
 
 /** Checks the key at `keyIndex`, and answers the id that it is read behind, or the error. */

@@ -19,7 +19,7 @@ function add(buf: Buffer, start: number, end: number): void {
   hasher.update(buf.subarray(start, end));
 }
 
-/** Of the string that `record` has found. */
+/** The digest of the string that `record` has found. */
 export function digestOf(tx: Transaction, record: LiveRecord): string {
   hasher.init();
   visitString(tx, { record, start: 0, end: stringSize(record) }, add);

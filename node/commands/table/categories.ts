@@ -30,7 +30,7 @@ const OF_GROUP: Readonly<Record<CommandGroup, Category | undefined>> = {
 interface Classified {
   readonly group: CommandGroup;
   readonly flags: readonly CommandFlag[];
-  /** Those of the row. A command that names a data type here is not in `keyspace` by its group. */
+  /** The categories of the row. A command that names a data type here is not in `keyspace` by its group. */
   readonly added: readonly Category[];
 }
 

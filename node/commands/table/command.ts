@@ -217,7 +217,7 @@ export interface DataCommand extends CommandBase {
   readonly events?: EventRule | undefined;
   /** The keys whose absence is a `keymiss`. Without it, all keys of a read and none of a write. */
   readonly misses?: MissRule | undefined;
-  /** Of a write that changes parts of several keys. Without it, whole values are logged when the keys are in different slots. */
+  /** For a write that changes parts of several keys. Without it, whole values are logged when the keys are in different slots. */
   readonly effects?: EffectRule | undefined;
 
   // Worked out once, like those of every command.

@@ -45,7 +45,7 @@ export interface KeyUse {
 }
 
 export const NO_KEYS: KeySpec<false> = { kind: "none", groups: [], isForWrite: false };
-/** Of a write that names no key, such as FLUSHALL. As in Redis, key patterns do not restrict it. */
+/** The key spec of a write that names no key, such as FLUSHALL. As in Redis, key patterns do not restrict it. */
 export const WHOLE_TABLE: KeySpec<true> = { kind: "none", groups: [], isForWrite: true };
 
 interface Places {

@@ -4,7 +4,7 @@ import type { Argv } from "../../base/argv.ts";
 import { noPermissionText } from "../../resp/error-texts.ts";
 import type { Denial } from "./permit.ts";
 
-/** Of a key or channel in ACL LOG and ACL DRYRUN. */
+/** The longest name of a key or channel in ACL LOG and ACL DRYRUN. */
 const MAX_OBJECT_BYTES = 512;
 
 export interface DeniedCommand {

@@ -158,9 +158,9 @@ export class LevelStore implements DiskStore {
   readonly #options: LevelStoreOptions;
   readonly #statistics = new StatisticsSum();
   #db: LevelDatabase | undefined;
-  /** Of the open database. */
+  /** The info log of the open database. */
   #infoLog: InfoLog | undefined;
-  /** Of the open database. */
+  /** The spare batches of the open database. */
   #spareBatches: NativeBatch[] = [];
   /** Why the open database takes no writes any more. */
   #refusal: OperatingError | undefined;

@@ -15,7 +15,7 @@ export interface KeySource {
 }
 
 export class SourceMerge<Source extends KeySource = KeySource> {
-  /** Those that have an entry. The one that comes first is last. */
+  /** The sources that have an entry. The one that comes first is last. */
   readonly sources: Source[] = [];
   readonly #direction: number;
 

@@ -20,7 +20,7 @@ export interface MergeNeed {
   readonly runs: readonly Run[];
   /** The runs before this position are being merged already. */
   readonly from: number;
-  /** Of the slot. */
+  /** The keys of the slot. */
   readonly keyCount: number;
   readonly waste: ScanWaste;
   /** Whether the slot has no unflushed change. */

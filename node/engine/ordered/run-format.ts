@@ -80,7 +80,7 @@ export class RunCursor implements KeySource {
   type = NO_TYPE;
   endMs = 0;
   rank = 0;
-  /** Those that it has not begun, the next one first. */
+  /** The blocks that it has not begun, the next one first. */
   readonly waiting: Buffer[];
   /** How many blocks it has begun, and entries it has shown. */
   blockCount = 0;

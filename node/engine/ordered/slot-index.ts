@@ -41,7 +41,7 @@ export class SlotIndex implements IndexState {
   buildFrom: Buffer | undefined;
   /** What the database has. */
   runs: StoredRuns;
-  /** Those under way, in the order of their runs. */
+  /** The running merges, in the order of their runs. */
   readonly merges: RunMerge[] = [];
   /** Counts the batches that move entries between runs. `moving` is set while one is being written. */
   moveCount = 0;
@@ -58,7 +58,7 @@ export class SlotIndex implements IndexState {
   /** Bytes that the removal has deleted. */
   removedBytes = 0;
   blocks: KeyBlock[] = [];
-  /** Those that are kept or being read, the oldest first. */
+  /** The pieces that are kept or being read, the oldest first. */
   readonly pieces = new Set<IndexPiece>();
   readonly #deps: SlotIndexDeps;
   #frozenCount = 0;

@@ -9,9 +9,9 @@ import { SYNTAX_FAULT } from "./rule-targets.ts";
 import { applySelectorRule, createSelector, lowerAscii, printSelector, type Selector, splitWords } from "./selector.ts";
 
 export const MAX_PASSWORDS_OF_USER = 16;
-/** Of the words of one change together. */
+/** The limit for the words of one change together. */
 export const MAX_CHANGE_LENGTH = 4 * MAX_RULES_LENGTH;
-/** Of a rule that a fault quotes. */
+/** The limit for a rule that a fault quotes. */
 const MAX_QUOTED_LENGTH = 128;
 
 const BAD_HASH = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters";
@@ -27,7 +27,7 @@ export interface UserRules {
   /** Kept for ACL LIST only: RESTORE always checks its payload. */
   payload: "sanitize-payload" | "skip-sanitize-payload" | undefined;
   root: Selector;
-  /** Those in parentheses. */
+  /** The selectors, which are written in parentheses. */
   selectors: Selector[];
 }
 

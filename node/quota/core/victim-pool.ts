@@ -26,7 +26,7 @@ export class VictimPool {
     return this.#victims.length === 0;
   }
 
-  /** Of the victim in the middle, or undefined without any. */
+  /** The rank of the median victim, or undefined without any. */
   get typicalRank(): number | undefined {
     return this.#victims[this.#victims.length >> 1]?.rank;
   }

@@ -48,7 +48,7 @@ export class ElectedTopology implements TopologySource {
     };
   }
 
-  /** Those that come together make one change. */
+  /** Leaders that arrive together make one change. */
   note({ table, slot }: GroupName, leader: ElectedLeader): void {
     const leaders = this.#leaders.get(table) ?? new Map<number, ElectedLeader>();
     const known = leaders.get(slot);

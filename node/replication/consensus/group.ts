@@ -31,7 +31,7 @@ const RETRY_MS = 500;
 
 export interface GroupStart {
   readonly name: GroupName;
-  /** Those of this node, by slot. A learner may not have all. */
+  /** This node's replicas, by slot. A learner may not have all. */
   readonly logs: readonly ReplicaLog[];
   /** An earlier process or group may have given grants that last until then, monotonic ms. */
   readonly boundUntilMs: number;
@@ -333,7 +333,7 @@ export class Group {
     return minInSync > 0 && leader === self && syncMark?.isSuspect === true && this.#first.last.term < term;
   }
 
-  /** Of two trials, that of the voter who comes first goes on. */
+  /** If two trials meet, that of the voter who comes first continues. */
   #givesWay(candidate: NodeId, ask: VoteAsk): boolean {
     if (ask.isBinding) return true;
     return (

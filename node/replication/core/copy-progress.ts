@@ -8,7 +8,7 @@ const MAX_REASON_LENGTH = 500;
 export const LOG_OUTRUN =
   "the source logged more during the copy than it keeps: raise its option copyLogBytes, or placement.bandwidthMiBps";
 
-/** Of all replicas of a node since its start. */
+/** The totals of all replicas of a node since its start. */
 export class CopyTotals {
   receivedBytes = 0;
   resumedBytes = 0;
@@ -16,7 +16,7 @@ export class CopyTotals {
 }
 
 export class CopyProgress {
-  /** Of the last snapshot, and of the log behind it. */
+  /** The size of the last snapshot, and of the log behind it. */
   copiedBytes = 0;
   failure: CopyReport["failure"];
   readonly #totals: CopyTotals;

@@ -14,7 +14,7 @@ const START: AppliedPosition = { term: 0, index: 0, crc: 0 };
 export interface StoredIndex {
   /** The blocks of each run, the oldest run first. */
   readonly runs: readonly StoreIterator[];
-  /** Those of the clients' databases. */
+  /** The key spaces of the clients' databases. */
   readonly keyspaces: readonly Keyspace[];
   /** Has the replica build it again. */
   readonly discard: () => void;

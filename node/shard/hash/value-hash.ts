@@ -26,7 +26,7 @@ export interface StoredValue {
   readonly slot: StoredSlot;
   readonly type: number;
   readonly payload: ByteReader;
-  /** Of an inline hash: each value begins with a time. */
+  /** In an inline hash: each value begins with a time. */
   readonly hasExpiries?: boolean;
 }
 

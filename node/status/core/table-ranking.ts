@@ -11,7 +11,7 @@ const REPLACE_FACTOR = 2;
 const REPLACE_MARGIN = 0.001;
 
 export interface RankedTable {
-  /** Of the present round, in the order of `leastTotals`. */
+  /** The measures of the present round, in the order of `leastTotals`. */
   readonly measures: readonly number[];
   /** Both are kept by `rankTables`. A new table has 0 and false. */
   score: number;

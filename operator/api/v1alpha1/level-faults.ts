@@ -8,7 +8,7 @@ import type { clusterSpec } from "./pika-cluster.ts";
 import { clusterPlacementOf } from "./placement.ts";
 
 export interface LevelFault {
-  /** Of `spec`. */
+  /** A field of `spec`. */
   readonly field: string;
   /** What is wrong, and what to do. */
   readonly reason: string;

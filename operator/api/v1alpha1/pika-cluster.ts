@@ -23,7 +23,7 @@ import { inheritedMetadata } from "./inherited-metadata.ts";
 import { monitoringSpec } from "./monitoring.ts";
 import { podTemplate } from "./pod-template.ts";
 
-/** Of each etcd member's volume, also where a spec says nothing of etcd. */
+/** The size of each etcd member's volume, also if the spec does not mention etcd. */
 export const DEFAULT_ETCD_SIZE = "2Gi";
 const storageClassName = z
   .string()

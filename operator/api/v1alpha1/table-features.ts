@@ -20,7 +20,7 @@ type UserSpec = NonNullable<Spec["users"]>[number];
 export type TableFeatures = Pick<TableSpec, "users" | "quota" | "redisVersion">;
 
 export interface FieldFault {
-  /** Of the field, below `spec`. */
+  /** The path of the field, below `spec`. */
   readonly path: readonly (string | number)[];
   readonly reason: SecretFault["reason"] | "InvalidSpec";
   readonly message: string;

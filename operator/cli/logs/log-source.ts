@@ -20,7 +20,7 @@ export interface LogRead {
 }
 
 export interface LogSource {
-  /** Of the pod or process. A second container is `pod/container`. */
+  /** The name of the pod or process. A second container is `pod/container`. */
   readonly name: string;
   readonly role: string;
   /** False once all of its lines were read and its process has ended. It turns true again when the process restarts. */

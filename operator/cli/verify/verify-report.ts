@@ -17,7 +17,7 @@ export interface VerifyReport {
   readonly table: string;
   /** Whether the exit code is 0. */
   readonly isVerified: boolean;
-  /** Of one replica of each slot that was read. */
+  /** The keys of one replica of each slot that was read. */
   readonly keyCount: number;
   /** Slots by their result. */
   readonly counts: Readonly<Record<SlotVerdict["result"], number>>;

@@ -30,7 +30,7 @@ export type ClientAuthorities = string | SecretFault;
 export interface ClientTlsObservation {
   /** Undefined without `spec.tls.clientCertificates`. */
   readonly authorities?: ClientAuthorities | undefined;
-  /** Of the Secret that the spec names; undefined where there is none. */
+  /** The certificate in the Secret that the spec names, or undefined if there is none. */
   readonly given: ClientCertificate | undefined;
   /** Our copy. */
   readonly kept: { readonly secret: Secret; readonly certificate: ClientCertificate } | undefined;

@@ -40,7 +40,7 @@ export type StatefulSet = Typed<V1StatefulSet>;
 export type Service = Typed<V1Service>;
 export type Claim = Typed<V1PersistentVolumeClaim>;
 
-/** Of a pod what is decided from: the rest would be most of what a cache holds. `trimPod` leaves just this. */
+/** The parts of a pod that decisions use. The rest would take most of the cache, so `trimPod` drops it. */
 export interface Pod extends KubeObject {
   readonly spec?: {
     readonly nodeName?: string | undefined;
@@ -131,9 +131,9 @@ export interface ClusterObservation {
   readonly adminSecret: string | undefined;
   /** What a person has put beside the latter for a rotation. */
   readonly previousAdminSecret?: string | undefined;
-  /** Of those Secrets, as they were read; undefined where there is none. */
+  /** The versions of those Secrets, as they were read; undefined where there is none. */
   readonly secretVersions: { readonly cluster?: string | undefined; readonly admin?: string | undefined };
-  /** Of the secrets in `clusterSecret`, the one in use first (node/base/cluster-secret.ts). */
+  /** The ids of the secrets in `clusterSecret`, the one in use first (node/base/cluster-secret.ts). */
   readonly secretIds: readonly string[];
   /** What the Secrets of the inner certificates hold, and those Secrets by name. */
   readonly certificates: CertificateObservation;

@@ -196,7 +196,7 @@ function countNodes(observation: ClusterObservation, plan: ClusterPlan): NonNull
   const ready = pods.filter(
     (pod) => isReady(pod) && memberNamed(observation, pod.metadata.name ?? "")?.isAlive !== false,
   );
-  // Of a zone that was taken away an empty StatefulSet stays.
+  // A zone that was removed leaves an empty StatefulSet.
   const isShown = (zone: string, nodes: number) => nodes > 0 || spec.nodes.zones.some(({ name }) => name === zone);
   const zones = [...spread]
     .filter(([zone, nodes]) => zone !== "" && isShown(zone, nodes))

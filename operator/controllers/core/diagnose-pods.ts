@@ -112,7 +112,7 @@ function findUnreachable({ metadata, spec, status }: Pod, nowMs: number): Diagno
   return { reason: "PodUnreachable", message: `${metadata.name} ${what}; the pod recovers when that node does` };
 }
 
-/** Of what a container said last; the kubelet keeps the end of its log. */
+/** The last line of a container's output. The kubelet keeps the end of its log. */
 export function lastLineOf(text: string): string {
   return text.trimEnd().split("\n").at(-1)?.slice(0, 500) ?? "";
 }

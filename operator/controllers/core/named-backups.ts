@@ -32,7 +32,7 @@ export function isOfOtherCluster({ status }: LiveBackup, cluster: LiveCluster | 
   return status?.clusterID !== undefined && status.clusterID !== cluster?.status?.clusterID;
 }
 
-/** Those that the cluster holds: the oldest, up to the managers' limit. */
+/** The backups that the cluster holds: the oldest, up to the managers' limit. */
 function listHeld(backups: readonly LiveBackup[], cluster: LiveCluster): LiveBackup[] {
   const ageOf = ({ metadata }: LiveBackup): string => `${metadata.creationTimestamp} ${metadata.uid}`;
   return backups

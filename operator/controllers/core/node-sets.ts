@@ -55,7 +55,7 @@ export function nodeChoices(
   return choices;
 }
 
-/** Of one StatefulSet: its claim template stays as it is, since it cannot be changed. */
+/** The choices for one StatefulSet. Its claim template stays as it is, since it cannot be changed. */
 export function setChoice(
   { spec }: ClusterObservation,
   set: StatefulSet | undefined,

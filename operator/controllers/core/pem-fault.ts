@@ -29,7 +29,7 @@ function isDer(base64: string): boolean {
   return bytes[0] === SEQUENCE && bytes.length === derLength(bytes);
 }
 
-/** Of the first element with its header: one byte, or the count of bytes that follow and say it (X.690, 8.1.3). */
+/** The length of the first element with its header: one byte, or the count of bytes that follow and say it (X.690, 8.1.3). */
 function derLength(bytes: Buffer): number | undefined {
   const first = bytes[1];
   if (first === undefined || first < 0x80) return first === undefined ? undefined : 2 + first;

@@ -13,7 +13,7 @@ import { type TableObservation, tableNameOf } from "./table-observation.ts";
 import { fail, type Unfinished } from "./task.ts";
 
 export interface Binding {
-  /** Of the Secret. */
+  /** The name of the Secret. */
   readonly name: string;
   /** The field that names it, for messages. */
   readonly field: string;

@@ -4,7 +4,7 @@ import type { OptionTable } from "../../../node/base/options.ts";
 
 export interface OperatorSettings {
   readonly programVersion: string;
-  /** Of nodes and managers of clusters that name none; it is of `programVersion`. */
+  /** The image of nodes and managers in clusters that name none. Its version is `programVersion`. */
   readonly image: string;
   readonly etcdImage: string;
   readonly clusterDomain: string;

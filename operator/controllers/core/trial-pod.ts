@@ -82,7 +82,7 @@ function usageOf({ containers, initContainers = [], overhead }: PodSpec, resourc
     return nanosOf(amounts?.[name] ?? "0") ?? 0n;
   };
   const sum = containers.reduce((total, container) => total + amountOf(container), 0n);
-  // Those that end before the others begin need theirs only until then.
+  // Init containers that end before the others start need their resources only until then.
   const most = initContainers.reduce((max, container) => (amountOf(container) > max ? amountOf(container) : max), sum);
   return most + (nanosOf((overhead as Readonly<Record<string, string>> | undefined)?.[name] ?? "0") ?? 0n);
 }

@@ -10,7 +10,7 @@ import type { NodeReply, TableReply } from "../../../node/meta/manager-api.ts";
 
 /** With the heartbeats and looks that bring them, changes show within half a minute. */
 const MIN_INTERVAL_MS = 20_000;
-/** Of a step of the last digit: a count that goes up and down around the middle of two steps is no news each time. */
+/** A share of one step of the last digit. A count that hovers between two steps is not rewritten each time. */
 const MIN_CHANGE = 0.6;
 
 /** What a status says, and since when. */

@@ -29,7 +29,7 @@ const LIST_KEYS: Readonly<Record<string, readonly string[]>> = {
   conditions: ["type"],
   topologySpreadConstraints: ["topologyKey", "whenUnsatisfiable"],
 };
-/** Of a pod; a ServiceAccount's are one value. */
+/** These apply to a pod. A ServiceAccount's pull secrets are one atomic value. */
 const PULL_SECRET_KEYS = ["name"];
 const CONTAINER_PORT_KEYS = ["containerPort", "protocol"];
 const SERVICE_PORT_KEYS = ["port", "protocol"];
@@ -80,7 +80,7 @@ function differs(intent: unknown, live: unknown, path: readonly string[]): strin
 }
 
 function findForeignKey(intent: object, live: object, path: readonly string[]): string | undefined {
-  // Of a label an empty value is one, too.
+  // For a label, an empty value counts as a value.
   const isThere = (value: unknown): boolean =>
     typeof value === "object" ? !isEmpty(value ?? "") : value !== undefined;
   const foreign = Object.entries(live).find(([name, value]) => !Object.hasOwn(intent, name) && isThere(value));
@@ -114,7 +114,7 @@ function keysOf(path: readonly string[]): readonly string[] | undefined {
 /** @param list whose elements have ports; undefined for a Service, which has them in its spec. */
 function portKeysOf(list: string | undefined): readonly string[] | undefined {
   if (list === undefined) return SERVICE_PORT_KEYS;
-  // Those of a NetworkPolicy's rule are one value: a port that somebody added is closed again.
+  // The ports of a NetworkPolicy's rule are one atomic value, so a port that somebody added is closed again.
   return /containers$/i.test(list) ? CONTAINER_PORT_KEYS : undefined;
 }
 

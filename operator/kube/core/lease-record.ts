@@ -10,7 +10,7 @@ import type { Wire } from "./api-object.ts";
 export type Lease = Wire<V1Lease> & { readonly metadata: NonNullable<Wire<V1Lease>["metadata"]> };
 
 export interface LeaseOptions {
-  /** Of this process alone, also across restarts. */
+  /** Unique to this process, also across restarts. */
   readonly identity: string;
   readonly namespace: string;
   readonly name: string;

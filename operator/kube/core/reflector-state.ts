@@ -17,7 +17,7 @@ export type ReflectorStep =
   | { readonly kind: "watch"; readonly resourceVersion: string; readonly delayMs: number };
 
 export interface ReflectorFailure {
-  /** Of the API server's answer, or of an ERROR event; 0 where there was none. */
+  /** The status of the API server's answer, or of an ERROR event; 0 where there was none. */
   readonly status: number;
   readonly retryAfterMs: number | undefined;
 }

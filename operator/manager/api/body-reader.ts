@@ -8,7 +8,7 @@ import type { IncomingMessage } from "node:http";
 
 /** The largest heartbeat (200,000 positions) is below it. */
 export const MAX_BODY_BYTES = 16 * 1024 * 1024;
-/** Of all bodies together: eight of the largest, or heartbeats of the largest cluster at once as they are (64 KiB each). */
+/** The limit for all bodies together: eight of the largest, or one heartbeat of 64 KiB from each node of the largest cluster. */
 const MAX_HELD_BYTES = 128 * 1024 * 1024;
 /** A part of that is for bodies which are not longer: a few large ones, of strangers perhaps, keep no heartbeat out. */
 const SMALL_BYTES = 256 * 1024;

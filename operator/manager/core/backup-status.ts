@@ -30,7 +30,7 @@ const MAX_LISTED_NAMES = 5;
 export interface BackupView {
   /** The last report of each archiver that runs now. */
   readonly live: readonly BackupReport[];
-  /** Those of archivers that have stopped. They supply the windows while a successor starts. */
+  /** The reports of archivers that have stopped. They supply the windows while a successor starts. */
   readonly former: readonly BackupReport[];
   /** Since the last report; without one, since this manager began to expect reports. */
   readonly silentMs: number;

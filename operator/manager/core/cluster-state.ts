@@ -24,7 +24,7 @@ import type {
 
 export interface NodeRecord {
   readonly node: TopologyNode;
-  /** Of the process start that was given its terms. */
+  /** The id of the process start that was given its terms. */
   readonly startId: string;
   readonly programVersion: string;
   readonly maxFeatureLevel: number;

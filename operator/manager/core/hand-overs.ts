@@ -138,7 +138,7 @@ export function relieveNode(state: ClusterState, node: NodeId, { isRelieved, sta
   return { ...state, nodes: withEntry(state.nodes, node, { ...record, isRelieved: isRelieved || undefined }) };
 }
 
-/** Of the slots that the node leads, how many may still be handed over, and how many not. */
+/** How many of the slots that the node leads may still be handed over, and how many not. */
 export function countRelief(
   state: ClusterState,
   node: NodeId,

@@ -28,7 +28,7 @@ export interface MemberRecord {
 export interface MemberObservation {
   readonly claim: MemberClaim;
   readonly members: readonly (StoreMember & { readonly isHealthy: boolean })[];
-  /** Of the claimed name. */
+  /** The record of the claimed name. */
   readonly record: MemberRecord | undefined;
 }
 

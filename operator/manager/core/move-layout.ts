@@ -52,7 +52,7 @@ export function at(values: Float64Array | Int32Array, index: number): number {
 
 export class Fleet {
   readonly view: MoveView;
-  /** Those that take replicas come first, by name. */
+  /** The nodes that take replicas come first, by name. */
   readonly nodes: readonly TopologyNode[];
   readonly numbers: ReadonlyMap<NodeId, number>;
   readonly locations: readonly Location[];

@@ -70,7 +70,7 @@ export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: 
     return false;
   if (slot.consensus !== undefined && slot.consensus !== "on") return false;
   if (to !== undefined) return slot.replicas.length < MAX_REPLICAS && !replicaOn(slot, to);
-  // Those that are away or behind go first, so several of them must not wait for each other.
+  // Replicas that are down or behind move first, so several of them must not wait for each other.
   return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
 }
 

@@ -267,7 +267,7 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
   return led;
 }
 
-/** Of a consistent table's slot only learners come and go here. Its voters change through the gate (voter-changes.ts). */
+/** In a consistent table's slot, only learners are added and removed here. Its voters change through the gate (voter-changes.ts). */
 function repairLearners(slot: SlotAssignment, context: RepairContext): SlotAssignment {
   const { input } = context;
   const isKept = ({ node, isLearner }: Replica) => !isLearner || input.isMember(node);

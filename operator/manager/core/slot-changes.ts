@@ -30,7 +30,7 @@ export function slotsLedBy(state: ClusterState, node: NodeId): PlacedSlot[] {
 }
 
 /**
- * Those that it leads by the manager's word and under a lease, so without the slots of consistent tables.
+ * The slots that the manager has assigned to it under a lease, so not those of consistent tables.
  * A table that is becoming consistent still counts, because its first election needs this leader.
  */
 export function slotsAssignedTo(state: ClusterState, node: NodeId): PlacedSlot[] {

@@ -26,9 +26,9 @@ import type { ChangeUsersRequest } from "../../../node/meta/users-api.ts";
 import { type ClusterState, comingEpoch, findTable, type TableRecord, withEntry } from "./cluster-state.ts";
 import { describeLevelRefusal } from "./field-levels.ts";
 
-/** Of one table's declared users. Its record holds them twice. */
+/** The limit for one table's declared users. Its record holds them twice. */
 export const MAX_DECLARED_BYTES = 256 * 1024;
-/** Of all declared users, and of all dynamic ones. Every node writes them to its disk in each epoch. */
+/** The limit for all declared users, and for all dynamic ones. Every node writes them to its disk in each epoch. */
 export const MAX_CLUSTER_BYTES = 1024 * 1024;
 /** How many relayed changes a table remembers. A node has one in flight for each table, and repeats it for a few seconds. */
 export const REMEMBERED_CHANGES = 64;

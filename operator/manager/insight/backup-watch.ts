@@ -9,7 +9,7 @@ const COPIES_MS = 10 * 60_000;
 
 export class BackupWatch {
   readonly #timeline: Timeline;
-  /** Of each table's last base copy; 0 before its first. */
+  /** The time of each table's last base copy; 0 before its first. */
   #copiedMs = new Map<TableId, number>();
   #isFailing = false;
 

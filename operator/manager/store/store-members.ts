@@ -4,7 +4,7 @@
  */
 
 export interface StoreMember {
-  /** Of this life of the member: one that is removed and added again has another. */
+  /** Identifies this life of the member. One that is removed and added again has another id. */
   readonly id: string;
   /** "" until it has started. */
   readonly name: string;

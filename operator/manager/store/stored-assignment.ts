@@ -30,7 +30,7 @@ export interface Appended {
 }
 
 export interface StoredState extends ClusterState {
-  /** Of the tables that have changes; absent where none has. */
+  /** Present for the tables that have changes; absent where none has. */
   readonly appended?: ReadonlyMap<TableId, Appended> | undefined;
 }
 

@@ -8,7 +8,7 @@ import { MAX_SAMPLE_SLOTS } from "../../../meta/insight-relay.ts";
 
 /** Records that all nodes together aim for. Rounding up in each slot adds some. */
 export const TABLE_RECORDS = 16_384;
-/** Of one read. With large records it takes fewer, or the store would cut it short. */
+/** The limits for one read. With large records it takes fewer, or the store would cut it short. */
 const READ = { mostRecords: 512, leastRecords: 64, bytes: 512 * 1024 };
 
 export interface SlotSize {

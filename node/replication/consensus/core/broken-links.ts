@@ -9,7 +9,7 @@ import type { GroupLink } from "../../../binlog/group-link.ts";
 /** The entries of one slot behind its commit index. */
 export interface UncommittedTail {
   readonly commitIndex: number;
-  /** Of each entry. */
+  /** The term of each entry. */
   readonly terms: readonly number[];
   readonly links: readonly { readonly index: number; readonly to: GroupLink }[];
 }

@@ -4,7 +4,7 @@
  */
 
 export const MAX_CANDIDATES = 32;
-/** Of all names together. A key is kept whole, or it could not be measured again. */
+/** The limit for all names together. A key is kept whole, or it could not be measured again. */
 const MAX_NAME_BYTES = 8 * 1024;
 
 export interface Candidate {
