@@ -5,7 +5,7 @@
  */
 
 import { constants } from "node:os";
-import { measurePlace } from "../node/base/place.ts";
+import { measurePlace } from "../node/base/process/place.ts";
 import { settingsForSmallMemory } from "./small-memory.ts";
 
 // This comes before the listeners, since a signal that they had taken would be forgotten by the new start. The pid stays.

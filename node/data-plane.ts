@@ -12,9 +12,9 @@
 import type { Activity } from "./base/activity.ts";
 import type { Argv } from "./base/argv.ts";
 import { present } from "./base/assert.ts";
+import type { HashKey } from "./base/bytes/hash.ts";
 import type { Clock } from "./base/clock.ts";
 import { OperatingError } from "./base/errors.ts";
-import type { HashKey } from "./base/hash.ts";
 import type { Service } from "./base/lifecycle.ts";
 import type { Logger } from "./base/log.ts";
 import type { Prng } from "./base/prng.ts";
@@ -56,7 +56,7 @@ export interface DataPlaneOptions {
   readonly paths: { readonly root: string; readonly binlog: string; readonly lostWrites: string };
   readonly identity: { readonly cluster: ClusterId; readonly node: NodeId };
   readonly fsync: FsyncPolicy;
-  /** See base/boot-id.ts. Absent on a node without peers, which keeps no sync mark. */
+  /** See base/files/boot-id.ts. Absent on a node without peers, which keeps no sync mark. */
   readonly bootId?: string | undefined;
   readonly cacheBytes: number;
   /** The size of libuv's thread pool. */

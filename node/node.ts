@@ -8,14 +8,14 @@
 
 import { randomBytes } from "node:crypto";
 import { present } from "./base/assert.ts";
-import { readBootId } from "./base/boot-id.ts";
 import { type Clock, SystemClock } from "./base/clock.ts";
-import { measureCoreWaitMs } from "./base/core-wait.ts";
+import { readBootId } from "./base/files/boot-id.ts";
 import { type Service, stopAll } from "./base/lifecycle.ts";
 import { createLogger, type Logger, type LogSettings } from "./base/log.ts";
 import { Metrics } from "./base/metrics.ts";
-import { measurePlace, type Place } from "./base/place.ts";
 import { Prng } from "./base/prng.ts";
+import { measureCoreWaitMs } from "./base/process/core-wait.ts";
+import { measurePlace, type Place } from "./base/process/place.ts";
 import { NodeFileSystem } from "./binlog/file-system.ts";
 import { Calls } from "./calls/calls.ts";
 import type { WaitFollowers, WaitQuestion } from "./calls/replica-waits.ts";

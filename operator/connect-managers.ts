@@ -2,11 +2,11 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { readSecrets } from "../node/base/auth/cluster-secret.ts";
 import type { Clock } from "../node/base/clock.ts";
-import { readSecrets } from "../node/base/cluster-secret.ts";
 import { codeOf, messageOf, OperatingError } from "../node/base/errors.ts";
-import { decodeText } from "../node/base/text-encoding.ts";
-import type { TlsMaterial } from "../node/base/tls-credentials.ts";
+import { decodeText } from "../node/base/text/encoding.ts";
+import type { TlsMaterial } from "../node/base/tls/credentials.ts";
 import type { ManagerAccess } from "./cli/cluster-flags.ts";
 import { ManagerClient, type ManagerClientOptions } from "./manager/api/client.ts";
 

@@ -4,13 +4,13 @@
 
 import { readFileSync } from "node:fs";
 import { z } from "zod";
+import { randomHex } from "../node/base/auth/mac.ts";
 import { SystemClock } from "../node/base/clock.ts";
 import { decodeJson } from "../node/base/decode.ts";
 import { OperatingError } from "../node/base/errors.ts";
+import { replaceFile } from "../node/base/files/whole-file.ts";
 import { createLogger } from "../node/base/log.ts";
-import { randomHex } from "../node/base/mac.ts";
 import { flagName, type OptionValues } from "../node/base/options.ts";
-import { replaceFile } from "../node/base/whole-file.ts";
 import { connectManagers } from "./connect-managers.ts";
 import { type EnvironmentSettings, readEnvironment } from "./etcd-member-environment.ts";
 import type { etcdMemberOptions } from "./etcd-member-options.ts";

@@ -3,16 +3,16 @@
  * Refuses to start without the cluster's secret, and with both or neither of etcd and a data directory.
  */
 
-import { AdminHttp } from "../node/base/admin-http.ts";
+import { SecretFile } from "../node/base/auth/cluster-secret.ts";
 import { aborted, type Clock, SystemClock } from "../node/base/clock.ts";
-import { SecretFile } from "../node/base/cluster-secret.ts";
-import { makeDirectory } from "../node/base/directories.ts";
 import { OperatingError } from "../node/base/errors.ts";
-import { InnerTls } from "../node/base/inner-tls.ts";
+import { makeDirectory } from "../node/base/files/directories.ts";
 import { stopAll } from "../node/base/lifecycle.ts";
 import { createLogger, type Logger } from "../node/base/log.ts";
 import { Metrics } from "../node/base/metrics.ts";
+import { AdminHttp } from "../node/base/network/admin-http.ts";
 import type { OptionValues } from "../node/base/options.ts";
+import { InnerTls } from "../node/base/tls/inner-tls.ts";
 import { refusalOfError } from "./manager/core/store-refusal.ts";
 import { Manager } from "./manager/manager.ts";
 import { watchMetadataFiles } from "./manager/store/embedded-check.ts";

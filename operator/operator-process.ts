@@ -4,10 +4,10 @@
 
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
+import { randomHex } from "../node/base/auth/mac.ts";
 import { aborted, type Clock, SystemClock } from "../node/base/clock.ts";
 import { OperatingError } from "../node/base/errors.ts";
 import { createLogger } from "../node/base/log.ts";
-import { randomHex } from "../node/base/mac.ts";
 import { Metrics } from "../node/base/metrics.ts";
 import type { OptionTable, OptionValues } from "../node/base/options.ts";
 import { PikaOperator } from "./controllers/pika-operator.ts";

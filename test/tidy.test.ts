@@ -178,12 +178,12 @@ const SOLE_OWNERS: readonly { readonly what: string; readonly pattern: RegExp; r
   { what: "the environment", pattern: /\bprocess\.env\b/, owners: ["bin/pika-start.ts"] },
 ];
 const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: readonly string[] }[] = [
-  { specifier: "classic-level", owners: ["node/base/level-database.ts"] },
+  { specifier: "classic-level", owners: ["node/base/files/level-database.ts"] },
   {
     specifier: "etcd3",
     owners: ["client", "store", "members"].map((what) => `operator/manager/store/etcd-${what}.ts`),
   },
-  // node/base/node-http.ts has it without what an import loads beside it.
+  // node/base/network/node-http.ts has it without what an import loads beside it.
   { specifier: "node:http", owners: [] },
   // A development dependency, which the built program does not have.
   { specifier: "rolldown", owners: ["console/server/page-build.ts"] },

@@ -4,8 +4,8 @@
  */
 
 import { z } from "zod";
-import { ByteReader } from "../../node/base/byte-reader.ts";
-import { ByteWriter } from "../../node/base/byte-writer.ts";
+import { ByteReader } from "../../node/base/bytes/byte-reader.ts";
+import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { codeOf, messageOf } from "../../node/base/errors.ts";
 import { backupNameSchema } from "../../node/meta/backup-api.ts";
 import { INTERNAL_DATABASE } from "../../node/meta/databases.ts";

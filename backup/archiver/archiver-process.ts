@@ -2,15 +2,15 @@
 
 import { randomBytes } from "node:crypto";
 import { Cron } from "croner";
-import { AdminHttp } from "../../node/base/admin-http.ts";
+import { SecretFile } from "../../node/base/auth/cluster-secret.ts";
 import { type Clock, SystemClock } from "../../node/base/clock.ts";
-import { SecretFile } from "../../node/base/cluster-secret.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
-import { InnerTls } from "../../node/base/inner-tls.ts";
 import { type Service, stopAll } from "../../node/base/lifecycle.ts";
 import { createLogger, type Logger } from "../../node/base/log.ts";
 import { Metrics } from "../../node/base/metrics.ts";
+import { AdminHttp } from "../../node/base/network/admin-http.ts";
 import type { OptionValues } from "../../node/base/options.ts";
+import { InnerTls } from "../../node/base/tls/inner-tls.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { Topology } from "../../node/meta/topology.ts";
 import { PeerPool } from "../../node/peers/peer-pool.ts";

@@ -1,6 +1,6 @@
 /** Cuts one slot's snapshot into parts and stores them. It does not write done.json, without which a copy does not exist. */
 
-import { ByteWriter } from "../../node/base/byte-writer.ts";
+import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../../node/wire/snapshot.ts";
 import { baseFolder, basePartKey } from "../archive/names.ts";

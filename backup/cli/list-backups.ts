@@ -1,6 +1,6 @@
 /** `pika backup list`: what an archive says it can restore. It reads a few objects of each table, and checks no chain. */
 
-import { formatBytes } from "../../node/base/format-bytes.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { ArchiveQuery } from "../../operator/cli/backup/backup-verbs.ts";
 import type { Output } from "../../operator/cli/output.ts";
 import { type CatalogTable, readNewestLog } from "../archive/catalog.ts";

@@ -1,7 +1,7 @@
 /** `pika backup verify`: reads an archive, names what is missing or damaged, and says which moments can be restored. */
 
 import { OperatingError } from "../../node/base/errors.ts";
-import { formatBytes } from "../../node/base/format-bytes.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { ArchiveQuery } from "../../operator/cli/backup/backup-verbs.ts";
 import { formatCount, type Output } from "../../operator/cli/output.ts";
 import type { CatalogTable } from "../archive/catalog.ts";

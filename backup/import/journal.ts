@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import { replaceFile } from "../../node/base/whole-file.ts";
+import { replaceFile } from "../../node/base/files/whole-file.ts";
 
 const count = z.int().nonnegative();
 

@@ -3,9 +3,9 @@
  * Many keys are copied at once, which pipelines their commands. A copy may be repeated after any failure.
  */
 
+import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import { RDB_TYPE } from "../../node/base/rdb-payload.ts";
 import { cutsKeysAtZero } from "../../operator/redis/survey.ts";
 import { sharedChannel } from "../writer/channel.ts";
 import { type CopyOutcome, type KeyTask, KeyWriter } from "../writer/key-writer.ts";

@@ -3,8 +3,8 @@
  * No probe here changes either end. Refusals are OperatingErrors `Unfit` that say what is wrong and where.
  */
 
+import { RdbWriter, readRdbVersion } from "../../node/base/bytes/rdb-payload.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import { RdbWriter, readRdbVersion } from "../../node/base/rdb-payload.ts";
 import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
 import { errorReplyOf, itemsOf, type Server, stringsOf, unlessRefused } from "../../operator/redis/server.ts";
 import {

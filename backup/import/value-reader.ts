@@ -3,8 +3,8 @@
  * What cannot be copied is an OperatingError `Refused`, and a value that changes under the reader one with `Changed`.
  */
 
+import { RDB_TYPE, RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import { RDB_TYPE, RdbWriter } from "../../node/base/rdb-payload.ts";
 import { FIELD_EXPIRY_RDB_VERSION, MAX_FIELD_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import { elementCursorOf } from "../../operator/redis/kvrocks.ts";

@@ -1,7 +1,7 @@
 /** The CRC-64 of the beginning of a file, which follows a reader or a writer of that file in bounded steps. */
 
+import { crc64 } from "../../node/base/bytes/crc64.ts";
 import { nextTurn } from "../../node/base/clock.ts";
-import { crc64 } from "../../node/base/crc64.ts";
 import type { ByteSource } from "./input-file.ts";
 
 const STEP_BYTES = 1024 * 1024;

@@ -7,10 +7,10 @@
  */
 
 import { present } from "../../node/base/assert.ts";
+import { crc64 } from "../../node/base/bytes/crc64.ts";
+import { RDB_FOOTER_BYTES } from "../../node/base/bytes/rdb-payload.ts";
 import { type Clock, nextTurn } from "../../node/base/clock.ts";
-import { crc64 } from "../../node/base/crc64.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import { RDB_FOOTER_BYTES } from "../../node/base/rdb-payload.ts";
 import { RefusedPayload } from "../../node/datatypes/rdb-reader.ts";
 import { NEWEST_REDIS_VERSION, VALKEY_VERSION } from "../../node/datatypes/rdb-versions.ts";
 import type { Server } from "../../operator/redis/server.ts";

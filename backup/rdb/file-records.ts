@@ -3,7 +3,7 @@
  * value is. Memory does not depend on the size of the file or of a value. What is malformed is thrown as DamagedFile.
  */
 
-import { RDB_TYPE } from "../../node/base/rdb-payload.ts";
+import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../../node/base/steps.ts";
 import { quote } from "../writer/progress.ts";
 import { DamagedFile, damageAt, FileCursor } from "./file-cursor.ts";

@@ -4,8 +4,8 @@
  * After a failure nothing of the key is in the file, so it may be tried again. It rejects as a ValueReader does.
  */
 
+import { RDB_FOOTER_BYTES, RDB_TYPE, readRdbVersion } from "../../node/base/bytes/rdb-payload.ts";
 import type { Clock } from "../../node/base/clock.ts";
-import { RDB_FOOTER_BYTES, RDB_TYPE, readRdbVersion } from "../../node/base/rdb-payload.ts";
 import { RDB_VERSION } from "../../node/datatypes/rdb-versions.ts";
 import { FIELD_EXPIRY_RDB_VERSION, MAX_FIELD_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import type { Server } from "../../operator/redis/server.ts";

@@ -6,8 +6,8 @@
 
 import { lstatSync } from "node:fs";
 import { assert } from "../../node/base/assert.ts";
+import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import { RdbWriter } from "../../node/base/rdb-payload.ts";
 import { FileChecksum } from "./file-checksum.ts";
 import { OPCODE } from "./opcodes.ts";
 import { TemporaryFile } from "./temporary-file.ts";

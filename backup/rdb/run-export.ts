@@ -1,7 +1,7 @@
 /** `pika export`: scans each database of a table into an RDB file, with a line of progress, and says how it ended. */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import { formatBytes } from "../../node/base/format-bytes.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import { RDB_VERSION } from "../../node/datatypes/rdb-versions.ts";
 import type { ExportOptions } from "../../operator/cli/export-verb.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";

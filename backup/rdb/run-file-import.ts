@@ -2,7 +2,7 @@
 
 import { resolve } from "node:path";
 import { OperatingError } from "../../node/base/errors.ts";
-import { formatBytes } from "../../node/base/format-bytes.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { FileImportOptions } from "../../operator/cli/import-verb.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";

@@ -4,8 +4,8 @@
  * is read once and so has exactly one consumer. Memory holds one piece and the consumers of one group.
  */
 
+import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
 import type { Clock } from "../../node/base/clock.ts";
-import { RdbWriter } from "../../node/base/rdb-payload.ts";
 import { finishSteps } from "../../node/base/steps.ts";
 import { RAW_ID_BYTES } from "../../node/datatypes/rdb-stream-reader.ts";
 import { writeId, writeRawId, writeStreamNodes } from "../../node/datatypes/rdb-stream-writer.ts";

@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { assert } from "../../node/base/assert.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
-import { syncDirectory } from "../../node/base/whole-file.ts";
+import { syncDirectory } from "../../node/base/files/whole-file.ts";
 
 export class TemporaryFile {
   readonly path: string;

@@ -3,7 +3,7 @@
  * front, so even a type that cannot be imported needs its layout here. docs/formats/rdb-file.md lists them.
  */
 
-import { RDB_TYPE } from "../../node/base/rdb-payload.ts";
+import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../../node/base/steps.ts";
 import { RAW_ID_BYTES, STREAM_VERSIONS } from "../../node/datatypes/rdb-stream-reader.ts";
 import type { ValueType } from "../writer/values.ts";

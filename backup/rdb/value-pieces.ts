@@ -4,7 +4,7 @@
  */
 
 import { present } from "../../node/base/assert.ts";
-import { RdbWriter } from "../../node/base/rdb-payload.ts";
+import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
 import { ByteRange } from "../../node/datatypes/collection.ts";
 import { COLLECTION_ENCODINGS, RdbElement } from "../../node/datatypes/rdb-elements.ts";
 import { Listpack } from "../../node/datatypes/rdb-packs.ts";

@@ -7,7 +7,7 @@
 
 import { appendFileSync, closeSync, openSync, readSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { ByteWriter } from "../../node/base/byte-writer.ts";
+import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { scratchError } from "./scratch-directory.ts";
 
 /** A slot, or the links of transactions. */

@@ -6,9 +6,9 @@
 
 import { join } from "node:path";
 import { assert, present } from "../../node/base/assert.ts";
+import type { HashKey } from "../../node/base/bytes/hash.ts";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import type { HashKey } from "../../node/base/hash.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { type FileSystem, type LogFile, NodeFileSystem } from "../../node/binlog/file-system.ts";

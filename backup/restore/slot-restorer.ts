@@ -4,8 +4,8 @@
  */
 
 import { join } from "node:path";
+import type { HashKey } from "../../node/base/bytes/hash.ts";
 import { type Clock, nextTurn } from "../../node/base/clock.ts";
-import type { HashKey } from "../../node/base/hash.ts";
 import { readU64, viewOf } from "../../node/binlog/entry.ts";
 import type { PageSource, StoredRecord } from "../../node/commands/keys/stored-key.ts";
 import { isIndexKind, pageKey, recordKeyOffset } from "../../node/engine/key-codec.ts";

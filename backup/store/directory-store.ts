@@ -9,7 +9,7 @@ import { mkdir, open, readdir, rename, rm, rmdir, stat, unlink, writeFile } from
 import { dirname, join } from "node:path";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import { syncDirectoryInBackground } from "../../node/base/whole-file.ts";
+import { syncDirectoryInBackground } from "../../node/base/files/whole-file.ts";
 import type { ListCall, ListedObject, ObjectStore, StoreCall } from "./object-store.ts";
 
 const INCOMING = ".incoming";
@@ -40,7 +40,7 @@ function ignoreMissing(error: unknown): undefined {
   if (codeOf(error) !== "ENOENT") throw error;
 }
 
-/** Node's recursive mkdir is not used, for the reason in node/base/directories.ts. */
+/** Node's recursive mkdir is not used, for the reason in node/base/files/directories.ts. */
 async function makeDirectories(path: string): Promise<void> {
   const make = () =>
     mkdir(path, DIRECTORY_MODE).catch((error: unknown) => {

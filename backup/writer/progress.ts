@@ -1,7 +1,7 @@
 /** How far an import, an export or a restore is, how fast it goes and how long it will take; and how output shows numbers and keys. */
 
 import { type Clock, every } from "../../node/base/clock.ts";
-import { formatBytes } from "../../node/base/format-bytes.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { Printer } from "../../operator/redis/patience.ts";
 
 export interface ProgressSample {

@@ -2,7 +2,7 @@
 
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import { formatBytes } from "../../node/base/format-bytes.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { Address } from "../../operator/redis/address.ts";
 import { errorReplyOf, Server, unlessRefused } from "../../operator/redis/server.ts";
 import { formatKeys } from "./progress.ts";

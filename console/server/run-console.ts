@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { getRequestListener } from "@hono/node-server";
 import { aborted, type Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import { createServer } from "../../node/base/node-http.ts";
+import { createServer } from "../../node/base/network/node-http.ts";
 import type { Output } from "../../operator/cli/output.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { Actions, type ConsoleTarget } from "./actions.ts";

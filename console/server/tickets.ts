@@ -4,8 +4,8 @@
  * time of a look-up says nothing about a valid one.
  */
 
+import { randomHex, sha256 } from "../../node/base/auth/mac.ts";
 import type { Clock } from "../../node/base/clock.ts";
-import { randomHex, sha256 } from "../../node/base/mac.ts";
 
 const SECRET_BYTES = 24;
 

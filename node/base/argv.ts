@@ -5,7 +5,7 @@
  * whoever keeps it longer takes `own()`.
  */
 
-import { copyRange } from "./bytes.ts";
+import { copyRange } from "./bytes/bytes.ts";
 
 /** A typed array is dear to make, so the offsets of short-lived copies are cut from a common one, as Buffer's pool does for bytes. */
 const POOL_LENGTH = 2048;

@@ -5,7 +5,7 @@
  */
 
 import { OperatingError } from "./errors.ts";
-import { bareHost } from "./host-port.ts";
+import { bareHost } from "./network/host-port.ts";
 
 interface OptionBase {
   readonly help: string;

@@ -19,8 +19,8 @@ import {
   writeSync,
 } from "node:fs";
 import { unlink } from "node:fs/promises";
-import { makeDirectory } from "../base/directories.ts";
-import { syncDirectory, syncDirectoryInBackground } from "../base/whole-file.ts";
+import { makeDirectory } from "../base/files/directories.ts";
+import { syncDirectory, syncDirectoryInBackground } from "../base/files/whole-file.ts";
 
 export interface LogFile {
   /** Writes `buf[start, end)` at `position`. After an error any part of it may have been written. */

@@ -7,7 +7,7 @@
  * Example: entry 7 of term 2 in slot 5 → 00 05  00 00 00 00 00 00 00 02  00 00 00 00 00 00 00 07.
  */
 
-import { readU16, writeU16, writeU64 } from "../base/bytes.ts";
+import { readU16, writeU16, writeU64 } from "../base/bytes/bytes.ts";
 
 export const GROUP_LINK_BYTES = 18;
 /** In the second byte of an entry. */

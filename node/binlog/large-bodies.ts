@@ -3,7 +3,7 @@
  * body at a time. A body is found again only for as long as the collector leaves it, so this keeps no memory of its own.
  */
 
-import { crc32 } from "../base/crc32.ts";
+import { crc32 } from "../base/bytes/crc32.ts";
 import type { Pace } from "../base/time/pace.ts";
 import type { FileSystem } from "./file-system.ts";
 import type { Segment } from "./log-index.ts";

@@ -4,7 +4,7 @@
  * Refuses nothing: what is read here has passed its CRC, and its size is checked by the reader.
  */
 
-import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from "../base/bytes.ts";
+import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from "../base/bytes/bytes.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_RAFT_STATE, readHeader, viewOf, writeHeader } from "./entry.ts";
 

@@ -5,8 +5,8 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { copyRange } from "../base/bytes.ts";
-import { crc32 } from "../base/crc32.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
+import { crc32 } from "../base/bytes/crc32.ts";
 import { commandWord, ENTRY_HEADER_BYTES } from "./entry.ts";
 import { STAGED_FROM_BYTES, type StagedFile, type Staging } from "./staging.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { crc32InView } from "../base/crc32.ts";
+import { crc32InView } from "../base/bytes/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import { ENTRY_HEADER_BYTES, KIND_RAFT_STATE, LARGE_ENTRY_BYTES, type Output, readU64, viewOf } from "./entry.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";

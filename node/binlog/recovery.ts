@@ -5,7 +5,7 @@
  * entry that does not fit its slot's log, a log that lies behind the database, another node's or a newer log.
  */
 
-import { crc32InView } from "../base/crc32.ts";
+import { crc32InView } from "../base/bytes/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_RAFT_STATE, readHeader, viewOf } from "./entry.ts";

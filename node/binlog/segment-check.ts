@@ -1,7 +1,7 @@
 /** Verifies the checksums of a segment's records on disk, for the background check. It reads on the thread pool, in parts. */
 
 import { open } from "node:fs/promises";
-import { crc32 } from "../base/crc32.ts";
+import { crc32 } from "../base/bytes/crc32.ts";
 import { codeOf } from "../base/errors.ts";
 import type { Pace } from "../base/time/pace.ts";
 import type { Segment } from "./log-index.ts";

@@ -3,7 +3,7 @@
  * Refuses a header of a newer format or of another cluster or node with an OperatingError that says which.
  */
 
-import { crc32 } from "../base/crc32.ts";
+import { crc32 } from "../base/bytes/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { ClusterId, NodeId } from "../meta/ids.ts";
 import { readU64, viewOf, writeU64 } from "./entry.ts";

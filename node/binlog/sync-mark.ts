@@ -22,7 +22,7 @@ const SIZE_BYTES = 128;
 
 export interface SyncMarkOptions {
   readonly directory: string;
-  /** See node/base/boot-id.ts. */
+  /** See node/base/files/boot-id.ts. */
   readonly bootId: string;
 }
 

@@ -16,8 +16,8 @@
 
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
-import { copyRange } from "../base/bytes.ts";
-import { crc32, crc32InView, joinCrc32 } from "../base/crc32.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
+import { crc32, crc32InView, joinCrc32 } from "../base/bytes/crc32.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import {
   commandSizeBytes,

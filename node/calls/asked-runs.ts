@@ -5,7 +5,7 @@
  * Invariants: a command is in one run, and that is sent once; each command gets one result.
  */
 
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
 import { type ForwardRunReply, MAX_RUN_COMMANDS, writeRunCommand, writeRunLane } from "../wire/forward-run.ts";
 import { protocolError } from "../wire/protocol-error.ts";

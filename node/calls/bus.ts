@@ -8,7 +8,7 @@
  * 3. Nobody waits for a peer that has no link, is missed, or speaks a protocol without the bus.
  */
 
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { type BusMessage, TOPICS, type TopicName } from "../wire/bus.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";

@@ -8,8 +8,8 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
-import { crc32 } from "../base/crc32.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
+import { crc32 } from "../base/bytes/crc32.ts";
 
 const VERSION = 1;
 const FOOTER_BYTES = 6;

@@ -3,7 +3,7 @@
  * the few names whose hashes are equal are compared in another pass. The answer does not depend on the hash key.
  */
 
-import { type HashKey, hash32 } from "../base/hash.ts";
+import { type HashKey, hash32 } from "../base/bytes/hash.ts";
 import type { Steps } from "../base/steps.ts";
 import type { ByteRange } from "./collection.ts";
 

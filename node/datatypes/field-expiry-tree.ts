@@ -10,8 +10,8 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { copyRange, readU48, writeU32, writeU48 } from "../base/bytes.ts";
-import { hash32 } from "../base/hash.ts";
+import { copyRange, readU48, writeU32, writeU48 } from "../base/bytes/bytes.ts";
+import { hash32 } from "../base/bytes/hash.ts";
 import { KeyedTree } from "../engine/keyed-tree.ts";
 import { FIELD_EXPIRY_BYTES } from "../engine/record-format.ts";
 import { type Transaction, View } from "../engine/transaction.ts";

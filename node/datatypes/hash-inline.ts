@@ -3,8 +3,8 @@
  * Worked example: {"a": "1", "bc": ""} is `02 01 61 01 31 02 62 63 00`.
  */
 
-import { copyRange } from "../base/bytes.ts";
-import { readVarint, varintSize, writeVarint } from "../base/varint.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
+import { readVarint, varintSize, writeVarint } from "../base/bytes/varint.ts";
 import { hasSameBytes, InlineEntries } from "./inline-entries.ts";
 
 export class InlineHash extends InlineEntries {

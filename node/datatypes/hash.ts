@@ -12,7 +12,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { copyRange, readU48, writeU48 } from "../base/bytes.ts";
+import { copyRange, readU48, writeU48 } from "../base/bytes/bytes.ts";
 import { earlierExpiry, FIELD_EXPIRY_BYTES, HAS_FIELD_EXPIRIES, RECORD_HASH } from "../engine/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";

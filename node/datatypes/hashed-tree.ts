@@ -5,8 +5,8 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { copyRange, readU32, writeU32 } from "../base/bytes.ts";
-import { type HashKey, hash32 } from "../base/hash.ts";
+import { copyRange, readU32, writeU32 } from "../base/bytes/bytes.ts";
+import { type HashKey, hash32 } from "../base/bytes/hash.ts";
 import { KeyedTree } from "../engine/keyed-tree.ts";
 import { type Transaction, View } from "../engine/transaction.ts";
 import { TreeCursor } from "../engine/tree-cursor.ts";

@@ -8,8 +8,8 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { copyRange } from "../base/bytes.ts";
-import { readVarint, varintSize, writeVarint } from "../base/varint.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
+import { readVarint, varintSize, writeVarint } from "../base/bytes/varint.ts";
 import { Scratch } from "./scratch.ts";
 
 /** Level 1: a collection is inline while its payload is at most this many bytes. */

@@ -3,8 +3,8 @@
  * Worked example: ["a", "", "bc"] is `03 01 61 00 02 62 63`.
  */
 
-import { copyRange } from "../base/bytes.ts";
-import { readVarint, varintSize, writeVarint } from "../base/varint.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
+import { readVarint, varintSize, writeVarint } from "../base/bytes/varint.ts";
 import { INLINE_LIMIT_BYTES, InlineEntries } from "./inline-entries.ts";
 
 /** More elements do not fit into an inline list: each takes a byte at least. */

@@ -3,7 +3,7 @@
  * Reads stand on an element: `element` is valid until the next call. Bytes that are put in must not be the list's own.
  */
 
-import { compareRanges } from "../base/bytes.ts";
+import { compareRanges } from "../base/bytes/bytes.ts";
 import type { Steps } from "../base/steps.ts";
 import { ListTree } from "../engine/list-tree.ts";
 import { RECORD_LIST } from "../engine/record-format.ts";

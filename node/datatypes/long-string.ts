@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { readU48 } from "../base/bytes.ts";
+import { readU48 } from "../base/bytes/bytes.ts";
 import { ByteTree } from "../engine/byte-tree.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";

@@ -8,7 +8,7 @@
  * intersection's second and later sources: with them the whole sum becomes 0. A difference has the first's scores.
  */
 
-import { compareRanges } from "../base/bytes.ts";
+import { compareRanges } from "../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../base/steps.ts";
 import { ByteRange } from "./collection.ts";
 import type { MemberStream } from "./member-stream.ts";

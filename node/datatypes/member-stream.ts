@@ -5,8 +5,8 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { compareRanges } from "../base/bytes.ts";
-import { type HashKey, hash32 } from "../base/hash.ts";
+import { compareRanges } from "../base/bytes/bytes.ts";
+import { type HashKey, hash32 } from "../base/bytes/hash.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { ByteRange } from "./collection.ts";
 import { RedisSet } from "./set.ts";

@@ -3,7 +3,7 @@
  * docs/formats/dump.md lists the encodings. A walk refuses what is malformed; it does not look for duplicates.
  */
 
-import { RDB_TYPE } from "../base/rdb-payload.ts";
+import { RDB_TYPE } from "../base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../base/steps.ts";
 import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_ZSET } from "../engine/record-format.ts";
 import { MAX_FIELD_EXPIRY_MS } from "../meta/field-expiry.ts";

@@ -5,7 +5,7 @@
  * The bytes of a string that was read never change, so they may be handed to a transaction.
  */
 
-import { ByteReader } from "../base/byte-reader.ts";
+import { ByteReader } from "../base/bytes/byte-reader.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import { ByteRange } from "./collection.ts";
 import { measureLzf, unpackLzf } from "./lzf.ts";

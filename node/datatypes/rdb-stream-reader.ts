@@ -3,7 +3,7 @@
  * whole here, and more closely than Redis does: ids ascend, and the counts are those of the entries.
  */
 
-import { RDB_TYPE } from "../base/rdb-payload.ts";
+import { RDB_TYPE } from "../base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../base/steps.ts";
 import { ByteRange } from "./collection.ts";
 import { Listpack } from "./rdb-packs.ts";

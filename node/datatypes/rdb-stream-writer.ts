@@ -1,7 +1,7 @@
 /** Writes a stream as Redis 7.0 dumps one: its entries in nodes, each a listpack, and then its groups (docs/formats/dump.md). */
 
-import { ByteWriter } from "../base/byte-writer.ts";
-import { RDB_TYPE, RdbWriter } from "../base/rdb-payload.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
+import { RDB_TYPE, RdbWriter } from "../base/bytes/rdb-payload.ts";
 import type { Steps } from "../base/steps.ts";
 import { LISTPACK_INTEGER_BYTES, PACK_END, UNKNOWN_COUNT } from "./rdb-packs.ts";
 import { RAW_ID_BYTES, SAME_FIELDS } from "./rdb-stream-reader.ts";

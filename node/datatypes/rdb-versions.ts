@@ -3,7 +3,7 @@
  * version or type needs a new feature level.
  */
 
-import { RDB_TYPE } from "../base/rdb-payload.ts";
+import { RDB_TYPE } from "../base/bytes/rdb-payload.ts";
 import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
 /** That of Redis 7.0, which DUMP writes. */

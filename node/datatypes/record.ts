@@ -13,7 +13,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
-import { readU48 } from "../base/bytes.ts";
+import { readU48 } from "../base/bytes/bytes.ts";
 import {
   descriptorsOffset,
   firstFieldExpiryMs,

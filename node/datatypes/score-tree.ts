@@ -3,7 +3,7 @@
  * `element` is a member, valid until the next call.
  */
 
-import { copyRange } from "../base/bytes.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
 import { KeyedTree } from "../engine/keyed-tree.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { TreeCursor } from "../engine/tree-cursor.ts";

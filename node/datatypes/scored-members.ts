@@ -4,8 +4,8 @@
  * Packed: 16 bytes and the member for each, and no objects.
  */
 
-import { compareRanges, copyRange } from "../base/bytes.ts";
-import { type HashKey, hash32 } from "../base/hash.ts";
+import { compareRanges, copyRange } from "../base/bytes/bytes.ts";
+import { type HashKey, hash32 } from "../base/bytes/hash.ts";
 import { isPauseDue, type Steps, sortIndexes } from "../base/steps.ts";
 import { ByteRange } from "./collection.ts";
 

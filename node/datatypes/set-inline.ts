@@ -4,9 +4,9 @@
  * A search for a member compares bytes; hashes are computed only to find the place of a new one (binary search).
  */
 
-import { compareRanges, copyRange } from "../base/bytes.ts";
-import { type HashKey, hash32 } from "../base/hash.ts";
-import { readVarint, varintSize, writeVarint } from "../base/varint.ts";
+import { compareRanges, copyRange } from "../base/bytes/bytes.ts";
+import { type HashKey, hash32 } from "../base/bytes/hash.ts";
+import { readVarint, varintSize, writeVarint } from "../base/bytes/varint.ts";
 import { hasSameBytes, INLINE_LIMIT_BYTES, InlineEntries } from "./inline-entries.ts";
 
 /** Where the entries begin, filled by a search: valid until the next search of any set. An entry has a byte or more. */

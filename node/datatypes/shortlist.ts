@@ -3,7 +3,7 @@
  * an object for each. It holds at most twice the limit, so the best ten of a million rows take the memory of a few dozen.
  */
 
-import { compareRanges, copyRange } from "../base/bytes.ts";
+import { compareRanges, copyRange } from "../base/bytes/bytes.ts";
 import { finishSteps, isPauseDue, type Steps, sortIndexes } from "../base/steps.ts";
 import { ByteRange } from "./collection.ts";
 

@@ -9,8 +9,8 @@
 
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
-import { copyRange } from "../base/bytes.ts";
-import { readVarint, varintSize, writeVarint } from "../base/varint.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
+import { readVarint, varintSize, writeVarint } from "../base/bytes/varint.ts";
 import { KeyedTree } from "../engine/keyed-tree.ts";
 import { View } from "../engine/transaction.ts";
 import { TreeCursor } from "../engine/tree-cursor.ts";

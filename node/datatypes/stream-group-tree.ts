@@ -3,7 +3,7 @@
  * What belongs together shares a prefix, so it is counted by two ranks and removed as one range. stream-group.ts has the keys.
  */
 
-import { compareRanges } from "../base/bytes.ts";
+import { compareRanges } from "../base/bytes/bytes.ts";
 import { KeyedTree } from "../engine/keyed-tree.ts";
 import { type Transaction, View } from "../engine/transaction.ts";
 import { TreeCursor } from "../engine/tree-cursor.ts";

@@ -14,8 +14,8 @@
  */
 
 import { present } from "../base/assert.ts";
-import { copyRange, readU64, writeU64 } from "../base/bytes.ts";
-import { readVarint, varintSize, writeVarint } from "../base/varint.ts";
+import { copyRange, readU64, writeU64 } from "../base/bytes/bytes.ts";
+import { readVarint, varintSize, writeVarint } from "../base/bytes/varint.ts";
 import type { View } from "../engine/transaction.ts";
 import { streamFacts } from "./stream-facts.ts";
 import type { GroupTree } from "./stream-group-tree.ts";

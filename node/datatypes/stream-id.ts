@@ -3,7 +3,7 @@
  * So ids compare with `<`, and the next one is `id + 1n`. Stored, an id is its 16 bytes, big-endian.
  */
 
-import { copyRange, readU32 } from "../base/bytes.ts";
+import { copyRange, readU32 } from "../base/bytes/bytes.ts";
 
 export type StreamId = bigint;
 

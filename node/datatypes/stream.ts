@@ -8,7 +8,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { readU16, readU32, readU48, writeU16, writeU32, writeU48 } from "../base/bytes.ts";
+import { readU16, readU32, readU48, writeU16, writeU32, writeU48 } from "../base/bytes/bytes.ts";
 import { RECORD_STREAM, STREAM_HEADER_BYTES } from "../engine/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";

@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { copyRange } from "../base/bytes.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
 import type { Steps } from "../base/steps.ts";
 import { CHUNK_MAX_BYTES } from "../engine/page.ts";
 import { RECORD_STRING } from "../engine/record-format.ts";

@@ -3,8 +3,8 @@
  * Worked example: {"a": 1} is `01 bf f0 00 00 00 00 00 00 01 61`.
  */
 
-import { compareRanges, copyRange } from "../base/bytes.ts";
-import { readVarint, varintSize, writeVarint } from "../base/varint.ts";
+import { compareRanges, copyRange } from "../base/bytes/bytes.ts";
+import { readVarint, varintSize, writeVarint } from "../base/bytes/varint.ts";
 import { hasSameBytes, InlineEntries } from "./inline-entries.ts";
 import { readScore, SCORE_BYTES, writeScore } from "./zset-score.ts";
 

@@ -6,7 +6,7 @@
  * place and where it is (removal shifts back, there are no tombstones); at most 0.7 of a part's places are taken.
  */
 
-import { readU32, readU48 } from "../base/bytes.ts";
+import { readU32, readU48 } from "../base/bytes/bytes.ts";
 import {
   ENTRY_HEADER_BYTES,
   FLAG_PAGE,

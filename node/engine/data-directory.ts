@@ -40,10 +40,10 @@ import {
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { assert } from "../base/assert.ts";
-import { makeDirectory } from "../base/directories.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
-import { isRunning, markOf } from "../base/process-mark.ts";
-import { replaceFile, syncDirectory } from "../base/whole-file.ts";
+import { makeDirectory } from "../base/files/directories.ts";
+import { replaceFile, syncDirectory } from "../base/files/whole-file.ts";
+import { isRunning, markOf } from "../base/process/process-mark.ts";
 import { type ClusterId, type NodeId, parseClusterId, parseNodeId } from "../meta/ids.ts";
 import { STORAGE_ENGINES, type StorageEngine } from "../meta/storage-engine.ts";
 import { finishForcedClose } from "./rocksdb/forced-close.ts";

@@ -4,7 +4,7 @@
  * `quota.maxBytes` keep this estimate. It is not stored: after a restart the collectors go on at once.
  */
 
-import { readU32, readU48 } from "../base/bytes.ts";
+import { readU32, readU48 } from "../base/bytes/bytes.ts";
 import { PAGE_KEY_BYTES } from "./cache-entry.ts";
 import { KEYED, LEAF_MAX_BYTES } from "./page.ts";
 import { descriptorsOffset, isRecordTree, recordPayloadStart, recordType } from "./record-format.ts";

@@ -1,7 +1,7 @@
 /** A Store in files: what a node needs from its storage engine beside reads and writes, and the errors that both engines share. */
 
 import { OperatingError } from "../base/errors.ts";
-import { explainLevelError } from "../base/level-database.ts";
+import { explainLevelError } from "../base/files/level-database.ts";
 import type { DamagedFile } from "../base/level-files/checksum.ts";
 import { findDamagedLog } from "../base/level-files/record-log.ts";
 import type { Store, StoreRange } from "./store.ts";

@@ -12,7 +12,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { readU64, writeU64 } from "../base/bytes.ts";
+import { readU64, writeU64 } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";

@@ -4,7 +4,7 @@
  * `staleExpiryKeys`.
  */
 
-import { hash32 } from "../base/hash.ts";
+import { hash32 } from "../base/bytes/hash.ts";
 import {
   ENTRY_HEADER_BYTES,
   FLAG_ABSENT,

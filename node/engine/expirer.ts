@@ -10,7 +10,7 @@
  *   be removed now, as on a follower, the slot is searched again after a pause. So a new leader finds what the old one left.
  */
 
-import { hash32 } from "../base/hash.ts";
+import { hash32 } from "../base/bytes/hash.ts";
 import { DATABASE_COUNT, type DatabaseKey } from "../meta/databases.ts";
 import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "./background-rounds.ts";
 import { NO_DATABASE } from "./database-map.ts";

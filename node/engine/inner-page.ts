@@ -4,8 +4,8 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { compareRanges, copyRange, readU32, readU48, writeU32, writeU48 } from "../base/bytes.ts";
-import { readVarint, varintSize, writeVarint } from "../base/varint.ts";
+import { compareRanges, copyRange, readU32, readU48, writeU32, writeU48 } from "../base/bytes/bytes.ts";
+import { readVarint, varintSize, writeVarint } from "../base/bytes/varint.ts";
 import { FIRST_STEP, type KeySearch, LAST_STEP, prefixOf } from "./key-search.ts";
 import {
   addGarbage,

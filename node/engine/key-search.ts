@@ -5,7 +5,7 @@
  * not spread cost it a few looks more than halving.
  */
 
-import { readU32 } from "../base/bytes.ts";
+import { readU32 } from "../base/bytes/bytes.ts";
 
 const EMPTY = Buffer.alloc(0);
 const TWO_32 = 0x1_0000_0000;

@@ -12,7 +12,7 @@
  *   cursor.seekKey(tree, key…) / seekRank(tree, rank); cursor.key, cursor.value; cursor.next(), previous()
  */
 
-import { copyRange } from "../base/bytes.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
 import { ElementTree } from "./element-tree.ts";
 import { childCount, childPage, countBefore, findChild } from "./inner-page.ts";
 import { KeySearch } from "./key-search.ts";

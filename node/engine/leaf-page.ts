@@ -3,8 +3,8 @@
  * "Editable" is a page whose buffer the transaction gave by `editPage` or that is about to be written whole.
  */
 
-import { compareRanges, copyRange, readU16, readU32, writeU16, writeU32 } from "../base/bytes.ts";
-import { readVarint, varintSize, writeVarint } from "../base/varint.ts";
+import { compareRanges, copyRange, readU16, readU32, writeU16, writeU32 } from "../base/bytes/bytes.ts";
+import { readVarint, varintSize, writeVarint } from "../base/bytes/varint.ts";
 import { FIRST_STEP, type KeySearch, LAST_STEP, prefixOf } from "./key-search.ts";
 import {
   addGarbage,

@@ -7,7 +7,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { compareRanges } from "../base/bytes.ts";
+import { compareRanges } from "../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../base/steps.ts";
 import { ElementTree } from "./element-tree.ts";
 import { childCount, childHolding, childPage, countBefore } from "./inner-page.ts";

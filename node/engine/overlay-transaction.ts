@@ -15,7 +15,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { type HashKey, hash32 } from "../base/hash.ts";
+import { type HashKey, hash32 } from "../base/bytes/hash.ts";
 import { Prng } from "../base/prng.ts";
 import { INTERNAL_DATABASE, type Keyspace, type ReplacedDatabases } from "../meta/databases.ts";
 import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE, FLAG_PARITY, PageKey } from "./cache-entry.ts";

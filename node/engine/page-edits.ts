@@ -10,7 +10,7 @@
  * - The cache says the old length until the commit.
  */
 
-import { copyRange } from "../base/bytes.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
 import {
   ENTRY_HEADER_BYTES,
   FLAG_ABSENT,

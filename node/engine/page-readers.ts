@@ -1,6 +1,6 @@
 /** Tells those who read trees as of an earlier moment (value-snapshot.ts) before the cache loses a page's content. */
 
-import { readU32, readU48 } from "../base/bytes.ts";
+import { readU32, readU48 } from "../base/bytes/bytes.ts";
 import { ENTRY_HEADER_BYTES, FLAG_PAGE, WORD_FLAGS, WORD_GENERATION } from "./cache-entry.ts";
 import { type Generation, treeRange } from "./key-codec.ts";
 import type { Ref, Slab } from "./slab.ts";

@@ -33,7 +33,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { readU16, readU32, writeU16, writeU32 } from "../base/bytes.ts";
+import { readU16, readU32, writeU16, writeU32 } from "../base/bytes/bytes.ts";
 import type { View } from "./transaction.ts";
 
 export const KEYED = 1;

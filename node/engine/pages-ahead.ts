@@ -9,7 +9,7 @@
  * 3. A generation that no slot record names yet is marked as incoming until the last batch, so that a start drops it.
  */
 
-import { readU48 } from "../base/bytes.ts";
+import { readU48 } from "../base/bytes/bytes.ts";
 import { FLAG_ABSENT, FLAG_PAGE } from "./cache-entry.ts";
 import { encodeEntry } from "./entry-encoder.ts";
 import type { FlushJobDeps, FlushPart } from "./flush-job.ts";

@@ -1,6 +1,6 @@
 /** The first entries of ranges of the database, packed: a slice has no object for each entry, and can move between threads. */
 
-import { copyRange } from "../base/bytes.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
 import { bufferOf, type Chunks } from "./packed-batch.ts";
 import type { RangeRead, RangeSlice, StoreEntry } from "./store.ts";
 

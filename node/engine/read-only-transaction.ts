@@ -1,7 +1,7 @@
 /** What Transactions over a snapshot share: they read records and pages, and refuse all else by assertion. */
 
 import { AssertionError } from "../base/assert.ts";
-import type { HashKey } from "../base/hash.ts";
+import type { HashKey } from "../base/bytes/hash.ts";
 import { Prng } from "../base/prng.ts";
 import type { PageNumber, Transaction, TreeId, View } from "./transaction.ts";
 

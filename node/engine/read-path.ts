@@ -7,8 +7,8 @@
  */
 
 import { crc32 } from "node:zlib";
+import { hash32 } from "../base/bytes/hash.ts";
 import type { Clock } from "../base/clock.ts";
-import { hash32 } from "../base/hash.ts";
 import type { TimeAccount } from "../base/time/time-account.ts";
 import type { Keyspace } from "../meta/databases.ts";
 import { type KeyBytes, recordKey, recordKeyOffset, recordRange } from "./key-codec.ts";

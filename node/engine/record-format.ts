@@ -9,7 +9,7 @@
  * All functions take the value where it lies, `buf` from `start`, and allocate nothing.
  */
 
-import { readU48, readU64, writeU48, writeU64 } from "../base/bytes.ts";
+import { readU48, readU64, writeU48, writeU64 } from "../base/bytes/bytes.ts";
 
 export const RECORD_STRING = 1;
 export const RECORD_LIST = 2;

@@ -7,7 +7,7 @@
  * 2. It never gives a record of the internal database or of an abandoned key space, nor one that has expired.
  */
 
-import { hash32 } from "../base/hash.ts";
+import { hash32 } from "../base/bytes/hash.ts";
 import { DATABASE_COUNT, type Keyspace } from "../meta/databases.ts";
 import { keyBehind } from "./background-rounds.ts";
 import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE } from "./cache-entry.ts";

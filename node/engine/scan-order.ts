@@ -4,7 +4,7 @@
  * record once, and not once for every SCAN.
  */
 
-import { hash32 } from "../base/hash.ts";
+import { hash32 } from "../base/bytes/hash.ts";
 import type { Keyspace } from "../meta/databases.ts";
 import { FLAG_PAGE } from "./cache-entry.ts";
 import { type DirtyList, orderByKey, PAGE_SORT_BASE } from "./dirty-list.ts";

@@ -14,7 +14,7 @@
  * Refuses a version or a length that it does not know.
  */
 
-import { readU32, readU64, writeU32, writeU64 } from "../base/bytes.ts";
+import { readU32, readU64, writeU32, writeU64 } from "../base/bytes/bytes.ts";
 import { OperatingError } from "../base/errors.ts";
 import { haveOwnKeyspaces, INTERNAL_DATABASE, type SlotDatabases } from "../meta/databases.ts";
 

@@ -10,7 +10,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import type { HashKey } from "../base/hash.ts";
+import type { HashKey } from "../base/bytes/hash.ts";
 import { FLAG_PARITY } from "./cache-entry.ts";
 import { DatabaseMap } from "./database-map.ts";
 import { DeadBytes } from "./dead-bytes.ts";

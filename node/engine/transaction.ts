@@ -12,7 +12,7 @@
  *    through is run again from the start, so it must have no effect outside the overlay and the reply.
  */
 
-import type { HashKey } from "../base/hash.ts";
+import type { HashKey } from "../base/bytes/hash.ts";
 import type { Prng } from "../base/prng.ts";
 import type { KeySpan } from "./key-span.ts";
 import type { RecordType } from "./record-format.ts";

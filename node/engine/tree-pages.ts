@@ -4,7 +4,7 @@
  */
 
 import { assert, present } from "../base/assert.ts";
-import { readU32, readU48, writeU32, writeU48 } from "../base/bytes.ts";
+import { readU32, readU48, writeU32, writeU48 } from "../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../base/steps.ts";
 import { appendEntries, childPage, entriesContentBytes } from "./inner-page.ts";
 import { appendElements } from "./leaf-page.ts";

@@ -8,7 +8,7 @@
  */
 
 import { AssertionError, present } from "../base/assert.ts";
-import type { HashKey } from "../base/hash.ts";
+import type { HashKey } from "../base/bytes/hash.ts";
 import type { Prng } from "../base/prng.ts";
 import { nameOfKey } from "../meta/databases.ts";
 import { descriptorsOffset, isRecordTree, recordPayloadStart, recordType } from "./record-format.ts";

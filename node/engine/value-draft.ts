@@ -10,7 +10,7 @@
  *    `arriving` pages, and whatever reads, changes, freezes or drops them has the rest moved first. So nobody sees a difference.
  */
 
-import { readU32, readU48, writeU48 } from "../base/bytes.ts";
+import { readU32, readU48, writeU48 } from "../base/bytes/bytes.ts";
 import type { Pace } from "../base/time/pace.ts";
 import { FLAG_PAGE, PageKey } from "./cache-entry.ts";
 import type { OverlayTransaction } from "./overlay-transaction.ts";

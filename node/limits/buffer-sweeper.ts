@@ -5,8 +5,8 @@
  * Invariant: it never asks for that while a full collection is under way, because V8 would finish that one in a single pause.
  */
 
-import { largeReads } from "../base/large-reads.ts";
 import type { Service } from "../base/lifecycle.ts";
+import { largeReads } from "../base/network/large-reads.ts";
 import type { CollectionLog } from "./collection-log.ts";
 
 const SWEEP_EVERY_BYTES = 3 * 1024 * 1024;

@@ -5,7 +5,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
-import { measureAnonymousBytes, measureMemory } from "../base/process-memory.ts";
+import { measureAnonymousBytes, measureMemory } from "../base/process/process-memory.ts";
 import type { DataPlane } from "../data-plane.ts";
 import { commandLimit, replyLimit } from "../resp/limits.ts";
 import { BufferRoom } from "./buffer-room.ts";

@@ -4,7 +4,7 @@
  * A cache that was chosen larger than the limit allows is kept: then clients get what a cache of the right size would leave.
  */
 
-import { cacheBytesFor, DEFAULT_CACHE_BYTES } from "../base/memory-limit.ts";
+import { cacheBytesFor, DEFAULT_CACHE_BYTES } from "../base/process/memory-limit.ts";
 import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../engine/engine-options.ts";
 
 const MIB = 1024 * 1024;

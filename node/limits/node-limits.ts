@@ -1,8 +1,8 @@
 /** The limits that a node lives within: what its place allows, what its options choose, and a warning where these differ. */
 
 import type { Logger } from "../base/log.ts";
-import { memoryLimitFor } from "../base/memory-limit.ts";
-import type { Place } from "../base/place.ts";
+import { memoryLimitFor } from "../base/process/memory-limit.ts";
+import type { Place } from "../base/process/place.ts";
 import { type MemoryBudget, memoryBudget } from "./memory.ts";
 import { type OpenFileBudget, openFileBudget } from "./open-files.ts";
 

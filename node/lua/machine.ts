@@ -8,7 +8,7 @@
  *    threw it, only the running thread is lost. Otherwise the state may be half changed, and the machine is broken.
  */
 
-import { copyRange } from "../base/bytes.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
 import {
   BYTES_A_FUEL_SHIFT,
   INITIAL_BYTES,

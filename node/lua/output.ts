@@ -1,6 +1,6 @@
 /** Bytes that a host function collects for one Lua string. They count as memory of the script. */
 
-import { copyRange } from "../base/bytes.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
 import type { LuaMachine } from "./machine.ts";
 
 const INITIAL_BYTES = 512;

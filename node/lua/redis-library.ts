@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import { Argv } from "../base/argv.ts";
-import { copyRange } from "../base/bytes.ts";
+import { copyRange } from "../base/bytes/bytes.ts";
 import { formatDouble, type Protocol, ReplyWriter } from "../resp/reply.ts";
 import { formatShortestDouble } from "../resp/shortest-double.ts";
 import { untilZero } from "./arguments.ts";

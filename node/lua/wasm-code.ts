@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
 import { type Bytes, signed, unsigned, WasmReader } from "./wasm-binary.ts";
 
 export const I32 = 0x7f;

@@ -1,6 +1,6 @@
 /** What a node wants of its topology while it starts. */
 
-import type { HashKey } from "../base/hash.ts";
+import type { HashKey } from "../base/bytes/hash.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import type { Topology } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";

@@ -8,14 +8,14 @@
  */
 
 import type { ZodType } from "zod";
+import { secretIdOf, secretsOf } from "../base/auth/cluster-secret.ts";
+import { randomHex } from "../base/auth/mac.ts";
+import { ProvenCaller, readRefusal, readReply } from "../base/auth/proven-caller.ts";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, delay } from "../base/clock.ts";
-import { secretIdOf, secretsOf } from "../base/cluster-secret.ts";
 import { codeOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
-import { randomHex } from "../base/mac.ts";
-import { ProvenCaller, readRefusal, readReply } from "../base/proven-caller.ts";
 import { forgetUnheld, keepDisplaced, listDisplaced } from "../meta/displaced-tables.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../meta/ids.ts";
 import {

@@ -5,11 +5,11 @@
  * starts from the configuration and grows by what managers say; it is never empty.
  */
 
+import type { SecretSource } from "../base/auth/cluster-secret.ts";
+import type { ProvenCaller } from "../base/auth/proven-caller.ts";
 import { type Clock, every } from "../base/clock.ts";
-import type { SecretSource } from "../base/cluster-secret.ts";
-import type { HttpReply } from "../base/http-client.ts";
-import type { ProvenCaller } from "../base/proven-caller.ts";
-import type { TlsSource } from "../base/tls-credentials.ts";
+import type { HttpReply } from "../base/network/http-client.ts";
+import type { TlsSource } from "../base/tls/credentials.ts";
 
 export interface ManagerLinkOptions {
   /** Base URLs of the managers that are known at the start, `http://host:9230`; at least one. */

@@ -3,14 +3,14 @@
  * managers → calls → peers → clients. A node that belongs to no cluster yet asks the managers before its recovery.
  */
 
+import { SecretFile, type SecretSource } from "../base/auth/cluster-secret.ts";
 import { type Clock, delay } from "../base/clock.ts";
-import { SecretFile, type SecretSource } from "../base/cluster-secret.ts";
 import { OperatingError } from "../base/errors.ts";
-import { HttpClient } from "../base/http-client.ts";
-import { InnerTls } from "../base/inner-tls.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { Metrics } from "../base/metrics.ts";
+import { HttpClient } from "../base/network/http-client.ts";
+import { InnerTls } from "../base/tls/inner-tls.ts";
 import { NodeFileSystem } from "../binlog/file-system.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { ClientServer } from "../clients/client-server.ts";

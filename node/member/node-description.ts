@@ -1,7 +1,7 @@
 /** How a node is named and reached by others: what it tells the managers, its peers and smart clients. */
 
 import { hostname } from "node:os";
-import { isWildcard } from "../base/host-port.ts";
+import { isWildcard } from "../base/network/host-port.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { TopologyNode } from "../meta/topology.ts";
 import type { NodeOptions } from "../options/node-options.ts";

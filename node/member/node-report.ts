@@ -1,7 +1,7 @@
 /** What a node tells the managers of itself with each registration and heartbeat. */
 
 import type { Clock } from "../base/clock.ts";
-import { measureAnonymousBytes, measureMemory } from "../base/process-memory.ts";
+import { measureAnonymousBytes, measureMemory } from "../base/process/process-memory.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
 import { MAX_NAMED_SLOTS, type SlotsAhead } from "../meta/clock-report.ts";

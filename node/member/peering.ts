@@ -5,10 +5,10 @@
  * Order: `start` listens, dials and follows the topology; the replicas must be recovered and the calls started before it.
  */
 
+import type { SecretSource } from "../base/auth/cluster-secret.ts";
 import { delay, every, type Timer } from "../base/clock.ts";
-import type { SecretSource } from "../base/cluster-secret.ts";
 import type { Service } from "../base/lifecycle.ts";
-import type { TlsSource } from "../base/tls-credentials.ts";
+import type { TlsSource } from "../base/tls/credentials.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { DEFAULT_DETECTION_MS, RENEW_MS } from "../meta/lease-rules.ts";

@@ -4,11 +4,11 @@
  * a change settles within USER_CHANGE_TIMEOUT_MS. Clients never see the managers' addresses.
  */
 
+import { randomHex } from "../base/auth/mac.ts";
 import { type Clock, delay } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
-import { randomHex } from "../base/mac.ts";
 import type { TableId } from "../meta/ids.ts";
 import { levelTooLowText } from "../meta/protocol-version.ts";
 import { type TableUser, USERS_LEVEL } from "../meta/table-users.ts";

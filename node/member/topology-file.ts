@@ -7,7 +7,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
-import { replaceReservedFile } from "../base/reserved-file.ts";
+import { replaceReservedFile } from "../base/files/reserved-file.ts";
 import type { ClusterId } from "../meta/ids.ts";
 import type { Topology } from "../meta/topology.ts";
 import { decodeTopology, encodeTopology } from "../meta/topology-codec.ts";

@@ -12,9 +12,9 @@
  */
 
 import { assert, present } from "../base/assert.ts";
-import { ByteReader } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
-import { crc32 } from "../base/crc32.ts";
+import { ByteReader } from "../base/bytes/byte-reader.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
+import { crc32 } from "../base/bytes/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import { type NodeId, type ReplicaId, replicaId } from "./ids.ts";
 import { REDIS_SLOT_COUNT } from "./slot.ts";

@@ -1,7 +1,7 @@
 /**
  * What the console and `pika status --table` read from the managers: live figures, slots, hot and large keys, slow commands,
  * events and previews (docs/formats/metadata.md, "Watching a cluster"). No call changes the cluster.
- * Times are milliseconds since 1970. Keys, arguments and client names are escaped (base/escape-bytes.ts).
+ * Times are milliseconds since 1970. Keys, arguments and client names are escaped (base/text/escape-bytes.ts).
  */
 
 import { z } from "zod";

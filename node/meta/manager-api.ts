@@ -191,7 +191,7 @@ export const heartbeatRequestSchema = z.object({
   positions: z.array(replicaPositionSchema).max(MAX_POSITIONS),
   load: nodeLoadSchema,
   peers: z.array(peerReportSchema).max(MAX_NODES),
-  /** The ids of the cluster's secrets that it accepts, the one in use first (node/base/cluster-secret.ts). */
+  /** The ids of the cluster's secrets that it accepts, the one in use first (node/base/auth/cluster-secret.ts). */
   secretIds: secretIdsSchema.optional(),
   /** Tables that it holds something of under ids that other tables have, by the names that they had. */
   displacedTables: z.array(tableNameSchema).max(MAX_TABLES).optional(),

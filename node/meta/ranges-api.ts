@@ -31,7 +31,7 @@ export type UnevenRange = z.infer<typeof unevenRangeSchema>;
 
 const shownRangeSchema = z.object({
   slot: countSchema,
-  /** Escaped (base/escape-bytes.ts). The first range starts at "". */
+  /** Escaped (base/text/escape-bytes.ts). The first range starts at "". */
   firstKey: z.string(),
   /** The first key of the next range; null for the last. */
   endKey: z.string().nullable(),

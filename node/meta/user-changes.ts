@@ -4,8 +4,8 @@
  */
 
 import { OperatingError } from "../base/errors.ts";
-import { formatBytes } from "../base/format-bytes.ts";
 import { isSameData } from "../base/plain-data.ts";
+import { formatBytes } from "../base/text/format-bytes.ts";
 import { applyUserRules, MAX_CHANGE_LENGTH } from "./acl/rules.ts";
 import {
   findUserNameFault,

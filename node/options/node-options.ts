@@ -6,8 +6,8 @@
  * follow from `cacheBytes`.
  */
 
-import { DEFAULT_CACHE_BYTES, LEAST_CACHE_BYTES } from "../base/memory-limit.ts";
 import { LOG_LEVEL, type OptionTable, type OptionValues } from "../base/options.ts";
+import { DEFAULT_CACHE_BYTES, LEAST_CACHE_BYTES } from "../base/process/memory-limit.ts";
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;

@@ -7,7 +7,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import { decodeJson } from "../base/decode.ts";
-import type { HttpClient } from "../base/http-client.ts";
+import type { HttpClient } from "../base/network/http-client.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { pulseSchema } from "../meta/leadership-api.ts";
 import type { TopologyNode } from "../meta/topology.ts";

@@ -3,7 +3,7 @@
  * The record of handlers is keyed by the protocol's table, so a message without one does not compile.
  */
 
-import { ByteReader } from "../base/byte-reader.ts";
+import { ByteReader } from "../base/bytes/byte-reader.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { ReceivedMessage } from "../wire/frame.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";

@@ -7,7 +7,7 @@
 import type { Socket } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
-import { noteChunk } from "../base/large-reads.ts";
+import { noteChunk } from "../base/network/large-reads.ts";
 import { FrameReader, MAX_FRAME_PAYLOAD_BYTES, type ReceivedMessage } from "../wire/frame.ts";
 import { MAX_HANDSHAKE_PAYLOAD_BYTES } from "../wire/handshake-messages.ts";
 import { LANES_VERSION } from "../wire/protocol-version.ts";

@@ -13,7 +13,7 @@
 
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
 import { FrameWriter, MAX_FRAME_PAYLOAD_BYTES, PART_BYTES } from "../wire/frame.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";
 import { isBulk, MESSAGES } from "../wire/messages.ts";

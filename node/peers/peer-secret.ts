@@ -1,7 +1,7 @@
 /** The cluster's secret as the handshake uses it: HMACs and nonces from the system's cryptography. */
 
 import { createHmac, randomBytes } from "node:crypto";
-import { type SecretSource, secretsOf } from "../base/cluster-secret.ts";
+import { type SecretSource, secretsOf } from "../base/auth/cluster-secret.ts";
 import { NONCE_BYTES } from "../wire/handshake-messages.ts";
 
 type Hmac = (message: Buffer) => Buffer;

@@ -8,11 +8,11 @@
 import { createServer, type Server, type Socket } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
-import { hostPort, socketAddress } from "../base/host-port.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
-import { TlsAcceptor } from "../base/tls-acceptor.ts";
-import type { TlsSource } from "../base/tls-credentials.ts";
+import { hostPort, socketAddress } from "../base/network/host-port.ts";
+import { TlsAcceptor } from "../base/tls/acceptor.ts";
+import type { TlsSource } from "../base/tls/credentials.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { HandlersOf } from "../wire/messages.ts";
 import { AcceptorHandshake } from "./core/handshake.ts";

@@ -8,7 +8,7 @@
 import { isUtf8 } from "node:buffer";
 import { join } from "node:path";
 import { Argv } from "../base/argv.ts";
-import { crc32 } from "../base/crc32.ts";
+import { crc32 } from "../base/bytes/crc32.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import {
   ENTRY_HEADER_BYTES,

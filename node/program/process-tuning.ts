@@ -3,8 +3,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
-import { HTTP_THREAD_NAME } from "../base/admin-http.ts";
 import { type Clock, every } from "../base/clock.ts";
+import { HTTP_THREAD_NAME } from "../base/network/admin-http.ts";
 
 const MIB = 1024 * 1024;
 const TUNE_EVERY_MS = 1000;

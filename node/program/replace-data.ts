@@ -5,12 +5,12 @@
  * The node must not run: managers wait until they have not heard from it for some seconds.
  */
 
+import { SecretFile } from "../base/auth/cluster-secret.ts";
+import { ProvenCaller, readRefusal, readReply } from "../base/auth/proven-caller.ts";
 import { type Clock, delay } from "../base/clock.ts";
-import { SecretFile } from "../base/cluster-secret.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
-import { InnerTls } from "../base/inner-tls.ts";
 import type { Logger } from "../base/log.ts";
-import { ProvenCaller, readRefusal, readReply } from "../base/proven-caller.ts";
+import { InnerTls } from "../base/tls/inner-tls.ts";
 import { identityOf } from "../engine/data-directory.ts";
 import { type ManagerCall, ManagerLink } from "../member/manager-link.ts";
 import { statusReplySchema } from "../meta/manager-api.ts";

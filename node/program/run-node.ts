@@ -6,12 +6,12 @@
  * A stop has a limit: a full disk that does not let the database open would hold it up until there is room.
  */
 
-import { AdminHttp } from "../base/admin-http.ts";
 import { delay, SystemClock } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { DamagedFile } from "../base/level-files/checksum.ts";
 import { createLogger, type Logger } from "../base/log.ts";
 import { Metrics } from "../base/metrics.ts";
+import { AdminHttp } from "../base/network/admin-http.ts";
 import { setAsideRetired } from "../engine/data-directory.ts";
 import { createNode } from "../node.ts";
 import type { NodeOptions } from "../options/node-options.ts";

@@ -1,7 +1,7 @@
 /** One table with a quota on this node: its two limits behind the ports of the calls and the slots, and its counters. */
 
 import type { Argv } from "../base/argv.ts";
-import { type HashKey, hash32 } from "../base/hash.ts";
+import { type HashKey, hash32 } from "../base/bytes/hash.ts";
 import type { TableLimits, ThrottledClient } from "../calls/table-limits.ts";
 import type { TableView } from "../calls/tables.ts";
 import type { DataCommand } from "../commands/table/command.ts";

@@ -8,8 +8,8 @@
  */
 
 import { hash } from "node:crypto";
-import { ByteReader } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteReader } from "../base/bytes/byte-reader.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
 import { type FunctionInfo, SCRIPT_FLAGS } from "../lua/script-flags.ts";
 import { refusal } from "./limits.ts";
 

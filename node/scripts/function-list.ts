@@ -1,7 +1,7 @@
 /** FUNCTION LIST and FUNCTION DUMP: a catalog as replies, and back from them. */
 
 import type { Argv } from "../base/argv.ts";
-import { RDB_FOOTER_BYTES, RdbWriter, readRdbVersion } from "../base/rdb-payload.ts";
+import { RDB_FOOTER_BYTES, RdbWriter, readRdbVersion } from "../base/bytes/rdb-payload.ts";
 import { matchesGlob } from "../datatypes/glob.ts";
 import { RdbReader, RefusedPayload } from "../datatypes/rdb-reader.ts";
 import { isKnownRdbVersion, RDB_VERSION } from "../datatypes/rdb-versions.ts";

@@ -4,7 +4,7 @@
  */
 
 import { hash } from "node:crypto";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
 import type { SnapshotEntry, SnapshotRange } from "./replica-log.ts";
 
 const RANGE_ENTRIES = 16;

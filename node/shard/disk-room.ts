@@ -6,8 +6,8 @@
  */
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
-import { formatBytes } from "../base/format-bytes.ts";
 import type { Logger } from "../base/log.ts";
+import { formatBytes } from "../base/text/format-bytes.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
 import { DiskHealth } from "./disk-health.ts";
 import { DiskReserve, probeDisk } from "./disk-reserve.ts";

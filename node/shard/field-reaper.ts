@@ -8,8 +8,8 @@
 
 import { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
-import { readU48 } from "../base/bytes.ts";
-import { readVarint } from "../base/varint.ts";
+import { readU48 } from "../base/bytes/bytes.ts";
+import { readVarint } from "../base/bytes/varint.ts";
 import { Hash } from "../datatypes/hash.ts";
 import type { ExpiredFields } from "../engine/expirer.ts";
 import { isRecordTree, recordPayloadStart } from "../engine/record-format.ts";

@@ -7,8 +7,8 @@
  * 3. One batch is written while the next one is made. If it fails, so does the next call, and nothing more is written.
  */
 
-import { writeU64 } from "../base/bytes.ts";
-import { ScratchBuffer } from "../base/scratch-buffer.ts";
+import { writeU64 } from "../base/bytes/bytes.ts";
+import { ScratchBuffer } from "../base/bytes/scratch-buffer.ts";
 import type { Pace } from "../base/time/pace.ts";
 import { type Generation, generationRange, KIND_DROPPED_TREE, KIND_PAGE } from "../engine/key-codec.ts";
 import type { Store, StoreIterator } from "../engine/store.ts";

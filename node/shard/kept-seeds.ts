@@ -7,7 +7,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
-import { hash32 } from "../base/hash.ts";
+import { hash32 } from "../base/bytes/hash.ts";
 
 /** Kept at most: of clients that left while their records were read. The oldest go first. */
 const MAX_KEPT = 1024;

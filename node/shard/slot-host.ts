@@ -5,9 +5,9 @@
  */
 
 import { assert } from "../base/assert.ts";
+import type { HashKey } from "../base/bytes/hash.ts";
 import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
-import type { HashKey } from "../base/hash.ts";
 import type { SlotPositionRecord } from "../binlog/local-record.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { RetentionSlot } from "../binlog/retention.ts";

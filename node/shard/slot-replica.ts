@@ -6,8 +6,8 @@
 
 import { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
+import { crc32 } from "../base/bytes/crc32.ts";
 import { nextTurn } from "../base/clock.ts";
-import { crc32 } from "../base/crc32.ts";
 import { OperatingError } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
 import type { WorkKind } from "../base/time/work-kinds.ts";

@@ -9,7 +9,7 @@
  */
 
 import { OperatingError } from "../base/errors.ts";
-import { formatBytes } from "../base/format-bytes.ts";
+import { formatBytes } from "../base/text/format-bytes.ts";
 import type { StoreIterator } from "../engine/store.ts";
 
 /** The disk is filling if it has lost the slack within so many checks, which are a second apart. */

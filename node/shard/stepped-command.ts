@@ -9,9 +9,9 @@
  */
 
 import { present } from "../base/assert.ts";
-import { readU48, writeU48 } from "../base/bytes.ts";
+import { readU48, writeU48 } from "../base/bytes/bytes.ts";
+import type { HashKey } from "../base/bytes/hash.ts";
 import type { Clock } from "../base/clock.ts";
-import type { HashKey } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
 import type { Steps } from "../base/steps.ts";
 import { type AtCommit, steppingOf } from "../commands/steps/in-steps.ts";

@@ -7,14 +7,14 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { sha256 } from "../base/auth/mac.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
-import { FollowedFile } from "../base/followed-file.ts";
+import { FollowedFile } from "../base/files/followed-file.ts";
+import { replaceFile } from "../base/files/whole-file.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
-import { sha256 } from "../base/mac.ts";
-import { decodeText, hasUtf8Mark } from "../base/text-encoding.ts";
-import { replaceFile } from "../base/whole-file.ts";
+import { decodeText, hasUtf8Mark } from "../base/text/encoding.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import type { Topology } from "../meta/topology.ts";
 import type { TopologySource } from "../meta/topology-source.ts";

@@ -6,11 +6,11 @@
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import { Activity } from "../base/activity.ts";
-import { type AdminHttpDeps, type AdminHttpOptions, HTTP_THREAD_NAME } from "../base/admin-http.ts";
 import { every, SystemClock, type Timer } from "../base/clock.ts";
 import { DurationHistogram } from "../base/durations.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
+import { type AdminHttpDeps, type AdminHttpOptions, HTTP_THREAD_NAME } from "../base/network/admin-http.ts";
 import { dataCommands } from "../commands/registry.ts";
 import type { Answer, Listening, Question, WorkerSetup } from "./http-worker.ts";
 import { BEAT_MS, type Flag, VitalSigns } from "./vital-signs.ts";

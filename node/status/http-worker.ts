@@ -5,9 +5,9 @@
 
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { Activity } from "../base/activity.ts";
-import { AdminHttp, type AdminHttpOptions } from "../base/admin-http.ts";
 import { SystemClock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
+import { AdminHttp, type AdminHttpOptions } from "../base/network/admin-http.ts";
 import type { RunningCommand } from "../meta/node-busy.ts";
 import { ActivityNames } from "./activity-names.ts";
 import { VitalSigns } from "./vital-signs.ts";

@@ -2,7 +2,7 @@
 
 import type { Durations } from "../base/durations.ts";
 import type { Metrics } from "../base/metrics.ts";
-import { measureAnonymousBytes } from "../base/process-memory.ts";
+import { measureAnonymousBytes } from "../base/process/process-memory.ts";
 import type { WorkKind } from "../base/time/work-kinds.ts";
 import { WORK_KINDS } from "../base/time/work-kinds.ts";
 import { measureBusyMs } from "../clients/admin/event-loop-use.ts";

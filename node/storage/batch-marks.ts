@@ -18,7 +18,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
-import { readU64, writeU64 } from "../base/bytes.ts";
+import { readU64, writeU64 } from "../base/bytes/bytes.ts";
 import { damagedFileError } from "../engine/disk-store.ts";
 import { batchMarkKey, batchMarkRange, batchOriginKey } from "../engine/key-codec.ts";
 import type { Store, StoreBatch } from "../engine/store.ts";

@@ -6,7 +6,7 @@
 import { readdir, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { OperatingError } from "../base/errors.ts";
-import { formatBytes } from "../base/format-bytes.ts";
+import { formatBytes } from "../base/text/format-bytes.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import type { DiskStore } from "../engine/disk-store.ts";
 import type { StoreEntry, StoreRange } from "../engine/store.ts";

@@ -10,8 +10,8 @@
  */
 
 import type { Argv, ScriptCaller } from "../base/argv.ts";
-import type { ByteReader } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
+import type { ByteReader } from "../base/bytes/byte-reader.ts";
+import type { ByteWriter } from "../base/bytes/byte-writer.ts";
 import { DATABASE_COUNT } from "../meta/databases.ts";
 import { protocolError } from "./protocol-error.ts";
 

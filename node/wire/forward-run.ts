@@ -9,8 +9,8 @@
  */
 
 import { Argv } from "../base/argv.ts";
-import type { ByteReader } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import type { ByteReader } from "../base/bytes/byte-reader.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
 import { readArgumentCount, readCommandContext, writeCommandHead } from "./command-head.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { headOf, piecesBehind, readerOf, readJoined, sizeOfPieces } from "./pieces.ts";

@@ -7,8 +7,8 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
-import { crc32 } from "../base/crc32.ts";
+import { ByteWriter } from "../base/bytes/byte-writer.ts";
+import { crc32 } from "../base/bytes/crc32.ts";
 import { protocolError } from "./protocol-error.ts";
 
 export const FRAME_HEADER_BYTES = 16;

@@ -1,7 +1,7 @@
 /** How one message becomes its payload and back. `read` throws PeerProtocolError for what no correct peer sends. */
 
-import type { ByteReader } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
+import type { ByteReader } from "../base/bytes/byte-reader.ts";
+import type { ByteWriter } from "../base/bytes/byte-writer.ts";
 
 export interface MessageCodec<T> {
   write(out: ByteWriter, message: T): void;

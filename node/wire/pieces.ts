@@ -1,6 +1,6 @@
 /** Reads the payload of a message that came in pieces without joining them. */
 
-import { ByteReader } from "../base/byte-reader.ts";
+import { ByteReader } from "../base/bytes/byte-reader.ts";
 import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
 

@@ -5,8 +5,8 @@
  * Example: chunk 0 with `01` → `ff` = `00 00 00 00  01  01 01  01 ff`.
  */
 
-import { ByteReader } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
+import { ByteReader } from "../base/bytes/byte-reader.ts";
+import type { ByteWriter } from "../base/bytes/byte-writer.ts";
 import { haveOwnKeyspaces, INTERNAL_DATABASE, type SlotDatabases } from "../meta/databases.ts";
 import { POSITION } from "./binlog-sync.ts";
 import { PART_BYTES } from "./frame.ts";

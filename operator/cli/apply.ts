@@ -7,7 +7,7 @@
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { OptionTable } from "../../node/base/options.ts";
-import { isRunning } from "../../node/base/process-mark.ts";
+import { isRunning } from "../../node/base/process/process-mark.ts";
 import { readManifest } from "../api/v1alpha1/manifest.ts";
 import { describeBackups } from "./backup/local-backups.ts";
 import { longestApplyMs } from "./local-cluster.ts";

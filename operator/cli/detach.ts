@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { OptionTable } from "../../node/base/options.ts";
-import { isRunning, markOf } from "../../node/base/process-mark.ts";
+import { isRunning, markOf } from "../../node/base/process/process-mark.ts";
 import { describeBackups } from "./backup/local-backups.ts";
 import { longestApplyMs } from "./local-cluster.ts";
 import { readFiles } from "./manifest-files.ts";

@@ -5,7 +5,7 @@
 
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import { isRunning } from "../../node/base/process-mark.ts";
+import { isRunning } from "../../node/base/process/process-mark.ts";
 import type { Output } from "./output.ts";
 import { StateDirectory } from "./state-directory.ts";
 

@@ -8,7 +8,7 @@ const MISSING_TEXTS: Readonly<Record<MissingNode["reason"], string>> = {
   tooOld: "runs a version before 0.3.0",
 };
 
-/** As redis-cli reads it back. @param escaped with all but the quotes escaped (node/base/escape-bytes.ts). */
+/** As redis-cli reads it back. @param escaped with all but the quotes escaped (node/base/text/escape-bytes.ts). */
 export function quoteKey(escaped: string): string {
   return `"${escaped.replaceAll('"', '\\"')}"`;
 }

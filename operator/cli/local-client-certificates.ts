@@ -1,9 +1,9 @@
 /** `spec.tls.clientCertificates` on this machine: the CAs that nodes check, and the certificates that restores present. */
 
 import { join } from "node:path";
-import { makeDirectory } from "../../node/base/directories.ts";
 import { messageOf } from "../../node/base/errors.ts";
-import { createServerCredentials, readClientAuthorities } from "../../node/base/tls-credentials.ts";
+import { makeDirectory } from "../../node/base/files/directories.ts";
+import { createServerCredentials, readClientAuthorities } from "../../node/base/tls/credentials.ts";
 import { CLIENT_CA_FILE } from "../api/v1alpha1/client-tls.ts";
 import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifest.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";

@@ -2,7 +2,7 @@
 
 import { isIPv4 } from "node:net";
 import { InvalidArgumentError } from "commander";
-import { bareHost } from "../../node/base/host-port.ts";
+import { bareHost } from "../../node/base/network/host-port.ts";
 
 export const DEFAULT_HOST = "127.0.0.1";
 

@@ -1,7 +1,7 @@
 /** The passwords and users of a local cluster, from the Secrets in its manifests. Pure. */
 
-import { sha256 } from "../../node/base/mac.ts";
-import { findPasswordDoubt } from "../../node/base/password-doubt.ts";
+import { sha256 } from "../../node/base/auth/mac.ts";
+import { findPasswordDoubt } from "../../node/base/text/password-doubt.ts";
 import { loginOf } from "../../node/meta/table-users.ts";
 import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifest.ts";
 import { previousKeyOf, readPasswords, type SecretKeyRef, type SecretLookup } from "../api/v1alpha1/passwords.ts";

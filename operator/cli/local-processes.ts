@@ -1,8 +1,8 @@
 /** The command lines of a local cluster's processes: managers first, nodes behind them. */
 
-import { hostPort } from "../../node/base/host-port.ts";
-import { shareMemory } from "../../node/base/memory-limit.ts";
-import { measurePlace } from "../../node/base/place.ts";
+import { hostPort } from "../../node/base/network/host-port.ts";
+import { shareMemory } from "../../node/base/process/memory-limit.ts";
+import { measurePlace } from "../../node/base/process/place.ts";
 import { CLIENT_CA_FILE } from "../api/v1alpha1/client-tls.ts";
 import { clientCertificatePath } from "./local-client-certificates.ts";
 import type { LocalPlan } from "./local-plan.ts";

@@ -1,7 +1,7 @@
 /** Asks a local node what its start waits for. The managers cannot know that before the node has registered. */
 
-import { hostPort } from "../../node/base/host-port.ts";
-import type { HttpClient } from "../../node/base/http-client.ts";
+import { hostPort } from "../../node/base/network/host-port.ts";
+import type { HttpClient } from "../../node/base/network/http-client.ts";
 
 const TIMEOUT_MS = 2000;
 

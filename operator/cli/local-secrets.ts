@@ -6,9 +6,9 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { issueAuthority, issueCertificate } from "../../node/base/certificate-issuer.ts";
-import { makeDirectory } from "../../node/base/directories.ts";
-import { createServerCredentials } from "../../node/base/tls-credentials.ts";
+import { makeDirectory } from "../../node/base/files/directories.ts";
+import { issueAuthority, issueCertificate } from "../../node/base/tls/certificate-issuer.ts";
+import { createServerCredentials } from "../../node/base/tls/credentials.ts";
 import { bindingEntries } from "../api/v1alpha1/binding.ts";
 import { writeClientCertificates } from "./local-client-certificates.ts";
 import type { LocalPlan } from "./local-plan.ts";

@@ -1,7 +1,7 @@
 /** `spec.tls` on this machine: the certificate of a Secret in the manifests, or else one of an authority that `pika up` makes. */
 
 import { messageOf } from "../../node/base/errors.ts";
-import { createServerCredentials } from "../../node/base/tls-credentials.ts";
+import { createServerCredentials } from "../../node/base/tls/credentials.ts";
 import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifest.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { secretValue } from "../api/v1alpha1/secret.ts";

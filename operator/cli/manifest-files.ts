@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
-import { decodeText } from "../../node/base/text-encoding.ts";
+import { decodeText } from "../../node/base/text/encoding.ts";
 import type { ManifestFile } from "../api/v1alpha1/manifest.ts";
 
 const STANDARD_INPUT = 0;

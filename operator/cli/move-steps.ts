@@ -1,7 +1,7 @@
 /** `pika rebalance`, `pika cancel` and `pika move`. The managers do the work, so it goes on if a command is interrupted. */
 
 import { OperatingError } from "../../node/base/errors.ts";
-import { formatBytes } from "../../node/base/format-bytes.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { MoveSummary, MovesReply } from "../../node/meta/moves-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import { type StepDeps, untilAnswered } from "./at-epoch.ts";

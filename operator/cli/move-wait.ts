@@ -2,7 +2,7 @@
 
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import { formatBytes } from "../../node/base/format-bytes.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { StatusReply } from "../../node/meta/manager-api.ts";
 import type { MoveSummary, Obstacle } from "../../node/meta/moves-api.ts";
 import { type StepDeps, untilAnswered } from "./at-epoch.ts";

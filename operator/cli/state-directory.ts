@@ -16,11 +16,11 @@ import { randomBytes } from "node:crypto";
 import { chmodSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { readSecrets } from "../../node/base/cluster-secret.ts";
+import { readSecrets } from "../../node/base/auth/cluster-secret.ts";
+import { readOnlyTokenOf } from "../../node/base/auth/read-only-token.ts";
 import { decodeJson } from "../../node/base/decode.ts";
-import { makeDirectory } from "../../node/base/directories.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import { readOnlyTokenOf } from "../../node/base/read-only-token.ts";
+import { makeDirectory } from "../../node/base/files/directories.ts";
 
 const processRecord = z.object({ pid: z.int(), startTime: z.string() });
 const clusterRecord = z.object({

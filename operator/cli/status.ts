@@ -1,7 +1,7 @@
 /** `pika status`: a cluster's problems, then its nodes, tables and slots, as text or JSON. */
 
-import { formatBytes } from "../../node/base/format-bytes.ts";
-import { hostPort } from "../../node/base/host-port.ts";
+import { hostPort } from "../../node/base/network/host-port.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { NamedBackupsReply } from "../../node/meta/backup-api.ts";
 import { engineOf } from "../../node/meta/engine-report.ts";
 import type { Finding } from "../../node/meta/findings-api.ts";

@@ -1,7 +1,7 @@
 /** `pika status --table`: one table's slots by node, its quota and backup, its slow commands, and its hottest and largest keys. */
 
 import { codeOf } from "../../node/base/errors.ts";
-import { formatBytes } from "../../node/base/format-bytes.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { BackupStatus } from "../../node/meta/backup-api.ts";
 import {
   type KeysReply,

@@ -5,7 +5,7 @@
  * make one authority.
  */
 
-import { type Issued, issueAuthority, issueCertificate } from "../../node/base/certificate-issuer.ts";
+import { type Issued, issueAuthority, issueCertificate } from "../../node/base/tls/certificate-issuer.ts";
 import type { ChildWriter, Owner } from "../kube/child-writer.ts";
 import type { KubeObject } from "../kube/core/api-object.ts";
 import type { Metadata } from "../kube/core/inherited-keys.ts";

@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import { messageOf } from "../../node/base/errors.ts";
-import { createServerCredentials, readClientAuthorities } from "../../node/base/tls-credentials.ts";
+import { createServerCredentials, readClientAuthorities } from "../../node/base/tls/credentials.ts";
 import type { SecretKeyRef } from "../api/v1alpha1/passwords.ts";
 import type { Secret } from "../kube/secret-reader.ts";
 import { type ClusterPlace, clientHosts } from "../resources/certificates.ts";

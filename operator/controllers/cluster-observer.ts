@@ -1,10 +1,10 @@
 /** Gathers what a reconcile of a PikaCluster is decided from. Reads only. */
 
+import { secretIdOf, splitSecrets } from "../../node/base/auth/cluster-secret.ts";
 import type { Clock } from "../../node/base/clock.ts";
-import { secretIdOf, splitSecrets } from "../../node/base/cluster-secret.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
-import { decodeText } from "../../node/base/text-encoding.ts";
-import type { TlsMaterial } from "../../node/base/tls-credentials.ts";
+import { decodeText } from "../../node/base/text/encoding.ts";
+import type { TlsMaterial } from "../../node/base/tls/credentials.ts";
 import { previousKeyOf } from "../api/v1alpha1/passwords.ts";
 import { controllerUidOf, type KubeObject, keyOf, type Resource } from "../kube/core/api-object.ts";
 import type { ObjectReader } from "../kube/object-reader.ts";

@@ -6,9 +6,9 @@
  * What it may not read it takes for unknown and not for absent: then it says so and changes nothing.
  */
 
+import { randomHex, sha256 } from "../../node/base/auth/mac.ts";
 import type { Clock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
-import { randomHex, sha256 } from "../../node/base/mac.ts";
 import { type KubeObject, keyOf, namespaceOf, objectKey } from "../kube/core/api-object.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
 import { SECRETS } from "../kube/secret-reader.ts";

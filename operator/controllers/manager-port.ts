@@ -1,6 +1,6 @@
 /** What the controllers ask of a cluster's managers, as a port. */
 
-import type { TlsMaterial } from "../../node/base/tls-credentials.ts";
+import type { TlsMaterial } from "../../node/base/tls/credentials.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 
 export type ManagerPort = Pick<

@@ -3,9 +3,9 @@
  * data are to be deleted with it, and let go at once where the cluster is gone or going.
  */
 
+import { sha256 } from "../../node/base/auth/mac.ts";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import { sha256 } from "../../node/base/mac.ts";
 import type { PutTableRequest } from "../../node/meta/manager-api.ts";
 import { tableSpec } from "../api/v1alpha1/pika-table.ts";
 import { specInForce } from "../api/v1alpha1/stored-spec.ts";

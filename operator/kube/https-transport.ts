@@ -10,7 +10,7 @@ import type { Agent, IncomingMessage } from "node:http";
 import { Agent as HttpsAgent, type RequestOptions, request as requestHttps } from "node:https";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import { Agent as HttpAgent, request as requestHttp } from "../../node/base/node-http.ts";
+import { Agent as HttpAgent, request as requestHttp } from "../../node/base/network/node-http.ts";
 import { readApiError } from "./api-error.ts";
 import type { ApiMetrics } from "./api-metrics.ts";
 import { type RequestOutcome, RetryBudget, retryDelayMs } from "./core/retry-policy.ts";

@@ -8,7 +8,7 @@ import type { RequestOptions } from "node:https";
 import { dirname } from "node:path";
 import { type Cluster, KubeConfig } from "@kubernetes/client-node";
 import { OperatingError } from "../../node/base/errors.ts";
-import { decodeText } from "../../node/base/text-encoding.ts";
+import { decodeText } from "../../node/base/text/encoding.ts";
 import type { ApiEndpoint, Credentials } from "./credentials.ts";
 import { chooseProxy, type ProxyEnvironment } from "./proxy-choice.ts";
 

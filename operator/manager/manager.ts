@@ -6,17 +6,17 @@
  */
 
 import { hostname } from "node:os";
+import { secretIdOf } from "../../node/base/auth/cluster-secret.ts";
+import { randomHex } from "../../node/base/auth/mac.ts";
+import { ProvenCaller } from "../../node/base/auth/proven-caller.ts";
 import { type Clock, delay, type Timer } from "../../node/base/clock.ts";
-import { secretIdOf } from "../../node/base/cluster-secret.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
-import { hostPort, isWildcard } from "../../node/base/host-port.ts";
-import { HttpClient } from "../../node/base/http-client.ts";
 import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
-import { randomHex } from "../../node/base/mac.ts";
 import type { Metrics } from "../../node/base/metrics.ts";
-import { ProvenCaller } from "../../node/base/proven-caller.ts";
-import type { TlsSource } from "../../node/base/tls-credentials.ts";
+import { hostPort, isWildcard } from "../../node/base/network/host-port.ts";
+import { HttpClient } from "../../node/base/network/http-client.ts";
+import type { TlsSource } from "../../node/base/tls/credentials.ts";
 import { type ClusterId, parseClusterId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { countAllNodes, countAllSlots, countBrokenLinks } from "./api/answers.ts";

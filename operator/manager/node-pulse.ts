@@ -3,7 +3,7 @@
 import type { z } from "zod";
 import { decodeJson } from "../../node/base/decode.ts";
 import { codeOf } from "../../node/base/errors.ts";
-import type { HttpClient } from "../../node/base/http-client.ts";
+import type { HttpClient } from "../../node/base/network/http-client.ts";
 import { pulseSchema } from "../../node/meta/leadership-api.ts";
 import type { TopologyNode } from "../../node/meta/topology.ts";
 

@@ -5,9 +5,9 @@
 
 import { type Clock, every, type Timer } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
-import { formatBytes } from "../../node/base/format-bytes.ts";
 import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
+import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { StoreMembers } from "./store/store-members.ts";
 
 export interface SpaceKeeperDeps {

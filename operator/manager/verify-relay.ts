@@ -3,8 +3,8 @@
  * It keeps a step only while its caller waits.
  */
 
+import { randomHex } from "../../node/base/auth/mac.ts";
 import { type Clock, delay } from "../../node/base/clock.ts";
-import { randomHex } from "../../node/base/mac.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import {
   MAX_VERIFY_STEPS,

@@ -1,6 +1,6 @@
 /** What the plugin shows the managers: the cluster secret if its user may read that, and otherwise the read-only token. */
 
-import { splitSecrets } from "../../node/base/cluster-secret.ts";
+import { splitSecrets } from "../../node/base/auth/cluster-secret.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { ManagerClientOptions } from "../manager/api/client.ts";
 import { secretNames } from "../resources/child-names.ts";

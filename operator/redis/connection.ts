@@ -5,7 +5,7 @@
 
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { ByteWriter } from "../../node/base/byte-writer.ts";
+import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { type Clock, every, type Timer } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Address, HostAndPort } from "./address.ts";

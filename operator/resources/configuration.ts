@@ -2,9 +2,9 @@
  * Secrets and ConfigMaps of a cluster. Secrets keep the value that is there: a new one is made only where there is none.
  */
 
-import { splitSecrets } from "../../node/base/cluster-secret.ts";
-import { readOnlyTokenOf } from "../../node/base/read-only-token.ts";
-import { decodeText } from "../../node/base/text-encoding.ts";
+import { splitSecrets } from "../../node/base/auth/cluster-secret.ts";
+import { readOnlyTokenOf } from "../../node/base/auth/read-only-token.ts";
+import { decodeText } from "../../node/base/text/encoding.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
 import { labelsOf, nameOf, secretNames } from "./child-names.ts";
 import { type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";

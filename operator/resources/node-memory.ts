@@ -4,8 +4,8 @@
  * another amount, pods get it when they are renewed for something else. Pure.
  */
 
-import { DEFAULT_CACHE_BYTES, memoryLimitFor } from "../../node/base/memory-limit.ts";
 import { type OptionTable, readOptions } from "../../node/base/options.ts";
+import { DEFAULT_CACHE_BYTES, memoryLimitFor } from "../../node/base/process/memory-limit.ts";
 import type { NodeConfig } from "../api/v1alpha1/node-config.ts";
 
 const MIB = 2 ** 20;

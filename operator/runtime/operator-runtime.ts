@@ -5,12 +5,12 @@
  * The Lease has connections of its own, so that it never waits behind a list.
  */
 
-import { AdminHttp } from "../../node/base/admin-http.ts";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import { type Service, stopAll } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
 import type { Metrics } from "../../node/base/metrics.ts";
+import { AdminHttp } from "../../node/base/network/admin-http.ts";
 import { ApiMetrics } from "../kube/api-metrics.ts";
 import { ApiObjectSource, type Selection } from "../kube/api-object-source.ts";
 import { ChildWriter } from "../kube/child-writer.ts";

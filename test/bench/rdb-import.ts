@@ -10,9 +10,9 @@ import { randomFillSync } from "node:crypto";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { crc64 } from "../../node/base/bytes/crc64.ts";
+import { RDB_TYPE, RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
 import { every, SystemClock } from "../../node/base/clock.ts";
-import { crc64 } from "../../node/base/crc64.ts";
-import { RDB_TYPE, RdbWriter } from "../../node/base/rdb-payload.ts";
 import { pikaNode, ROOT, ServerProcess } from "./server-process.ts";
 
 const VALUE_BYTES = 1000;

@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { markOf } from "../../node/base/process-mark.ts";
+import { markOf } from "../../node/base/process/process-mark.ts";
 import { StateDirectory } from "../../operator/cli/state-directory.ts";
 import { run } from "../support/local-cluster.ts";
 import { canRun } from "../support/not-run.ts";

@@ -5,7 +5,7 @@
 
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { hash32 } from "../../node/base/hash.ts";
+import { hash32 } from "../../node/base/bytes/hash.ts";
 import { MAX_USER_KEY_BYTES } from "../../node/engine/key-codec.ts";
 import type { KeySpan } from "../../node/engine/key-span.ts";
 import { HEADER_BYTES } from "../../node/engine/page.ts";

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { sha256 } from "../../node/base/mac.ts";
+import { sha256 } from "../../node/base/auth/mac.ts";
 import type { TableSpec } from "../../node/meta/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { comparable } from "../releases/opened-release.ts";

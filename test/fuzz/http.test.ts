@@ -7,11 +7,11 @@
 import { connect } from "node:net";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { AdminHttp } from "../../node/base/admin-http.ts";
+import { ProvenCaller } from "../../node/base/auth/proven-caller.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import { Metrics } from "../../node/base/metrics.ts";
-import { ProvenCaller } from "../../node/base/proven-caller.ts";
+import { AdminHttp } from "../../node/base/network/admin-http.ts";
 import { ROUTES } from "../../operator/manager/api/routes.ts";
 import type { Manager } from "../../operator/manager/manager.ts";
 import type { MetadataStore } from "../../operator/manager/store/metadata-store.ts";

@@ -2,8 +2,8 @@
 
 import fc from "fast-check";
 import { Argv } from "../../node/base/argv.ts";
-import { ByteWriter } from "../../node/base/byte-writer.ts";
-import { crc32 } from "../../node/base/crc32.ts";
+import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
+import { crc32 } from "../../node/base/bytes/crc32.ts";
 import type { TableId } from "../../node/meta/ids.ts";
 import { writeRunCommand, writeRunLane } from "../../node/wire/forward-run.ts";
 import { FRAME_HEADER_BYTES, FrameWriter, MAX_FRAME_PAYLOAD_BYTES } from "../../node/wire/frame.ts";

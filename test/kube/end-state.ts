@@ -3,7 +3,7 @@
  * uids, versions, times, random values, what Kubernetes gives out by itself. Two runs ended the same where these are equal.
  */
 
-import { sha256 } from "../../node/base/mac.ts";
+import { sha256 } from "../../node/base/auth/mac.ts";
 import type { KubeObject } from "./kube-api.ts";
 import type { OperatorPlace } from "./operator-ground.ts";
 

@@ -12,8 +12,8 @@
  * count, and so would one whose predecessor somebody else was about to evict.
  */
 
+import { splitSecrets } from "../../node/base/auth/cluster-secret.ts";
 import { delay, SystemClock } from "../../node/base/clock.ts";
-import { splitSecrets } from "../../node/base/cluster-secret.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import { changedReplySchema } from "../../node/meta/leadership-api.ts";
 import type { NodeLoad } from "../../node/meta/manager-api.ts";

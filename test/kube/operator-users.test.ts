@@ -1,7 +1,7 @@
 /** The operator on a real API server, with the chart's rights: users, their Secrets, quotas, and cert-manager's Certificates. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { sha256 } from "../../node/base/mac.ts";
+import { sha256 } from "../../node/base/auth/mac.ts";
 import { textsOf } from "../../operator/controllers/certificate-reader.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { base64 } from "../support/cluster-observations.ts";

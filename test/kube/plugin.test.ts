@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { readOnlyTokenOf } from "../../node/base/read-only-token.ts";
+import { readOnlyTokenOf } from "../../node/base/auth/read-only-token.ts";
 import { hasHelm, readObjects, render } from "../chart/helm.ts";
 import { findLeaks, KubectlPlugin, unpackReport } from "../support/kubectl-plugin.ts";
 import { waitFor } from "../support/wait-for.ts";

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { packDocument } from "../../backup/archive/container.ts";
 import { baseDoneKey, baseFolder, basePartKey, logKey, tableFolder, tableKey } from "../../backup/archive/names.ts";
 import { type LogRun, packLog, packPart, type SlotCheckpoint } from "../../backup/archive/objects.ts";
-import { ByteWriter } from "../../node/base/byte-writer.ts";
+import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { readU64, viewOf } from "../../node/binlog/entry.ts";
 import { firstKeysOf } from "../../node/meta/split-keys.ts";

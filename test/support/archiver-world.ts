@@ -9,8 +9,8 @@ import { baseCopySchema, entriesOfRun, unpackLog, unpackPart } from "../../backu
 import { Archiver } from "../../backup/archiver/archiver.ts";
 import { NodeLinks } from "../../backup/archiver/node-links.ts";
 import { assert, present } from "../../node/base/assert.ts";
+import { crc32 } from "../../node/base/bytes/crc32.ts";
 import { SystemClock } from "../../node/base/clock.ts";
-import { crc32 } from "../../node/base/crc32.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { readU64, viewOf } from "../../node/binlog/entry.ts";

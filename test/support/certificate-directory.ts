@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, readlinkSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { TlsMaterial } from "../../node/base/tls-credentials.ts";
+import type { TlsMaterial } from "../../node/base/tls/credentials.ts";
 
 const FILES = { ca: "ca.crt", cert: "tls.crt", key: "tls.key" } as const;
 

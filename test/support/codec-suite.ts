@@ -5,8 +5,8 @@
 
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { ByteReader } from "../../node/base/byte-reader.ts";
-import { ByteWriter } from "../../node/base/byte-writer.ts";
+import { ByteReader } from "../../node/base/bytes/byte-reader.ts";
+import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { MessageCodec } from "../../node/wire/message-codec.ts";
 import { protocolError } from "../../node/wire/protocol-error.ts";

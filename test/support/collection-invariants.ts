@@ -4,8 +4,8 @@
  */
 
 import assert from "node:assert/strict";
-import { hash32 } from "../../node/base/hash.ts";
-import { readVarint, varintSize } from "../../node/base/varint.ts";
+import { hash32 } from "../../node/base/bytes/hash.ts";
+import { readVarint, varintSize } from "../../node/base/bytes/varint.ts";
 import { KeyedTree } from "../../node/engine/keyed-tree.ts";
 import {
   isRecordTree,

@@ -1,6 +1,6 @@
 /** Real links over loopback between the nodes of a Harness, and what a test does to them. */
 
-import type { TlsSource } from "../../node/base/tls-credentials.ts";
+import type { TlsSource } from "../../node/base/tls/credentials.ts";
 import type { Calls } from "../../node/calls/calls.ts";
 import type { PeerLink, PeerLinkLimits } from "../../node/peers/peer-link.ts";
 import type { Forward } from "../../node/wire/forward.ts";

@@ -3,13 +3,13 @@
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { SecretSource } from "../../node/base/auth/cluster-secret.ts";
+import { randomHex } from "../../node/base/auth/mac.ts";
 import { type Clock, SystemClock } from "../../node/base/clock.ts";
-import type { SecretSource } from "../../node/base/cluster-secret.ts";
 import type { OperatingError } from "../../node/base/errors.ts";
 import { type Logger, silentLogger } from "../../node/base/log.ts";
-import { randomHex } from "../../node/base/mac.ts";
 import { Metrics } from "../../node/base/metrics.ts";
-import type { TlsMaterial, TlsSource } from "../../node/base/tls-credentials.ts";
+import type { TlsMaterial, TlsSource } from "../../node/base/tls/credentials.ts";
 import { ManagerAgent } from "../../node/member/manager-agent.ts";
 import type { ClusterId, NodeId } from "../../node/meta/ids.ts";
 import {

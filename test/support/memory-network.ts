@@ -3,8 +3,8 @@
  * real codecs. A broken link loses what is on its way and is told to both sides as closed.
  */
 
-import { ByteReader } from "../../node/base/byte-reader.ts";
-import { ByteWriter } from "../../node/base/byte-writer.ts";
+import { ByteReader } from "../../node/base/bytes/byte-reader.ts";
+import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import type { Prng } from "../../node/base/prng.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { Channel } from "../../node/replication/channel.ts";

@@ -24,7 +24,7 @@ import {
 } from "../../backup/archive/objects.ts";
 import { type SealedLog, TableLog } from "../../backup/archiver/core/table-log.ts";
 import type { ObjectStore } from "../../backup/store/object-store.ts";
-import { ByteWriter } from "../../node/base/byte-writer.ts";
+import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import type { Prng } from "../../node/base/prng.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_NOOP, viewOf, writeHeader } from "../../node/binlog/entry.ts";
 import { MemoryObjectStore } from "./memory-object-store.ts";

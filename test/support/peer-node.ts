@@ -3,7 +3,7 @@
 import type { Argv } from "../../node/base/argv.ts";
 import { type Clock, SystemClock } from "../../node/base/clock.ts";
 import { type Logger, silentLogger } from "../../node/base/log.ts";
-import type { TlsSource } from "../../node/base/tls-credentials.ts";
+import type { TlsSource } from "../../node/base/tls/credentials.ts";
 import type { Calls } from "../../node/calls/calls.ts";
 import type { ClusterId, NodeId } from "../../node/meta/ids.ts";
 import type { Topology } from "../../node/meta/topology.ts";

@@ -1,6 +1,6 @@
 /** Payloads in Redis's format, written by hand: one for each encoding, and damaged ones whose checksum is right. */
 
-import { RdbWriter } from "../../node/base/rdb-payload.ts";
+import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
 
 /** A payload, as latin1, of a type and a value. Spaces in the hex digits are for the reader. */
 export function seal(body: string | Buffer, version = 10): string {

@@ -5,10 +5,10 @@
 
 import { observeArchiver } from "../../backup/archiver/archiver-metrics.ts";
 import { archiverOptions } from "../../backup/archiver/archiver-options.ts";
-import { InnerTls } from "../../node/base/inner-tls.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import { type DescribedMetric, Metrics } from "../../node/base/metrics.ts";
 import { environmentName, flagName, type OptionSpec, type OptionTable } from "../../node/base/options.ts";
+import { InnerTls } from "../../node/base/tls/inner-tls.ts";
 import type { Session } from "../../node/clients/commands/session.ts";
 import { sessionCommands } from "../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../node/commands/registry.ts";

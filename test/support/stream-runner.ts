@@ -1,7 +1,7 @@
 /** A CommandRunner for streams that checks what is stored after each command, straight from the bytes of docs/formats/keys.md. */
 
 import assert from "node:assert/strict";
-import { readVarint, varintSize } from "../../node/base/varint.ts";
+import { readVarint, varintSize } from "../../node/base/bytes/varint.ts";
 import { dataCommands } from "../../node/commands/registry.ts";
 import { KeyedTree } from "../../node/engine/keyed-tree.ts";
 import { RECORD_STREAM, recordPayloadStart, recordType } from "../../node/engine/record-format.ts";

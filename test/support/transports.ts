@@ -1,6 +1,6 @@
 /** What links between nodes run over, for suites that must pass on each of them. */
 
-import { fixedTls, type TlsSource } from "../../node/base/tls-credentials.ts";
+import { fixedTls, type TlsSource } from "../../node/base/tls/credentials.ts";
 import { TestAuthority } from "./certificates.ts";
 
 const authority = await TestAuthority.create("authority");

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { present } from "../../node/base/assert.ts";
-import { compareRanges } from "../../node/base/bytes.ts";
+import { compareRanges } from "../../node/base/bytes/bytes.ts";
 import { childCount, childPage, childSize, viewSeparator } from "../../node/engine/inner-page.ts";
 import { KeySearch } from "../../node/engine/key-search.ts";
 import { elementAt, elementsContentBytes, findElement, viewKey } from "../../node/engine/leaf-page.ts";

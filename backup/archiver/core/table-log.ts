@@ -7,7 +7,7 @@
  * 2. A window grows only in `seal`. So the first log object that covers a moment has a checkpoint that reaches it.
  */
 
-import { crc32 } from "../../../node/base/crc32.ts";
+import { crc32 } from "../../../node/base/bytes/crc32.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, readHeader, viewOf } from "../../../node/binlog/entry.ts";
 import type { RestorableWindow } from "../../../node/meta/backup-api.ts";

@@ -8,7 +8,7 @@
  *    term in its slot. Cutting it would lose every write since that failover.
  */
 
-import { crc32 } from "../../../node/base/crc32.ts";
+import { crc32 } from "../../../node/base/bytes/crc32.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, readHeader, viewOf } from "../../../node/binlog/entry.ts";
 import { GROUP_LINK_BYTES, type GroupLink, isGrouped, readGroupLink } from "../../../node/binlog/group-link.ts";
 import type { LogPosition } from "../../../node/shard/replica-log.ts";

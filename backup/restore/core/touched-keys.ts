@@ -4,7 +4,7 @@
  */
 
 import { Argv } from "../../../node/base/argv.ts";
-import { type HashKey, hash32 } from "../../../node/base/hash.ts";
+import { type HashKey, hash32 } from "../../../node/base/bytes/hash.ts";
 import {
   ENTRY_HEADER_BYTES,
   EntryHeader,

@@ -1,6 +1,6 @@
 /** Figures and times as people read them. A figure that is not known is a dash, never a zero. */
 
-import { formatBytes as formatKnownBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes as formatKnownBytes } from "../../../node/base/text/format-bytes.ts";
 
 const UNKNOWN = "–";
 /** Where there is room for words, they replace the dash. */

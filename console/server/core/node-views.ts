@@ -1,7 +1,7 @@
 /** The nodes as the page shows them. Pure. */
 
 import { assert } from "../../../node/base/assert.ts";
-import { hostPort } from "../../../node/base/host-port.ts";
+import { hostPort } from "../../../node/base/network/host-port.ts";
 import { engineOf } from "../../../node/meta/engine-report.ts";
 import type { NodeReply } from "../../../node/meta/manager-api.ts";
 import { describeBusy } from "../../../node/meta/node-busy.ts";

@@ -3,7 +3,7 @@
  * A plan's `effects` are what a confirmation is bound to: the action runs only if it has no effect that the person did not see.
  */
 
-import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { NamedBackup } from "../../../node/meta/backup-api.ts";
 import type { DrainPreview, HandOverPreview } from "../../../node/meta/insight-api.ts";
 import type { NodeReply, StatusReply } from "../../../node/meta/manager-api.ts";

@@ -1,6 +1,6 @@
 /** A table's ranges, its ordered index, and proposed split keys as the page shows them. Pure. */
 
-import { escapeBytes } from "../../../node/base/escape-bytes.ts";
+import { escapeBytes } from "../../../node/base/text/escape-bytes.ts";
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import type { ProposalReply, RangesReply, UnevenKind } from "../../../node/meta/ranges-api.ts";
 import { formatSplitKeys } from "../../../operator/cli/ranges/split-keys-text.ts";

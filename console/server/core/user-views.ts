@@ -1,6 +1,6 @@
 /** A table's users as the page shows them. No password hash is copied. Pure. */
 
-import { escapeBytes } from "../../../node/base/escape-bytes.ts";
+import { escapeBytes } from "../../../node/base/text/escape-bytes.ts";
 import { parseStoredRules } from "../../../node/meta/acl/rules.ts";
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import { loginOf } from "../../../node/meta/table-users.ts";

@@ -10,7 +10,7 @@
 
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { ByteReader } from "../byte-reader.ts";
+import { ByteReader } from "../bytes/byte-reader.ts";
 import { messageOf } from "../errors.ts";
 import type { DamagedFile } from "./checksum.ts";
 import { readPayloads } from "./record-log.ts";

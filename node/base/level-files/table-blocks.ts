@@ -15,7 +15,7 @@
 
 import { type FileHandle, open } from "node:fs/promises";
 import { createRequire } from "node:module";
-import { ByteReader } from "../byte-reader.ts";
+import { ByteReader } from "../bytes/byte-reader.ts";
 import { codeOf, messageOf } from "../errors.ts";
 import { crc32c, type DamagedFile, isStoredChecksum } from "./checksum.ts";
 import type { LevelTable } from "./level-tables.ts";

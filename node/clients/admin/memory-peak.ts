@@ -1,6 +1,6 @@
 /** The memory of this process, and the most that was used of it at any of the looks, which are taken once a second. */
 
-import { measureMemory } from "../../base/process-memory.ts";
+import { measureMemory } from "../../base/process/process-memory.ts";
 
 export class MemoryPeak {
   /** Used at the start. */

@@ -6,7 +6,7 @@
 
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/clock.ts";
-import { socketAddress } from "../../base/host-port.ts";
+import { socketAddress } from "../../base/network/host-port.ts";
 import { ADMIN_USER, type Tables } from "../../calls/tables.ts";
 import { Decoder } from "../../resp/decoder.ts";
 import { UNAUTHENTICATED_LIMITS } from "../../resp/limits.ts";

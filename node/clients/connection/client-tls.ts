@@ -11,18 +11,18 @@ import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf, OperatingError } from "../../base/errors.ts";
-import { FollowedFile } from "../../base/followed-file.ts";
+import { FollowedFile } from "../../base/files/followed-file.ts";
 import type { Service } from "../../base/lifecycle.ts";
 import type { Logger } from "../../base/log.ts";
-import { decodeText } from "../../base/text-encoding.ts";
+import { decodeText } from "../../base/text/encoding.ts";
 import {
   createServerCredentials,
   readClientAuthorities,
   type TlsCredentials,
   type TlsSource,
-} from "../../base/tls-credentials.ts";
-import { findClientFault } from "../../base/tls-failures.ts";
-import { findValidityFault } from "../../base/validity.ts";
+} from "../../base/tls/credentials.ts";
+import { findClientFault } from "../../base/tls/failures.ts";
+import { findValidityFault } from "../../base/tls/validity.ts";
 import type { NodeOptions } from "../../options/node-options.ts";
 import type { Parameter } from "../admin/config.ts";
 import { listOptionParameters } from "../admin/option-parameters.ts";

@@ -10,9 +10,9 @@
 
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/clock.ts";
-import { socketAddress } from "../../base/host-port.ts";
-import { noteChunk } from "../../base/large-reads.ts";
 import type { Logger } from "../../base/log.ts";
+import { socketAddress } from "../../base/network/host-port.ts";
+import { noteChunk } from "../../base/network/large-reads.ts";
 import { type Backlog, SLICE_MS } from "../../calls/backlog.ts";
 import { NO_CLAIM } from "../../calls/claims.ts";
 import type { Caller } from "../../calls/lane.ts";

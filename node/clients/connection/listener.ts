@@ -7,10 +7,10 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { type Clock, every, type Timer } from "../../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
-import { hostPort } from "../../base/host-port.ts";
 import type { Service } from "../../base/lifecycle.ts";
 import type { Logger } from "../../base/log.ts";
-import { poolReads } from "../../base/pooled-socket.ts";
+import { hostPort } from "../../base/network/host-port.ts";
+import { poolReads } from "../../base/network/pooled-socket.ts";
 import { errorReply } from "../../calls/refusals.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Statistics } from "../admin/statistics.ts";

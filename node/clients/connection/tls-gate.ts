@@ -9,8 +9,8 @@ import type { TLSSocket } from "node:tls";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import { TlsAcceptor } from "../../base/tls-acceptor.ts";
-import { serverSettings, type TlsSource } from "../../base/tls-credentials.ts";
+import { TlsAcceptor } from "../../base/tls/acceptor.ts";
+import { serverSettings, type TlsSource } from "../../base/tls/credentials.ts";
 
 /** From the accept to the end of the handshake. Thousands of clients that connect at once take some seconds. */
 export const GATE_MS = 10_000;

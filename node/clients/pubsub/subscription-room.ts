@@ -4,7 +4,7 @@
  * refuses its own clients in time.
  */
 
-import { formatBytes } from "../../base/format-bytes.ts";
+import { formatBytes } from "../../base/text/format-bytes.ts";
 
 const MIB = 1024 * 1024;
 /** What the subscriptions of one table's clients may take at one node: about 160,000 with short names. */

@@ -7,7 +7,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { compareRanges } from "../../base/bytes.ts";
+import { compareRanges } from "../../base/bytes/bytes.ts";
 import { matchesAll, matchesGlob } from "../../datatypes/glob.ts";
 import { type Bytes, NO_BYTES, Shortlist } from "../../datatypes/shortlist.ts";
 import { ERRORS } from "../../resp/error-texts.ts";

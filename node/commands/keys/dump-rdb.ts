@@ -6,7 +6,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { assert, present } from "../../base/assert.ts";
-import { RDB_TYPE, RdbWriter } from "../../base/rdb-payload.ts";
+import { RDB_TYPE, RdbWriter } from "../../base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import type { ByteRange, Collection } from "../../datatypes/collection.ts";
 import { DuplicateNames } from "../../datatypes/duplicate-names.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { ByteWriter } from "../../base/byte-writer.ts";
+import type { ByteWriter } from "../../base/bytes/byte-writer.ts";
 import type { Collection } from "../../datatypes/collection.ts";
 import type { DumpReader } from "../../datatypes/dump-format.ts";
 import { Hash } from "../../datatypes/hash.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { RDB_FOOTER_BYTES, readRdbVersionInSteps } from "../../base/rdb-payload.ts";
+import { RDB_FOOTER_BYTES, readRdbVersionInSteps } from "../../base/bytes/rdb-payload.ts";
 import { PAUSE_BYTES, type Steps } from "../../base/steps.ts";
 import { DumpReader, encodeDump } from "../../datatypes/dump-format.ts";
 import { isPast, MILLISECONDS, toAbsoluteMs, UNIX_MILLISECONDS } from "../../datatypes/expiry.ts";

@@ -4,7 +4,7 @@
  * Source: redis.io/docs/latest/commands/memory-usage.
  */
 
-import { readU32, readU48 } from "../../base/bytes.ts";
+import { readU32, readU48 } from "../../base/bytes/bytes.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { LEAF_MAX_BYTES } from "../../engine/page.ts";
 import { descriptorsOffset, RECORD_STREAM } from "../../engine/record-format.ts";

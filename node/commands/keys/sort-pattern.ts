@@ -7,7 +7,7 @@
  */
 
 import { Argv } from "../../base/argv.ts";
-import { copyRange } from "../../base/bytes.ts";
+import { copyRange } from "../../base/bytes/bytes.ts";
 import { Hash } from "../../datatypes/hash.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { Scratch } from "../../datatypes/scratch.ts";

@@ -2,7 +2,7 @@
 
 import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
-import type { HashKey } from "../../base/hash.ts";
+import type { HashKey } from "../../base/bytes/hash.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { stringSize } from "../../datatypes/string.ts";
 import { ReadOnlyTransaction } from "../../engine/read-only-transaction.ts";

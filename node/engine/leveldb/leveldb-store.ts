@@ -1,5 +1,5 @@
 /**
- * The Store over LevelDB (base/level-database.ts).
+ * The Store over LevelDB (base/files/level-database.ts).
  * Invariants: every error that leaves this file is an OperatingError; `close` waits for what is under way;
  * after `close` the same object can be opened again, which recovers from a full disk: after an ENOSPC every write gets that error
  * until then. LevelDB 1.20 itself may take one again, behind a torn record of its log, and lose it at the next opening.
@@ -7,7 +7,7 @@
 
 import { assert } from "../../base/assert.ts";
 import type { OperatingError } from "../../base/errors.ts";
-import { createLevelDatabase, type LevelDatabase } from "../../base/level-database.ts";
+import { createLevelDatabase, type LevelDatabase } from "../../base/files/level-database.ts";
 import { findShortTable, listLevelTables } from "../../base/level-files/level-tables.ts";
 import {
   type CheckStep,

@@ -9,7 +9,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { compareRanges, copyRange } from "../../base/bytes.ts";
+import { compareRanges, copyRange } from "../../base/bytes/bytes.ts";
 import type { Keyspace } from "../../meta/databases.ts";
 
 const TYPE_AT = 2;

@@ -1,6 +1,6 @@
 /** Merges sorted sources of index entries. Where several have a key, the latest source counts. */
 
-import { compareRanges } from "../../base/bytes.ts";
+import { compareRanges } from "../../base/bytes/bytes.ts";
 import type { View } from "../transaction.ts";
 
 export interface KeySource {

@@ -1,6 +1,6 @@
 /** Makes a piece of the stored index from the first blocks of each run: one sorted slice without deleted keys. */
 
-import { writeU64 } from "../../base/bytes.ts";
+import { writeU64 } from "../../base/bytes/bytes.ts";
 import { indexBounds, indexRunRange } from "../key-codec.ts";
 import { keyAbove } from "../key-span.ts";
 import type { SlicePacker } from "../range-slice.ts";

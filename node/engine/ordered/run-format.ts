@@ -9,7 +9,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { compareRanges, copyRange, readU32, readU64, writeU64 } from "../../base/bytes.ts";
+import { compareRanges, copyRange, readU32, readU64, writeU64 } from "../../base/bytes/bytes.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { indexBlockKey, MAX_INDEX_KEY_BYTES, type RunPlace } from "../key-codec.ts";
 import type { RangeSlice, StoreBatch } from "../store.ts";

@@ -6,7 +6,7 @@
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "../../base/errors.ts";
-import { replaceFile } from "../../base/whole-file.ts";
+import { replaceFile } from "../../base/files/whole-file.ts";
 
 const LEAST_OPTIONS = `[Version]
   rocksdb_version=10.0.0

@@ -1,6 +1,6 @@
 /** Iterators over RocksDB. They read the disk on the calling thread, so only the store's own thread uses them. */
 
-import { ScratchBuffer } from "../../base/scratch-buffer.ts";
+import { ScratchBuffer } from "../../base/bytes/scratch-buffer.ts";
 import { type Chunks, PackedBatch } from "../packed-batch.ts";
 import type { StoreRange } from "../store.ts";
 import { loadBinding, type NativeDatabase, type NativeIterator, type NativeTransaction } from "./binding.ts";

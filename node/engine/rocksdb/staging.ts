@@ -4,7 +4,7 @@
  * short keys and values are copied into such arrays.
  */
 
-import { copyRange } from "../../base/bytes.ts";
+import { copyRange } from "../../base/bytes/bytes.ts";
 import { bufferOf, forEachEntry } from "../packed-batch.ts";
 import type { BufferPart, NativeTransaction } from "./binding.ts";
 

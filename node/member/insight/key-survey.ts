@@ -4,9 +4,9 @@
  * It reads a bounded number of records, on other threads, and yields after each slot and each key.
  */
 
+import { crc32 } from "../../base/bytes/crc32.ts";
 import type { Clock } from "../../base/clock.ts";
-import { crc32 } from "../../base/crc32.ts";
-import { escapeBytes } from "../../base/escape-bytes.ts";
+import { escapeBytes } from "../../base/text/escape-bytes.ts";
 import { Pace } from "../../base/time/pace.ts";
 import { typeName } from "../../commands/keys/type-name.ts";
 import type { Engine } from "../../engine/engine.ts";

@@ -1,7 +1,7 @@
 /** Answers the managers' questions (meta/insight-relay.ts) from the parts of a node. */
 
 import type { Clock } from "../../base/clock.ts";
-import { escapeBytes } from "../../base/escape-bytes.ts";
+import { escapeBytes } from "../../base/text/escape-bytes.ts";
 import type { Calls } from "../../calls/calls.ts";
 import type { ClientServer } from "../../clients/client-server.ts";
 import type { DataPlane } from "../../data-plane.ts";

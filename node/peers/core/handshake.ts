@@ -10,8 +10,8 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { ByteReader } from "../../base/byte-reader.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteReader } from "../../base/bytes/byte-reader.ts";
+import { ByteWriter } from "../../base/bytes/byte-writer.ts";
 import { messageOf } from "../../base/errors.ts";
 import { type ClusterId, type NodeId, parseNodeId } from "../../meta/ids.ts";
 import { HANDSHAKE_MAGIC, type HandshakeRefusalCode, type Hello, PROOF_BYTES } from "../../wire/handshake-messages.ts";

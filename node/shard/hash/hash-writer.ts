@@ -1,7 +1,7 @@
 /** Feeds a SHA-256 with many small pieces. They are gathered first, because each call of the library costs more than a piece. */
 
 import { createHash } from "node:crypto";
-import { copyRange, writeU64 } from "../../base/bytes.ts";
+import { copyRange, writeU64 } from "../../base/bytes/bytes.ts";
 
 const BUFFER_BYTES = 64 * 1024;
 /** A larger piece is hashed in steps of this size: about half a millisecond. */

@@ -4,9 +4,9 @@
  * because replicas may be at different stages of a build.
  */
 
-import { readU32 } from "../../base/bytes.ts";
+import { readU32 } from "../../base/bytes/bytes.ts";
+import { hash32 } from "../../base/bytes/hash.ts";
 import { OperatingError } from "../../base/errors.ts";
-import { hash32 } from "../../base/hash.ts";
 import { INDEX_KEY_OFFSET, recordKeyOffset, recordKeyspace } from "../../engine/key-codec.ts";
 import { NO_TYPE } from "../../engine/ordered/index-format.ts";
 import { type KeySource, SourceMerge } from "../../engine/ordered/key-merge.ts";

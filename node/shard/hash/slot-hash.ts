@@ -5,7 +5,7 @@
  * Nodes of different releases compare this hash, so a change to it needs a feature level.
  */
 
-import { ByteReader } from "../../base/byte-reader.ts";
+import { ByteReader } from "../../base/bytes/byte-reader.ts";
 import { recordKeyHash, recordKeyOffset } from "../../engine/key-codec.ts";
 import {
   firstFieldExpiryMs,

@@ -1,6 +1,6 @@
 /** A slot's records and pages as the database has them at one log position. It may be held for long, and must be closed. */
 
-import type { HashKey } from "../../base/hash.ts";
+import type { HashKey } from "../../base/bytes/hash.ts";
 import { indexRunRange, indexStateKey, pageKey, recordRange } from "../../engine/key-codec.ts";
 import { decodeIndexState } from "../../engine/ordered/index-format.ts";
 import type { AppliedPosition, SlotRecord } from "../../engine/slot-record.ts";

@@ -3,8 +3,8 @@
  * Refuses with StoreCorrupt a page that is missing or malformed, and a tree whose count differs from its descriptor's.
  */
 
-import { ByteReader } from "../../base/byte-reader.ts";
-import { readU32, readU48 } from "../../base/bytes.ts";
+import { ByteReader } from "../../base/bytes/byte-reader.ts";
+import { readU32, readU48 } from "../../base/bytes/bytes.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { childCount, childPage, childSize } from "../../engine/inner-page.ts";
 import { elementAt } from "../../engine/leaf-page.ts";

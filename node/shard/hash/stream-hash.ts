@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { ByteReader } from "../../base/byte-reader.ts";
+import { ByteReader } from "../../base/bytes/byte-reader.ts";
 import { KEYED } from "../../engine/page.ts";
 import { STREAM_HEADER_BYTES } from "../../engine/record-format.ts";
 import type { HashWriter } from "./hash-writer.ts";

@@ -3,8 +3,8 @@
  * trees would have, so both forms of the same value give the same hash.
  */
 
-import type { ByteReader } from "../../base/byte-reader.ts";
-import { type HashKey, hash32 } from "../../base/hash.ts";
+import type { ByteReader } from "../../base/bytes/byte-reader.ts";
+import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
 import { BYTES, KEYED, LIST } from "../../engine/page.ts";
 import {
   FIELD_EXPIRY_BYTES,

@@ -9,7 +9,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { hash32 } from "../../base/hash.ts";
+import { hash32 } from "../../base/bytes/hash.ts";
 import { Prng } from "../../base/prng.ts";
 import type { DataCommand } from "../../commands/table/command.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";

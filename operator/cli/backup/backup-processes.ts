@@ -2,7 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
-import { hostPort } from "../../../node/base/host-port.ts";
+import { hostPort } from "../../../node/base/network/host-port.ts";
 import { restoreCertificateArgs } from "../local-client-certificates.ts";
 import type { LocalPlan, LocalTable } from "../local-plan.ts";
 import { managerUrls } from "../local-processes.ts";

@@ -1,6 +1,6 @@
 /** The part of `pika status` about backups and restores. */
 
-import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { BackupStatus, NamedBackup, RestoreStatus, TableBackup } from "../../../node/meta/backup-api.ts";
 import type { TableReply } from "../../../node/meta/manager-api.ts";
 import { formatCount, type Output } from "../output.ts";

@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
-import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { BackupRequest, NamedBackup } from "../../../node/meta/backup-api.ts";
 import type { StatusReply } from "../../../node/meta/manager-api.ts";
 import type { StepDeps } from "../at-epoch.ts";

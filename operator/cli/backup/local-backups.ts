@@ -7,8 +7,8 @@
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, delay } from "../../../node/base/clock.ts";
-import { makeDirectory } from "../../../node/base/directories.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { makeDirectory } from "../../../node/base/files/directories.ts";
 import type { BackupRequest, NamedBackup, NamedBackupsReply } from "../../../node/meta/backup-api.ts";
 import type { StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
 import type { ProcessExit } from "../exit-reason.ts";

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { isRunning } from "../../../node/base/process-mark.ts";
+import { isRunning } from "../../../node/base/process/process-mark.ts";
 import { formatProblem, readManifest } from "../../api/v1alpha1/manifest.ts";
 import { nameOfTable } from "../../api/v1alpha1/pika-table.ts";
 import type { TableAccess, TableLogin } from "../cluster-finder.ts";

@@ -4,7 +4,7 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
-import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 
 export type ShownReply =
   | { readonly kind: "status" | "error" | "integer" | "double" | "bignum" | "boolean"; readonly text: string }

@@ -1,7 +1,7 @@
 /** What the report of a local cluster holds besides the managers' state and the logs. */
 
 import type { Clock } from "../../../node/base/clock.ts";
-import { hostPort } from "../../../node/base/host-port.ts";
+import { hostPort } from "../../../node/base/network/host-port.ts";
 import { readManifest } from "../../api/v1alpha1/manifest.ts";
 import { DEFAULT_HOST } from "../local-host.ts";
 import { readFiles } from "../manifest-files.ts";

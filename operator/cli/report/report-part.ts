@@ -3,7 +3,7 @@
 import { stringify } from "yaml";
 import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { HttpClient } from "../../../node/base/http-client.ts";
+import { HttpClient } from "../../../node/base/network/http-client.ts";
 import { redactData } from "./redaction.ts";
 
 export interface ReportPart {

@@ -6,8 +6,8 @@
  * A replica that fails at any step drops out, and the others go on.
  */
 
+import { randomHex } from "../../../node/base/auth/mac.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
-import { randomHex } from "../../../node/base/mac.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { Replica } from "../../../node/meta/topology.ts";
 import type { VerifyPosition, VerifyState, VerifyStep } from "../../../node/meta/verify-api.ts";

@@ -1,6 +1,6 @@
 /** What is known of the Secrets with a cluster's certificate for clients. */
 
-import type { ValidityPeriod } from "../../../node/base/validity.ts";
+import type { ValidityPeriod } from "../../../node/base/tls/validity.ts";
 import type { SecretFault } from "../../api/v1alpha1/passwords.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
 import type { SecretTexts } from "../../resources/certificates.ts";

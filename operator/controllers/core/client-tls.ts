@@ -3,7 +3,7 @@
  * the status says of both. Nodes mount a copy of the last good certificate, so a bad renewal does not keep one from starting. Pure.
  */
 
-import { findValidityFault } from "../../../node/base/validity.ts";
+import { findValidityFault } from "../../../node/base/tls/validity.ts";
 import { CLIENT_CA_FILE, hasCertificateSource } from "../../api/v1alpha1/client-tls.ts";
 import { decodeValues } from "../../api/v1alpha1/passwords.ts";
 import type { Condition } from "../../kube/core/status-change.ts";

@@ -133,7 +133,7 @@ export interface ClusterObservation {
   readonly previousAdminSecret?: string | undefined;
   /** The versions of those Secrets, as they were read; undefined where there is none. */
   readonly secretVersions: { readonly cluster?: string | undefined; readonly admin?: string | undefined };
-  /** The ids of the secrets in `clusterSecret`, the one in use first (node/base/cluster-secret.ts). */
+  /** The ids of the secrets in `clusterSecret`, the one in use first (node/base/auth/cluster-secret.ts). */
   readonly secretIds: readonly string[];
   /** What the Secrets of the inner certificates hold, and those Secrets by name. */
   readonly certificates: CertificateObservation;

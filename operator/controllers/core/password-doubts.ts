@@ -3,7 +3,7 @@
  * its writer hardly meant. Pure.
  */
 
-import { findPasswordDoubt } from "../../../node/base/password-doubt.ts";
+import { findPasswordDoubt } from "../../../node/base/text/password-doubt.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { secretNames } from "../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../resources/configuration.ts";

@@ -5,7 +5,7 @@
  * so the operator remembers nothing. Metrics have the exact figures. Pure.
  */
 
-import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { NodeReply, TableReply } from "../../../node/meta/manager-api.ts";
 
 /** With the heartbeats and looks that bring them, changes show within half a minute. */

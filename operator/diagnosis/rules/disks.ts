@@ -1,6 +1,6 @@
 /** Nodes that are short of disk space, cannot write, or have damaged data. Pure. */
 
-import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { lowRoomBytes } from "../../../node/meta/disk-report.ts";
 import type { Finding } from "../../../node/meta/findings-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";

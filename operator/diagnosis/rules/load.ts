@@ -1,6 +1,6 @@
 /** Nodes and ranges that carry too much, and tables with `leaders: Together` that outgrow their one leader. Pure. */
 
-import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Finding } from "../../../node/meta/findings-api.ts";
 import type { NodeLoad, NodeReply } from "../../../node/meta/manager-api.ts";
 import { listRunning, type RuleInput, type TableFacts } from "../facts.ts";

@@ -1,6 +1,6 @@
 /** What a table's own settings cause: quotas, a restore, a change of consistency, too few replicas. Pure. */
 
-import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Finding } from "../../../node/meta/findings-api.ts";
 import { namesOf, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";

@@ -1,6 +1,6 @@
 /** What a call of the API answers: a status and a body, faults included. Faults are values, never thrown. */
 
-import type { ErrorReply } from "../../../node/base/error-reply.ts";
+import type { ErrorReply } from "../../../node/base/auth/error-reply.ts";
 
 export interface ApiReply {
   readonly status: number;

@@ -4,13 +4,13 @@
  */
 
 import { z } from "zod";
+import { ProvenCaller, readReply } from "../../../node/base/auth/proven-caller.ts";
+import { isReadOnlyToken } from "../../../node/base/auth/read-only-token.ts";
+import type { CallerOptions } from "../../../node/base/auth/request-proof.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
-import type { HttpReply } from "../../../node/base/http-client.ts";
-import { ProvenCaller, readReply } from "../../../node/base/proven-caller.ts";
-import { isReadOnlyToken } from "../../../node/base/read-only-token.ts";
-import type { CallerOptions } from "../../../node/base/request-proof.ts";
-import { fixedTls, type TlsMaterial, type TlsSource } from "../../../node/base/tls-credentials.ts";
+import type { HttpReply } from "../../../node/base/network/http-client.ts";
+import { fixedTls, type TlsMaterial, type TlsSource } from "../../../node/base/tls/credentials.ts";
 import {
   type BackupReport,
   type BackupReportReply,

@@ -1,8 +1,8 @@
 /** The OpenAPI 3.1 document of the manager's API, made from the table of routes and its schemas. */
 
 import { z } from "zod";
-import { errorReplySchema } from "../../../node/base/error-reply.ts";
-import { PROOF_HEADERS } from "../../../node/base/request-proof.ts";
+import { errorReplySchema } from "../../../node/base/auth/error-reply.ts";
+import { PROOF_HEADERS } from "../../../node/base/auth/request-proof.ts";
 import type { Route } from "./routes/route.ts";
 import { ROUTES } from "./routes.ts";
 

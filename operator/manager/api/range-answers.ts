@@ -1,7 +1,7 @@
 /** A table's ranges, and split keys that would divide it evenly (node/meta/ranges-api.ts). */
 
 import { nextTurn } from "../../../node/base/clock.ts";
-import { escapeBytes } from "../../../node/base/escape-bytes.ts";
+import { escapeBytes } from "../../../node/base/text/escape-bytes.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { SlotSample } from "../../../node/meta/insight-relay.ts";
 import type { KeyRange } from "../../../node/meta/key-ranges.ts";

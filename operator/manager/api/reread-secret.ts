@@ -1,7 +1,7 @@
 /** The cluster's secret of a client that runs for long, such as the console, and so can outlive a rotation. */
 
+import { type SecretSource, secretsOf } from "../../../node/base/auth/cluster-secret.ts";
 import type { Clock } from "../../../node/base/clock.ts";
-import { type SecretSource, secretsOf } from "../../../node/base/cluster-secret.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 
 /** A read can be a call of kubectl. */

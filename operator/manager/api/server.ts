@@ -8,15 +8,8 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
-import { type Clock, delay } from "../../../node/base/clock.ts";
-import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
-import { hostPort, socketAddress } from "../../../node/base/host-port.ts";
-import type { Service } from "../../../node/base/lifecycle.ts";
-import type { Logger } from "../../../node/base/log.ts";
-import { sha256 } from "../../../node/base/mac.ts";
-import type { Metrics } from "../../../node/base/metrics.ts";
-import { createServer } from "../../../node/base/node-http.ts";
-import { READ_ONLY_HEADER, readOnlyTokenOf } from "../../../node/base/read-only-token.ts";
+import { sha256 } from "../../../node/base/auth/mac.ts";
+import { READ_ONLY_HEADER, readOnlyTokenOf } from "../../../node/base/auth/read-only-token.ts";
 import {
   type CallIdentity,
   ChallengeBook,
@@ -25,9 +18,16 @@ import {
   proveReply,
   type RequestFault,
   UNKNOWN,
-} from "../../../node/base/request-proof.ts";
-import { listenerSettings, type TlsSource } from "../../../node/base/tls-credentials.ts";
-import { explainFailure, refusalOf } from "../../../node/base/tls-failures.ts";
+} from "../../../node/base/auth/request-proof.ts";
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import type { Service } from "../../../node/base/lifecycle.ts";
+import type { Logger } from "../../../node/base/log.ts";
+import type { Metrics } from "../../../node/base/metrics.ts";
+import { hostPort, socketAddress } from "../../../node/base/network/host-port.ts";
+import { createServer } from "../../../node/base/network/node-http.ts";
+import { listenerSettings, type TlsSource } from "../../../node/base/tls/credentials.ts";
+import { explainFailure, refusalOf } from "../../../node/base/tls/failures.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { BodyReader, MAX_BODY_BYTES } from "./body-reader.ts";

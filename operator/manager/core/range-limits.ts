@@ -1,6 +1,6 @@
 /** How much room the first keys of Range tables may take, so that a topology stays small. Pure. */
 
-import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { TopologyTable } from "../../../node/meta/topology.ts";
 import type { ClusterState } from "./cluster-state.ts";
 

@@ -4,7 +4,7 @@
  * manager that dies between them gives new terms again.
  */
 
-import { hostPort } from "../../../node/base/host-port.ts";
+import { hostPort } from "../../../node/base/network/host-port.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import type { RegisterRequest, UsedTerm } from "../../../node/meta/manager-api.ts";

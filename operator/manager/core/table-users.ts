@@ -8,8 +8,8 @@
  * 4. A relayed change is applied once, also if it arrives again at another manager.
  */
 
-import { formatBytes } from "../../../node/base/format-bytes.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { declaredRules, findRulesFault } from "../../../node/meta/acl/rules.ts";
 import {
   listDeclared,

@@ -10,7 +10,7 @@
  */
 
 import { assert } from "../../../node/base/assert.ts";
-import { readU64, writeU64 } from "../../../node/base/bytes.ts";
+import { readU64, writeU64 } from "../../../node/base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import {
@@ -18,7 +18,7 @@ import {
   explainLevelError,
   type LevelDatabase,
   type LevelOperation,
-} from "../../../node/base/level-database.ts";
+} from "../../../node/base/files/level-database.ts";
 import { refuseDamagedMetadata } from "./embedded-check.ts";
 import {
   type CommitResult,

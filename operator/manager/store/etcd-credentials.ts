@@ -8,9 +8,9 @@
 import { readFileSync } from "node:fs";
 import { aborted, type Clock } from "../../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
-import { FollowedFile } from "../../../node/base/followed-file.ts";
+import { FollowedFile } from "../../../node/base/files/followed-file.ts";
 import type { Logger } from "../../../node/base/log.ts";
-import { decodeText, hasUtf8Mark } from "../../../node/base/text-encoding.ts";
+import { decodeText, hasUtf8Mark } from "../../../node/base/text/encoding.ts";
 
 /** What etcd is shown and known by. Empty: plain HTTP without a user. */
 export interface EtcdCredentials {

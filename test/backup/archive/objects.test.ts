@@ -9,7 +9,7 @@ import {
   unpackLog,
   unpackPart,
 } from "../../../backup/archive/objects.ts";
-import { ByteWriter } from "../../../node/base/byte-writer.ts";
+import { ByteWriter } from "../../../node/base/bytes/byte-writer.ts";
 import { anyBytes, anyU16, anyU32, anyU64 } from "../../support/codec-suite.ts";
 
 const key = "the/key";

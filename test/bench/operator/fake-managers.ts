@@ -5,8 +5,8 @@
  */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { randomHex, sha256 } from "../../../node/base/mac.ts";
-import { ChallengeBook, checkRequest, proveReply } from "../../../node/base/request-proof.ts";
+import { randomHex, sha256 } from "../../../node/base/auth/mac.ts";
+import { ChallengeBook, checkRequest, proveReply } from "../../../node/base/auth/request-proof.ts";
 import type {
   ClusterReply,
   NodeReply,

@@ -8,7 +8,7 @@ import type { Action, Outcome, Overview, Preview, SessionReply } from "../../../
 import type { ConsoleTarget } from "../../../console/server/actions.ts";
 import { type ConsoleOptions, runConsole } from "../../../console/server/run-console.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
-import { request } from "../../../node/base/node-http.ts";
+import { request } from "../../../node/base/network/node-http.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { waitFor } from "../../support/wait-for.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { crc32 } from "../../../node/base/crc32.ts";
+import { crc32 } from "../../../node/base/bytes/crc32.ts";
 import {
   commandSizeBytes,
   ENTRY_HEADER_BYTES,

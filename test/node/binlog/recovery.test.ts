@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { crc32 } from "../../../node/base/crc32.ts";
+import { crc32 } from "../../../node/base/bytes/crc32.ts";
 import { encodeDurable } from "../../../node/binlog/local-record.ts";
 import { frameRecord } from "../../../node/binlog/segment.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { crc32 } from "../../../node/base/crc32.ts";
+import { crc32 } from "../../../node/base/bytes/crc32.ts";
 import {
   checkIdentity,
   decodeSegmentHeader,

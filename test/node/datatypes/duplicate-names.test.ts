@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hash32 } from "../../../node/base/hash.ts";
+import { hash32 } from "../../../node/base/bytes/hash.ts";
 import { finishSteps } from "../../../node/base/steps.ts";
 import { ByteRange } from "../../../node/datatypes/collection.ts";
 import { DuplicateNames } from "../../../node/datatypes/duplicate-names.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { hash32 } from "../../../node/base/hash.ts";
+import { hash32 } from "../../../node/base/bytes/hash.ts";
 import { HashedTree } from "../../../node/datatypes/hashed-tree.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { hash32 } from "../../../node/base/hash.ts";
+import { hash32 } from "../../../node/base/bytes/hash.ts";
 import {
   DifferenceMerge,
   IntersectionMerge,

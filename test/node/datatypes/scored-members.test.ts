@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { hash32 } from "../../../node/base/hash.ts";
+import { hash32 } from "../../../node/base/bytes/hash.ts";
 import { finishSteps } from "../../../node/base/steps.ts";
 import { ScoredMembers } from "../../../node/datatypes/scored-members.ts";
 import { budget } from "../../support/random-budget.ts";

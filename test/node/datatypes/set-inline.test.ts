@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { hash32 } from "../../../node/base/hash.ts";
+import { hash32 } from "../../../node/base/bytes/hash.ts";
 import { InlineSet } from "../../../node/datatypes/set-inline.ts";
 
 const KEY = { k0: 3, k1: 4 };

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { noteChunk } from "../../../node/base/large-reads.ts";
+import { noteChunk } from "../../../node/base/network/large-reads.ts";
 import { BufferSweeper } from "../../../node/limits/buffer-sweeper.ts";
 
 const MIB = 1024 * 1024;

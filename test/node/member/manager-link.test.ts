@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { HttpReply } from "../../../node/base/http-client.ts";
-import type { ProvenCall } from "../../../node/base/proven-caller.ts";
+import type { ProvenCall } from "../../../node/base/auth/proven-caller.ts";
+import type { HttpReply } from "../../../node/base/network/http-client.ts";
 import { ManagerLink } from "../../../node/member/manager-link.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { crc32 } from "../../../node/base/crc32.ts";
+import { crc32 } from "../../../node/base/bytes/crc32.ts";
 import {
   applyAssignmentChange,
   decodeAssignment,

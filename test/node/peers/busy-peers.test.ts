@@ -1,9 +1,9 @@
 /** A link to a peer whose event loop is blocked stays open. Any other silence closes it after five seconds. */
 
 import { describe, expect, onTestFinished, test } from "vitest";
-import { AdminHttp } from "../../../node/base/admin-http.ts";
 import { nextTurn, SystemClock } from "../../../node/base/clock.ts";
-import { HttpClient } from "../../../node/base/http-client.ts";
+import { AdminHttp } from "../../../node/base/network/admin-http.ts";
+import { HttpClient } from "../../../node/base/network/http-client.ts";
 import type { TopologyNode } from "../../../node/meta/topology.ts";
 import { BusyPeers, createStallProbe, NO_STALL } from "../../../node/peers/busy-peers.ts";
 import { PeerNode } from "../../support/peer-node.ts";

@@ -9,7 +9,7 @@ import {
   fixedTls,
   type TlsMaterial,
   type TlsSource,
-} from "../../../node/base/tls-credentials.ts";
+} from "../../../node/base/tls/credentials.ts";
 import { TestAuthority } from "../../support/certificates.ts";
 import { PeerNode, type PeerNodeOptions } from "../../support/peer-node.ts";
 import { waitFor } from "../../support/wait-for.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { RdbWriter } from "../../../node/base/bytes/rdb-payload.ts";
 import { codeOf } from "../../../node/base/errors.ts";
-import { RdbWriter } from "../../../node/base/rdb-payload.ts";
 import { createLibrary, decodeLibrary, encodeLibrary } from "../../../node/scripts/catalog.ts";
 import { readFunctionDump } from "../../../node/scripts/function-list.ts";
 import { LiveNode } from "../../support/live-node.ts";

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { ByteReader } from "../../../node/base/byte-reader.ts";
-import { ByteWriter } from "../../../node/base/byte-writer.ts";
+import { ByteReader } from "../../../node/base/bytes/byte-reader.ts";
+import { ByteWriter } from "../../../node/base/bytes/byte-writer.ts";
 import { forwardRunCodec, forwardRunReplyCodec, writeRunCommand } from "../../../node/wire/forward-run.ts";
 import { FrameWriter } from "../../../node/wire/frame.ts";
 import { protocolError } from "../../../node/wire/protocol-error.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { ByteReader } from "../../../node/base/byte-reader.ts";
+import { ByteReader } from "../../../node/base/bytes/byte-reader.ts";
 import { type Forward, forwardCodec, forwardSizeBytes } from "../../../node/wire/forward.ts";
 import { protocolError } from "../../../node/wire/protocol-error.ts";
 import {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { ByteReader } from "../../../node/base/byte-reader.ts";
+import { ByteReader } from "../../../node/base/bytes/byte-reader.ts";
 import { binlogSyncRefusedCodec } from "../../../node/wire/binlog-sync.ts";
 import { handshakeRefusedCodec } from "../../../node/wire/handshake-messages.ts";
 import {

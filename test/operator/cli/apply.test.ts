@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { codeOf } from "../../../node/base/errors.ts";
-import { markOf } from "../../../node/base/process-mark.ts";
+import { markOf } from "../../../node/base/process/process-mark.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { runApply } from "../../../operator/cli/apply.ts";
 import { Output } from "../../../operator/cli/output.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { readRefusal } from "../../../node/base/auth/proven-caller.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import type { HttpReply } from "../../../node/base/http-client.ts";
-import { readRefusal } from "../../../node/base/proven-caller.ts";
+import type { HttpReply } from "../../../node/base/network/http-client.ts";
 import { putOrDefer } from "../../../operator/cli/deferred-fields.ts";
 import { faultOf } from "../../../operator/manager/api/api-reply.ts";
 import { describeLevelRefusal } from "../../../operator/manager/core/field-levels.ts";

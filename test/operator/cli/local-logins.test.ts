@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { sha256 } from "../../../node/base/mac.ts";
+import { sha256 } from "../../../node/base/auth/mac.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { readManifest } from "../../../operator/api/v1alpha1/manifest.ts";
 import { withoutDeferredTables } from "../../../operator/cli/deferred-fields.ts";

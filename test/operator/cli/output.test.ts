@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { formatBytes } from "../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { Output } from "../../../operator/cli/output.ts";
 
 function setUp(isTty: boolean) {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { memoryLimitFor } from "../../../node/base/memory-limit.ts";
+import { memoryLimitFor } from "../../../node/base/process/memory-limit.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { nodeMemoryBytes, withMemory } from "../../../operator/resources/node-memory.ts";
 

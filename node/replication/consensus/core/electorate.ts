@@ -3,7 +3,7 @@
  * The manager changes one voter at a time, so any majority of one electorate meets any majority of the next.
  */
 
-import { crc32 } from "../../../base/crc32.ts";
+import { crc32 } from "../../../base/bytes/crc32.ts";
 import type { NodeId, ReplicaId, TableId } from "../../../meta/ids.ts";
 import type { Consensus, SlotAssignment, Topology } from "../../../meta/topology.ts";
 import { majorityOf, votersOf } from "../../../meta/voters.ts";

@@ -3,8 +3,8 @@
  * A description never contains a password, a hash or a user's rules.
  */
 
-import { formatBytes } from "../../../../node/base/format-bytes.ts";
 import { isSameData } from "../../../../node/base/plain-data.ts";
+import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import type { TableQuota } from "../../../../node/meta/table-quota.ts";
 import type { TableUser } from "../../../../node/meta/table-users.ts";
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Cut, linkOf } from "../../../../backup/restore/core/cut.ts";
-import { crc32 } from "../../../../node/base/crc32.ts";
+import { crc32 } from "../../../../node/base/bytes/crc32.ts";
 import { Prng } from "../../../../node/base/prng.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_NOOP, viewOf, writeHeader } from "../../../../node/binlog/entry.ts";
 import { FLAG_GROUPED, GROUP_LINK_BYTES, type GroupLink, writeGroupLink } from "../../../../node/binlog/group-link.ts";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { TouchedKeys } from "../../../../backup/restore/core/touched-keys.ts";
 import { Argv } from "../../../../node/base/argv.ts";
-import { hash32 } from "../../../../node/base/hash.ts";
+import { hash32 } from "../../../../node/base/bytes/hash.ts";
 import {
   commandSizeBytes,
   ENTRY_HEADER_BYTES,

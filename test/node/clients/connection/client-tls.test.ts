@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { afterEach, beforeAll, expect, test } from "vitest";
-import { REREAD_MS } from "../../../../node/base/followed-file.ts";
+import { REREAD_MS } from "../../../../node/base/files/followed-file.ts";
 import type { ClientServer } from "../../../../node/clients/client-server.ts";
 import type { ClientTlsOptions } from "../../../../node/clients/connection/client-tls.ts";
 import { GATE_MS, MAX_SURPLUS } from "../../../../node/clients/connection/tls-gate.ts";

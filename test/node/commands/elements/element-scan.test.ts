@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { hash32 } from "../../../../node/base/hash.ts";
+import { hash32 } from "../../../../node/base/bytes/hash.ts";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
 import { CommandRunner } from "../../../support/run-command.ts";
 

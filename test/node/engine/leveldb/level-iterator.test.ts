@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { measureAnonymousBytes } from "../../../../node/base/process-memory.ts";
+import { measureAnonymousBytes } from "../../../../node/base/process/process-memory.ts";
 import { LevelStore } from "../../../../node/engine/leveldb/leveldb-store.ts";
 import { heapCollector } from "../../../../node/limits/garbage-watch.ts";
 

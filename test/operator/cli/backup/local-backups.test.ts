@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { issueAuthority, issueCertificate } from "../../../../node/base/certificate-issuer.ts";
+import { issueAuthority, issueCertificate } from "../../../../node/base/tls/certificate-issuer.ts";
 import type { NamedBackup, RestoreStatus } from "../../../../node/meta/backup-api.ts";
 import type { StatusReply } from "../../../../node/meta/manager-api.ts";
 import { LocalBackups } from "../../../../operator/cli/backup/local-backups.ts";

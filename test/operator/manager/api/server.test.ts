@@ -1,11 +1,11 @@
 import { request } from "node:http";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { sha256 } from "../../../../node/base/auth/mac.ts";
+import { ProvenCaller } from "../../../../node/base/auth/proven-caller.ts";
+import { CallerProof } from "../../../../node/base/auth/request-proof.ts";
 import { SystemClock } from "../../../../node/base/clock.ts";
-import { HttpClient } from "../../../../node/base/http-client.ts";
-import { sha256 } from "../../../../node/base/mac.ts";
-import { ProvenCaller } from "../../../../node/base/proven-caller.ts";
-import { CallerProof } from "../../../../node/base/request-proof.ts";
+import { HttpClient } from "../../../../node/base/network/http-client.ts";
 import { matchRoute, ROUTES } from "../../../../operator/manager/api/routes.ts";
 import type { Manager } from "../../../../operator/manager/manager.ts";
 import { registerRequest } from "../../../support/cluster-states.ts";

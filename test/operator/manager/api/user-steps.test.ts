@@ -1,7 +1,7 @@
 /** Users, quotas and the fields of feature level 3, through the manager's calls and its store. */
 
 import { describe, expect, test } from "vitest";
-import { randomHex } from "../../../../node/base/mac.ts";
+import { randomHex } from "../../../../node/base/auth/mac.ts";
 import type { ClusterSpec, TableSpec } from "../../../../node/meta/manager-api.ts";
 import type { UserChange } from "../../../../node/meta/users-api.ts";
 import { registerRequest, tableSpec } from "../../../support/cluster-states.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
-import { randomHex } from "../../../../node/base/mac.ts";
+import { randomHex } from "../../../../node/base/auth/mac.ts";
 import type { TableSpec } from "../../../../node/meta/manager-api.ts";
 import { listDynamic, MAX_USERS_OF_KIND, measureUsers } from "../../../../node/meta/table-users.ts";
 import { decodeTopology, encodeTopology } from "../../../../node/meta/topology-codec.ts";

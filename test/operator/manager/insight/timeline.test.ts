@@ -1,7 +1,7 @@
 /** The time line of a leading manager with scripted nodes. */
 
 import { expect, test } from "vitest";
-import { formatBytes } from "../../../../node/base/format-bytes.ts";
+import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import type { BackupStatus } from "../../../../node/meta/backup-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { eventsReplySchema } from "../../../../node/meta/insight-api.ts";

@@ -1,0 +1,96 @@
+/**
+ * One call to one manager, for nodes, other managers, the operator and the CLI alike. It proves the cluster's secret
+ * (request-proof.ts), checks the proof of the reply, and repeats the request once if only its challenge was old.
+ * Which manager to ask, and whom to ask after a failure, is up to the user of this file.
+ */
+
+import type { ZodType } from "zod";
+import type { Clock } from "../clock.ts";
+import { decodeJson } from "../decode.ts";
+import { OperatingError } from "../errors.ts";
+import { HttpClient, type HttpReply, type HttpRequest } from "../network/http-client.ts";
+import type { TlsSource } from "../tls/credentials.ts";
+import { errorReplySchema } from "./error-reply.ts";
+import { sha256 } from "./mac.ts";
+import { isReadOnlyToken, READ_ONLY_HEADER } from "./read-only-token.ts";
+import { type CallerOptions, CallerProof } from "./request-proof.ts";
+
+export interface ProvenCall extends Omit<HttpRequest, "url"> {
+  readonly baseUrl: string;
+  /** Path with query. */
+  readonly path: string;
+  /** The cluster that the caller belongs to, if it knows. */
+  readonly cluster?: string | undefined;
+}
+
+export class ProvenCaller {
+  readonly #http: HttpClient;
+  readonly #proof: CallerProof;
+
+  /** @param tls with it only https: is called, without it only http:. */
+  constructor(options: CallerOptions, clock: Clock, tls?: TlsSource) {
+    this.#http = new HttpClient(clock, tls);
+    this.#proof = new CallerProof(options);
+  }
+
+  /**
+   * The reply, of any status, from a manager that proved the secret.
+   * @throws OperatingError `HttpFailed` without a reply, `ManagerUnproven` when the reply's proof is not right,
+   * `ReadOnlyUnsupported` if the caller has a read-only token and the manager is too old for that.
+   */
+  async call(call: ProvenCall): Promise<HttpReply> {
+    const first = await this.#send(call);
+    const { reply, verdict, asked } = first.verdict === "stale" ? await this.#send(call) : first;
+    if (verdict !== "unproven") return reply;
+    const said = decodeJson(errorReplySchema, reply.body.toString("utf8"));
+    if (said.ok && said.value.error.code === "ProofWrong" && isReadOnlyToken(asked.secret))
+      throw explainRefusedToken(call.baseUrl, reply);
+    const detail = said.ok ? `; it says ${said.value.error.code}: ${said.value.error.message}` : "";
+    const text = `${call.baseUrl} did not prove the cluster's secret (HTTP ${reply.status})${detail}`;
+    throw new OperatingError("ManagerUnproven", text, { data: { url: call.baseUrl, status: reply.status } });
+  }
+
+  close(): void {
+    this.#http.close();
+  }
+
+  async #send({ baseUrl, path, cluster, ...request }: ProvenCall) {
+    const { method, body } = request;
+    const asked = this.#proof.prove(baseUrl, cluster, { method, path, bodyHash: sha256(body ?? "") });
+    const type = body === undefined ? {} : { "content-type": "application/json" };
+    const headers = { ...request.headers, ...asked.headers, ...type };
+    const reply = await this.#http.send({ ...request, url: baseUrl + path, headers });
+    return { reply, asked, verdict: this.#proof.check(baseUrl, { ...reply, asked, bodyHash: sha256(reply.body) }) };
+  }
+}
+
+function explainRefusedToken(url: string, { status, headers }: HttpReply): OperatingError {
+  const data = { url, status };
+  if (headers[READ_ONLY_HEADER] === undefined) {
+    const remedy = "upgrade the cluster (docs/operations/upgrade.md), or use the cluster secret";
+    const text = `${url} runs a version before 0.4.0, which accepts no read-only token: ${remedy}`;
+    return new OperatingError("ReadOnlyUnsupported", text, { data });
+  }
+  const remedy = "it is another cluster's, or the cluster secret was rotated; get the current token";
+  return new OperatingError("ManagerUnproven", `${url} does not accept this read-only token: ${remedy}`, { data });
+}
+
+/** The body of a manager's reply. @throws OperatingError the manager's refusal, or `BadReply`. */
+export function readReply<T>(reply: HttpReply, schema: ZodType<T>): T {
+  const refusal = readRefusal(reply);
+  if (refusal !== undefined) throw refusal;
+  const decoded = decodeJson(schema, reply.body.toString("utf8"));
+  if (decoded.ok) return decoded.value;
+  throw new OperatingError("BadReply", `the manager's reply is not understood, ${decoded.path}: ${decoded.message}`);
+}
+
+/** The error that a manager answered, with its code and message; undefined if the call succeeded. */
+export function readRefusal({ status, body }: HttpReply): OperatingError | undefined {
+  if (status === 200) return undefined;
+  const said = decodeJson(errorReplySchema, body.toString("utf8"));
+  if (!said.ok) return new OperatingError("BadReply", `the manager answered HTTP ${status}`);
+  const { code, message, path, neededLevel } = said.value.error;
+  return new OperatingError(code, message, {
+    data: { path: path ?? null, status, ...(neededLevel !== undefined && { neededLevel }) },
+  });
+}

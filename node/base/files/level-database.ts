@@ -1,0 +1,22 @@
+/**
+ * LevelDB with bytes as keys and values. This is the only file that imports the package classic-level. A node's data
+ * (engine/leveldb/leveldb-store.ts) and a single manager's metadata (store/embedded-store.ts) are both kept in such a database.
+ */
+
+import { type BatchOperation, ClassicLevel, type DatabaseOptions } from "classic-level";
+import { codeOf, messageOf } from "../errors.ts";
+
+export type LevelDatabase = ClassicLevel<Buffer, Buffer>;
+export type LevelOperation = BatchOperation<LevelDatabase, Buffer, Buffer>;
+
+/** The database in a directory, which is made if it is missing. The caller awaits its `open`. */
+export function createLevelDatabase(location: string, tuning: DatabaseOptions<Buffer, Buffer> = {}): LevelDatabase {
+  return new ClassicLevel(location, { ...tuning, keyEncoding: "buffer", valueEncoding: "buffer" });
+}
+
+/** The messages and codes of an error and of all its causes, because the package wraps what LevelDB itself said. */
+export function explainLevelError(thrown: unknown): { readonly text: string; readonly code: string } {
+  const chain = [thrown];
+  for (let at = thrown; at instanceof Error && at.cause instanceof Error; at = at.cause) chain.push(at.cause);
+  return { text: chain.map(messageOf).join(": "), code: chain.map((error) => ` ${codeOf(error) ?? ""}`).join("") };
+}

@@ -1,0 +1,70 @@
+/**
+ * Replaces a small file atomically, also on a full disk. Two files take turns and never give up their blocks:
+ *
+ *   overwrite `<path>.new` in place, sync ─► link `<path>` as `<path>.old` ─► rename `.new` to `<path>`, sync the directory
+ *   ─► rename `.old` to `.new`
+ *
+ * Both are padded with spaces, so that the text can grow. The format of the text must allow that, as JSON does.
+ * Invariants: `<path>` always names a complete text; a file is overwritten only after it has durably lost that name.
+ * A file system that copies on write needs new blocks all the same. Two replacements of one path must not overlap.
+ * Errors are those of node:fs.
+ */
+
+import { constants } from "node:fs";
+import { type FileHandle, link, open, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { codeOf } from "../errors.ts";
+import { syncDirectoryInBackground } from "./whole-file.ts";
+
+/** The text can grow by at least half of this on a full disk. */
+function headroomBytes(textBytes: number): number {
+  return Math.max(32 * 1024, Math.ceil(textBytes / 2));
+}
+
+export async function replaceReservedFile(path: string, text: string): Promise<void> {
+  const [sparePath, oldPath] = [`${path}.new`, `${path}.old`];
+  const bytes = Buffer.from(text);
+  // A crash may have left it.
+  await rm(oldPath, { force: true });
+  await withFile(sparePath, async (spare) => {
+    const sizeBytes = await reserve(spare, bytes.length);
+    await spare.writeFile(Buffer.concat([bytes, spaces(sizeBytes - bytes.length)]));
+    await spare.datasync();
+  });
+  // The link fails if there is no file yet.
+  const isLinked = await link(path, oldPath).then(
+    () => true,
+    () => false,
+  );
+  await rename(sparePath, path);
+  await syncDirectoryInBackground(dirname(path));
+  try {
+    if (isLinked) await rename(oldPath, sparePath);
+    await withFile(sparePath, (spare) => reserve(spare, bytes.length));
+  } catch {
+    // The text is stored. The next replacement makes a new spare, and reports it if that fails too.
+  }
+}
+
+/** Gives the file room for a text of this size and its growth, as far as the disk allows. Returns the file's size. */
+async function reserve(file: FileHandle, textBytes: number): Promise<number> {
+  const { size } = await file.stat();
+  const wantedBytes = textBytes + headroomBytes(textBytes);
+  if (size > 2 * wantedBytes) await file.truncate(wantedBytes);
+  else if (size >= (textBytes + wantedBytes) / 2) return size;
+  else await file.write(spaces(wantedBytes - size), 0, wantedBytes - size, size).catch(ignoreFullDisk);
+  return (await file.stat()).size;
+}
+
+async function withFile<T>(path: string, use: (file: FileHandle) => Promise<T>): Promise<T> {
+  const file = await open(path, constants.O_WRONLY | constants.O_CREAT);
+  return await use(file).finally(() => file.close());
+}
+
+function spaces(count: number): Buffer {
+  return Buffer.alloc(Math.max(0, count), " ");
+}
+
+function ignoreFullDisk(error: unknown): void {
+  if (codeOf(error) !== "ENOSPC" && codeOf(error) !== "EDQUOT") throw error;
+}

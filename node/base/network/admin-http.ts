@@ -1,0 +1,149 @@
+/**
+ * The HTTP port of a process for the kubelet and Prometheus: /healthz (alive), /readyz (ready, or what is waited for)
+ * and /metrics, and a node's /pulse for the managers. No administration here: that is the manager's API.
+ * Limits: bodies are not read; connections, the time of a request, and headers (Node's 16 KiB) are bounded.
+ * A new connection always gets in: beyond the highest number the one that has asked for nothing for the longest time is
+ * closed, so that silent ones keep no probe out.
+ */
+
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { codeOf, messageOf, OperatingError } from "../errors.ts";
+import type { Service } from "../lifecycle.ts";
+import type { Logger } from "../log.ts";
+import type { Metrics } from "../metrics.ts";
+import { hostPort } from "./host-port.ts";
+import { createServer } from "./node-http.ts";
+
+/** Probes and a few scrapers; whoever holds more is a stranger. */
+const MAX_CONNECTIONS = 256;
+/** A request without a body is there at once. */
+const REQUEST_TIMEOUT_MS = 10_000;
+/** How often Node looks for requests that take too long; its own 30 s would let them take four times their time. */
+const LOOK_MS = 1000;
+
+/** What the system calls the thread that serves a node's port. */
+export const HTTP_THREAD_NAME = "pika-http";
+
+export interface AdminHttpOptions {
+  readonly host: string;
+  /** 0: any free port. */
+  readonly port: number;
+  readonly maxConnections?: number;
+}
+
+export interface AdminHttpDeps {
+  readonly log: Pick<Logger, "error">;
+  readonly metrics: Pick<Metrics, "text" | "contentType">;
+  /** What keeps the process from being alive, and from being ready: one line each. */
+  readonly hanging: () => readonly string[];
+  readonly unready: () => readonly string[] | Promise<readonly string[]>;
+  /** What /pulse answers as JSON. Absent: there is no such path. */
+  readonly pulse?: () => object;
+}
+
+export class AdminHttp implements Service {
+  readonly #options: AdminHttpOptions;
+  readonly #deps: AdminHttpDeps;
+  readonly #server: Server;
+  /** Open connections, the one that was silent for the longest time first. */
+  readonly #sockets = new Set<Socket>();
+
+  constructor(options: AdminHttpOptions, deps: AdminHttpDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    const limits = {
+      requestTimeout: REQUEST_TIMEOUT_MS,
+      headersTimeout: REQUEST_TIMEOUT_MS,
+      connectionsCheckingInterval: LOOK_MS,
+    };
+    this.#server = createServer(limits, (request, response) => {
+      this.#noteLife(request.socket);
+      void this.#answer(request, response);
+    });
+    this.#server.on("connection", (socket) => this.#admit(socket));
+  }
+
+  get port(): number {
+    const address = this.#server.address();
+    return typeof address === "object" && address !== null ? address.port : this.#options.port;
+  }
+
+  /** @throws OperatingError `ListenFailed` when the port cannot be taken. */
+  start(): Promise<void> {
+    const { host, port } = this.#options;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    this.#server.once("error", (cause) => {
+      const why =
+        codeOf(cause) === "EADDRINUSE" ? "another process uses it: stop it or choose another port" : messageOf(cause);
+      reject(
+        new OperatingError("ListenFailed", `cannot listen for HTTP on ${hostPort(host, port)}: ${why}`, { cause }),
+      );
+    });
+    this.#server.listen({ host, port }, resolve);
+    return promise;
+  }
+
+  stop(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#server.close(() => resolve());
+    this.#server.closeAllConnections();
+    return promise;
+  }
+
+  #admit(socket: Socket): void {
+    this.#sockets.add(socket);
+    socket.once("close", () => this.#sockets.delete(socket));
+    const [longestSilent] = this.#sockets;
+    if (this.#sockets.size <= (this.#options.maxConnections ?? MAX_CONNECTIONS)) return;
+    // Its `close` comes later, when more may have been admitted.
+    if (longestSilent !== undefined) this.#sockets.delete(longestSilent);
+    longestSilent?.destroy();
+  }
+
+  #noteLife(socket: Socket): void {
+    if (this.#sockets.delete(socket)) this.#sockets.add(socket);
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const path = (request.url ?? "/").split("?")[0];
+    if (request.method !== "GET" && request.method !== "HEAD") return send(response, 405, "only GET and HEAD\n");
+    if (path === "/pulse" && this.#deps.pulse !== undefined) {
+      response.setHeader("content-type", "application/json").end(JSON.stringify(this.#deps.pulse()));
+      return;
+    }
+    switch (path) {
+      case "/healthz":
+        return sendProblems(response, this.#deps.hanging());
+      case "/readyz":
+        return sendProblems(response, await this.#deps.unready());
+      case "/metrics":
+        return sendMetrics(response, this.#deps);
+      default:
+        return send(response, 404, "known are /healthz, /readyz and /metrics\n");
+    }
+  }
+}
+
+function sendProblems(response: ServerResponse, problems: readonly string[]): void {
+  if (problems.length === 0) send(response, 200, "ok\n");
+  else send(response, 503, `${problems.join("\n")}\n`);
+}
+
+/** One metric that cannot be read must not end the process. */
+async function sendMetrics(response: ServerResponse, { metrics, log }: AdminHttpDeps): Promise<void> {
+  let text: string;
+  try {
+    text = await metrics.text();
+  } catch (error) {
+    log.error({ error }, "the metrics cannot be read");
+    return send(response, 500, `the metrics cannot be read: ${messageOf(error)}\n`);
+  }
+  response.setHeader("content-type", metrics.contentType);
+  response.end(text);
+}
+
+function send(response: ServerResponse, status: number, text: string): void {
+  response.writeHead(status, { "content-type": "text/plain; charset=utf-8" });
+  response.end(text);
+}

@@ -1,0 +1,93 @@
+/**
+ * Resolves a host name without a thread: /etc/hosts first, then DNS through c-ares with the search list of /etc/resolv.conf.
+ * This is what getaddrinfo does under `hosts: files dns`. Other sources of names, such as mDNS, are not asked.
+ */
+
+import type { LookupAddress } from "node:dns";
+import { Resolver } from "node:dns/promises";
+import { readFileSync } from "node:fs";
+import { isIP } from "node:net";
+import { hostname, networkInterfaces } from "node:os";
+import { codeOf } from "../errors.ts";
+
+/** c-ares doubles the timeout with each try. */
+const QUERY_OPTIONS = { timeout: 1000, tries: 3 };
+/** The limit of glibc. */
+const MAX_NDOTS = 15;
+const NOT_FOUND = ["ENOTFOUND", "ENODATA", "EBADNAME"];
+
+export interface NameQuery {
+  readonly name: string;
+  /** 0 asks for both families. */
+  readonly family: 0 | 4 | 6;
+  readonly order: "ipv4first" | "ipv6first" | "verbatim";
+}
+
+/** @throws an error with the code `ENOTFOUND` or `EAI_AGAIN`, as `dns.lookup` does. */
+export async function lookUpDirectly(query: NameQuery): Promise<LookupAddress[]> {
+  const listed = findInHosts(readOptional("/etc/hosts"), query.name).filter(
+    ({ family }) => query.family === 0 || family === query.family,
+  );
+  const addresses = listed.length > 0 ? listed : await searchDns(query);
+  const isIpv6First = query.order === "verbatim" ? hasIpv6Address() : query.order === "ipv6first";
+  return addresses.toSorted((a, b) => (isIpv6First ? b.family - a.family : a.family - b.family));
+}
+
+function findInHosts(hosts: string, name: string): LookupAddress[] {
+  return splitLines(hosts.toLowerCase()).flatMap(([address = "", ...names]) => {
+    const family = isIP(address);
+    return family !== 0 && names.includes(name.toLowerCase()) ? [{ address, family }] : [];
+  });
+}
+
+/** The names to ask for, in the order of resolv.conf(5). */
+function listCandidates(resolvConf: string, name: string): string[] {
+  if (name.endsWith(".")) return [name];
+  let domains = hostname().match(/(?<=\.).+/) ?? ([] as string[]);
+  let ndots = 1;
+  for (const [keyword, ...values] of splitLines(resolvConf)) {
+    if (keyword === "search" || keyword === "domain") domains = values;
+    const option = keyword === "options" ? values.findLast((value) => /^ndots:\d+$/.test(value)) : undefined;
+    if (option !== undefined) ndots = Math.min(MAX_NDOTS, Number(option.slice("ndots:".length)));
+  }
+  const searched = domains.map((domain) => (domain === "." ? name : `${name}.${domain}`));
+  return [...new Set(name.split(".").length > ndots ? [name, ...searched] : [...searched, name])];
+}
+
+async function searchDns({ name, family }: NameQuery): Promise<LookupAddress[]> {
+  // A new resolver reads the current name servers, and does not remember the timeouts of other names.
+  const resolver = new Resolver(QUERY_OPTIONS);
+  let code = "ENOTFOUND";
+  for (const candidate of listCandidates(readOptional("/etc/resolv.conf"), name)) {
+    const answers = await Promise.allSettled([
+      family === 6 ? [] : resolver.resolve4(candidate),
+      family === 4 ? [] : resolver.resolve6(candidate),
+    ]);
+    const found = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
+    if (found.length > 0) return found.map((address) => ({ address, family: isIP(address) }));
+    const codes = answers.flatMap((answer) => (answer.status === "rejected" ? [codeOf(answer.reason) ?? ""] : []));
+    if (codes.some((one) => !NOT_FOUND.includes(one))) code = "EAI_AGAIN";
+    // The name that got no answer may exist, and a later domain may give it to another host.
+    if (codes.includes("ETIMEOUT")) break;
+  }
+  throw Object.assign(new Error(`getaddrinfo ${code} ${name}`), { code, syscall: "getaddrinfo", hostname: name });
+}
+
+/** getaddrinfo puts IPv6 first where the machine can reach it. */
+function hasIpv6Address(): boolean {
+  const addresses = Object.values(networkInterfaces()).flatMap((some) => some ?? []);
+  const external = addresses.filter(({ internal }) => !internal);
+  return (external.length > 0 ? external : addresses).some((one) => one.family === "IPv6" && one.scopeid === 0);
+}
+
+function splitLines(text: string): string[][] {
+  return text.split("\n").map((line) => line.replace(/[#;].*/, "").match(/\S+/g) ?? []);
+}
+
+function readOptional(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * A socket whose short reads are cut from a common pool. An ordinary one takes 64 KiB from the allocator for each read, then a
+ * second block of the right size, and leaves that to the collector. For all else it is an ordinary socket.
+ */
+
+import { type OnReadOpts, Socket, type SocketConstructorOpts } from "node:net";
+import { Duplex } from "node:stream";
+import { copyRange } from "../bytes/bytes.ts";
+
+/** All sockets of the thread read into this, and what they got is copied out at once. */
+const landing = Buffer.allocUnsafeSlow(64 * 1024);
+/** Buffer's own pool is not used, since what lives long in that one would keep each a whole block of dead reads. */
+const POOL_BYTES = 16 * 1024;
+const MAX_POOLED_BYTES = POOL_BYTES / 4;
+let pool = Buffer.allocUnsafeSlow(POOL_BYTES);
+let usedBytes = 0;
+
+class PooledSocket extends Socket {
+  /** With `onread`, Node would stop reading at once, and so not notice a peer that leaves meanwhile. */
+  override pause(): this {
+    return Duplex.prototype.pause.call(this) as this;
+  }
+}
+
+function allocate(sizeBytes: number): Buffer {
+  if (sizeBytes > MAX_POOLED_BYTES) return Buffer.allocUnsafeSlow(sizeBytes);
+  if (usedBytes + sizeBytes > POOL_BYTES) {
+    pool = Buffer.allocUnsafeSlow(POOL_BYTES);
+    usedBytes = 0;
+  }
+  usedBytes += sizeBytes;
+  return pool.subarray(usedBytes - sizeBytes, usedBytes);
+}
+
+function take(socket: Socket, sizeBytes: number): boolean {
+  const chunk = allocate(sizeBytes);
+  copyRange(landing, 0, sizeBytes, chunk, 0);
+  if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(chunk);
+  socket.emit("data", chunk);
+  return true;
+}
+
+/**
+ * Takes the place of a socket that a server has just accepted, which must not be used any more. Servers have no option `onread`,
+ * so the connection is moved by a field that Node does not document. Where that is missing, the socket stays as it is.
+ */
+export function poolReads(accepted: Socket): Socket {
+  const inner = accepted as { _handle?: { useUserBuffer?: unknown } | null };
+  const handle = inner._handle;
+  if (typeof handle?.useUserBuffer !== "function") return accepted;
+  inner._handle = null;
+  accepted.destroy();
+  const onread: OnReadOpts = { buffer: landing, callback: (sizeBytes) => take(socket, sizeBytes) };
+  const options = { handle, onread, allowHalfOpen: accepted.allowHalfOpen };
+  const socket: Socket = new PooledSocket(options as SocketConstructorOpts);
+  return socket;
+}

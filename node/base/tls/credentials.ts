@@ -1,0 +1,219 @@
+/**
+ * The certificates by which processes of one cluster know each other: PEM texts, checked and made into what sockets take.
+ * Refuses what is not PEM, a key of another certificate, and a certificate whose CA is not in the bundle:
+ * half of what is being renewed must never be used. An expired certificate is none of that: who asks for one is told so.
+ */
+
+import { constants, createPrivateKey, X509Certificate } from "node:crypto";
+import { createSecureContext, type SecureContext, type SecureContextOptions, type TlsOptions } from "node:tls";
+import { messageOf, OperatingError } from "../errors.ts";
+import type { ValidityPeriod } from "./validity.ts";
+
+/** PEM texts. */
+export interface TlsMaterial {
+  /** The authorities that the other side's certificate may be of: one, or several while one follows another. */
+  readonly ca: string;
+  /** What this side shows, and any intermediate authorities behind it; absent: nothing is shown. */
+  readonly cert?: string;
+  /** The key of the certificate; with it only. */
+  readonly key?: string;
+}
+
+/** How errors call the three texts: their files, or the keys of a Secret. */
+export interface TlsMaterialNames {
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+}
+
+export interface TlsCredentials {
+  readonly material: TlsMaterial;
+  /** For sockets that dial; those that listen take `listenerSettings`. */
+  readonly context: SecureContext;
+  /** What is shown: from when and until when it is good, wall clock; undefined where nothing is. */
+  readonly validity: ValidityPeriod | undefined;
+}
+
+/** What is used for new connections now; it changes when the files do. */
+export interface TlsSource {
+  readonly current: TlsCredentials;
+  /** Calls `run` after each change; the result ends that. */
+  onRenewed(run: () => void): () => void;
+}
+
+/** Both sides are of this program, so only the newest version; the cheapest cipher first, all of them are strong. */
+const PROTOCOL: SecureContextOptions = {
+  minVersion: "TLSv1.3",
+  ciphers: "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256",
+};
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const DEFAULT_NAMES: TlsMaterialNames = { ca: "ca.crt", cert: "tls.crt", key: "tls.key" };
+/** A handshake takes milliseconds; a stranger holds a connection no longer. */
+const HANDSHAKE_MS = 5000;
+/** Certificates between a leaf and its authority: more is a mistake. */
+const MAX_INTERMEDIATES = 8;
+
+/** Checks the texts. @throws OperatingError `BadCertificate` that names the text and says what to do. */
+export function createTlsCredentials(material: TlsMaterial, names: TlsMaterialNames = DEFAULT_NAMES): TlsCredentials {
+  const authorities = parseCertificates(material.ca, names.ca);
+  // Two on one line are valid to us and not to OpenSSL.
+  const ca = authorities.map((authority) => authority.toString()).join("");
+  for (const authority of authorities) {
+    if (!authority.ca) throw bad(names.ca, `holds ${nameOf(authority)}, which is not a CA certificate`);
+  }
+  const { cert, key } = material;
+  if ((cert === undefined) !== (key === undefined)) {
+    throw bad(cert === undefined ? names.cert : names.key, "is missing: certificate and key go together");
+  }
+  let validity: TlsCredentials["validity"];
+  if (cert !== undefined && key !== undefined) {
+    const [leaf, ...intermediates] = parseCertificates(cert, names.cert) as [X509Certificate, ...X509Certificate[]];
+    checkKey(leaf, key, names);
+    checkChain({ leaf, intermediates, authorities }, names);
+    validity = { fromMs: leaf.validFromDate.getTime(), untilMs: leaf.validToDate.getTime() };
+  }
+  try {
+    const whole = { ...material, ca };
+    return { material: whole, context: createSecureContext({ ...PROTOCOL, ...whole }), validity };
+  } catch (cause) {
+    throw bad(names.cert, `cannot be used: ${messageOf(cause)}`, cause);
+  }
+}
+
+/**
+ * What a listening socket takes: callers are asked for a certificate, and whoever listens looks whether it is right, so
+ * that they can be told why not. Each connection is checked anew: no sessions are resumed.
+ */
+export function listenerSettings({ material }: TlsCredentials): TlsOptions {
+  return {
+    ...PROTOCOL,
+    ...material,
+    requestCert: true,
+    rejectUnauthorized: false,
+    secureOptions: constants.SSL_OP_NO_TICKET,
+    handshakeTimeout: HANDSHAKE_MS,
+  };
+}
+
+/**
+ * What a server shows to clients that are not ours. It may be of any authority; where `ca` is given, it must be of one of those,
+ * or be one of them. @throws OperatingError `BadCertificate` that names the text.
+ */
+export function createServerCredentials(
+  { cert, key, ca = "" }: { readonly cert: string; readonly key: string; readonly ca?: string | undefined },
+  names: TlsMaterialNames = DEFAULT_NAMES,
+): TlsCredentials & { readonly leaf: X509Certificate; readonly validity: ValidityPeriod } {
+  const [leaf, ...intermediates] = parseCertificates(cert, names.cert) as [X509Certificate, ...X509Certificate[]];
+  checkKey(leaf, key, names);
+  const authorities = ca === "" ? [leaf] : parseCertificates(ca, names.ca);
+  if (!authorities.some(({ raw }) => raw.equals(leaf.raw))) checkChain({ leaf, intermediates, authorities }, names);
+  const validity = { fromMs: leaf.validFromDate.getTime(), untilMs: leaf.validToDate.getTime() };
+  try {
+    return { material: { ca, cert, key }, context: createSecureContext({ cert, key }), validity, leaf };
+  } catch (cause) {
+    throw bad(names.cert, `cannot be used: ${messageOf(cause)}`, cause);
+  }
+}
+
+/**
+ * What a port for such clients takes. Many of them have no TLS 1.3; none may make the thread repeat a handshake.
+ * With `material.ca`, clients are asked for a certificate, and the listener must check it with `findClientFault`. Sessions are
+ * not resumed then, because a resumed session would skip that check.
+ */
+export function serverSettings({ material: { ca, cert, key } }: TlsCredentials, handshakeTimeout: number): TlsOptions {
+  const { SSL_OP_NO_RENEGOTIATION, SSL_OP_NO_TICKET } = constants;
+  const settings: TlsOptions = {
+    cert,
+    key,
+    minVersion: "TLSv1.2",
+    secureOptions: SSL_OP_NO_RENEGOTIATION,
+    handshakeTimeout,
+  };
+  if (ca === "") return settings;
+  const secureOptions = SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET;
+  return { ...settings, ca, requestCert: true, rejectUnauthorized: false, secureOptions };
+}
+
+/**
+ * Checks the CAs that may issue client certificates, and returns them in the form that OpenSSL reads.
+ * @throws OperatingError `BadCertificate` that begins with `name`.
+ */
+export function readClientAuthorities(text: string, name: string): string {
+  const fail = (_name: string, problem: string, cause?: unknown) =>
+    new OperatingError("BadCertificate", `${name} ${problem}`, { data: { name }, cause });
+  const authorities = parseCertificates(text, name, fail);
+  const leaf = authorities.find(({ ca }) => !ca);
+  if (leaf) throw fail(name, `holds ${nameOf(leaf)}, which is not a CA certificate`);
+  // OpenSSL would refuse every client.
+  if (!authorities.some((authority) => authority.checkIssued(authority))) {
+    throw fail(name, "holds only intermediate CAs: add their root CA");
+  }
+  return authorities.map((authority) => authority.toString()).join("");
+}
+
+/** One set of credentials that never changes. @throws OperatingError `BadCertificate`. */
+export function fixedTls(material: TlsMaterial, names?: TlsMaterialNames): TlsSource {
+  return { current: createTlsCredentials(material, names), onRenewed: () => () => {} };
+}
+
+function parseCertificates(text: string, name: string, fail = bad): X509Certificate[] {
+  const blocks = text.match(CERTIFICATE) ?? [];
+  if (blocks.length === 0 || blocks.length !== text.split("-----BEGIN ").length - 1) {
+    throw fail(name, 'is not PEM of certificates: "-----BEGIN CERTIFICATE-----" to "-----END CERTIFICATE-----"');
+  }
+  return blocks.map((block, i) => {
+    try {
+      return new X509Certificate(block);
+    } catch (cause) {
+      throw fail(name, `has a certificate that cannot be read, number ${i + 1}: ${messageOf(cause)}`, cause);
+    }
+  });
+}
+
+function checkKey(leaf: X509Certificate, key: string, names: TlsMaterialNames): void {
+  let fits: boolean;
+  try {
+    fits = leaf.checkPrivateKey(createPrivateKey(key));
+  } catch (cause) {
+    throw bad(names.key, `is not a PEM private key: ${messageOf(cause)}`, cause);
+  }
+  if (!fits) throw bad(names.key, `is not the key of ${names.cert}`);
+}
+
+function checkChain(
+  chain: {
+    readonly leaf: X509Certificate;
+    readonly intermediates: readonly X509Certificate[];
+    readonly authorities: readonly X509Certificate[];
+  },
+  names: TlsMaterialNames,
+): void {
+  let last = chain.leaf;
+  for (let depth = 0; depth <= MAX_INTERMEDIATES; depth++) {
+    if (chain.authorities.some((authority) => isIssuedBy(last, authority))) return;
+    const next = chain.intermediates.find((candidate) => candidate !== last && isIssuedBy(last, candidate));
+    if (next === undefined) break;
+    last = next;
+  }
+  throw bad(names.cert, `was not issued by a CA in ${names.ca} (issuer: ${oneLine(last.issuer)})`);
+}
+
+function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
+}
+
+function nameOf(certificate: X509Certificate): string {
+  return oneLine(certificate.subject);
+}
+
+function oneLine(name: string): string {
+  return name.replaceAll("\n", ", ");
+}
+
+function bad(name: string, problem: string, cause?: unknown): OperatingError {
+  return new OperatingError(
+    "BadCertificate",
+    `${name} ${problem}; expected ca.crt, tls.crt and tls.key (PEM) that were issued together`,
+    { data: { name }, cause },
+  );
+}

@@ -1,0 +1,77 @@
+/**
+ * What went wrong between two sides that speak TLS, in words that say whose certificate it is and what to do. Node and
+ * OpenSSL give codes; where a code is not known here, their own text is told.
+ */
+
+import type { TLSSocket } from "node:tls";
+import { codeOf, messageOf } from "../errors.ts";
+
+const OTHER_AUTHORITY =
+  "its certificate was issued by a CA that is not trusted here: both sides need a common CA in ca.crt";
+const NO_TLS = "it does not speak TLS, or not a supported version: both sides need --inner-tls-dir, or neither";
+const NO_CERTIFICATE = "it presents no certificate: it needs --inner-tls-dir";
+
+/** The failures of the other side's certificate, as seen from here. */
+const FAILURES: Readonly<Record<string, string>> = {
+  CERT_HAS_EXPIRED: "its certificate has expired, or that of its CA: issue a new one",
+  CERT_NOT_YET_VALID: "its certificate is not valid yet: compare the clocks of both machines",
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: OTHER_AUTHORITY,
+  UNABLE_TO_GET_ISSUER_CERT: OTHER_AUTHORITY,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: OTHER_AUTHORITY,
+  SELF_SIGNED_CERT_IN_CHAIN: OTHER_AUTHORITY,
+  DEPTH_ZERO_SELF_SIGNED_CERT: OTHER_AUTHORITY,
+  CERT_SIGNATURE_FAILURE: OTHER_AUTHORITY,
+  INVALID_PURPOSE: "its certificate has the wrong key usage: it needs serverAuth and clientAuth",
+  // An answer that is no HTTP: an alert of TLS.
+  HPE_INVALID_CONSTANT: "it does not answer in HTTP; if it speaks TLS, use https://",
+};
+
+/** In OpenSSL's texts, which Node gives with codes of several kinds. */
+const NOT_TLS = /wrong version number|packet length too long|unsupported protocol|protocol version|http request/;
+
+/** Why there is no connection. */
+export function explainFailure(error: unknown): string {
+  const code = codeOf(error) ?? "";
+  if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
+    return `its certificate is not valid for the host name that was used: ${reasonOf(error)}`;
+  }
+  const text = messageOf(error);
+  return FAILURES[code] ?? (NOT_TLS.test(text) ? NO_TLS : text);
+}
+
+/** What is wrong with what a caller showed; undefined: nothing. */
+export interface Refusal {
+  readonly kind: "none" | "wrong";
+  readonly text: string;
+}
+
+/** Looks at a caller's certificate, which `listenerSettings` ask for. */
+export function refusalOf(socket: TLSSocket): Refusal | undefined {
+  if (socket.authorized) return undefined;
+  if (socket.getPeerX509Certificate() === undefined) return { kind: "none", text: NO_CERTIFICATE };
+  // Node's type says Error; it is a code.
+  const code = String(socket.authorizationError);
+  return { kind: "wrong", text: FAILURES[code] ?? `its certificate is refused: ${code}` };
+}
+
+const CLIENT_FAILURES: Readonly<Record<string, string>> = {
+  CERT_HAS_EXPIRED: "it has expired, or its CA has",
+  CERT_NOT_YET_VALID: "it is not valid yet",
+  INVALID_PURPOSE: "it lacks the key usage clientAuth",
+};
+
+/** Why a Redis client is refused where client certificates are required, worded for that client; undefined if it is accepted. */
+export function findClientFault(socket: TLSSocket): string | undefined {
+  if (socket.getPeerX509Certificate() === undefined) {
+    return "this port requires a client certificate: pass one, as with redis-cli --cert and --key";
+  }
+  if (socket.authorized) return undefined;
+  const code = String(socket.authorizationError);
+  const reason = FAILURES[code] === OTHER_AUTHORITY ? "its CA is not trusted here" : (CLIENT_FAILURES[code] ?? code);
+  return `the client certificate is refused: ${reason}`;
+}
+
+function reasonOf(error: unknown): string {
+  const has = typeof error === "object" && error !== null && "reason" in error;
+  return has ? String(error.reason) : messageOf(error);
+}

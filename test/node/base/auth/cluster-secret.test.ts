@@ -1,0 +1,70 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { readSecrets, SecretFile, secretIdOf, secretsOf } from "../../../../node/base/auth/cluster-secret.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+let directory: string;
+let file: string;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "pika-secret-"));
+  file = join(directory, "secret");
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+test.each<[string, readonly string[] | RegExp]>([
+  ["one\n", ["one"]],
+  ["  one  ", ["one"]],
+  ["one\r\n\n two\n", ["one", "two"]],
+  ["\n \n", /has 0 secrets; expected one, or two during a rotation/],
+  ["a\nb\nc", /has 3 secrets/],
+])("the lines of %j", (text, expected) => {
+  writeFileSync(file, text);
+  if (expected instanceof RegExp) expect(() => readSecrets(file)).toThrow(expected);
+  else expect(readSecrets(file)).toEqual(expected);
+});
+
+test("a file that is not named or not there is an error that says so", () => {
+  expect(() => readSecrets("")).toThrow("--secret-file is missing");
+  expect(() => readSecrets(file)).toThrow(/cannot read the secret: .*ENOENT/);
+});
+
+test("is followed: what is wrong is told once, and what was right stays in use until it is right again", async () => {
+  const clock = new VirtualClock();
+  const told: string[] = [];
+  const note = (_: object, message: string) => void told.push(message);
+  const logger = { debug: note, info: note, warn: note, error: note, child: () => logger };
+  writeFileSync(file, "old\n");
+  const followed = new SecretFile(file, { clock, logger });
+  await followed.start();
+  const after = async (text: string) => {
+    writeFileSync(file, text);
+    await clock.advanceAsync(2000);
+    return followed.secrets;
+  };
+  expect(await after("old\n")).toEqual(["old"]);
+  expect(told).toEqual([]);
+  expect(await after("old\nnew\n")).toEqual(["old", "new"]);
+  expect(await after("new\nold\n")).toEqual(["new", "old"]);
+  expect(await after("")).toEqual(["new", "old"]);
+  expect(await after("")).toEqual(["new", "old"]);
+  expect(await after("new\n")).toEqual(["new"]);
+  expect(told.map((text) => text.split(":")[0])).toEqual([
+    "the cluster's secret has changed",
+    "the cluster's secret has changed",
+    "the cluster's secret cannot be read",
+    "the cluster's secret has changed",
+  ]);
+  await followed.stop();
+  writeFileSync(file, "later\n");
+  await clock.advanceAsync(10_000);
+  expect(followed.secrets).toEqual(["new"]);
+});
+
+test("an id tells secrets apart and is none", () => {
+  expect(secretIdOf("a")).toMatch(/^[0-9a-f]{16}$/);
+  expect(secretIdOf("a")).not.toBe(secretIdOf("b"));
+  expect(secretsOf("a")).toEqual(["a"]);
+  expect(secretsOf({ secrets: ["b", "a"] })).toEqual(["b", "a"]);
+});

@@ -1,0 +1,24 @@
+import { crc32 as zlibCrc32 } from "node:zlib";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { crc32, crc32InView, joinCrc32 } from "../../../../node/base/bytes/crc32.ts";
+
+test("agrees with zlib on any range and in parts", () => {
+  const bytes = fc.uint8Array({ maxLength: 1200 });
+  fc.assert(
+    fc.property(bytes, fc.nat(), fc.nat(), (data, a, b) => {
+      const start = data.length === 0 ? 0 : a % data.length;
+      const end = start + (b % (data.length - start + 1));
+      const expected = zlibCrc32(data.subarray(start, end));
+      expect(crc32(data, start, end)).toBe(expected);
+      expect(crc32InView(new DataView(data.buffer, data.byteOffset + start), 0, end - start)).toBe(expected);
+      const middle = (start + end) >>> 1;
+      expect(crc32(data, middle, end, crc32(data, start, middle))).toBe(expected);
+    }),
+  );
+});
+
+test.each([0, 1, 255, 70_001, 3_000_000])("joins the CRCs of two runs, the second of %i bytes", (sizeBytes) => {
+  const [first, second] = [Buffer.from("the first run"), Buffer.alloc(sizeBytes, "second")];
+  expect(joinCrc32(zlibCrc32(first), zlibCrc32(second), sizeBytes)).toBe(zlibCrc32(Buffer.concat([first, second])));
+});

@@ -1,0 +1,30 @@
+import { link, mkdtemp, readFile, rm, stat } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { replaceReservedFile } from "../../../../node/base/files/reserved-file.ts";
+
+async function makePath(): Promise<string> {
+  const directory = await mkdtemp(join(tmpdir(), "pika-reserved-"));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  return join(directory, "file");
+}
+
+const read = async (path: string) => (await readFile(path, "utf8")).trimEnd();
+
+test("a shorter text leaves nothing of a longer one, and a much shorter one gives space back", async () => {
+  const path = await makePath();
+  for (const length of [10, 500_000, 400_000, 300_000, 5, 3]) {
+    await replaceReservedFile(path, "ä".repeat(length));
+    expect(await read(path)).toBe("ä".repeat(length));
+  }
+  expect((await stat(path)).size).toBeLessThan(100_000);
+});
+
+test("the current file is never overwritten through a link that a crash has left", async () => {
+  const path = await makePath();
+  await replaceReservedFile(path, "first");
+  await link(path, `${path}.old`);
+  for (const text of ["second", "third"]) await replaceReservedFile(path, text);
+  expect([await read(path), await read(`${path}.new`)]).toEqual(["third", "second"]);
+});

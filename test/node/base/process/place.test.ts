@@ -1,0 +1,64 @@
+import { describe, expect, test } from "vitest";
+import { measurePlace } from "../../../../node/base/process/place.ts";
+
+const reading = (files: Readonly<Record<string, string>>) => (path: string) => files[path];
+
+describe("open files", () => {
+  const limits = (soft: string) =>
+    `Limit                     Soft Limit           Hard Limit           Units\nMax open files            ${soft}                 524288               files\n`;
+
+  test("are what the kernel says, or Node where there is no /proc", () => {
+    expect(measurePlace(reading({ "/proc/self/limits": limits("1024") })).openFiles).toBe(1024);
+    expect(measurePlace(reading({ "/proc/self/limits": limits("unlimited") })).openFiles).toBe(Infinity);
+    expect(measurePlace(reading({})).openFiles).toBe(measurePlace().openFiles);
+  });
+});
+
+describe("memory", () => {
+  const GIB = 2 ** 30;
+  const measure = (files: Readonly<Record<string, string>>) => measurePlace(reading(files), 64 * GIB).memoryBytes;
+  const v2 = (root: string) => `30 23 0:26 ${root} /sys/fs/cgroup rw,nosuid - cgroup2 cgroup rw\n`;
+  const v1 = (root: string) =>
+    `31 30 0:30 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n32 30 0:31 ${root} /sys/fs/cgroup/memory ro shared:9 - cgroup cgroup rw,memory\n`;
+
+  test("is the machine's but a quarter where no group limits it", () => {
+    expect(measure({})).toBe(48 * GIB);
+    const files = {
+      "/proc/self/mountinfo": v2("/"),
+      "/proc/self/cgroup": "0::/user\n",
+      "/sys/fs/cgroup/user/memory.max": "max\n",
+    };
+    expect(measure(files)).toBe(48 * GIB);
+  });
+
+  test("is the least of a group of version 2 and all above it", () => {
+    const files = {
+      "/proc/self/mountinfo": v2("/"),
+      "/proc/self/cgroup": "0::/pods/pod1/node\n",
+      "/sys/fs/cgroup/pods/pod1/node/memory.max": "max\n",
+      "/sys/fs/cgroup/pods/pod1/memory.max": `${GIB}\n`,
+      "/sys/fs/cgroup/pods/memory.max": `${8 * GIB}\n`,
+    };
+    expect(measure(files)).toBe(GIB);
+    expect(measure({ ...files, "/sys/fs/cgroup/pods/pod1/node/memory.high": `${GIB / 2}\n` })).toBe(GIB / 2);
+  });
+
+  test("is that of the container where its own group is all that it sees, in version 1 and 2", () => {
+    const own = { "/proc/self/cgroup": "4:memory:/docker/abc\n0::/\n" };
+    const first = {
+      ...own,
+      "/proc/self/mountinfo": v1("/docker/abc"),
+      "/sys/fs/cgroup/memory/memory.limit_in_bytes": "209715200\n",
+    };
+    expect(measure(first)).toBe(200 * 2 ** 20);
+    expect(measure({ ...first, "/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n" })).toBe(
+      48 * GIB,
+    );
+    const second = {
+      "/proc/self/cgroup": "0::/\n",
+      "/proc/self/mountinfo": v2("/docker/abc"),
+      "/sys/fs/cgroup/memory.max": "209715200\n",
+    };
+    expect(measure(second)).toBe(200 * 2 ** 20);
+  });
+});

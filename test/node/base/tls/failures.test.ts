@@ -1,0 +1,126 @@
+import { createServer as createPlainServer } from "node:http";
+import { createServer, type Server } from "node:https";
+import type { AddressInfo } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { SystemClock } from "../../../../node/base/clock.ts";
+import { HttpClient } from "../../../../node/base/network/http-client.ts";
+import {
+  createTlsCredentials,
+  fixedTls,
+  listenerSettings,
+  type TlsMaterial,
+  type TlsSource,
+} from "../../../../node/base/tls/credentials.ts";
+import { refusalOf } from "../../../../node/base/tls/failures.ts";
+import { TestAuthority, type TestCertificate } from "../../../support/certificates.ts";
+
+type Identity = TestCertificate & { readonly ca: string };
+
+const clock = new SystemClock();
+const stops: (() => void)[] = [];
+let authority: TestAuthority;
+let other: TestAuthority;
+let identity: Identity;
+
+beforeAll(async () => {
+  [authority, other] = await Promise.all([TestAuthority.create("authority"), TestAuthority.create("other")]);
+  identity = await authority.identity("client");
+});
+afterAll(() => {
+  for (const stop of stops) stop();
+});
+
+/** An HTTPS server that answers who asked, and whether that is trusted. */
+async function serve(material: TlsMaterial): Promise<{ server: Server; url: string }> {
+  const server = createServer(listenerSettings(createTlsCredentials(material)), (incoming, outgoing) => {
+    const socket = incoming.socket as TLSSocket;
+    const refusal = refusalOf(socket);
+    const name = refusal?.kind === "none" ? "nobody" : socket.getPeerCertificate().subject.CN;
+    outgoing.end(`${name}, ${refusal?.text ?? "right"}, ${socket.remotePort}`);
+  });
+  return { server, url: await listen(server) };
+}
+
+async function listen(server: Server | ReturnType<typeof createPlainServer>): Promise<string> {
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  stops.push(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  return `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+function clientOf(tls?: TlsSource): HttpClient {
+  const client = new HttpClient(clock, tls);
+  stops.push(() => client.close());
+  return client;
+}
+
+async function ask(client: HttpClient, url: string): Promise<string> {
+  return (await client.send({ method: "GET", url: `${url}/`, timeoutMs: 5000 })).body.toString();
+}
+
+describe("a call over TLS", () => {
+  test("shows this side's certificate, or none", async () => {
+    const { url } = await serve(identity);
+    expect(await ask(clientOf(fixedTls(identity)), url)).toMatch(/^client, right, /);
+    expect(await ask(clientOf(fixedTls({ ca: identity.ca })), url)).toMatch(
+      /^nobody, it presents no certificate: it needs --inner-tls-dir, /,
+    );
+  });
+
+  test("a caller of another authority, and one whose certificate has expired, can be told why", async () => {
+    const { url } = await serve(identity);
+    const stranger = { ...(await other.issue("stranger")), ca: identity.ca + other.ca };
+    expect(await ask(clientOf(fixedTls(stranger)), url)).toMatch(
+      /^stranger, its certificate was issued by a CA that is not trusted/,
+    );
+    const late = await authority.identity("late", { fromDays: -9, untilDays: -1 });
+    expect(await ask(clientOf(fixedTls(late)), url)).toMatch(/^late, its certificate has expired/);
+    const early = await authority.identity("early", { fromDays: 1, untilDays: 2 });
+    expect(await ask(clientOf(fixedTls(early)), url)).toMatch(/^early, its certificate is not valid yet/);
+  });
+
+  test("new connections show what was renewed; one that is open lives on", async () => {
+    const { url } = await serve(identity);
+    const source = { current: createTlsCredentials(identity), onRenewed: () => () => {} };
+    const client = clientOf(source);
+    const before = await ask(client, url);
+    expect(await ask(client, url)).toBe(before);
+    source.current = createTlsCredentials(await authority.identity("renewed"));
+    const [first, second] = [await ask(client, url), await ask(client, url)];
+    expect(first).toMatch(/^renewed, right/);
+    expect(second).toBe(first);
+  });
+
+  test("the failure says whose fault it is and what to do", async () => {
+    const client = clientOf(fixedTls(identity));
+    const cases: readonly [Promise<TlsMaterial>, string][] = [
+      [other.identity("x"), "its certificate was issued by a CA that is not trusted here"],
+      [authority.identity("x", { fromDays: -9, untilDays: -1 }), "its certificate has expired"],
+      [authority.identity("x", { fromDays: 1, untilDays: 2 }), "its certificate is not valid yet"],
+      [
+        authority.identity("x", { names: ["node-7.example"] }),
+        "its certificate is not valid for the host name that was used: IP: 127.0.0.1 is not in the cert's list",
+      ],
+    ];
+    for (const [material, fault] of cases) {
+      const { url } = await serve(await material);
+      await expect(ask(client, url)).rejects.toMatchObject({
+        code: "HttpFailed",
+        message: expect.stringContaining(fault),
+      });
+      await expect(ask(client, url)).rejects.toThrow(`GET ${url}/: `);
+    }
+  });
+
+  test("with a server that speaks no TLS, without credentials, and plain where TLS is meant", async () => {
+    const plain = await listen(createPlainServer((_, outgoing) => outgoing.end()));
+    await expect(ask(clientOf(fixedTls(identity)), plain)).rejects.toThrow("it does not speak TLS");
+    const { url } = await serve(identity);
+    await expect(ask(clientOf(), url)).rejects.toThrow("give --inner-tls-dir or --ca-file");
+    await expect(ask(clientOf(fixedTls(identity)), url.replace("https", "http"))).rejects.toThrow("use https://");
+    await expect(ask(clientOf(), url.replace("https", "http"))).rejects.toMatchObject({ code: "HttpFailed" });
+  });
+});
