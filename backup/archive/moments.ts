@@ -5,7 +5,7 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
-import { backupNameSchema } from "../../node/meta/backup-api.ts";
+import { backupNameSchema } from "../../node/meta/api/backup-api.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type CatalogTable, type NewestLog, nameSome, readCatalog, readNewestLog, unknownTable } from "./catalog.ts";
 import { brokenMoment, type MomentPlace } from "./chains.ts";

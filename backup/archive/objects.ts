@@ -7,8 +7,7 @@ import { z } from "zod";
 import { ByteReader } from "../../node/base/bytes/byte-reader.ts";
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { codeOf, messageOf } from "../../node/base/errors.ts";
-import { backupNameSchema } from "../../node/meta/backup-api.ts";
-import { INTERNAL_DATABASE } from "../../node/meta/databases.ts";
+import { backupNameSchema } from "../../node/meta/api/backup-api.ts";
 import {
   anySlotCountSchema,
   clusterIdSchema,
@@ -20,7 +19,8 @@ import {
   tableIdSchema,
   tableNameSchema,
 } from "../../node/meta/schemas.ts";
-import { findFirstKeysFault } from "../../node/meta/split-keys.ts";
+import { INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
+import { findFirstKeysFault } from "../../node/meta/tables/split-keys.ts";
 import { POSITION } from "../../node/wire/binlog-sync.ts";
 import { type Layout, list, record, U16, U32, U64, type ValueOf } from "../../node/wire/layout.ts";
 import type { SnapshotEntry } from "../../node/wire/snapshot.ts";

@@ -1,6 +1,6 @@
 /** How an archived table divides and orders its keys, in the terms of a PikaTable, for the output of the verbs. */
 
-import { splitKeysOf } from "../../node/meta/split-keys.ts";
+import { splitKeysOf } from "../../node/meta/tables/split-keys.ts";
 import { nameSome } from "./catalog.ts";
 import type { ArchivedTable } from "./objects.ts";
 

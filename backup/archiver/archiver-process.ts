@@ -12,7 +12,7 @@ import { AdminHttp } from "../../node/base/network/admin-http.ts";
 import type { OptionValues } from "../../node/base/options.ts";
 import { InnerTls } from "../../node/base/tls/inner-tls.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import type { Topology } from "../../node/meta/topology.ts";
+import type { Topology } from "../../node/meta/topology/topology.ts";
 import { PeerPool } from "../../node/peers/peer-pool.ts";
 import { createPeerSecret } from "../../node/peers/peer-secret.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";

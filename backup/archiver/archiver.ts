@@ -11,8 +11,8 @@ import {
   type BackupReport,
   type BackupReportReply,
   type WantedBackup,
-} from "../../node/meta/backup-api.ts";
-import type { Topology } from "../../node/meta/topology.ts";
+} from "../../node/meta/api/backup-api.ts";
+import type { Topology } from "../../node/meta/topology/topology.ts";
 import { Gate } from "../../node/replication/gate.ts";
 import { tableFolder } from "../archive/names.ts";
 import { prune } from "../archive/prune.ts";

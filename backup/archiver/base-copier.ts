@@ -6,7 +6,7 @@
 
 import { delay } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import type { BackupProblem, TableBackup } from "../../node/meta/backup-api.ts";
+import type { BackupProblem, TableBackup } from "../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { LogPosition } from "../../node/wire/binlog-sync.ts";
 import type { SnapshotEnd } from "../../node/wire/snapshot.ts";

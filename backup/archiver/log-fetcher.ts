@@ -4,7 +4,7 @@
  */
 
 import { messageOf } from "../../node/base/errors.ts";
-import type { BackupProblem } from "../../node/meta/backup-api.ts";
+import type { BackupProblem } from "../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import { MAX_ARCHIVE_SLOTS, type SlotAnswer } from "../../node/wire/archive.ts";
 import type { LogPosition } from "../../node/wire/binlog-sync.ts";

@@ -4,9 +4,9 @@
  */
 
 import { codeOf } from "../../node/base/errors.ts";
-import { type BackupProblem, IDLE_SEAL_MS, type RestorableWindow } from "../../node/meta/backup-api.ts";
+import { type BackupProblem, IDLE_SEAL_MS, type RestorableWindow } from "../../node/meta/api/backup-api.ts";
 import type { ClusterId } from "../../node/meta/ids.ts";
-import type { TopologyTable } from "../../node/meta/topology.ts";
+import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { packDocument } from "../archive/container.ts";
 import { newestLogKeys, readLogHeader } from "../archive/log-reader.ts";
 import { logKey, parseStamp, tableFolder, tableKey } from "../archive/names.ts";

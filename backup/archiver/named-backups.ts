@@ -5,7 +5,7 @@
 
 import { setMaxListeners } from "node:events";
 import { codeOf } from "../../node/base/errors.ts";
-import type { NamedBackupState, WantedBackup } from "../../node/meta/backup-api.ts";
+import type { NamedBackupState, WantedBackup } from "../../node/meta/api/backup-api.ts";
 import { packDocument, unpackDocument } from "../archive/container.ts";
 import { namedBackupKey } from "../archive/names.ts";
 import { type NamedBackup, namedBackupSchema } from "../archive/objects.ts";

@@ -2,7 +2,7 @@
 
 import { backoffMs } from "../../node/base/backoff.ts";
 import { delay } from "../../node/base/clock.ts";
-import type { BackupProblem } from "../../node/meta/backup-api.ts";
+import type { BackupProblem } from "../../node/meta/api/backup-api.ts";
 import { type ArchiverContext, problemOf } from "./table-context.ts";
 
 const BACKOFF = { initialMs: 250, maxMs: 10_000 };

@@ -2,9 +2,9 @@
 
 import { setMaxListeners } from "node:events";
 import { delay } from "../../node/base/clock.ts";
-import { MAX_REPORTED_WINDOWS, type TableBackup } from "../../node/meta/backup-api.ts";
+import { MAX_REPORTED_WINDOWS, type TableBackup } from "../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import type { TopologyTable } from "../../node/meta/topology.ts";
+import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { MAX_ARCHIVE_SLOTS } from "../../node/wire/archive.ts";
 import { tableFolder } from "../archive/names.ts";
 import { BaseCopier } from "./base-copier.ts";

@@ -3,10 +3,10 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
-import { type BackupProblem, MAX_PROBLEM_LENGTH } from "../../node/meta/backup-api.ts";
+import { type BackupProblem, MAX_PROBLEM_LENGTH } from "../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
-import type { Topology, TopologyTable } from "../../node/meta/topology.ts";
+import type { Topology, TopologyTable } from "../../node/meta/topology/topology.ts";
 import type { Gate } from "../../node/replication/gate.ts";
 import type { ArchiveTable } from "../../node/wire/archive.ts";
 import type { ObjectStore } from "../store/object-store.ts";

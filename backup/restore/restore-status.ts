@@ -1,7 +1,7 @@
 /** How far a restore is, for the status line and for the manager. */
 
 import type { Clock } from "../../node/base/clock.ts";
-import type { RestoreProgress } from "../../node/meta/backup-api.ts";
+import type { RestoreProgress } from "../../node/meta/api/backup-api.ts";
 import { formatKeys, Progress, type ProgressSample } from "../writer/progress.ts";
 
 export class RestoreStatus {

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { every } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
-import { MAX_PROBLEM_LENGTH } from "../../node/meta/backup-api.ts";
+import { MAX_PROBLEM_LENGTH } from "../../node/meta/api/backup-api.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/backup-verbs.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";

@@ -11,8 +11,8 @@ import type { PageSource, StoredRecord } from "../../node/commands/keys/stored-k
 import { isIndexKind, pageKey, recordKeyOffset } from "../../node/engine/key-codec.ts";
 import { isRecordExpired, isRecordTree, recordEndMs } from "../../node/engine/record-format.ts";
 import type { Store, StoreIterator } from "../../node/engine/store.ts";
-import { INTERNAL_DATABASE } from "../../node/meta/databases.ts";
 import type { TableId } from "../../node/meta/ids.ts";
+import { INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
 import type { SnapshotEntry } from "../../node/shard/replica-log.ts";
 import type { ArchivedTable, BaseCopy } from "../archive/objects.ts";
 import type { WholeValue } from "../writer/key-writer.ts";

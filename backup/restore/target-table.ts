@@ -1,7 +1,7 @@
 /** What a restore asks and tells the target table beside its keys: the gate (PKRESTORE), and how many keys it has. */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import type { RestoreProgress } from "../../node/meta/backup-api.ts";
+import type { RestoreProgress } from "../../node/meta/api/backup-api.ts";
 import type { Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { errorReplyOf, unlessRefused } from "../../operator/redis/server.ts";
 

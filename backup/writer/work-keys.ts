@@ -5,8 +5,8 @@
  */
 
 import { hash } from "node:crypto";
-import type { KeyRange, KeyRanges } from "../../node/meta/key-ranges.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../node/meta/slot.ts";
+import type { KeyRange, KeyRanges } from "../../node/meta/tables/key-ranges.ts";
 
 export interface WorkKey {
   readonly name: Buffer;

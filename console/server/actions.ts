@@ -7,7 +7,7 @@
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import type { StatusReply } from "../../node/meta/manager-api.ts";
+import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
 import { atEpoch } from "../../operator/cli/at-epoch.ts";
 import { formatCount } from "../../operator/cli/output.ts";

@@ -9,11 +9,11 @@ import type {
   MissingNode,
   SlotsReply,
   SlowCommandsReply,
-} from "../../node/meta/insight-api.ts";
-import type { NodeReply, TableReply } from "../../node/meta/manager-api.ts";
-import type { RangesReply } from "../../node/meta/ranges-api.ts";
-import type { Topology } from "../../node/meta/topology.ts";
-import type { UsersReply } from "../../node/meta/users-api.ts";
+} from "../../node/meta/api/insight-api.ts";
+import type { NodeReply, TableReply } from "../../node/meta/api/manager-api.ts";
+import type { RangesReply } from "../../node/meta/api/ranges-api.ts";
+import type { UsersReply } from "../../node/meta/api/users-api.ts";
+import type { Topology } from "../../node/meta/topology/topology.ts";
 import { isAtRest } from "../../operator/cli/move-wait.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import type {

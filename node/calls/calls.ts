@@ -10,7 +10,7 @@ import { Prng } from "../base/prng.ts";
 import { TimeAccount } from "../base/time/time-account.ts";
 import { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
 import type { Announcer } from "../shard/announcer.ts";
 import type { Executors } from "../shard/executor.ts";
 import type { KeyChanges } from "../shard/key-changes.ts";

@@ -3,7 +3,7 @@
  * Each method writes its reply, or gives a promise of it.
  */
 
-import type { DatabaseKey } from "../meta/databases.ts";
+import type { DatabaseKey } from "../meta/tables/databases.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply, isNilReply } from "../resp/reply-scan.ts";
 import type { BatchStep } from "../shard/executor.ts";

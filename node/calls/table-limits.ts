@@ -1,7 +1,7 @@
 /** A table's quota as calls and connections see it. node/quota implements it, and only a table with a quota has one. */
 
 import type { DataCommand } from "../commands/table/command.ts";
-import type { EvictionPolicy } from "../meta/table-quota.ts";
+import type { EvictionPolicy } from "../meta/tables/table-quota.ts";
 
 /** A connection, as the limit on commands sees it. */
 export interface ThrottledClient {

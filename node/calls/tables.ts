@@ -7,13 +7,13 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 import { PermissionsCache } from "../meta/acl/permissions.ts";
 import type { TableId } from "../meta/ids.ts";
-import type { KeyRanges } from "../meta/key-ranges.ts";
 import { hashLayout, layoutOf, type SlotLayout } from "../meta/slot.ts";
-import type { TableQuota } from "../meta/table-quota.ts";
-import type { TableUser } from "../meta/table-users.ts";
-import { isTogether } from "../meta/together.ts";
-import type { Topology } from "../meta/topology.ts";
-import { isConsistent } from "../meta/voters.ts";
+import type { KeyRanges } from "../meta/tables/key-ranges.ts";
+import type { TableQuota } from "../meta/tables/table-quota.ts";
+import type { TableUser } from "../meta/tables/table-users.ts";
+import { isTogether } from "../meta/topology/together.ts";
+import type { Topology } from "../meta/topology/topology.ts";
+import { isConsistent } from "../meta/topology/voters.ts";
 import { CommandCounts } from "./command-counts.ts";
 import type { TableLimits } from "./table-limits.ts";
 

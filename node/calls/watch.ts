@@ -9,9 +9,9 @@
  *   A restart can look like a hand-over, so a new term counts as one if a link of the client's node has broken as well.
  */
 
-import { type DatabaseKey, nameOf } from "../meta/databases.ts";
 import type { TableId } from "../meta/ids.ts";
 import { type SlotLayout, slotOf } from "../meta/slot.ts";
+import { type DatabaseKey, nameOf } from "../meta/tables/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
 import type { Executors, SlotExecutor } from "../shard/executor.ts";

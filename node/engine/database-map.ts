@@ -7,7 +7,7 @@
  *    must store each record where the first run did, since a batch of that run may have reached the database.
  */
 
-import { DATABASE_COUNT, INTERNAL_DATABASE, type Keyspace, type SlotDatabases } from "../meta/databases.ts";
+import { DATABASE_COUNT, INTERNAL_DATABASE, type Keyspace, type SlotDatabases } from "../meta/tables/databases.ts";
 
 /** In place of the database of an abandoned key space. */
 export const NO_DATABASE = -1;

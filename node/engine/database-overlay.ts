@@ -10,7 +10,7 @@ import {
   INTERNAL_DATABASE,
   type Keyspace,
   type ReplacedDatabases,
-} from "../meta/databases.ts";
+} from "../meta/tables/databases.ts";
 import { DatabaseMap, NO_DATABASE } from "./database-map.ts";
 import { saltOf } from "./keyspace-salt.ts";
 import type { Overlay } from "./overlay.ts";

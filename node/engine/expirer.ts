@@ -11,7 +11,7 @@
  */
 
 import { hash32 } from "../base/bytes/hash.ts";
-import { DATABASE_COUNT, type DatabaseKey } from "../meta/databases.ts";
+import { DATABASE_COUNT, type DatabaseKey } from "../meta/tables/databases.ts";
 import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "./background-rounds.ts";
 import { NO_DATABASE } from "./database-map.ts";
 import { findDueDirty } from "./dirty-expiry.ts";

@@ -8,7 +8,7 @@
 
 import { assert } from "../base/assert.ts";
 import { copyRange, readU32, readU64, writeU32, writeU64 } from "../base/bytes/bytes.ts";
-import type { Keyspace } from "../meta/databases.ts";
+import type { Keyspace } from "../meta/tables/databases.ts";
 import type { StoreRange } from "./store.ts";
 import type { PageNumber, TreeId } from "./transaction.ts";
 

@@ -8,7 +8,7 @@
  * 3. A pass sees what the database has. What was dirty then is found by the next one, which waits for a flush.
  */
 
-import type { Keyspace } from "../meta/databases.ts";
+import type { Keyspace } from "../meta/tables/databases.ts";
 import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "./background-rounds.ts";
 import { type DatabaseMap, NO_DATABASE } from "./database-map.ts";
 import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "./garbage.ts";

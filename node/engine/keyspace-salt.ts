@@ -7,7 +7,7 @@
  * Example: key space 1 has the salt 0x9e3779b1, so the hash 0x9d3c01f2 becomes 0x030b7843.
  */
 
-import type { Keyspace } from "../meta/databases.ts";
+import type { Keyspace } from "../meta/tables/databases.ts";
 
 /** It is odd, so multiplying by it can be undone. It also spreads a key that is written after each flush over the cache's index. */
 const FACTOR = 0x9e3779b1;

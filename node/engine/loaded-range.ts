@@ -6,7 +6,7 @@
  * the end: so a new piece does not push out the others, until there are too many.
  */
 
-import type { Keyspace } from "../meta/databases.ts";
+import type { Keyspace } from "../meta/tables/databases.ts";
 import { RecordPack } from "./record-pack.ts";
 import type { SlotSpace } from "./slot-space.ts";
 

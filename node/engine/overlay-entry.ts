@@ -3,7 +3,7 @@
  * Entries are pooled: a transaction reuses them, so that GET and SET make no garbage.
  */
 
-import type { Keyspace } from "../meta/databases.ts";
+import type { Keyspace } from "../meta/tables/databases.ts";
 import { FLAG_PAGE, hashPage, PAGE_KEY_BYTES, writePageKey } from "./cache-entry.ts";
 import { hasAnyExpiry, hasRecordExpiry, recordDueMs, recordEndMs, recordType } from "./record-format.ts";
 import type { Ref } from "./slab.ts";

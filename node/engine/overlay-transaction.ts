@@ -17,7 +17,7 @@
 import { assert } from "../base/assert.ts";
 import { type HashKey, hash32 } from "../base/bytes/hash.ts";
 import { Prng } from "../base/prng.ts";
-import { INTERNAL_DATABASE, type Keyspace, type ReplacedDatabases } from "../meta/databases.ts";
+import { INTERNAL_DATABASE, type Keyspace, type ReplacedDatabases } from "../meta/tables/databases.ts";
 import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE, FLAG_PARITY, PageKey } from "./cache-entry.ts";
 import { DatabaseOverlay } from "./database-overlay.ts";
 import { type DeadBytes, visitTrees } from "./dead-bytes.ts";

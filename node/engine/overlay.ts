@@ -3,7 +3,7 @@
  * table of hashes. Invariant: at most one entry for each record and page; `clear` keeps the memory for the next.
  */
 
-import { DATABASE_COUNT } from "../meta/databases.ts";
+import { DATABASE_COUNT } from "../meta/tables/databases.ts";
 import { hashPage } from "./cache-entry.ts";
 import { OVERLAY_DELETED, OVERLAY_VOID, OVERLAY_WRITTEN, OverlayEntry } from "./overlay-entry.ts";
 import type { PageNumber, TreeId } from "./transaction.ts";

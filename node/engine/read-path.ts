@@ -10,7 +10,7 @@ import { crc32 } from "node:zlib";
 import { hash32 } from "../base/bytes/hash.ts";
 import type { Clock } from "../base/clock.ts";
 import type { TimeAccount } from "../base/time/time-account.ts";
-import type { Keyspace } from "../meta/databases.ts";
+import type { Keyspace } from "../meta/tables/databases.ts";
 import { type KeyBytes, recordKey, recordKeyOffset, recordRange } from "./key-codec.ts";
 import { saltOf } from "./keyspace-salt.ts";
 import { type LoadedRange, LoadedRanges, type ScanStart } from "./loaded-range.ts";

@@ -8,7 +8,7 @@
  */
 
 import { hash32 } from "../base/bytes/hash.ts";
-import { DATABASE_COUNT, type Keyspace } from "../meta/databases.ts";
+import { DATABASE_COUNT, type Keyspace } from "../meta/tables/databases.ts";
 import { keyBehind } from "./background-rounds.ts";
 import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE } from "./cache-entry.ts";
 import { NO_DATABASE } from "./database-map.ts";

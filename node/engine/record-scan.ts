@@ -4,7 +4,7 @@
  * Invariant: nothing between `fromHash` and the hash that is answered is left out or visited twice.
  */
 
-import type { Keyspace } from "../meta/databases.ts";
+import type { Keyspace } from "../meta/tables/databases.ts";
 import { HASHES, rangePiece, type StoredPiece } from "./loaded-range.ts";
 import type { Misses } from "./misses.ts";
 import { OVERLAY_DELETED, type OverlayEntry } from "./overlay-entry.ts";

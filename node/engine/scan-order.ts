@@ -5,7 +5,7 @@
  */
 
 import { hash32 } from "../base/bytes/hash.ts";
-import type { Keyspace } from "../meta/databases.ts";
+import type { Keyspace } from "../meta/tables/databases.ts";
 import { FLAG_PAGE } from "./cache-entry.ts";
 import { type DirtyList, orderByKey, PAGE_SORT_BASE } from "./dirty-list.ts";
 import { saltOf } from "./keyspace-salt.ts";

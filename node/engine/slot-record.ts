@@ -16,7 +16,7 @@
 
 import { readU32, readU64, writeU32, writeU64 } from "../base/bytes/bytes.ts";
 import { OperatingError } from "../base/errors.ts";
-import { haveOwnKeyspaces, INTERNAL_DATABASE, type SlotDatabases } from "../meta/databases.ts";
+import { haveOwnKeyspaces, INTERNAL_DATABASE, type SlotDatabases } from "../meta/tables/databases.ts";
 
 const SLOT_RECORD_BYTES = 80;
 const DATABASE_BYTES = 20;

@@ -10,7 +10,7 @@
 import { AssertionError, present } from "../base/assert.ts";
 import type { HashKey } from "../base/bytes/hash.ts";
 import type { Prng } from "../base/prng.ts";
-import { nameOfKey } from "../meta/databases.ts";
+import { nameOfKey } from "../meta/tables/databases.ts";
 import { descriptorsOffset, isRecordTree, recordPayloadStart, recordType } from "./record-format.ts";
 import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "./transaction.ts";
 import { DESCRIPTOR_BYTES } from "./tree-pages.ts";

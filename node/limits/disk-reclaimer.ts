@@ -12,7 +12,7 @@ import { LEVEL_TABLE_BYTES } from "../engine/engine-options.ts";
 import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "../engine/garbage.ts";
 import { generationRange } from "../engine/key-codec.ts";
 import type { StoreRange } from "../engine/store.ts";
-import type { DiskReport } from "../meta/disk-report.ts";
+import type { DiskReport } from "../meta/reports/disk-report.ts";
 
 const CHECK_EVERY_MS = 5000;
 /** A slot is rewritten when it has lost this share of its size. A full disk is worth more work than a low one. */

@@ -2,8 +2,8 @@
 
 import type { HashKey } from "../base/bytes/hash.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
-import type { Topology } from "../meta/topology.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 
 /** Resolves once a topology is known. */
 export function topologyOf(source: TopologySource): Promise<void> {

@@ -1,4 +1,4 @@
-/** A node's calls to the managers about what it leads (meta/leadership-api.ts). */
+/** A node's calls to the managers about what it leads (meta/api/leadership-api.ts). */
 
 import { type Clock, delay } from "../base/clock.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
@@ -9,9 +9,9 @@ import {
   type HandedSlot,
   type HandOverReply,
   handOverReplySchema,
-} from "../meta/leadership-api.ts";
+} from "../meta/api/leadership-api.ts";
 import { GRANT_MS } from "../meta/lease-rules.ts";
-import type { Topology } from "../meta/topology.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 import type { ManagerPort } from "../replication/manager-port.ts";
 import type { ManagerAgent } from "./manager-agent.ts";
 

@@ -11,8 +11,8 @@ import { messageOf } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { readOptions } from "../base/options.ts";
-import type { Topology } from "../meta/topology.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 import { configTextOf, isLiveOption, type LiveOption, type NodeOptions, nodeOptions } from "../options/node-options.ts";
 
 const LIVE_OPTIONS = Object.keys(nodeOptions).filter(isLiveOption);

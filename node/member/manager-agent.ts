@@ -16,8 +16,6 @@ import { type Clock, delay } from "../base/clock.ts";
 import { codeOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
-import { forgetUnheld, keepDisplaced, listDisplaced } from "../meta/displaced-tables.ts";
-import type { ClusterId, NodeId, ReplicaId } from "../meta/ids.ts";
 import {
   type HeartbeatRequest,
   heartbeatReplySchema,
@@ -31,12 +29,14 @@ import {
   type TopologyReply,
   tellTopologyReplySchema,
   topologyReplySchema,
-} from "../meta/manager-api.ts";
+} from "../meta/api/manager-api.ts";
+import type { ClusterId, NodeId, ReplicaId } from "../meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
-import type { Topology, TopologyNode } from "../meta/topology.ts";
-import { decodeTopology, encodeTopology } from "../meta/topology-codec.ts";
-import { applyDelta } from "../meta/topology-delta.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
+import { decodeTopology, encodeTopology } from "../meta/topology/codec.ts";
+import { applyDelta } from "../meta/topology/delta.ts";
+import { forgetUnheld, keepDisplaced, listDisplaced } from "../meta/topology/displaced-tables.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
+import type { Topology, TopologyNode } from "../meta/topology/topology.ts";
 import { type ManagerCaller, ManagerLink, type ManagerLinkOptions } from "./manager-link.ts";
 import { ManagerTroubles } from "./manager-troubles.ts";
 import { readTopologyFile, writeTopologyFile } from "./topology-file.ts";
@@ -119,7 +119,7 @@ export class ManagerAgent implements Service, TopologySource {
   #loops: Promise<unknown> = Promise.resolve();
   #clusterId: ClusterId | undefined;
   #topology: Topology | undefined;
-  /** As a manager has it, where deltas can be applied: `#topology` may have displaced tables (meta/displaced-tables.ts). */
+  /** As a manager has it, where deltas can be applied: `#topology` may have displaced tables (meta/topology/displaced-tables.ts). */
   #received: Topology | undefined;
   /** Epoch from which on topologies have this start's terms. */
   #confirmedEpoch: number | undefined;

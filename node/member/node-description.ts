@@ -3,7 +3,7 @@
 import { hostname } from "node:os";
 import { isWildcard } from "../base/network/host-port.ts";
 import type { NodeId } from "../meta/ids.ts";
-import type { TopologyNode } from "../meta/topology.ts";
+import type { TopologyNode } from "../meta/topology/topology.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 
 /** @param httpPort the port in use. */

@@ -4,9 +4,6 @@ import type { Clock } from "../base/clock.ts";
 import { measureAnonymousBytes, measureMemory } from "../base/process/process-memory.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
-import { MAX_NAMED_SLOTS, type SlotsAhead } from "../meta/clock-report.ts";
-import type { EngineReport } from "../meta/engine-report.ts";
-import type { NodeId, TableId } from "../meta/ids.ts";
 import {
   type HeartbeatRequest,
   type NodeLoad,
@@ -16,9 +13,12 @@ import {
   REPLICA_IN_SYNC,
   REPLICA_ORPHANED,
   type ReplicaPosition,
-} from "../meta/manager-api.ts";
+} from "../meta/api/manager-api.ts";
+import type { NodeId, TableId } from "../meta/ids.ts";
 import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
-import type { Topology } from "../meta/topology.ts";
+import { MAX_NAMED_SLOTS, type SlotsAhead } from "../meta/reports/clock-report.ts";
+import type { EngineReport } from "../meta/reports/engine-report.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 import type { Quotas } from "../quota/quotas.ts";
 import type { FollowingStatus } from "../replication/follower.ts";
 import { CommandRate, countExecuted } from "./command-rate.ts";

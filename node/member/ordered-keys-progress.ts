@@ -1,7 +1,7 @@
 /** Sums up, by table, how far this node's replicas have built their ordered indexes. */
 
 import type { ReplicaId, TableId } from "../meta/ids.ts";
-import { MAX_LISTED_UNREADY, type OrderedKeysReport } from "../meta/ordered-keys-report.ts";
+import { MAX_LISTED_UNREADY, type OrderedKeysReport } from "../meta/reports/ordered-keys-report.ts";
 
 export interface ReplicaIndex {
   readonly table: TableId;

@@ -9,12 +9,12 @@ import { type Clock, delay } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { type ChangeUsersReply, changeUsersReplySchema, type UserChange } from "../meta/api/users-api.ts";
 import type { TableId } from "../meta/ids.ts";
 import { levelTooLowText } from "../meta/protocol-version.ts";
-import { type TableUser, USERS_LEVEL } from "../meta/table-users.ts";
-import { createUserStore, userRefusal } from "../meta/user-changes.ts";
-import { MAX_WAITING_CHANGES, USER_CHANGE_TIMEOUT_MS, type UserStore } from "../meta/user-store.ts";
-import { type ChangeUsersReply, changeUsersReplySchema, type UserChange } from "../meta/users-api.ts";
+import { type TableUser, USERS_LEVEL } from "../meta/tables/table-users.ts";
+import { createUserStore, userRefusal } from "../meta/tables/user-changes.ts";
+import { MAX_WAITING_CHANGES, USER_CHANGE_TIMEOUT_MS, type UserStore } from "../meta/tables/user-store.ts";
 import type { ManagerAgent } from "./manager-agent.ts";
 
 export interface RelayedUsersDeps {

@@ -6,7 +6,7 @@
 import type { Clock } from "../base/clock.ts";
 import type { Steps } from "../base/steps.ts";
 import type { TableId } from "../meta/ids.ts";
-import type { Topology } from "../meta/topology.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 import type { Consensus, ConsensusStatistics } from "../replication/consensus/consensus.ts";
 import type { FollowerTrack } from "../replication/core/follower-track.ts";
 import { LagMarks } from "../replication/core/lag-marks.ts";

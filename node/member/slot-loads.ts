@@ -1,7 +1,7 @@
 /** The sizes and command rates of the slots that a node leads, by which the manager plans moves. */
 
+import type { HeartbeatRequest } from "../meta/api/manager-api.ts";
 import type { ReplicaId } from "../meta/ids.ts";
-import type { HeartbeatRequest } from "../meta/manager-api.ts";
 import type { SlotReplica } from "../shard/slot-replica.ts";
 
 const PERIOD_MS = 5000;

@@ -1,7 +1,7 @@
 /** How busy the node's one thread is, and with which table: a table whose slots lead together cannot use a second node. */
 
+import type { NodeLoad } from "../meta/api/manager-api.ts";
 import type { TableId } from "../meta/ids.ts";
-import type { NodeLoad } from "../meta/manager-api.ts";
 
 /** The load is averaged over about this time, so that a burst is no news. */
 const AVERAGE_MS = 60_000;

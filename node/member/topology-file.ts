@@ -9,8 +9,8 @@ import { join } from "node:path";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import { replaceReservedFile } from "../base/files/reserved-file.ts";
 import type { ClusterId } from "../meta/ids.ts";
-import type { Topology } from "../meta/topology.ts";
-import { decodeTopology, encodeTopology } from "../meta/topology-codec.ts";
+import { decodeTopology, encodeTopology } from "../meta/topology/codec.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 
 const FILE_NAME = "topology.json";
 

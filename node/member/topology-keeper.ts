@@ -6,7 +6,7 @@
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
 import { type Clock, delay } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
-import type { Topology } from "../meta/topology.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 
 export interface TopologyKeeperDeps {
   readonly clock: Clock;

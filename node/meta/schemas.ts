@@ -5,20 +5,20 @@
 
 import { z } from "zod";
 import { MAX_PASSWORDS_OF_USER } from "./acl/rules.ts";
-import { MAX_REPLICAS, REPLICA_ID_LIMIT } from "./assignment-codec.ts";
-import { type Gap, MAX_GAPS } from "./gaps.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
 import type { LeaseRules } from "./lease-rules.ts";
 import { REDIS_SLOT_COUNT } from "./slot.ts";
-import { findSplitKeyFault, MAX_SPLIT_KEY_BYTES } from "./split-keys.ts";
-import { EVICTION_POLICIES, type TableQuota } from "./table-quota.ts";
+import { findSplitKeyFault, MAX_SPLIT_KEY_BYTES } from "./tables/split-keys.ts";
+import { EVICTION_POLICIES, type TableQuota } from "./tables/table-quota.ts";
 import {
   MAX_RULES_LENGTH,
   MAX_USER_NAME_LENGTH,
   MAX_USERS_OF_TABLE,
   type TableUser,
   USER_NAME_PATTERN,
-} from "./table-users.ts";
+} from "./tables/table-users.ts";
+import { MAX_REPLICAS, REPLICA_ID_LIMIT } from "./topology/assignment-codec.ts";
+import { type Gap, MAX_GAPS } from "./topology/gaps.ts";
 
 export const startIdSchema = z.string().regex(/^[0-9a-f]{32}$/, "must be 32 lower-case hex digits");
 export const clusterIdSchema = startIdSchema as unknown as z.ZodType<ClusterId>;

@@ -8,8 +8,8 @@
  * Their slot counts are powers of two, 1 … 16384: whoever takes one from outside checks it with `isSlotCount`.
  */
 
-import { KeyRanges } from "./key-ranges.ts";
-import { decodeFirstKeys } from "./split-keys.ts";
+import { KeyRanges } from "./tables/key-ranges.ts";
+import { decodeFirstKeys } from "./tables/split-keys.ts";
 
 /** How a table divides its keys among its slots. */
 export interface SlotLayout {

@@ -1,6 +1,6 @@
 /** What a WATCH remembers of its slot, so that a later leader can tell whether its keys have changed. */
 
-import type { DatabaseKey } from "./databases.ts";
+import type { DatabaseKey } from "./tables/databases.ts";
 
 /** Times are ms since 1970, and 0 stands for none. */
 export interface WatchMark {

@@ -8,9 +8,9 @@
 import type { Clock } from "../base/clock.ts";
 import { decodeJson } from "../base/decode.ts";
 import type { HttpClient } from "../base/network/http-client.ts";
+import { pulseSchema } from "../meta/api/leadership-api.ts";
 import type { NodeId } from "../meta/ids.ts";
-import { pulseSchema } from "../meta/leadership-api.ts";
-import type { TopologyNode } from "../meta/topology.ts";
+import type { TopologyNode } from "../meta/topology/topology.ts";
 
 /** A longer stall counts as a hang, as it does for the manager and for `/healthz`. */
 const MAX_STALL_MS = 30_000;

@@ -15,7 +15,7 @@ import type { Logger } from "../base/log.ts";
 import type { TlsSource } from "../base/tls/credentials.ts";
 import { explainFailure } from "../base/tls/failures.ts";
 import type { ClusterId, NodeId } from "../meta/ids.ts";
-import type { Topology, TopologyNode } from "../meta/topology.ts";
+import type { Topology, TopologyNode } from "../meta/topology/topology.ts";
 import type { HandlersOf } from "../wire/messages.ts";
 import { DialerHandshake } from "./core/handshake.ts";
 import { InboundTable } from "./inbound-table.ts";

@@ -13,7 +13,7 @@ import type { Logger } from "../base/log.ts";
 import { InnerTls } from "../base/tls/inner-tls.ts";
 import { identityOf } from "../engine/data-directory.ts";
 import { type ManagerCall, ManagerLink } from "../member/manager-link.ts";
-import { statusReplySchema } from "../meta/manager-api.ts";
+import { statusReplySchema } from "../meta/api/manager-api.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 
 /** A node counts as gone after some seconds, and followers are heard of again within some more. */

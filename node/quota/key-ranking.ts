@@ -3,7 +3,7 @@
 import type { Prng } from "../base/prng.ts";
 import { saltOf } from "../engine/keyspace-salt.ts";
 import type { SampleRequest } from "../engine/record-sampler.ts";
-import type { EvictionPolicy } from "../meta/table-quota.ts";
+import type { EvictionPolicy } from "../meta/tables/table-quota.ts";
 import { FrequencySketch } from "./core/frequency-sketch.ts";
 import { RecencySketch } from "./core/recency-sketch.ts";
 import type { UseSketch } from "./core/use-sketch.ts";

@@ -5,7 +5,7 @@ import { DeadBytes } from "../engine/dead-bytes.ts";
 import { verifyNewSize } from "../engine/size-check.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import type { NodeId } from "../meta/ids.ts";
-import type { EvictionPolicy } from "../meta/table-quota.ts";
+import type { EvictionPolicy } from "../meta/tables/table-quota.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
 import type { QuotaMessage } from "../wire/quota.ts";
 import { SizeLedger } from "./core/size-ledger.ts";

@@ -1,8 +1,8 @@
 /** Both sides of ApplyAsk (wire/apply.ts): a successor that has executed its log can serve as soon as it leads. */
 
 import type { Clock } from "../base/clock.ts";
+import { MAX_HANDED_SLOTS } from "../meta/api/leadership-api.ts";
 import { type NodeId, tableId } from "../meta/ids.ts";
-import { MAX_HANDED_SLOTS } from "../meta/leadership-api.ts";
 import type { ApplyAsk } from "../wire/apply.ts";
 import { protocolError } from "../wire/protocol-error.ts";
 import type { Channel } from "./channel.ts";

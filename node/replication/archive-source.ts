@@ -10,7 +10,7 @@
 
 import { assert } from "../base/assert.ts";
 import { codeOf } from "../base/errors.ts";
-import type { Topology } from "../meta/topology.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { ArchiveCopy, ArchiveFetch, ArchiveKeep, ArchiveTable, SlotAnswer } from "../wire/archive.ts";
 import type { LogPosition } from "../wire/binlog-sync.ts";

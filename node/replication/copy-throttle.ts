@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from "../base/clock.ts";
-import type { Topology } from "../meta/topology.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 import { shareOfBandwidth } from "./core/learners.ts";
 
 /** Unused bandwidth is saved up for this long, which makes up for timers that fire late. */

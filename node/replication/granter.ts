@@ -9,8 +9,8 @@
 import type { Clock } from "../base/clock.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { BOUND_MS, GRANT_MS, isBarred, mayHoldLease } from "../meta/lease-rules.ts";
-import type { Topology } from "../meta/topology.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 import type { Heartbeat } from "../wire/heartbeat.ts";
 import { CLOCK_VERSION } from "../wire/protocol-version.ts";
 import type { Channel } from "./channel.ts";

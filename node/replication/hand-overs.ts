@@ -12,8 +12,8 @@
 import { assert } from "../base/assert.ts";
 import { type Clock, delay, nextTurn } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
+import { type HandedSlot, MAX_HANDED_SLOTS } from "../meta/api/leadership-api.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
-import { type HandedSlot, MAX_HANDED_SLOTS } from "../meta/leadership-api.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { ApplyCalls } from "./apply-calls.ts";
 import type { WantedReplica } from "./core/replica-roles.ts";

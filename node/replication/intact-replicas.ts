@@ -12,8 +12,8 @@
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { SyncMark } from "../binlog/sync-mark.ts";
 import type { NodeId, ReplicaId, TableId } from "../meta/ids.ts";
-import type { Topology, TopologyTable } from "../meta/topology.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
+import type { Topology, TopologyTable } from "../meta/topology/topology.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { ReplicationFollower } from "./follower.ts";

@@ -13,8 +13,8 @@ import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { type NodeId, type ReplicaId, type TableId, tableId } from "../meta/ids.ts";
-import { uncountedOf } from "../meta/slot-moves.ts";
-import type { Topology } from "../meta/topology.ts";
+import { uncountedOf } from "../meta/topology/slot-moves.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type {
   BinlogSyncAck,

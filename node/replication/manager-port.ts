@@ -1,7 +1,7 @@
 /** What leases and hand-overs need of the managers. member/leadership-calls.ts implements it. */
 
-import type { HandedSlot } from "../meta/leadership-api.ts";
-import type { Topology } from "../meta/topology.ts";
+import type { HandedSlot } from "../meta/api/leadership-api.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 
 export interface ManagerPort {
   /** The newest topology that is on this node's disk. */

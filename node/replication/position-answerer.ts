@@ -14,7 +14,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { type NodeId, type ReplicaId, type TableId, tableId } from "../meta/ids.ts";
 import { isBarred } from "../meta/lease-rules.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import type { AskedSlot, PositionsAsk, SlotStanding, StandingKind } from "../wire/positions.ts";
 import { SUSPECT_VERSION } from "../wire/protocol-version.ts";

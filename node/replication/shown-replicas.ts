@@ -1,12 +1,12 @@
 /**
- * The replicas of this node as peers are told of them: without those of displaced tables (meta/displaced-tables.ts). A peer
+ * The replicas of this node as peers are told of them: without those of displaced tables (meta/topology/displaced-tables.ts). A peer
  * that asks for a slot of the table that has the id now must not be given the data of the one that had it.
  */
 
-import { displacedIds } from "../meta/displaced-tables.ts";
 import type { TableId } from "../meta/ids.ts";
-import type { Topology } from "../meta/topology.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
+import { displacedIds } from "../meta/topology/displaced-tables.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 

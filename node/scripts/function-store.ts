@@ -7,7 +7,7 @@ import { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import type { CommandRunner, DataCommand } from "../commands/table/command.ts";
-import { INTERNAL_DATABASE } from "../meta/databases.ts";
+import { INTERNAL_DATABASE } from "../meta/tables/databases.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply } from "../resp/reply-scan.ts";
 import { Catalog, decodeLibrary, EMPTY_CATALOG, encodeLibrary } from "./catalog.ts";

@@ -13,7 +13,7 @@ import { type Caller, needsAdministrator, permit } from "../commands/table/permi
 import { objectOf, scriptDenialText } from "../commands/table/permit-texts.ts";
 import type { ScriptWorld } from "../lua/redis-library.ts";
 import type { PermissionsCache } from "../meta/acl/permissions.ts";
-import { DATABASE_COUNT } from "../meta/databases.ts";
+import { DATABASE_COUNT } from "../meta/tables/databases.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { KeptWrites, requireScriptMemory } from "./limits.ts";

@@ -11,7 +11,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
-import { type DiskReport, type DiskState, lowRoomBytes } from "../meta/disk-report.ts";
+import { type DiskReport, type DiskState, lowRoomBytes } from "../meta/reports/disk-report.ts";
 
 /** How long a better state must last if the disk has plenty of room again. */
 const QUICK_RECOVERY_MS = 5000;

@@ -8,7 +8,7 @@
  * 2. A hook is called at most once.
  */
 
-import { type DatabaseKey, nameOf, type ReplacedDatabases } from "../meta/databases.ts";
+import { type DatabaseKey, nameOf, type ReplacedDatabases } from "../meta/tables/databases.ts";
 
 /** Versions that are remembered; when there are more, all are forgotten. */
 const MAX_VERSIONS = 65_536;

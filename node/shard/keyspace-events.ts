@@ -8,9 +8,9 @@ import type { EventSource, FinishedCommand, KeyEvent } from "../commands/events/
 import { KeyJournal } from "../commands/events/key-journal.ts";
 import { BLOCK, type DataCommand, type DataContext } from "../commands/table/command.ts";
 import type { Transaction } from "../engine/transaction.ts";
-import type { DatabaseKey } from "../meta/databases.ts";
 import { hasClass } from "../meta/event-classes.ts";
 import type { TableId } from "../meta/ids.ts";
+import type { DatabaseKey } from "../meta/tables/databases.ts";
 import type { Announcer } from "./announcer.ts";
 
 /** Enough of a reply for its kind, and for an integer. */

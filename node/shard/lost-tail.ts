@@ -12,7 +12,7 @@ import { OperatingError } from "../base/errors.ts";
 import { KIND_COMMANDS } from "../binlog/entry.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
 import type { TableId } from "../meta/ids.ts";
-import { MIN_TERM_LEAP } from "../meta/voters.ts";
+import { MIN_TERM_LEAP } from "../meta/topology/voters.ts";
 import { type LostWrites, writeLostWrites } from "./lost-writes.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 

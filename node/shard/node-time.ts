@@ -8,7 +8,7 @@
  * Invariant: the time goes back only in `rewind`. A slot's time is never before its last entry even then (slot-time.ts).
  */
 
-import { MAX_CLOCK_OFFSET_MS } from "../meta/clock-report.ts";
+import { MAX_CLOCK_OFFSET_MS } from "../meta/reports/clock-report.ts";
 import { SteadyTime } from "./steady-time.ts";
 
 export class NodeTime {

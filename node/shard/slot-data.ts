@@ -13,7 +13,7 @@ import type { AppliedPosition, SlotRecord } from "../engine/slot-record.ts";
 import { MISS, type Transaction, View } from "../engine/transaction.ts";
 import type { ValueDraft } from "../engine/value-draft.ts";
 import type { RecordCopy, ValueSnapshot } from "../engine/value-snapshot.ts";
-import type { DatabaseKey, ReplacedDatabases } from "../meta/databases.ts";
+import type { DatabaseKey, ReplacedDatabases } from "../meta/tables/databases.ts";
 
 /**
  * After this many misses of one command it reads on the main thread, so that it ends. By then a walk has read

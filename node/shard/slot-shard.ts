@@ -23,7 +23,7 @@ import type { TableReach } from "../commands/table/key-slots.ts";
 import { lookups } from "../datatypes/record.ts";
 import { isStoreDamage } from "../engine/store.ts";
 import { MISS } from "../engine/transaction.ts";
-import { type DatabaseKey, nameOfKey } from "../meta/databases.ts";
+import { type DatabaseKey, nameOfKey } from "../meta/tables/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { type MutableState, replayEntry } from "./entry-replay.ts";

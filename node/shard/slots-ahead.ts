@@ -1,8 +1,8 @@
 /** Finds the slots that this node leads and whose time is ahead of its clock. A leader whose clock was ahead leaves them so. */
 
 import type { Clock } from "../base/clock.ts";
-import { MAX_CLOCK_OFFSET_MS } from "../meta/clock-report.ts";
 import type { TableId } from "../meta/ids.ts";
+import { MAX_CLOCK_OFFSET_MS } from "../meta/reports/clock-report.ts";
 import type { NodeTime } from "./node-time.ts";
 import type { SlotShard } from "./slot-shard.ts";
 

@@ -17,7 +17,7 @@ import { Hash } from "../datatypes/hash.ts";
 import { hasFieldExpiries, isRecordExpired, recordEndMs } from "../engine/record-format.ts";
 import { ignoreDamage } from "../engine/store.ts";
 import { MISS } from "../engine/transaction.ts";
-import { type DatabaseKey, nameOf, nameOfKey } from "../meta/databases.ts";
+import { type DatabaseKey, nameOf, nameOfKey } from "../meta/tables/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { KeyExpiry } from "./key-watchers.ts";
 import type { ShardNode } from "./shard-node.ts";

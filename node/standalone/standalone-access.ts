@@ -16,8 +16,8 @@ import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { decodeText, hasUtf8Mark } from "../base/text/encoding.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
-import type { Topology } from "../meta/topology.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 
 const MARK = "protected";
 

@@ -11,8 +11,8 @@ import type { DataDirectory } from "../engine/data-directory.ts";
 import { type ClusterId, type NodeId, replicaId, tableId } from "../meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import { isSlotCount } from "../meta/slot.ts";
-import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../meta/topology.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
+import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../meta/topology/topology.ts";
 import type { SlotHost } from "../shard/slot-host.ts";
 
 const TABLE = tableId(1);

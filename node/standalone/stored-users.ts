@@ -12,12 +12,12 @@ import { decodeJson } from "../base/decode.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import { replaceFileInBackground } from "../base/files/whole-file.ts";
 import type { Service } from "../base/lifecycle.ts";
+import type { UserChange } from "../meta/api/users-api.ts";
 import { countSchema, tableUsersSchema } from "../meta/schemas.ts";
-import type { Topology } from "../meta/topology.ts";
-import type { TopologySource } from "../meta/topology-source.ts";
-import { changeUsers, createUserStore, userRefusal } from "../meta/user-changes.ts";
-import { MAX_WAITING_CHANGES, type UserStore } from "../meta/user-store.ts";
-import type { UserChange } from "../meta/users-api.ts";
+import { changeUsers, createUserStore, userRefusal } from "../meta/tables/user-changes.ts";
+import { MAX_WAITING_CHANGES, type UserStore } from "../meta/tables/user-store.ts";
+import type { TopologySource } from "../meta/topology/source.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 
 const FILE_NAME = "users.json";
 const TABLE = "default";

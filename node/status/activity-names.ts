@@ -2,7 +2,7 @@
 
 import { activityCodeOf, type CurrentActivity, REPLAY_CODE } from "../base/activity.ts";
 import { assert } from "../base/assert.ts";
-import type { RunningCommand } from "../meta/node-busy.ts";
+import type { RunningCommand } from "../meta/reports/node-busy.ts";
 
 export class ActivityNames {
   readonly #names = new Map<number, string>();

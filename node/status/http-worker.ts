@@ -8,7 +8,7 @@ import { Activity } from "../base/activity.ts";
 import { SystemClock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import { AdminHttp, type AdminHttpOptions } from "../base/network/admin-http.ts";
-import type { RunningCommand } from "../meta/node-busy.ts";
+import type { RunningCommand } from "../meta/reports/node-busy.ts";
 import { ActivityNames } from "./activity-names.ts";
 import { VitalSigns } from "./vital-signs.ts";
 

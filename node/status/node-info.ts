@@ -4,7 +4,7 @@ import type { InfoLines } from "../clients/admin/info.ts";
 import type { DataPlane } from "../data-plane.ts";
 import type { Peering } from "../member/peering.ts";
 import type { NodeId } from "../meta/ids.ts";
-import type { Topology } from "../meta/topology.ts";
+import type { Topology } from "../meta/topology/topology.ts";
 import type { FollowerLag } from "../replication/leader.ts";
 import type { NodeStorage } from "../storage/node-storage.ts";
 

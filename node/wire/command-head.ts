@@ -12,7 +12,7 @@
 import type { Argv, ScriptCaller } from "../base/argv.ts";
 import type { ByteReader } from "../base/bytes/byte-reader.ts";
 import type { ByteWriter } from "../base/bytes/byte-writer.ts";
-import { DATABASE_COUNT } from "../meta/databases.ts";
+import { DATABASE_COUNT } from "../meta/tables/databases.ts";
 import { protocolError } from "./protocol-error.ts";
 
 const HAS_CALLER = 0x80;

@@ -7,7 +7,7 @@
 
 import { ByteReader } from "../base/bytes/byte-reader.ts";
 import type { ByteWriter } from "../base/bytes/byte-writer.ts";
-import { haveOwnKeyspaces, INTERNAL_DATABASE, type SlotDatabases } from "../meta/databases.ts";
+import { haveOwnKeyspaces, INTERNAL_DATABASE, type SlotDatabases } from "../meta/tables/databases.ts";
 import { POSITION } from "./binlog-sync.ts";
 import { PART_BYTES } from "./frame.ts";
 import { BOOLEAN, BYTES, fixedBytes, list, oneOf, record, TEXT, U32, U64, type ValueOf } from "./layout.ts";

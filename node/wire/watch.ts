@@ -5,7 +5,7 @@
  * Example: watch `k` in slot 3 of table 1 = `00 00 00 01  00 03  01  01 6b`; made as 7 = `01 00 00 00 07`.
  */
 
-import { DATABASE_COUNT, type DatabaseKey } from "../meta/databases.ts";
+import { DATABASE_COUNT, type DatabaseKey } from "../meta/tables/databases.ts";
 import type { WatchMark } from "../meta/watch-mark.ts";
 import { POSITION } from "./binlog-sync.ts";
 import { BOOLEAN, joined, type Layout, list, record, U16, U32, U64, type ValueOf } from "./layout.ts";

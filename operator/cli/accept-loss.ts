@@ -3,7 +3,7 @@
  * and replaces the majorities that no node can bring back.
  */
 
-import type { AcceptLossRequest, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
+import type { AcceptLossRequest, StatusReply, TableReply } from "../../node/meta/api/manager-api.ts";
 import { atEpoch } from "./at-epoch.ts";
 import type { Output } from "./output.ts";
 

@@ -5,7 +5,7 @@
 
 import type { Readable, Writable } from "node:stream";
 import type { Command } from "commander";
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import type { Address, Side } from "../redis/address.ts";
 import type { LogSource } from "./logs/log-source.ts";

@@ -2,7 +2,7 @@
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import { DEFAULT_RANGES, MAX_RANGES, MEASURES, type Measure, MIN_RANGES } from "../../node/meta/ranges-api.ts";
+import { DEFAULT_RANGES, MAX_RANGES, MEASURES, type Measure, MIN_RANGES } from "../../node/meta/api/ranges-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import { runAcceptLoss } from "./accept-loss.ts";
 import type { StepDeps } from "./at-epoch.ts";

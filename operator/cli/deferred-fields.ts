@@ -7,7 +7,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../node/base/errors.ts";
 import { dropAbsent } from "../../node/base/plain-data.ts";
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
 import { type FieldLevel, readLevelRefusal } from "../manager/core/field-levels.ts";
 

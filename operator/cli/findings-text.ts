@@ -1,6 +1,6 @@
 /** Prints findings for `pika status`. It neither finds nor ranks them: operator/diagnosis does. */
 
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 import { type CommandTarget, renderCommands } from "../diagnosis/commands.ts";
 import { describeFinding } from "../diagnosis/finding.ts";
 import { isRemark } from "../diagnosis/remarks.ts";

@@ -1,6 +1,6 @@
 /** How the verbs print what the managers have asked of the nodes: keys, and the nodes whose part is missing. Pure. */
 
-import type { MissingNode } from "../../node/meta/insight-api.ts";
+import type { MissingNode } from "../../node/meta/api/insight-api.ts";
 
 const MISSING_TEXTS: Readonly<Record<MissingNode["reason"], string>> = {
   down: "is down",

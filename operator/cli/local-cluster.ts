@@ -17,8 +17,8 @@ import type {
   StatusReply,
   TableReply,
   TableSpec,
-} from "../../node/meta/manager-api.ts";
-import type { MoveSummary, MovesReply } from "../../node/meta/moves-api.ts";
+} from "../../node/meta/api/manager-api.ts";
+import type { MoveSummary, MovesReply } from "../../node/meta/api/moves-api.ts";
 import { keyLayoutOf } from "../api/v1alpha1/distribution.ts";
 import { minInSyncOf } from "../api/v1alpha1/failover.ts";
 import { tablePlacementOf } from "../api/v1alpha1/placement.ts";

@@ -3,8 +3,8 @@
  * second conversion. RocksDB is named only for a node that needs converting, since a new database gets it without the flag.
  */
 
-import { engineOf } from "../../node/meta/engine-report.ts";
-import type { NodeReply } from "../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../node/meta/api/manager-api.ts";
+import { engineOf } from "../../node/meta/reports/engine-report.ts";
 import type { StorageEngine } from "../../node/meta/storage-engine.ts";
 import { engineFlagsOf } from "../api/v1alpha1/storage-engines.ts";
 import type { ProcessSpec } from "./supervisor.ts";

@@ -1,7 +1,7 @@
 /** Finds a cluster for `pika`: in a data directory on this machine, or at the URLs of `--manager`. */
 
 import { OperatingError } from "../../node/base/errors.ts";
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import type { StepDeps } from "./at-epoch.ts";
 import type { ClusterDescription, ClusterFinder, FoundCluster, TableLogin } from "./cluster-finder.ts";

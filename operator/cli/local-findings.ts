@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
 import { findDeferred } from "./deferred-fields.ts";
 import type { StateDirectory } from "./state-directory.ts";

@@ -2,7 +2,7 @@
 
 import { sha256 } from "../../node/base/auth/mac.ts";
 import { findPasswordDoubt } from "../../node/base/text/password-doubt.ts";
-import { loginOf } from "../../node/meta/table-users.ts";
+import { loginOf } from "../../node/meta/tables/table-users.ts";
 import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifest.ts";
 import { previousKeyOf, readPasswords, type SecretKeyRef, type SecretLookup } from "../api/v1alpha1/passwords.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";

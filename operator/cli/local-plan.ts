@@ -8,8 +8,8 @@
 
 import type { OptionTable } from "../../node/base/options.ts";
 import type { StorageEngine } from "../../node/meta/storage-engine.ts";
-import { USERS_LEVEL } from "../../node/meta/table-users.ts";
-import type { ClientRouting } from "../../node/meta/topology.ts";
+import { USERS_LEVEL } from "../../node/meta/tables/table-users.ts";
+import type { ClientRouting } from "../../node/meta/topology/topology.ts";
 import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../api/v1alpha1/consistency.ts";
 import { type KeyLayout, keyLayoutOf } from "../api/v1alpha1/distribution.ts";
 import { failoverOf, minInSyncOf } from "../api/v1alpha1/failover.ts";

@@ -3,7 +3,7 @@
  * Each step follows from what the manager says now, so a new plan or a new `pika up` goes on where the last one stopped.
  */
 
-import type { NodeReply } from "../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import { atEpoch } from "./at-epoch.ts";
 import type { LocalPlan } from "./local-plan.ts";

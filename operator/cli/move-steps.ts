@@ -2,7 +2,7 @@
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
-import type { MoveSummary, MovesReply } from "../../node/meta/moves-api.ts";
+import type { MoveSummary, MovesReply } from "../../node/meta/api/moves-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import { type StepDeps, untilAnswered } from "./at-epoch.ts";
 import { awaitMoves, isAtRest } from "./move-wait.ts";

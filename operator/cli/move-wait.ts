@@ -3,8 +3,8 @@
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
-import type { StatusReply } from "../../node/meta/manager-api.ts";
-import type { MoveSummary, Obstacle } from "../../node/meta/moves-api.ts";
+import type { StatusReply } from "../../node/meta/api/manager-api.ts";
+import type { MoveSummary, Obstacle } from "../../node/meta/api/moves-api.ts";
 import { type StepDeps, untilAnswered } from "./at-epoch.ts";
 
 export const MOVES_POLL_MS = 250;

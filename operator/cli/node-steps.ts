@@ -8,7 +8,7 @@ import type {
   RetireRequest,
   StatusReply,
   TableHolding,
-} from "../../node/meta/manager-api.ts";
+} from "../../node/meta/api/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
 import { atEpoch, type StepDeps, untilAnswered } from "./at-epoch.ts";
 import { awaitMoves } from "./move-wait.ts";

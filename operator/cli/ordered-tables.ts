@@ -1,7 +1,7 @@
 /** The part of `pika status` about ordered keys. A cluster without such a table prints nothing here. */
 
-import type { TableReply } from "../../node/meta/manager-api.ts";
-import { describeIndexWait } from "../../node/meta/ordered-keys-report.ts";
+import type { TableReply } from "../../node/meta/api/manager-api.ts";
+import { describeIndexWait } from "../../node/meta/reports/ordered-keys-report.ts";
 import { distributionOf } from "../api/v1alpha1/distribution.ts";
 import { formatCount, type Output } from "./output.ts";
 

@@ -1,6 +1,6 @@
 /** The exit code of `pika status --check`. Pure. */
 
-import type { StatusReply } from "../../node/meta/manager-api.ts";
+import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 
 /** 2 is a usage error. Monitoring plugins also use 3 for an unknown state. */
 export const CHECK_CODES = { served: 0, unserved: 1, unknown: 3 } as const;

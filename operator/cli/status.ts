@@ -2,11 +2,11 @@
 
 import { hostPort } from "../../node/base/network/host-port.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
-import type { NamedBackupsReply } from "../../node/meta/backup-api.ts";
-import { engineOf } from "../../node/meta/engine-report.ts";
-import type { Finding } from "../../node/meta/findings-api.ts";
-import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
+import type { NamedBackupsReply } from "../../node/meta/api/backup-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../node/meta/api/manager-api.ts";
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../node/meta/protocol-version.ts";
+import { engineOf } from "../../node/meta/reports/engine-report.ts";
 import type { CommandTarget } from "../diagnosis/commands.ts";
 import { describeFinding } from "../diagnosis/finding.ts";
 import { type NodeStateWord, nodeStateOf } from "../diagnosis/node-state.ts";

@@ -1,8 +1,8 @@
 /** The part of `pika status` about quotas and users. A cluster that has neither prints nothing here. */
 
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
-import type { TableReply } from "../../node/meta/manager-api.ts";
-import { loginOf } from "../../node/meta/table-users.ts";
+import type { TableReply } from "../../node/meta/api/manager-api.ts";
+import { loginOf } from "../../node/meta/tables/table-users.ts";
 import type { Output } from "./output.ts";
 
 /** `pika status --json` has the whole text. */

@@ -2,15 +2,15 @@
 
 import { codeOf } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
-import type { BackupStatus } from "../../node/meta/backup-api.ts";
+import type { BackupStatus } from "../../node/meta/api/backup-api.ts";
 import {
   type KeysReply,
   MAX_KEY_BYTES,
   type SlotsReply,
   type SlowCommandsReply,
   type Traffic,
-} from "../../node/meta/insight-api.ts";
-import type { NodeReply, TableReply } from "../../node/meta/manager-api.ts";
+} from "../../node/meta/api/insight-api.ts";
+import type { NodeReply, TableReply } from "../../node/meta/api/manager-api.ts";
 import { nodeStateOf } from "../diagnosis/node-state.ts";
 import { readTableFindings } from "../diagnosis/read-findings.ts";
 import type { ManagerClient } from "../manager/api/client.ts";

@@ -6,7 +6,7 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
-import { MACHINES_LEVEL, type MachineZones } from "../../node/meta/machines-api.ts";
+import { MACHINES_LEVEL, type MachineZones } from "../../node/meta/api/machines-api.ts";
 import { statusOf } from "../kube/api-error.ts";
 import type { KubeObject, Resource } from "../kube/core/api-object.ts";
 import type { KubeClient } from "../kube/kube-client.ts";

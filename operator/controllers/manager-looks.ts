@@ -9,8 +9,8 @@
 import { crc32 } from "node:zlib";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import { BACKUP_LEVEL, type NamedBackupsReply } from "../../node/meta/backup-api.ts";
-import type { ClusterReply, NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
+import { BACKUP_LEVEL, type NamedBackupsReply } from "../../node/meta/api/backup-api.ts";
+import type { ClusterReply, NodeReply, StatusReply, TableReply } from "../../node/meta/api/manager-api.ts";
 import { SETTLING } from "./core/cluster-observation.ts";
 import type { ManagerPort } from "./manager-port.ts";
 

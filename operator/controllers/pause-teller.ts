@@ -3,7 +3,7 @@
  * operator that has just started tells only what has just happened.
  */
 
-import type { NodeReply } from "../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 import { type KubeObject, keyOf } from "../kube/core/api-object.ts";
 import type { EventRecorder } from "../kube/event-recorder.ts";
 import { PIKA_CLUSTERS } from "../resources/kinds.ts";

@@ -5,7 +5,7 @@
  */
 
 import { codeOf, messageOf } from "../../node/base/errors.ts";
-import type { RestartSafetyReply } from "../../node/meta/manager-api.ts";
+import type { RestartSafetyReply } from "../../node/meta/api/manager-api.ts";
 import { statusOf } from "../kube/api-error.ts";
 import type { KubeObject } from "../kube/core/api-object.ts";
 import { PIKA_CLUSTERS, PODS } from "../resources/kinds.ts";

@@ -6,7 +6,7 @@
 import { sha256 } from "../../node/base/auth/mac.ts";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import type { PutTableRequest } from "../../node/meta/manager-api.ts";
+import type { PutTableRequest } from "../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../api/v1alpha1/pika-table.ts";
 import { specInForce } from "../api/v1alpha1/stored-spec.ts";
 import { type KubeObject, keyOf, namespaceOf, objectKey } from "../kube/core/api-object.ts";

@@ -4,7 +4,7 @@
  * yields one finding: a rule leaves out what another finding causes or says better.
  */
 
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 import type { ClusterFacts, Rule, RuleInput, TableFacts } from "./facts.ts";
 import { nodeStateOf } from "./node-state.ts";
 import { REASONS, rowOf } from "./reasons.ts";

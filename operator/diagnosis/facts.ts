@@ -1,8 +1,8 @@
 /** What the diagnosis is made from, and what its rules see of that. Pure. */
 
-import type { NamedBackup } from "../../node/meta/backup-api.ts";
-import type { Finding } from "../../node/meta/findings-api.ts";
-import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
+import type { NamedBackup } from "../../node/meta/api/backup-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../node/meta/api/manager-api.ts";
 import type { NodeStateWord } from "./node-state.ts";
 
 export type StatusFacts = Pick<

@@ -1,6 +1,6 @@
 /** Builds a finding from its reason's row, and prints one as a line. Pure. */
 
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 import { REASONS, type Reason } from "./reasons.ts";
 import { capitalize } from "./wording.ts";
 

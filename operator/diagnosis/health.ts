@@ -1,6 +1,6 @@
 /** The health of a cluster or a table in one sentence, for `pika status` and the console. Pure. */
 
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 import { countOf } from "./wording.ts";
 
 export interface Health {

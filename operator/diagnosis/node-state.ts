@@ -1,6 +1,6 @@
 /** The one word for a node's state, in findings, `pika status` and the console. Pure. */
 
-import type { NodeReply } from "../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 
 /** `unknown`: a newly elected manager has not heard the node yet. Draining is not a state: such a node still serves. */
 export type NodeStateWord = "ready" | "starting" | "busy" | "down" | "unknown" | "retired";

@@ -3,9 +3,9 @@
  * A manager before 0.4.0 serves none. Its replies are then diagnosed here, and each of its notes is shown unparsed.
  */
 
-import type { NamedBackup } from "../../node/meta/backup-api.ts";
-import type { Finding } from "../../node/meta/findings-api.ts";
-import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
+import type { NamedBackup } from "../../node/meta/api/backup-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../node/meta/api/manager-api.ts";
 import { type Diagnosis, diagnose } from "./diagnose.ts";
 import { namesOf, type PreviousFinding, type TableFacts } from "./facts.ts";
 import { makeFinding } from "./finding.ts";

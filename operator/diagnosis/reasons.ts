@@ -3,7 +3,7 @@
  * `make docs` generates docs/reference/findings.md from this table. A released reason keeps its name and meaning.
  */
 
-import type { Severity } from "../../node/meta/findings-api.ts";
+import type { Severity } from "../../node/meta/api/findings-api.ts";
 
 export interface ReasonRow {
   /** The usual one. A rule may choose another. */

@@ -1,7 +1,7 @@
 /** The fields in which managers said what is wrong before 0.4.0, derived from the findings. Pure. */
 
-import type { Finding } from "../../node/meta/findings-api.ts";
-import type { StatusReply } from "../../node/meta/manager-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
+import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import { describeFinding } from "./finding.ts";
 import { rowOf } from "./reasons.ts";
 

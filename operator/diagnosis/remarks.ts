@@ -1,6 +1,6 @@
 /** Tells problems from mere remarks, and keeps the problems first when lists are joined. Pure. */
 
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 
 /** A settling manager is no remark, because it qualifies all other findings. */
 export function isRemark({ reason, severity }: Finding): boolean {

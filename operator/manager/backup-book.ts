@@ -13,7 +13,7 @@ import {
   type NamedBackupState,
   type RestoreProgress,
   type RestoreStatus,
-} from "../../node/meta/backup-api.ts";
+} from "../../node/meta/api/backup-api.ts";
 import type { TableId } from "../../node/meta/ids.ts";
 import { isDesiredCurrent, markTables, restoreStateOf } from "./core/backup-marks.ts";
 import { describeBackup, SILENT_MS } from "./core/backup-status.ts";

@@ -1,7 +1,7 @@
 /** The metrics of backup and restore. They have no labels. All are 0 without a backup, and on a manager that does not lead. */
 
 import type { Metrics } from "../../node/base/metrics.ts";
-import type { BackupStatus } from "../../node/meta/backup-api.ts";
+import type { BackupStatus } from "../../node/meta/api/backup-api.ts";
 import { listLostSpans } from "./core/backup-status.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import type { LeaderSession } from "./leader-session.ts";

@@ -5,9 +5,9 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import type { Logger } from "../../node/base/log.ts";
+import type { HeartbeatRequest } from "../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
-import type { HeartbeatRequest } from "../../node/meta/manager-api.ts";
-import type { SlotAssignment } from "../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../node/meta/topology/topology.ts";
 import type { ClusterState, Observations } from "./core/cluster-state.ts";
 import { recordElections } from "./core/elected.ts";
 import type { FailoverView } from "./core/failover.ts";

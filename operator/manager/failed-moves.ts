@@ -1,7 +1,7 @@
 /** The moves that were given up, so that they are told and not tried again and again. In memory only. */
 
+import type { Obstacle } from "../../node/meta/api/moves-api.ts";
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
-import type { Obstacle } from "../../node/meta/moves-api.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 
 export interface FailedMove {

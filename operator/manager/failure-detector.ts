@@ -6,7 +6,7 @@
 import { present } from "../../node/base/assert.ts";
 import type { Clock } from "../../node/base/clock.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import type { TopologyNode } from "../../node/meta/topology.ts";
+import type { TopologyNode } from "../../node/meta/topology/topology.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import { slotsAssignedTo } from "./core/slot-changes.ts";
 import type { Absence } from "./core/witnesses.ts";

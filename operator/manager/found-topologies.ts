@@ -7,11 +7,11 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import type { Logger } from "../../node/base/log.ts";
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
+import type { RegisterRequest, TellTopologyRequest } from "../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import type { RegisterRequest, TellTopologyRequest } from "../../node/meta/manager-api.ts";
 import { MAX_NODES, MAX_TABLES } from "../../node/meta/schemas.ts";
-import { decodeTopology } from "../../node/meta/topology-codec.ts";
+import { decodeTopology } from "../../node/meta/topology/codec.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
 import { type ApiReply, answer, fault } from "./api/api-reply.ts";
 import { adoptTopology, isTooLarge, isUnknownEpoch } from "./core/adopt-topology.ts";

@@ -5,9 +5,9 @@
  */
 
 import type { Clock } from "../../node/base/clock.ts";
+import { REPLICA_COPYING, REPLICA_ELECTED, REPLICA_IN_SYNC } from "../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
-import { REPLICA_COPYING, REPLICA_ELECTED, REPLICA_IN_SYNC } from "../../node/meta/manager-api.ts";
-import type { Replica, SlotAssignment } from "../../node/meta/topology.ts";
+import type { Replica, SlotAssignment } from "../../node/meta/topology/topology.ts";
 import type { ClusterState, Observations, ObservedPosition } from "./core/cluster-state.ts";
 import { isReplicaInSync } from "./core/plan.ts";
 

@@ -3,13 +3,13 @@
  * Lost with the manager, and asked for again in full by the next leader. Times are monotonic milliseconds.
  */
 
-import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import {
   type HeartbeatRequest,
   type NodeLoad,
   REPLICA_IN_SYNC,
   type ReplicaPosition,
-} from "../../node/meta/manager-api.ts";
+} from "../../node/meta/api/manager-api.ts";
+import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import type { ObservedPosition } from "./core/cluster-state.ts";
 import type { NodeReport } from "./core/leases.ts";
 import { ReplicaHistories } from "./replica-histories.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Clock } from "../../node/base/clock.ts";
-import type { HeartbeatRequest, Incident } from "../../node/meta/manager-api.ts";
+import type { HeartbeatRequest, Incident } from "../../node/meta/api/manager-api.ts";
 import { nodeNameSchema } from "../../node/meta/schemas.ts";
 import { countOf, type EventStep, type Tally } from "./insight/core/event-log.ts";
 import type { Failover } from "./leadership.ts";

@@ -4,8 +4,8 @@
  * In memory only: a pause in which another manager took over is not known. Times are monotonic milliseconds.
  */
 
+import type { LeadPause } from "../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import type { LeadPause } from "../../node/meta/manager-api.ts";
 
 interface Heard {
   readonly startId: string;

@@ -7,8 +7,6 @@
 import type { Clock, Timer } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
-import { judgeFitness } from "../../node/meta/fitness.ts";
-import type { ClusterId, NodeId, TableId } from "../../node/meta/ids.ts";
 import type {
   AcceptLossRequest,
   DeleteTableRequest,
@@ -20,7 +18,9 @@ import type {
   RegisterReply,
   RegisterRequest,
   TellTopologyRequest,
-} from "../../node/meta/manager-api.ts";
+} from "../../node/meta/api/manager-api.ts";
+import type { ClusterId, NodeId, TableId } from "../../node/meta/ids.ts";
+import { judgeFitness } from "../../node/meta/reports/fitness.ts";
 import { type ApiReply, answer, fault, faultOf } from "./api/api-reply.ts";
 import { BackupBook } from "./backup-book.ts";
 import { ConsensusKeeper } from "./consensus-keeper.ts";

@@ -7,13 +7,13 @@ import { present } from "../../node/base/assert.ts";
 import type { Clock, Timer } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
+import type { GrantRequest, SteppedDownRequest } from "../../node/meta/api/leadership-api.ts";
+import { REPLICA_IN_SYNC, type RegisterRequest } from "../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
-import type { GrantRequest, SteppedDownRequest } from "../../node/meta/leadership-api.ts";
 import { BOUND_MS, GRANT_MS, isBarred, mayHoldLease } from "../../node/meta/lease-rules.ts";
-import { REPLICA_IN_SYNC, type RegisterRequest } from "../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
-import type { SlotAssignment, TopologyNode } from "../../node/meta/topology.ts";
+import type { SlotAssignment, TopologyNode } from "../../node/meta/topology/topology.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "./core/cluster-state.ts";
 import {

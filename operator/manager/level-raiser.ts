@@ -4,7 +4,7 @@
  * A new cluster has nothing to take back, and begins at the highest level.
  */
 
-import type { RequestedSpec } from "../../node/meta/manager-api.ts";
+import type { RequestedSpec } from "../../node/meta/api/manager-api.ts";
 import { isDesiredCurrent } from "./core/backup-marks.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import { memberIds } from "./core/cluster-state.ts";

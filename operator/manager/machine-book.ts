@@ -3,9 +3,9 @@
  * manager of 0.2.0 took the registration. It is stored only from MACHINES_LEVEL on, because such a manager would erase it.
  */
 
+import { MACHINES_LEVEL } from "../../node/meta/api/machines-api.ts";
+import type { RegisterRequest } from "../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import { MACHINES_LEVEL } from "../../node/meta/machines-api.ts";
-import type { RegisterRequest } from "../../node/meta/manager-api.ts";
 import { type ClusterState, type NodeRecord, withEntry } from "./core/cluster-state.ts";
 
 type Report = Pick<RegisterRequest, "nodeId" | "startId" | "machine">;

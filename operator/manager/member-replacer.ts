@@ -6,7 +6,7 @@
 
 import { OperatingError } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
-import type { ReplaceMemberReply } from "../../node/meta/manager-api.ts";
+import type { ReplaceMemberReply } from "../../node/meta/api/manager-api.ts";
 import { type ApiReply, answer, fault } from "./api/api-reply.ts";
 import { type MemberClaim, nextMemberStep } from "./core/member-replacement.ts";
 import type { MetadataKeys } from "./store/keys.ts";

@@ -1,11 +1,11 @@
 /** How far copies and moves are, and when they last got further, from what the nodes report. In memory only. */
 
 import type { Clock } from "../../node/base/clock.ts";
+import { type HeartbeatRequest, REPLICA_IN_SYNC } from "../../node/meta/api/manager-api.ts";
+import type { CopyReport, Obstacle } from "../../node/meta/api/moves-api.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
-import { type HeartbeatRequest, REPLICA_IN_SYNC } from "../../node/meta/manager-api.ts";
-import type { CopyReport, Obstacle } from "../../node/meta/moves-api.ts";
-import { joiningOf } from "../../node/meta/slot-moves.ts";
-import type { Replica } from "../../node/meta/topology.ts";
+import { joiningOf } from "../../node/meta/topology/slot-moves.ts";
+import type { Replica } from "../../node/meta/topology/topology.ts";
 import { type ClusterState, type Observations, usableNodes } from "./core/cluster-state.ts";
 import { addedTo, findChanging } from "./core/move-marks.ts";
 import type { PlacedSlot } from "./core/slot-changes.ts";

@@ -5,10 +5,10 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import type { Logger } from "../../node/base/log.ts";
+import type { HeartbeatRequest } from "../../node/meta/api/manager-api.ts";
+import type { MoveSummary } from "../../node/meta/api/moves-api.ts";
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
-import type { HeartbeatRequest } from "../../node/meta/manager-api.ts";
-import type { MoveSummary } from "../../node/meta/moves-api.ts";
-import type { TopologyNode } from "../../node/meta/topology.ts";
+import type { TopologyNode } from "../../node/meta/topology/topology.ts";
 import { type ClusterState, usableNodes, withMoves } from "./core/cluster-state.ts";
 import { bookRooms } from "./core/disk-rooms.ts";
 import type { FailoverView } from "./core/failover.ts";

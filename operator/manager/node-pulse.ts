@@ -4,8 +4,8 @@ import type { z } from "zod";
 import { decodeJson } from "../../node/base/decode.ts";
 import { codeOf } from "../../node/base/errors.ts";
 import type { HttpClient } from "../../node/base/network/http-client.ts";
-import { pulseSchema } from "../../node/meta/leadership-api.ts";
-import type { TopologyNode } from "../../node/meta/topology.ts";
+import { pulseSchema } from "../../node/meta/api/leadership-api.ts";
+import type { TopologyNode } from "../../node/meta/topology/topology.ts";
 
 /** `gone`: nothing listens there, or not this node. `silent`: no answer in time. `busy`: it is in a long turn. */
 export type Pulse = "gone" | "silent" | "busy" | "running";

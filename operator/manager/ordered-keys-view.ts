@@ -1,7 +1,7 @@
 /** The nodes' last reports about ordered indexes, arranged for one question about any number of tables. */
 
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
-import type { OrderedKeysReport } from "../../node/meta/ordered-keys-report.ts";
+import type { OrderedKeysReport } from "../../node/meta/reports/ordered-keys-report.ts";
 import type { OrderedKeysView } from "./core/ordered-keys-status.ts";
 import type { HeartbeatBook } from "./heartbeats.ts";
 

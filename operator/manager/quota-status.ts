@@ -2,7 +2,7 @@
 
 import type { Metrics } from "../../node/base/metrics.ts";
 import type { TableId } from "../../node/meta/ids.ts";
-import type { QuotaStatus } from "../../node/meta/quota-report.ts";
+import type { QuotaStatus } from "../../node/meta/reports/quota-report.ts";
 import { type ClusterState, memberIds } from "./core/cluster-state.ts";
 import type { LeaderSession } from "./leader-session.ts";
 

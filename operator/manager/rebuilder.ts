@@ -6,10 +6,10 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import type { Logger } from "../../node/base/log.ts";
+import type { RegisterRequest, TellTopologyRequest } from "../../node/meta/api/manager-api.ts";
 import type { ClusterId } from "../../node/meta/ids.ts";
-import type { RegisterRequest, TellTopologyRequest } from "../../node/meta/manager-api.ts";
-import type { Topology } from "../../node/meta/topology.ts";
-import { decodeTopology } from "../../node/meta/topology-codec.ts";
+import { decodeTopology } from "../../node/meta/topology/codec.ts";
+import type { Topology } from "../../node/meta/topology/topology.ts";
 import { type ApiReply, fault } from "./api/api-reply.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import { endRebuild, findRebuildBlocker, rebuildFrom } from "./core/rebuild.ts";

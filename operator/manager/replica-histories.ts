@@ -1,7 +1,7 @@
 /** The recent log positions that each replica has reported, which core/loss-window.ts needs. Times are monotonic ms. */
 
+import { REPLICA_IN_SYNC, type ReplicaPosition } from "../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
-import { REPLICA_IN_SYNC, type ReplicaPosition } from "../../node/meta/manager-api.ts";
 import { LOSS_WINDOW_MS, type ReplicaHistory } from "./core/loss-window.ts";
 
 class History implements ReplicaHistory {

@@ -4,10 +4,10 @@
  */
 
 import { present } from "../../node/base/assert.ts";
+import type { Obstacle } from "../../node/meta/api/moves-api.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import { isBarred } from "../../node/meta/lease-rules.ts";
-import type { Obstacle } from "../../node/meta/moves-api.ts";
-import type { Replica, SlotAssignment } from "../../node/meta/topology.ts";
+import type { Replica, SlotAssignment } from "../../node/meta/topology/topology.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import type { FailoverView } from "./core/failover.ts";
 import { isInSyncNow, nameSuccessors } from "./core/hand-overs.ts";

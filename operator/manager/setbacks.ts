@@ -4,10 +4,10 @@
  * This is kept in memory, so a manager that was elected after the node's last heartbeat does not know it.
  */
 
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
+import type { RegisterRequest } from "../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
-import type { RegisterRequest } from "../../node/meta/manager-api.ts";
-import type { TopologyNode } from "../../node/meta/topology.ts";
+import type { TopologyNode } from "../../node/meta/topology/topology.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
 import { type ClusterState, isRetired, type Observations } from "./core/cluster-state.ts";
 

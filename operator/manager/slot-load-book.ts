@@ -1,7 +1,7 @@
 /** The bytes and the load of each slot, as their leaders report them. In memory only. */
 
+import type { HeartbeatRequest } from "../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
-import type { HeartbeatRequest } from "../../node/meta/manager-api.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import type { SlotLoads } from "./core/move-layout.ts";
 import { DiskShares } from "./disk-shares.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../node/meta/topology/topology.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import type { FailoverView } from "./core/failover.ts";
 import { leaderNodeOf } from "./core/slot-changes.ts";

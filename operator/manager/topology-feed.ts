@@ -4,10 +4,10 @@
  */
 
 import type { Clock } from "../../node/base/clock.ts";
-import type { TopologyReply } from "../../node/meta/manager-api.ts";
-import type { Topology } from "../../node/meta/topology.ts";
-import { encodeTopology } from "../../node/meta/topology-codec.ts";
-import { diffTopology } from "../../node/meta/topology-delta.ts";
+import type { TopologyReply } from "../../node/meta/api/manager-api.ts";
+import { encodeTopology } from "../../node/meta/topology/codec.ts";
+import { diffTopology } from "../../node/meta/topology/delta.ts";
+import type { Topology } from "../../node/meta/topology/topology.ts";
 
 /** Topologies kept; they share what did not change. */
 const HISTORY_COUNT = 64;

@@ -5,7 +5,6 @@
 
 import { randomHex } from "../../node/base/auth/mac.ts";
 import { type Clock, delay } from "../../node/base/clock.ts";
-import type { NodeId } from "../../node/meta/ids.ts";
 import {
   MAX_VERIFY_STEPS,
   VERIFY_POLL_MS,
@@ -13,7 +12,8 @@ import {
   type VerifyResultRequest,
   type VerifyState,
   type VerifyStep,
-} from "../../node/meta/verify-api.ts";
+} from "../../node/meta/api/verify-api.ts";
+import type { NodeId } from "../../node/meta/ids.ts";
 
 /** Above the second in which a node answers, and below the timeout of the managers' client. */
 const RESULT_WAIT_MS = 3000;

@@ -1,7 +1,7 @@
 /** A cluster on Kubernetes, for the verbs that `pika` has too. Managers and nodes are reached through port-forwards. */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import type { Finding } from "../../node/meta/findings-api.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 import { readPasswords, type SecretKeyRef } from "../api/v1alpha1/passwords.ts";
 import type { ClusterDescription, FoundCluster, TableAccess, TableLogin } from "../cli/cluster-finder.ts";
 import type { LogSource } from "../cli/logs/log-source.ts";

@@ -5,8 +5,8 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
-import type { KeyRanges } from "../../node/meta/key-ranges.ts";
 import { REDIS_SLOT_COUNT, redisSlotOf } from "../../node/meta/slot.ts";
+import type { KeyRanges } from "../../node/meta/tables/key-ranges.ts";
 import type { Command } from "./connection.ts";
 import { type ClusterNode, interrupted, isClusterDisabled, type Link, toError } from "./link.ts";
 import { ErrorReply, type Reply } from "./reply-parser.ts";

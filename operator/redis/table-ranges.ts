@@ -1,6 +1,6 @@
 /** The ranges of a table with `distribution: Range`, as a client learns them. CLUSTER SLOTS shows such a table as one node. */
 
-import { KeyRanges } from "../../node/meta/key-ranges.ts";
+import { KeyRanges } from "../../node/meta/tables/key-ranges.ts";
 import type { Command } from "./connection.ts";
 import type { ClusterNode } from "./link.ts";
 import type { Reply } from "./reply-parser.ts";

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { SystemClock } from "../../node/base/clock.ts";
-import type { TableQuota } from "../../node/meta/table-quota.ts";
+import type { TableQuota } from "../../node/meta/tables/table-quota.ts";
 import { StateDirectory } from "../../operator/cli/state-directory.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";

@@ -1,7 +1,7 @@
 /** One very large slot moves, and what the clients of other slots notice of it at each limit, early and late on its way. */
 
 import { assert } from "../../node/base/assert.ts";
-import { DEFAULT_PLACEMENT } from "../../node/meta/moves-api.ts";
+import { DEFAULT_PLACEMENT } from "../../node/meta/api/moves-api.ts";
 import { type Judged, printJudgement } from "./judgement.ts";
 import {
   beginMove,

@@ -7,7 +7,7 @@
 
 import { present } from "../../node/base/assert.ts";
 import { SystemClock } from "../../node/base/clock.ts";
-import type { SlotAssignment } from "../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../node/meta/topology/topology.ts";
 import type { ClusterState } from "../../operator/manager/core/cluster-state.ts";
 import { beginMoves, finishMove, slotsOf, stageOf } from "../../operator/manager/core/move-marks.ts";
 import { planMoves } from "../../operator/manager/core/plan-moves.ts";

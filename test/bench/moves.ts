@@ -5,7 +5,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { join } from "node:path";
 import { assert, present } from "../../node/base/assert.ts";
-import { DEFAULT_PLACEMENT } from "../../node/meta/moves-api.ts";
+import { DEFAULT_PLACEMENT } from "../../node/meta/api/moves-api.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { keysOf } from "../chaos/load.ts";
 import { BenchCluster } from "./bench-cluster.ts";

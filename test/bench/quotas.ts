@@ -9,7 +9,7 @@
 import { parseArgs } from "node:util";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
-import type { TableQuota } from "../../node/meta/table-quota.ts";
+import type { TableQuota } from "../../node/meta/tables/table-quota.ts";
 import { RecencySketch } from "../../node/quota/core/recency-sketch.ts";
 import { VictimPool } from "../../node/quota/core/victim-pool.ts";
 import { findPortBase } from "../support/local-cluster.ts";

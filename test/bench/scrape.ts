@@ -8,7 +8,7 @@ import { DurationHistogram } from "../../node/base/durations.ts";
 import { Metrics } from "../../node/base/metrics.ts";
 import { NO_STATISTICS } from "../../node/engine/store-statistics.ts";
 import { tableId } from "../../node/meta/ids.ts";
-import type { TopologyTable } from "../../node/meta/topology.ts";
+import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { NodeFigures } from "../../node/status/node-figures.ts";
 import { type ObservedNode, observeNode } from "../../node/status/node-metrics.ts";
 import { TableSeries } from "../../node/status/table-series.ts";

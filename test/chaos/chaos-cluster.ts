@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { present } from "../../node/base/assert.ts";
 import { SystemClock } from "../../node/base/clock.ts";
-import type { TableSpec } from "../../node/meta/manager-api.ts";
+import type { TableSpec } from "../../node/meta/api/manager-api.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
 import { Child } from "../kube/child.ts";
 import { askEtcd, etcdProgram } from "../support/etcd.ts";

@@ -20,7 +20,7 @@ import {
 } from "../../node/engine/record-format.ts";
 import { SCANNED_VALUE_BYTES } from "../../node/engine/record-pack.ts";
 import { type Transaction, View } from "../../node/engine/transaction.ts";
-import { DATABASE_COUNT, INTERNAL_DATABASE } from "../../node/meta/databases.ts";
+import { DATABASE_COUNT, INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
 import { budget } from "../support/random-budget.ts";
 
 export interface TransactionHarness {

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { TableReply } from "../../node/meta/manager-api.ts";
+import type { TableReply } from "../../node/meta/api/manager-api.ts";
 import { LocalClusterProcess, ROOT } from "../support/local-cluster.ts";
 
 const NODES = [0, 1, 2];

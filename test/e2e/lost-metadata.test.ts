@@ -3,7 +3,7 @@
 import { rmSync } from "node:fs";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
-import type { Topology } from "../../node/meta/topology.ts";
+import type { Topology } from "../../node/meta/topology/topology.ts";
 import { hasEtcd } from "../support/etcd.ts";
 import { LocalClusterProcess } from "../support/local-cluster.ts";
 import { RestoredCluster } from "../support/restored-cluster.ts";

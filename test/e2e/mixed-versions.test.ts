@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { sha256 } from "../../node/base/auth/mac.ts";
-import type { TableSpec } from "../../node/meta/manager-api.ts";
+import type { TableSpec } from "../../node/meta/api/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { comparable } from "../releases/opened-release.ts";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";

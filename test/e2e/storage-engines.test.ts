@@ -1,7 +1,7 @@
 /** A local cluster is converted to RocksDB and back while clients write. */
 
 import { expect, onTestFinished, test } from "vitest";
-import type { NodeReply } from "../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 import { ListWriter } from "../support/list-writers.ts";
 import { LocalClusterProcess } from "../support/local-cluster.ts";
 

@@ -2,7 +2,7 @@
 
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { NodeReply } from "../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 import { Output } from "../../operator/cli/output.ts";
 import { runTableStatus } from "../../operator/cli/table-status.ts";
 import { run } from "../support/local-cluster.ts";

@@ -14,10 +14,10 @@
 
 import { splitSecrets } from "../../node/base/auth/cluster-secret.ts";
 import { delay, SystemClock } from "../../node/base/clock.ts";
+import { changedReplySchema } from "../../node/meta/api/leadership-api.ts";
+import type { NodeLoad } from "../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import { changedReplySchema } from "../../node/meta/leadership-api.ts";
-import type { NodeLoad } from "../../node/meta/manager-api.ts";
-import type { Topology } from "../../node/meta/topology.ts";
+import type { Topology } from "../../node/meta/topology/topology.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
 import type { Manager } from "../../operator/manager/manager.ts";
 import type { MetadataStore } from "../../operator/manager/store/metadata-store.ts";

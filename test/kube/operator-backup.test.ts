@@ -4,7 +4,7 @@
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { type BackupReport, type RestoreStep, restoreStepReplySchema } from "../../node/meta/backup-api.ts";
+import { type BackupReport, type RestoreStep, restoreStepReplySchema } from "../../node/meta/api/backup-api.ts";
 import type { Transport } from "../../operator/kube/transport.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { hasHelm } from "../chart/helm.ts";

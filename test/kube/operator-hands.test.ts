@@ -5,7 +5,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { secretIdOf } from "../../node/base/auth/cluster-secret.ts";
-import type { NodeReply } from "../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { KubeObject } from "./kube-api.ts";
 import { type Manifest, OperatorGround, type OperatorPlace } from "./operator-ground.ts";

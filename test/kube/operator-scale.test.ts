@@ -1,7 +1,7 @@
 /** The operator on a real API server: nodes that come and go, with their volumes or without. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import type { NodeReply } from "../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { KubeObject } from "./kube-api.ts";

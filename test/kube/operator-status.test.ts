@@ -6,8 +6,8 @@
 import { createHash } from "node:crypto";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { OperatingError } from "../../node/base/errors.ts";
-import type { NodeLoad, StatusReply } from "../../node/meta/manager-api.ts";
-import type { Topology } from "../../node/meta/topology.ts";
+import type { NodeLoad, StatusReply } from "../../node/meta/api/manager-api.ts";
+import type { Topology } from "../../node/meta/topology/topology.ts";
 import type { ManagerPort } from "../../operator/controllers/manager-port.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { KubeObject } from "./kube-api.ts";

@@ -5,9 +5,9 @@
 
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
+import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import type { TableId } from "../../node/meta/ids.ts";
-import type { StatusReply } from "../../node/meta/manager-api.ts";
-import type { Replica, Topology } from "../../node/meta/topology.ts";
+import type { Replica, Topology } from "../../node/meta/topology/topology.ts";
 import { answerStatus } from "../../operator/manager/api/answers.ts";
 import { findTable } from "../../operator/manager/core/cluster-state.ts";
 import { tableSpec } from "../support/cluster-states.ts";

@@ -9,7 +9,7 @@ import { type LogRun, packLog, packPart, type SlotCheckpoint } from "../../backu
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { readU64, viewOf } from "../../node/binlog/entry.ts";
-import { firstKeysOf } from "../../node/meta/split-keys.ts";
+import { firstKeysOf } from "../../node/meta/tables/split-keys.ts";
 import { readAddress } from "../../operator/redis/address.ts";
 import { type Command, Connection } from "../../operator/redis/connection.ts";
 import { ErrorReply, type Reply } from "../../operator/redis/reply-parser.ts";

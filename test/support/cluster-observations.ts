@@ -1,8 +1,8 @@
 /** Observations of PikaClusters for tests of plans and statuses. */
 
+import type { NodeReply, StatusReply, TableReply } from "../../node/meta/api/manager-api.ts";
+import type { MoveSummary } from "../../node/meta/api/moves-api.ts";
 import type { ClusterId } from "../../node/meta/ids.ts";
-import type { NodeReply, StatusReply, TableReply } from "../../node/meta/manager-api.ts";
-import type { MoveSummary } from "../../node/meta/moves-api.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { clusterSpec } from "../../operator/api/v1alpha1/pika-cluster.ts";
 import { type CertificateObservation, joinNames } from "../../operator/controllers/core/certificate-facts.ts";

@@ -1,7 +1,7 @@
 /** Cluster states for tests of the manager's decisions. */
 
+import type { RegisterRequest, TableSpec } from "../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import type { RegisterRequest, TableSpec } from "../../node/meta/manager-api.ts";
 import { type ClusterState, emptyState, type ObservedPosition } from "../../operator/manager/core/cluster-state.ts";
 import { putCluster, putTable } from "../../operator/manager/core/desired-state.ts";
 import type { PlanContext } from "../../operator/manager/core/plan.ts";

@@ -5,7 +5,7 @@ import { assert, present } from "../../node/base/assert.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import type { DataCommand } from "../../node/commands/table/command.ts";
 import { replicaId } from "../../node/meta/ids.ts";
-import type { Replica } from "../../node/meta/topology.ts";
+import type { Replica } from "../../node/meta/topology/topology.ts";
 import type { ReplicationFollower } from "../../node/replication/follower.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import { SimulatedCluster, TABLE } from "./replication-cluster.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
 import { SystemClock } from "../../node/base/clock.ts";
-import type { StatusReply } from "../../node/meta/manager-api.ts";
+import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import { ARCHIVER_PORT_OFFSET } from "../../operator/cli/backup/backup-plan.ts";
 import { type ClusterRecord, StateDirectory } from "../../operator/cli/state-directory.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";

@@ -11,15 +11,15 @@ import { type Logger, silentLogger } from "../../node/base/log.ts";
 import { Metrics } from "../../node/base/metrics.ts";
 import type { TlsMaterial, TlsSource } from "../../node/base/tls/credentials.ts";
 import { ManagerAgent } from "../../node/member/manager-agent.ts";
-import type { ClusterId, NodeId } from "../../node/meta/ids.ts";
 import {
   type NodeLoad,
   REPLICA_COPYING,
   REPLICA_IN_SYNC,
   type ReplicaPosition,
   type TableSpec,
-} from "../../node/meta/manager-api.ts";
-import type { Topology } from "../../node/meta/topology.ts";
+} from "../../node/meta/api/manager-api.ts";
+import type { ClusterId, NodeId } from "../../node/meta/ids.ts";
+import type { Topology } from "../../node/meta/topology/topology.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
 import { Manager, type ManagerDeps, type ManagerOptions } from "../../operator/manager/manager.ts";
 import { EmbeddedMetadataStore } from "../../operator/manager/store/embedded-store.ts";

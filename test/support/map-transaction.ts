@@ -20,7 +20,7 @@ import {
   type TreeId,
   View,
 } from "../../node/engine/transaction.ts";
-import { ALL_DATABASES, DATABASE_COUNT } from "../../node/meta/databases.ts";
+import { ALL_DATABASES, DATABASE_COUNT } from "../../node/meta/tables/databases.ts";
 
 const POISON = 0xaa;
 /** An edited page's buffer is longer than the page by this. */

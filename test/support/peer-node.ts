@@ -6,7 +6,7 @@ import { type Logger, silentLogger } from "../../node/base/log.ts";
 import type { TlsSource } from "../../node/base/tls/credentials.ts";
 import type { Calls } from "../../node/calls/calls.ts";
 import type { ClusterId, NodeId } from "../../node/meta/ids.ts";
-import type { Topology } from "../../node/meta/topology.ts";
+import type { Topology } from "../../node/meta/topology/topology.ts";
 import {
   DEFAULT_LINK_LIMITS,
   type ExplainsSilence,

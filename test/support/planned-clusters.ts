@@ -1,6 +1,6 @@
 /** Clusters for the planner of moves, and its moves done at once. */
 
-import type { TableSpec } from "../../node/meta/manager-api.ts";
+import type { TableSpec } from "../../node/meta/api/manager-api.ts";
 import type { ClusterState } from "../../operator/manager/core/cluster-state.ts";
 import { withLevel } from "../../operator/manager/core/feature-level.ts";
 import type { MoveView } from "../../operator/manager/core/move-layout.ts";

@@ -11,7 +11,7 @@ import { Redis } from "ioredis";
 import { present } from "../../node/base/assert.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import type { TlsMaterial } from "../../node/base/tls/credentials.ts";
-import type { StatusReply, TableSpec } from "../../node/meta/manager-api.ts";
+import type { StatusReply, TableSpec } from "../../node/meta/api/manager-api.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { CertificateDirectory } from "./certificate-directory.ts";

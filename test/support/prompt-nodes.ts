@@ -5,10 +5,10 @@
 
 import { present } from "../../node/base/assert.ts";
 import { silentLogger } from "../../node/base/log.ts";
+import { REPLICA_IN_SYNC, type ReplicaPosition } from "../../node/meta/api/manager-api.ts";
+import { DEFAULT_PLACEMENT } from "../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import { REPLICA_IN_SYNC, type ReplicaPosition } from "../../node/meta/manager-api.ts";
-import { DEFAULT_PLACEMENT } from "../../node/meta/moves-api.ts";
-import type { SlotAssignment } from "../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../node/meta/topology/topology.ts";
 import { leaderNodeOf, type PlacedSlot } from "../../operator/manager/core/slot-changes.ts";
 import { LeaderSession } from "../../operator/manager/leader-session.ts";
 import { MetadataKeys } from "../../operator/manager/store/keys.ts";

@@ -15,7 +15,7 @@ import { delay } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { type NodeId, replicaId, tableId } from "../../node/meta/ids.ts";
-import type { CopyLimits, SlotAssignment, Topology } from "../../node/meta/topology.ts";
+import type { CopyLimits, SlotAssignment, Topology } from "../../node/meta/topology/topology.ts";
 import { Candidacies } from "../../node/replication/candidacies.ts";
 import { isLearnerIn } from "../../node/replication/core/learners.ts";
 import { ReplicationFollower } from "../../node/replication/follower.ts";

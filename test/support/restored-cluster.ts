@@ -9,7 +9,7 @@ import { once } from "node:events";
 import { cpSync, rmSync } from "node:fs";
 import { Redis } from "ioredis";
 import { SystemClock } from "../../node/base/clock.ts";
-import type { StatusReply } from "../../node/meta/manager-api.ts";
+import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import { askEtcd, etcdProgram } from "./etcd.ts";
 import { freePort } from "./free-port.ts";
 import { putClusterRequest, putTableRequest } from "./managers.ts";

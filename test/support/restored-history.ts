@@ -6,12 +6,12 @@
 
 import { silentLogger } from "../../node/base/log.ts";
 import type { Prng } from "../../node/base/prng.ts";
-import { keepDisplaced, listDisplaced } from "../../node/meta/displaced-tables.ts";
+import type { RegisterReply, ReplicaPosition, TopologyReply } from "../../node/meta/api/manager-api.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../../node/meta/ids.ts";
-import type { RegisterReply, ReplicaPosition, TopologyReply } from "../../node/meta/manager-api.ts";
-import type { SlotAssignment, Topology } from "../../node/meta/topology.ts";
-import { decodeTopology, encodeTopology } from "../../node/meta/topology-codec.ts";
-import { applyDelta } from "../../node/meta/topology-delta.ts";
+import { decodeTopology, encodeTopology } from "../../node/meta/topology/codec.ts";
+import { applyDelta } from "../../node/meta/topology/delta.ts";
+import { keepDisplaced, listDisplaced } from "../../node/meta/topology/displaced-tables.ts";
+import type { SlotAssignment, Topology } from "../../node/meta/topology/topology.ts";
 import type { ApiReply } from "../../operator/manager/api/api-reply.ts";
 import { matchRoute } from "../../operator/manager/api/routes.ts";
 import { LeaderSession } from "../../operator/manager/leader-session.ts";

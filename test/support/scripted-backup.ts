@@ -7,8 +7,8 @@ import {
   backupReportReplySchema,
   namedBackupsReplySchema,
   type TableBackup,
-} from "../../node/meta/backup-api.ts";
-import { statusReplySchema, type TableSpec, tableReplySchema } from "../../node/meta/manager-api.ts";
+} from "../../node/meta/api/backup-api.ts";
+import { statusReplySchema, type TableSpec, tableReplySchema } from "../../node/meta/api/manager-api.ts";
 import { answerStatus, answerTable, type Question } from "../../operator/manager/api/answers.ts";
 import { answerBackups } from "../../operator/manager/api/backup-steps.ts";
 import { findTable } from "../../operator/manager/core/cluster-state.ts";

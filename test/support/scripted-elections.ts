@@ -1,9 +1,9 @@
 /** The elections of scripted nodes in the slots of consistent tables: instant, and only among a majority that is up. */
 
+import { REPLICA_ELECTED, REPLICA_SETTLED } from "../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
-import { REPLICA_ELECTED, REPLICA_SETTLED } from "../../node/meta/manager-api.ts";
-import type { Replica, SlotAssignment } from "../../node/meta/topology.ts";
-import { majorityOf, votersOf } from "../../node/meta/voters.ts";
+import type { Replica, SlotAssignment } from "../../node/meta/topology/topology.ts";
+import { majorityOf, votersOf } from "../../node/meta/topology/voters.ts";
 import type { ClusterState } from "../../operator/manager/core/cluster-state.ts";
 import { findSlots, type PlacedSlot } from "../../operator/manager/core/slot-changes.ts";
 

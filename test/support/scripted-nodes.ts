@@ -3,9 +3,6 @@
 import { present } from "../../node/base/assert.ts";
 import { nextTurn } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
-import type { FitnessReports } from "../../node/meta/fitness.ts";
-import type { NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
-import { BOUND_MS, isBarred } from "../../node/meta/lease-rules.ts";
 import {
   type ClusterSpec,
   REPLICA_CATCHING_UP,
@@ -14,9 +11,12 @@ import {
   REPLICA_ORPHANED,
   type ReplicaPosition,
   type TableSpec,
-} from "../../node/meta/manager-api.ts";
-import type { CopyReport } from "../../node/meta/moves-api.ts";
-import { encodeTopology } from "../../node/meta/topology-codec.ts";
+} from "../../node/meta/api/manager-api.ts";
+import type { CopyReport } from "../../node/meta/api/moves-api.ts";
+import type { NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
+import { BOUND_MS, isBarred } from "../../node/meta/lease-rules.ts";
+import type { FitnessReports } from "../../node/meta/reports/fitness.ts";
+import { encodeTopology } from "../../node/meta/topology/codec.ts";
 import { matchRoute } from "../../operator/manager/api/routes.ts";
 import { type ClusterState, toTopology } from "../../operator/manager/core/cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "../../operator/manager/core/slot-changes.ts";

@@ -13,8 +13,8 @@ import { ClientServer, type ClientServerOptions } from "../../node/clients/clien
 import type { ClusterId, NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import { tableId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
-import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../node/meta/topology.ts";
-import type { TopologySource } from "../../node/meta/topology-source.ts";
+import type { TopologySource } from "../../node/meta/topology/source.ts";
+import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../node/meta/topology/topology.ts";
 import { type HarnessLinkOptions, HarnessLinks } from "./harness-links.ts";
 import { MapExecutors } from "./map-executors.ts";
 import { encodeText } from "./resp-client.ts";

@@ -5,7 +5,7 @@ import { recordKeyOffset, recordKeyspace, slotKey } from "../../node/engine/key-
 import { recordEndMs, recordType } from "../../node/engine/record-format.ts";
 import { decodeSlotRecord } from "../../node/engine/slot-record.ts";
 import type { Store, StoreEntry } from "../../node/engine/store.ts";
-import { INTERNAL_DATABASE } from "../../node/meta/databases.ts";
+import { INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
 
 const PHASES = ["none", "building", "complete", "removing"] as const;
 const EVERYTHING = { gte: Buffer.alloc(1), lt: Buffer.of(0xff) };

@@ -1,10 +1,16 @@
 /** Arbitrary topologies for property tests: valid by construction. */
 
 import fc from "fast-check";
-import type { ExternalAccess } from "../../node/meta/external-access.ts";
 import { type ClusterId, type NodeId, replicaId, tableId } from "../../node/meta/ids.ts";
 import type { LeaseRules } from "../../node/meta/lease-rules.ts";
-import type { Replica, SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../node/meta/topology.ts";
+import type { ExternalAccess } from "../../node/meta/topology/external-access.ts";
+import type {
+  Replica,
+  SlotAssignment,
+  Topology,
+  TopologyNode,
+  TopologyTable,
+} from "../../node/meta/topology/topology.ts";
 
 export const CLUSTER = "c".repeat(32) as ClusterId;
 

@@ -3,9 +3,9 @@
 import { createHash } from "node:crypto";
 import { present } from "../../node/base/assert.ts";
 import { declaredRules } from "../../node/meta/acl/rules.ts";
-import type { TopologyTable } from "../../node/meta/topology.ts";
-import { changeUsers, createUserStore, userRefusal } from "../../node/meta/user-changes.ts";
-import type { UserChange } from "../../node/meta/users-api.ts";
+import type { UserChange } from "../../node/meta/api/users-api.ts";
+import { changeUsers, createUserStore, userRefusal } from "../../node/meta/tables/user-changes.ts";
+import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import type { ListeningClient } from "./listening-client.ts";
 import { ListeningCluster } from "./listening-cluster.ts";
 

@@ -1,6 +1,6 @@
 /** Sets of moments, as ascending spans of whole milliseconds that do not touch. Both ends of a span are included. */
 
-import type { RestorableWindow } from "../../../node/meta/backup-api.ts";
+import type { RestorableWindow } from "../../../node/meta/api/backup-api.ts";
 
 export type Spans = readonly RestorableWindow[];
 

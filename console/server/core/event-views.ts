@@ -1,7 +1,7 @@
 /** The managers' events as the page's time line. Pure. */
 
-import type { ClusterEvent, EventKind } from "../../../node/meta/insight-api.ts";
-import type { Incident } from "../../../node/meta/manager-api.ts";
+import type { ClusterEvent, EventKind } from "../../../node/meta/api/insight-api.ts";
+import type { Incident } from "../../../node/meta/api/manager-api.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import type { EventView } from "../../api/views.ts";
 import type { Target } from "./snapshot.ts";

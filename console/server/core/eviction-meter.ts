@@ -3,8 +3,8 @@
  * Each node is compared with itself, because the sum of all counters jumps when a node restarts, goes or comes back.
  */
 
+import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import type { NodeReply } from "../../../node/meta/manager-api.ts";
 
 /** Heartbeats are not in step with the samples, so a rate over one second would jitter. */
 const WINDOW_MS = 5000;

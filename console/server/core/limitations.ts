@@ -1,6 +1,6 @@
 /** Says why a view lacks something: managers that do not answer, or processes that are down or too old. Pure. */
 
-import type { MissingNode } from "../../../node/meta/insight-api.ts";
+import type { MissingNode } from "../../../node/meta/api/insight-api.ts";
 import { joinNames } from "../../../operator/diagnosis/wording.ts";
 import type { Outage } from "../../api/views.ts";
 import type { Target } from "./snapshot.ts";

@@ -4,7 +4,7 @@ import { stringify } from "yaml";
 import type { ZodType } from "zod";
 import { decodeWith } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { TWO_REPLICAS_FAULT } from "../../../operator/api/v1alpha1/consistency.ts";
 import { API_VERSION } from "../../../operator/api/v1alpha1/fields.ts";
 import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";

@@ -1,6 +1,6 @@
 /** The view of one node, from what the managers have said. Pure. */
 
-import type { TableHolding } from "../../../node/meta/manager-api.ts";
+import type { TableHolding } from "../../../node/meta/api/manager-api.ts";
 import type { EventView, Frame, Health, History, HoldingView, NodePageView } from "../../api/views.ts";
 import { listNodeViews } from "./node-views.ts";
 import { UNKNOWN_HEALTH } from "./page-views.ts";

@@ -2,9 +2,9 @@
 
 import { assert } from "../../../node/base/assert.ts";
 import { hostPort } from "../../../node/base/network/host-port.ts";
-import { engineOf } from "../../../node/meta/engine-report.ts";
-import type { NodeReply } from "../../../node/meta/manager-api.ts";
-import { describeBusy } from "../../../node/meta/node-busy.ts";
+import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
+import { engineOf } from "../../../node/meta/reports/engine-report.ts";
+import { describeBusy } from "../../../node/meta/reports/node-busy.ts";
 import { nodeStateOf } from "../../../operator/diagnosis/node-state.ts";
 import type { NodeCondition, NodeView } from "../../api/views.ts";
 import type { Snapshot } from "./snapshot.ts";

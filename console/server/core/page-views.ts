@@ -8,11 +8,11 @@ import {
   type SlotsReply,
   type SlowCommand,
   type SlowCommandsReply,
-} from "../../../node/meta/insight-api.ts";
-import type { TableReply } from "../../../node/meta/manager-api.ts";
-import type { RangesReply } from "../../../node/meta/ranges-api.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
-import type { UsersReply } from "../../../node/meta/users-api.ts";
+} from "../../../node/meta/api/insight-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import type { RangesReply } from "../../../node/meta/api/ranges-api.ts";
+import type { UsersReply } from "../../../node/meta/api/users-api.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { Frame, Health, History, KeyView, Overview, SlowCommandView, TableView } from "../../api/views.ts";
 import { listNodeViews } from "./node-views.ts";
 import { diagnoseCluster, diagnoseTable } from "./problems.ts";

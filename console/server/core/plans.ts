@@ -4,10 +4,10 @@
  */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { NamedBackup } from "../../../node/meta/backup-api.ts";
-import type { DrainPreview, HandOverPreview } from "../../../node/meta/insight-api.ts";
-import type { NodeReply, StatusReply } from "../../../node/meta/manager-api.ts";
-import type { CancelReply, MovesReply } from "../../../node/meta/moves-api.ts";
+import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
+import type { DrainPreview, HandOverPreview } from "../../../node/meta/api/insight-api.ts";
+import type { NodeReply, StatusReply } from "../../../node/meta/api/manager-api.ts";
+import type { CancelReply, MovesReply } from "../../../node/meta/api/moves-api.ts";
 import { formatCount } from "../../../operator/cli/output.ts";
 import { joinNames } from "../../../operator/diagnosis/wording.ts";
 import type { Action, Manifest } from "../../api/views.ts";

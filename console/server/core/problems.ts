@@ -1,7 +1,7 @@
 /** The findings of a cluster, a table or a node as the page shows them, with the health in one sentence. Pure. */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
-import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import { judgeHealth } from "../../../operator/diagnosis/health.ts";
 import { type Replies, readFindings, readTableFindings } from "../../../operator/diagnosis/read-findings.ts";

@@ -1,7 +1,7 @@
 /** Moves and backups as the page shows them, for the cluster or for one table. Pure. */
 
-import type { NamedBackup } from "../../../node/meta/backup-api.ts";
-import type { MoveSummary, ShownMove } from "../../../node/meta/moves-api.ts";
+import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
+import type { MoveSummary, ShownMove } from "../../../node/meta/api/moves-api.ts";
 import { describeMoves } from "../../../operator/cli/move-wait.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import type { BackupView, MovesView, NamedBackupView } from "../../api/views.ts";

@@ -1,8 +1,8 @@
 /** A table's ranges, its ordered index, and proposed split keys as the page shows them. Pure. */
 
 import { escapeBytes } from "../../../node/base/text/escape-bytes.ts";
-import type { TableReply } from "../../../node/meta/manager-api.ts";
-import type { ProposalReply, RangesReply, UnevenKind } from "../../../node/meta/ranges-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import type { ProposalReply, RangesReply, UnevenKind } from "../../../node/meta/api/ranges-api.ts";
 import { formatSplitKeys } from "../../../operator/cli/ranges/split-keys-text.ts";
 import type { IndexView, RangesView, SplitProposal } from "../../api/views.ts";
 import { explainMissing } from "./limitations.ts";

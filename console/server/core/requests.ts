@@ -1,8 +1,8 @@
 /** The schemas of what the page sends (console/api/views.ts). Pure. */
 
 import { z } from "zod";
-import { backupNameSchema } from "../../../node/meta/backup-api.ts";
-import { MAX_RANGES, MEASURES, MIN_RANGES } from "../../../node/meta/ranges-api.ts";
+import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";
+import { MAX_RANGES, MEASURES, MIN_RANGES } from "../../../node/meta/api/ranges-api.ts";
 import { MAX_TABLES, nodeNameSchema, tableNameSchema } from "../../../node/meta/schemas.ts";
 import type { Action, Confirmation, ManifestChange, SessionRequest, SplitRequest } from "../../api/views.ts";
 

@@ -1,8 +1,8 @@
 /** A table's slots as columns for the page's map. Pure. */
 
-import type { ShownReplica, SlotsReply } from "../../../node/meta/insight-api.ts";
-import type { TableReply } from "../../../node/meta/manager-api.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
+import type { ShownReplica, SlotsReply } from "../../../node/meta/api/insight-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { NodeView, SlotMap, SlotState } from "../../api/views.ts";
 import { compareNames } from "./wording.ts";
 

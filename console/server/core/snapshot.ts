@@ -1,9 +1,9 @@
 /** What the console knows about a cluster at one moment, and which cluster that is. Pure. */
 
-import type { NamedBackup } from "../../../node/meta/backup-api.ts";
-import type { LiveReply } from "../../../node/meta/insight-api.ts";
-import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
-import type { ShownMove } from "../../../node/meta/moves-api.ts";
+import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
+import type { LiveReply } from "../../../node/meta/api/insight-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
+import type { ShownMove } from "../../../node/meta/api/moves-api.ts";
 
 export interface Target {
   /** The name of the PikaCluster. */

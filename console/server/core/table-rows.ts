@@ -1,7 +1,7 @@
 /** A table's state, figures and quota as the page shows them. Pure. */
 
-import type { LiveReply, Traffic } from "../../../node/meta/insight-api.ts";
-import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { LiveReply, Traffic } from "../../../node/meta/api/insight-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { QuotaView, Severity, TableRow } from "../../api/views.ts";
 
 /** A table's traffic. null: not reported. */

@@ -2,9 +2,9 @@
 
 import { escapeBytes } from "../../../node/base/text/escape-bytes.ts";
 import { parseStoredRules } from "../../../node/meta/acl/rules.ts";
-import type { TableReply } from "../../../node/meta/manager-api.ts";
-import { loginOf } from "../../../node/meta/table-users.ts";
-import type { UsersReply } from "../../../node/meta/users-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import type { UsersReply } from "../../../node/meta/api/users-api.ts";
+import { loginOf } from "../../../node/meta/tables/table-users.ts";
 import type { UserView } from "../../api/views.ts";
 import { compareNames } from "./wording.ts";
 

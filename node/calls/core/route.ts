@@ -4,7 +4,7 @@
  */
 
 import type { NodeId, TableId } from "../../meta/ids.ts";
-import type { SlotAssignment, Topology, TopologyNode } from "../../meta/topology.ts";
+import type { SlotAssignment, Topology, TopologyNode } from "../../meta/topology/topology.ts";
 
 export type Route =
   /** This node leads the slot. */

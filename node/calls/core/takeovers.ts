@@ -2,7 +2,7 @@
 
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import { isBarred } from "../../meta/lease-rules.ts";
-import type { Topology } from "../../meta/topology.ts";
+import type { Topology } from "../../meta/topology/topology.ts";
 
 /** A slot that may have lost its last writes. */
 export interface Takeover {

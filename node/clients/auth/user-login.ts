@@ -4,7 +4,7 @@ import type { ScriptCaller } from "../../base/argv.ts";
 import type { Tables, TableView } from "../../calls/tables.ts";
 import type { Caller } from "../../commands/table/permit.ts";
 import type { Permissions } from "../../meta/acl/permissions.ts";
-import { loginOf, type TableUser } from "../../meta/table-users.ts";
+import { loginOf, type TableUser } from "../../meta/tables/table-users.ts";
 
 /** The rules of a deleted user, for what its connection does until it is closed. */
 const NO_RULES = "";

@@ -4,7 +4,7 @@
  * slots lead together on another node. A Standalone table is a master on every node.
  */
 
-import type { TopologyNode } from "../../meta/topology.ts";
+import type { TopologyNode } from "../../meta/topology/topology.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { masterOfTogether } from "./cluster-shards.ts";
 import type { Session } from "./session.ts";

@@ -13,7 +13,7 @@
 
 import type { NodeId } from "../../meta/ids.ts";
 import { REDIS_SLOT_COUNT, redisSlotRange } from "../../meta/slot.ts";
-import type { SlotAssignment, Topology, TopologyNode } from "../../meta/topology.ts";
+import type { SlotAssignment, Topology, TopologyNode } from "../../meta/topology/topology.ts";
 import type { Session } from "./session.ts";
 
 /** Redis's node names have 40 hex digits, ours 32: padded, as clients check the length. */

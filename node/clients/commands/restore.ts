@@ -1,7 +1,7 @@
 /** PKRESTORE, with which `pika restore` closes the connection's table to other clients, reports progress and opens it again. */
 
 import { decodeJson } from "../../base/decode.ts";
-import { type RestoreProgress, type RestoreStep, restoreProgressSchema } from "../../meta/backup-api.ts";
+import { type RestoreProgress, type RestoreStep, restoreProgressSchema } from "../../meta/api/backup-api.ts";
 import { answerHelp } from "./help-reply.ts";
 import type { Session } from "./session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "./session-rows.ts";

@@ -1,6 +1,6 @@
 /** The part of the port Session for SENTINEL: tables with `clientRouting: Standalone`, described as Sentinel's masters. */
 
-import type { TopologyNode } from "../../meta/topology.ts";
+import type { TopologyNode } from "../../meta/topology/topology.ts";
 
 /** A node as this node sees it. */
 export interface Instance {

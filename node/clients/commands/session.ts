@@ -9,7 +9,7 @@ import type { Argv } from "../../base/argv.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { Command, LaterReply } from "../../commands/table/command.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
-import type { Topology, TopologyNode } from "../../meta/topology.ts";
+import type { Topology, TopologyNode } from "../../meta/topology/topology.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { SessionAcl } from "./acl-port.ts";
 import type { SessionPubSub } from "./pubsub-port.ts";

@@ -3,9 +3,9 @@
  * A node that has none yet is represented by the node that answers, which forwards its commands.
  */
 
-import { type ClientAddress, findExternalAddress } from "../../meta/external-access.ts";
 import type { NodeId } from "../../meta/ids.ts";
-import type { Topology, TopologyNode } from "../../meta/topology.ts";
+import { type ClientAddress, findExternalAddress } from "../../meta/topology/external-access.ts";
+import type { Topology, TopologyNode } from "../../meta/topology/topology.ts";
 
 /** What of a connection decides. */
 export interface Addressee {

@@ -8,7 +8,7 @@ import { type Clock, delay } from "../../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
 import { noTableText } from "../../calls/refusals.ts";
 import type { Tables, TableView } from "../../calls/tables.ts";
-import { BACKUP_LEVEL, type RestoreStep, type RestoreStepReply } from "../../meta/backup-api.ts";
+import { BACKUP_LEVEL, type RestoreStep, type RestoreStepReply } from "../../meta/api/backup-api.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { SessionRestore } from "../commands/restore-port.ts";
 import type { ClientSession } from "../state/session.ts";

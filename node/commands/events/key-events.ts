@@ -4,8 +4,8 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { DATABASE_COUNT } from "../../meta/databases.ts";
 import { type EventClass, hasClass } from "../../meta/event-classes.ts";
+import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
 import { headerNumber } from "../../resp/reply-scan.ts";
 import type { CommandFlag } from "../table/flags.ts";
 import type { KeySpec } from "../table/keys.ts";

@@ -3,8 +3,8 @@
 import type { Argv } from "../../base/argv.ts";
 import { giveValue } from "../../datatypes/move-value.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { DATABASE_COUNT } from "../../meta/databases.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { NO_EVENTS, transferEvents } from "../events/event-rules.ts";

@@ -12,7 +12,7 @@ import type { Argv } from "../../base/argv.ts";
 import { matchesGlob } from "../../datatypes/glob.ts";
 import { noteExpired } from "../../datatypes/record.ts";
 import type { Transaction } from "../../engine/transaction.ts";
-import { ORDERED_KEYS_LEVEL } from "../../meta/split-keys.ts";
+import { ORDERED_KEYS_LEVEL } from "../../meta/tables/split-keys.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";

@@ -9,8 +9,8 @@
  * 4. Between two yields it handles a bounded number of keys.
  */
 
-import type { KeyRanges } from "../../meta/key-ranges.ts";
 import type { SlotLayout } from "../../meta/slot.ts";
+import type { KeyRanges } from "../../meta/tables/key-ranges.ts";
 import { KeyList } from "../keys/key-list.ts";
 import { type KeyPiece, LEADER_PIECE, type PieceRequest, SLOT_PIECE } from "../keys/key-piece.ts";
 import { END, type KeySearch, searchFrom } from "../keys/key-search.ts";

@@ -2,8 +2,8 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
-import { INTERNAL_DATABASE } from "../../meta/databases.ts";
 import { type SlotLayout, slotOf, slotOfPrefix } from "../../meta/slot.ts";
+import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import type { DataCommand } from "./command.ts";
 import type { KeySpec } from "./keys.ts";
 import { findKeyPositions } from "./keys.ts";

@@ -12,7 +12,7 @@ import { type ByteRange, matchesAll, matchesGlob } from "../../datatypes/glob.ts
 import type { Pattern, Permissions, SelectorPermissions } from "../../meta/acl/permissions.ts";
 import { lowerAscii, READ, WRITE } from "../../meta/acl/selector.ts";
 import { EVENTS_PARAMETER } from "../../meta/event-classes.ts";
-import { MAX_RULES_LENGTH } from "../../meta/table-users.ts";
+import { MAX_RULES_LENGTH } from "../../meta/tables/table-users.ts";
 import { readKeyRange } from "../keys/key-ranges.ts";
 import { readSortOptions } from "../keys/sort-options.ts";
 import type { Command } from "./command.ts";

@@ -3,7 +3,7 @@
  * then all others. A position is such a key without its generation, so that it stays valid in a snapshot.
  */
 
-import type { Keyspace, SlotDatabases } from "../../meta/databases.ts";
+import type { Keyspace, SlotDatabases } from "../../meta/tables/databases.ts";
 import {
   type Generation,
   generationRange,

@@ -9,7 +9,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { INTERNAL_DATABASE } from "../../meta/databases.ts";
+import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import { BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
 import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "../garbage.ts";
 import { indexStateKey, recordKeyOffset, recordKeyspace, wholeIndexRange } from "../key-codec.ts";

@@ -6,7 +6,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { compareRanges } from "../../base/bytes/bytes.ts";
-import type { Keyspace } from "../../meta/databases.ts";
+import type { Keyspace } from "../../meta/tables/databases.ts";
 import { INDEX_KEY_OFFSET } from "../key-codec.ts";
 import type { KeySpan } from "../key-span.ts";
 import type { RangeSlice } from "../store.ts";

@@ -10,7 +10,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { compareRanges, copyRange } from "../../base/bytes/bytes.ts";
-import type { Keyspace } from "../../meta/databases.ts";
+import type { Keyspace } from "../../meta/tables/databases.ts";
 
 const TYPE_AT = 2;
 const NUMBER_AT = 4;

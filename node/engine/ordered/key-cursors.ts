@@ -1,7 +1,7 @@
 /** Cursors over the sorted sources of an ordered scan. Each visits the keys of one key space within a span, in the span's direction. */
 
 import { compareRanges, readU64 } from "../../base/bytes/bytes.ts";
-import type { Keyspace } from "../../meta/databases.ts";
+import type { Keyspace } from "../../meta/tables/databases.ts";
 import { INDEX_KEY_OFFSET } from "../key-codec.ts";
 import type { KeySpan } from "../key-span.ts";
 import type { Overlay } from "../overlay.ts";

@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import type { Keyspace } from "../../meta/databases.ts";
+import type { Keyspace } from "../../meta/tables/databases.ts";
 import { type KeySpan, spanAfter } from "../key-span.ts";
 import type { Misses } from "../misses.ts";
 import type { RecordType } from "../record-format.ts";

@@ -9,7 +9,7 @@ import { assert } from "../../base/assert.ts";
 import { nextTurn } from "../../base/clock.ts";
 import { Pace } from "../../base/time/pace.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
-import type { Keyspace } from "../../meta/databases.ts";
+import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { KeySpan } from "../key-span.ts";
 import { SlicePacker, sliceBytes, unpackSlices } from "../range-slice.ts";
 import { isStoreDamage, type RangeRead, type RangeSlice } from "../store.ts";

@@ -10,7 +10,7 @@ import {
   MAX_QUESTIONS,
   type NodeAnswer,
   type NodeQuestion,
-} from "../../meta/insight-relay.ts";
+} from "../../meta/api/insight-relay.ts";
 import type { ManagerAgent } from "../manager-agent.ts";
 
 const POLL_TIMEOUT_MS = INSIGHT_POLL_MS + 3000;

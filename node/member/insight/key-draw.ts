@@ -5,8 +5,8 @@
 
 import { Pace } from "../../base/time/pace.ts";
 import { countEvictable } from "../../engine/record-sampler.ts";
-import { type AnswerOf, MAX_SAMPLE_KEYS, type QuestionOf, type SlotSample } from "../../meta/insight-relay.ts";
-import { MAX_SPLIT_KEY_BYTES } from "../../meta/split-keys.ts";
+import { type AnswerOf, MAX_SAMPLE_KEYS, type QuestionOf, type SlotSample } from "../../meta/api/insight-relay.ts";
+import { MAX_SPLIT_KEY_BYTES } from "../../meta/tables/split-keys.ts";
 import { spaceOf } from "../../quota/quota-world.ts";
 import type { Candidate } from "../../shard/sampling/core/large-keys.ts";
 import { planDraw, type Stratum } from "./core/draw-plan.ts";

@@ -1,13 +1,13 @@
-/** Answers the managers' questions (meta/insight-relay.ts) from the parts of a node. */
+/** Answers the managers' questions (meta/api/insight-relay.ts) from the parts of a node. */
 
 import type { Clock } from "../../base/clock.ts";
 import { escapeBytes } from "../../base/text/escape-bytes.ts";
 import type { Calls } from "../../calls/calls.ts";
 import type { ClientServer } from "../../clients/client-server.ts";
 import type { DataPlane } from "../../data-plane.ts";
+import { MAX_SLOW_COMMANDS } from "../../meta/api/insight-api.ts";
+import type { AnswerOf, NodeAnswer, NodeQuestion } from "../../meta/api/insight-relay.ts";
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
-import { MAX_SLOW_COMMANDS } from "../../meta/insight-api.ts";
-import type { AnswerOf, NodeAnswer, NodeQuestion } from "../../meta/insight-relay.ts";
 import { drawKeys } from "./key-draw.ts";
 import { surveyKeys } from "./key-survey.ts";
 import { TrafficMeter } from "./traffic-meter.ts";

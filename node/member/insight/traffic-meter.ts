@@ -2,8 +2,8 @@
 
 import { type Clock, delay } from "../../base/clock.ts";
 import type { CommandCounts } from "../../calls/command-counts.ts";
+import type { AnswerOf, TrafficCounts } from "../../meta/api/insight-relay.ts";
 import type { TableId } from "../../meta/ids.ts";
-import type { AnswerOf, TrafficCounts } from "../../meta/insight-relay.ts";
 
 /** An older reading says nothing about the present, so a new one is taken and a short time is measured. */
 const MAX_AGE_MS = 5000;

@@ -8,7 +8,7 @@ import {
   type VerifyPollReply,
   verifyPollReplySchema,
   verifyResultReplySchema,
-} from "../../meta/verify-api.ts";
+} from "../../meta/api/verify-api.ts";
 import type { SlotHost } from "../../shard/slot-host.ts";
 import type { ManagerAgent } from "../manager-agent.ts";
 import { VerifyJobs } from "./verify-jobs.ts";

@@ -7,7 +7,7 @@
 import { aborted, type Clock, delay, type Timer } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { isStoreDamage } from "../../engine/store.ts";
-import type { VerifyPosition, VerifyState } from "../../meta/verify-api.ts";
+import type { VerifyPosition, VerifyState } from "../../meta/api/verify-api.ts";
 import type { Throttle } from "../../shard/hash/hash-writer.ts";
 import { hashSlot } from "../../shard/hash/slot-hash.ts";
 import type { StoredSlot } from "../../shard/hash/stored-slot.ts";

@@ -1,7 +1,7 @@
 /** A node's jobs for `pika verify`, and the steps that drive them. A job that gets no step for a while is cancelled. */
 
 import type { Clock, Timer } from "../../base/clock.ts";
-import type { VerifyState, VerifyStep } from "../../meta/verify-api.ts";
+import type { VerifyState, VerifyStep } from "../../meta/api/verify-api.ts";
 import type { SlotHost } from "../../shard/slot-host.ts";
 import { VerifyJob } from "./verify-job.ts";
 

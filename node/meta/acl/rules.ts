@@ -4,7 +4,7 @@
  * no fault repeats a password.
  */
 
-import { MAX_RULES_LENGTH, type TableUser } from "../table-users.ts";
+import { MAX_RULES_LENGTH, type TableUser } from "../tables/table-users.ts";
 import { SYNTAX_FAULT } from "./rule-targets.ts";
 import { applySelectorRule, createSelector, lowerAscii, printSelector, type Selector, splitWords } from "./selector.ts";
 

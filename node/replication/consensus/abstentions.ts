@@ -5,8 +5,8 @@
 
 import type { Logger } from "../../base/log.ts";
 import type { NodeId, ReplicaId } from "../../meta/ids.ts";
-import type { Topology } from "../../meta/topology.ts";
-import { votersOf } from "../../meta/voters.ts";
+import type { Topology } from "../../meta/topology/topology.ts";
+import { votersOf } from "../../meta/topology/voters.ts";
 import type { LogHistory } from "../../shard/log-history.ts";
 
 type RestoreMark = Pick<LogHistory, "isRestored" | "setRestored">;

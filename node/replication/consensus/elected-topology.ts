@@ -4,8 +4,8 @@
  */
 
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
-import type { SlotAssignment, Topology } from "../../meta/topology.ts";
-import type { TopologySource } from "../../meta/topology-source.ts";
+import type { TopologySource } from "../../meta/topology/source.ts";
+import type { SlotAssignment, Topology } from "../../meta/topology/topology.ts";
 import { type GroupName, groupOf } from "./core/electorate.ts";
 
 export interface ElectedLeader {

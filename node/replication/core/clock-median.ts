@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { canDecide, MAX_CLOCK_OFFSET_MS } from "../../meta/clock-report.ts";
+import { canDecide, MAX_CLOCK_OFFSET_MS } from "../../meta/reports/clock-report.ts";
 
 /** A reading that took longer says too little: one of the two nodes or their link has stalled. */
 const MAX_ROUND_TRIP_MS = 1000;

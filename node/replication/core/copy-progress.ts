@@ -1,6 +1,6 @@
 /** How far a replica has come with its copy, and why its last attempts failed. Pure. */
 
-import type { CopyReport } from "../../meta/moves-api.ts";
+import type { CopyReport } from "../../meta/api/moves-api.ts";
 
 /** What a heartbeat takes. */
 const MAX_REASON_LENGTH = 500;

@@ -1,7 +1,7 @@
 /** Which replicas are learners, and how they are filled. Pure. */
 
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
-import type { Topology } from "../../meta/topology.ts";
+import type { Topology } from "../../meta/topology/topology.ts";
 
 const MIB = 1024 * 1024;
 /** Up to these sizes a log is replayed in less time than the flush and the syncs of a snapshot take. */

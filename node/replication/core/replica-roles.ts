@@ -8,10 +8,10 @@
  * 3. A replica with another id than the topology's is dropped before the new one is made.
  */
 
-import { isInGap } from "../../meta/gaps.ts";
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
-import { joiningOf } from "../../meta/slot-moves.ts";
-import type { Replica, Topology } from "../../meta/topology.ts";
+import { isInGap } from "../../meta/topology/gaps.ts";
+import { joiningOf } from "../../meta/topology/slot-moves.ts";
+import type { Replica, Topology } from "../../meta/topology/topology.ts";
 
 /** A replica that the topology places on this node. */
 export interface WantedReplica {
@@ -25,7 +25,7 @@ export interface WantedReplica {
   readonly others: readonly Replica[];
   /** The other replica that the slot is to be handed over to. */
   readonly successor: Replica | undefined;
-  /** See node/meta/slot-moves.ts. */
+  /** See node/meta/topology/slot-moves.ts. */
   readonly joining?: ReplicaId | undefined;
   /** So many followers have each acknowledged write; 0 where a person has accepted a loss. */
   readonly minInSync: number;

@@ -13,10 +13,10 @@
 
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
+import { MAX_POSITIONS, type StopRecordReport } from "../../meta/api/manager-api.ts";
 import type { NodeId } from "../../meta/ids.ts";
-import { MAX_POSITIONS, type StopRecordReport } from "../../meta/manager-api.ts";
 import { STOP_RECORD_LEVEL } from "../../meta/protocol-version.ts";
-import type { TopologySource } from "../../meta/topology-source.ts";
+import type { TopologySource } from "../../meta/topology/source.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
 import { STOP_NOTICE_VERSION } from "../../wire/protocol-version.ts";

@@ -13,7 +13,7 @@ import { type KeySource, SourceMerge } from "../../engine/ordered/key-merge.ts";
 import { RunCursor } from "../../engine/ordered/run-format.ts";
 import { recordEndMs, recordType } from "../../engine/record-format.ts";
 import type { StoreEntry } from "../../engine/store.ts";
-import type { Keyspace } from "../../meta/databases.ts";
+import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { Throttle } from "./hash-writer.ts";
 import type { StoredIndex, StoredSlot } from "./stored-slot.ts";
 

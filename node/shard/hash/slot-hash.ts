@@ -18,7 +18,7 @@ import {
   recordType,
 } from "../../engine/record-format.ts";
 import type { StoreEntry } from "../../engine/store.ts";
-import { DATABASE_COUNT } from "../../meta/databases.ts";
+import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
 import { HashWriter, STEP_BYTES, type Throttle } from "./hash-writer.ts";
 import { IndexCheck } from "./index-check.ts";
 import type { StoredSlot } from "./stored-slot.ts";

@@ -6,7 +6,7 @@ import { decodeIndexState } from "../../engine/ordered/index-format.ts";
 import type { AppliedPosition, SlotRecord } from "../../engine/slot-record.ts";
 import type { Store, StoreIterator, StorePin, StoreSnapshot } from "../../engine/store.ts";
 import type { PageNumber, TreeId } from "../../engine/transaction.ts";
-import { DATABASE_COUNT, type Keyspace } from "../../meta/databases.ts";
+import { DATABASE_COUNT, type Keyspace } from "../../meta/tables/databases.ts";
 
 const START: AppliedPosition = { term: 0, index: 0, crc: 0 };
 

@@ -5,7 +5,7 @@
 
 import { Cron } from "croner";
 import { z } from "zod";
-import { backupNameSchema } from "../../../node/meta/backup-api.ts";
+import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import {
   ATOMIC_LIST,

@@ -4,8 +4,8 @@
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
-import type { TableSpec } from "../../../node/meta/manager-api.ts";
-import type { ClientRouting } from "../../../node/meta/topology.ts";
+import type { TableSpec } from "../../../node/meta/api/manager-api.ts";
+import type { ClientRouting } from "../../../node/meta/topology/topology.ts";
 
 export interface DistributionSpec {
   readonly slots: number;

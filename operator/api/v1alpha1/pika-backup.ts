@@ -1,7 +1,7 @@
 /** PikaBackup (pkb): a name for a moment of a cluster's archive, which retention keeps while the object exists. */
 
 import { z } from "zod";
-import { backupNameSchema } from "../../../node/meta/backup-api.ts";
+import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";
 import { tableNames } from "./backup.ts";
 import { conditions, dateTime } from "./conditions.ts";
 import { API_VERSION, nameRef, objectMeta, type ValidationRule, withRules } from "./fields.ts";

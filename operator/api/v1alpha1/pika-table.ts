@@ -5,9 +5,9 @@
 
 import { z } from "zod";
 import { splitKeysSchema, userNameSchema } from "../../../node/meta/schemas.ts";
-import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../../../node/meta/split-keys.ts";
-import { EVICTION_POLICIES } from "../../../node/meta/table-quota.ts";
-import { MAX_RULES_LENGTH } from "../../../node/meta/table-users.ts";
+import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../../../node/meta/tables/split-keys.ts";
+import { EVICTION_POLICIES } from "../../../node/meta/tables/table-quota.ts";
+import { MAX_RULES_LENGTH } from "../../../node/meta/tables/table-users.ts";
 import { restoreSpec } from "./backup.ts";
 import { TWO_REPLICAS_FAULT } from "./consistency.ts";
 import { findDistributionFault } from "./distribution.ts";

@@ -4,8 +4,8 @@
  */
 
 import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
-import type { ClusterSpec, TableSpec } from "../../../node/meta/manager-api.ts";
-import { DEFAULT_PLACEMENT } from "../../../node/meta/moves-api.ts";
+import type { ClusterSpec, TableSpec } from "../../../node/meta/api/manager-api.ts";
+import { DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
 
 type OfCluster = Pick<ClusterSpec, "placement">;
 type OfTable = Pick<TableSpec, "leaders" | "placement">;

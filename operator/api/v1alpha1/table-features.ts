@@ -8,8 +8,8 @@
 
 import { dropAbsent } from "../../../node/base/plain-data.ts";
 import { declaredRules, findRulesFault } from "../../../node/meta/acl/rules.ts";
-import type { TableSpec } from "../../../node/meta/manager-api.ts";
-import { MAX_RULES_LENGTH, type TableUser } from "../../../node/meta/table-users.ts";
+import type { TableSpec } from "../../../node/meta/api/manager-api.ts";
+import { MAX_RULES_LENGTH, type TableUser } from "../../../node/meta/tables/table-users.ts";
 import { bytesOfQuantity } from "./fields.ts";
 import { type Passwords, readPasswords, type SecretFault, type SecretLookup } from "./passwords.ts";
 import type { PikaTable } from "./pika-table.ts";

@@ -1,6 +1,6 @@
 /** The rules of a PikaTable that types cannot say, in CEL; see cluster-rules.ts for how they are written. */
 
-import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS, SORT_REMEDY } from "../../../node/meta/split-keys.ts";
+import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS, SORT_REMEDY } from "../../../node/meta/tables/split-keys.ts";
 import { TWO_REPLICAS_FAULT } from "./consistency.ts";
 import {
   KEYS_NEED_RANGE,

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { BACKUP_LEVEL, type BackupRequest, MAX_NAMED_BACKUPS } from "../../../node/meta/backup-api.ts";
+import { BACKUP_LEVEL, type BackupRequest, MAX_NAMED_BACKUPS } from "../../../node/meta/api/backup-api.ts";
 import {
   type ArchiveLocation,
   archiveOfRestore,

@@ -1,8 +1,8 @@
 /** The part of `pika status` about backups and restores. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { BackupStatus, NamedBackup, RestoreStatus, TableBackup } from "../../../node/meta/backup-api.ts";
-import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { BackupStatus, NamedBackup, RestoreStatus, TableBackup } from "../../../node/meta/api/backup-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { formatCount, type Output } from "../output.ts";
 
 /** Older ones are counted; `pika backup list` has them all. */

@@ -5,7 +5,7 @@
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { z } from "zod";
-import { backupNameSchema } from "../../../node/meta/backup-api.ts";
+import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";
 import { parseClusterId } from "../../../node/meta/ids.ts";
 import type { StepDeps } from "../at-epoch.ts";
 import {

@@ -4,8 +4,8 @@ import { randomUUID } from "node:crypto";
 import { delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { BackupRequest, NamedBackup } from "../../../node/meta/backup-api.ts";
-import type { StatusReply } from "../../../node/meta/manager-api.ts";
+import type { BackupRequest, NamedBackup } from "../../../node/meta/api/backup-api.ts";
+import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { StepDeps } from "../at-epoch.ts";
 import { formatTime } from "./backup-status.ts";
 

@@ -2,7 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { loginOf } from "../../../node/meta/table-users.ts";
+import { loginOf } from "../../../node/meta/tables/table-users.ts";
 import type { SecretKeyRef } from "../../api/v1alpha1/passwords.ts";
 import { type Address, readIdentity } from "../../redis/address.ts";
 import type { TableLogin } from "../cluster-finder.ts";

@@ -4,7 +4,7 @@ import { delay } from "../../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { escapeBytes } from "../../../node/base/text/escape-bytes.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { ProposalQuery, ProposalReply, ShownRange } from "../../../node/meta/ranges-api.ts";
+import type { ProposalQuery, ProposalReply, ShownRange } from "../../../node/meta/api/ranges-api.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import type { StepDeps } from "../at-epoch.ts";
 import { describeMissing, quoteKey } from "../insight-text.ts";

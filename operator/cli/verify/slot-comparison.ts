@@ -8,9 +8,9 @@
 
 import { randomHex } from "../../../node/base/auth/mac.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import type { VerifyPosition, VerifyState, VerifyStep } from "../../../node/meta/api/verify-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import type { Replica } from "../../../node/meta/topology.ts";
-import type { VerifyPosition, VerifyState, VerifyStep } from "../../../node/meta/verify-api.ts";
+import type { Replica } from "../../../node/meta/topology/topology.ts";
 import type { ReplicaFinding } from "./slot-verdict.ts";
 
 export interface StepSender {

@@ -2,7 +2,7 @@
 
 import type { V1Deployment } from "@kubernetes/client-node";
 import { dropAbsent } from "../../../node/base/plain-data.ts";
-import type { BackupStatus } from "../../../node/meta/backup-api.ts";
+import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
 import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation, ClusterStatus, Pod } from "./cluster-observation.ts";

@@ -3,8 +3,8 @@
  * Messages about moves have no count that each move changes, or every poll would write the status.
  */
 
-import type { TableReply } from "../../../node/meta/manager-api.ts";
-import type { MoveSummary, Obstacle } from "../../../node/meta/moves-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import type { MoveSummary, Obstacle } from "../../../node/meta/api/moves-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { CAPACITY_BLOCKERS } from "../../diagnosis/rules/placement.ts";
 import type { Condition } from "../../kube/core/status-change.ts";

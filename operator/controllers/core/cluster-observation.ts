@@ -11,9 +11,9 @@ import type {
   V1StatefulSet,
 } from "@kubernetes/client-node";
 import type { z } from "zod";
-import type { NamedBackupsReply } from "../../../node/meta/backup-api.ts";
-import type { MachineZones } from "../../../node/meta/machines-api.ts";
-import type { ClusterReply, NodeReply, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
+import type { NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
+import type { MachineZones } from "../../../node/meta/api/machines-api.ts";
+import type { ClusterReply, NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
 import type { clusterStatus } from "../../api/v1alpha1/pika-cluster-status.ts";
 import type { KubeObject, Wire } from "../../kube/core/api-object.ts";

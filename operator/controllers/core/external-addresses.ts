@@ -4,8 +4,12 @@
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
-import { type ClientAddress, EXTERNAL_ACCESS_LEVEL, type ExternalAccess } from "../../../node/meta/external-access.ts";
 import { hostSchema } from "../../../node/meta/schemas.ts";
+import {
+  type ClientAddress,
+  EXTERNAL_ACCESS_LEVEL,
+  type ExternalAccess,
+} from "../../../node/meta/topology/external-access.ts";
 import { expandTemplate, findAnnounceFault, isHostName, type TemplateValues } from "../../api/v1alpha1/announce.ts";
 import { findStoredAnnounceFault } from "../../api/v1alpha1/stored-spec.ts";
 import { PORTS } from "../../resources/child-names.ts";

@@ -1,6 +1,6 @@
 /** What a PikaCluster's status says about `spec.service.announce`: addresses, what is pending, and what is exposed. Pure. */
 
-import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/external-access.ts";
+import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/topology/external-access.ts";
 import { ANNOUNCE_FIELD } from "../../api/v1alpha1/announce.ts";
 import { MAX_EXTERNAL_ADDRESSES } from "../../api/v1alpha1/pika-cluster-status.ts";
 import type { Condition } from "../../kube/core/status-change.ts";

@@ -1,6 +1,6 @@
 /** The conditions that say whether leaders can change, and which failovers have happened. Pure. */
 
-import type { StatusReply } from "../../../node/meta/manager-api.ts";
+import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../../node/meta/protocol-version.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";

@@ -7,7 +7,7 @@ import {
   MAX_NAMED_BACKUPS,
   type NamedBackup,
   type NamedBackupsReply,
-} from "../../../node/meta/backup-api.ts";
+} from "../../../node/meta/api/backup-api.ts";
 import { namedBackupSpec, type namedBackupStatus } from "../../api/v1alpha1/pika-backup.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";

@@ -1,6 +1,6 @@
 /** The events of a resource, from the difference between its old and its new status. Pure. No message is compared. */
 
-import type { RequestedSpec } from "../../../node/meta/manager-api.ts";
+import type { RequestedSpec } from "../../../node/meta/api/manager-api.ts";
 import { rowOf } from "../../diagnosis/reasons.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import {

@@ -1,6 +1,6 @@
 /** Which node a name means: its zone's StatefulSet and its ordinal there. Pure. */
 
-import type { NodeReply } from "../../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
 import { DATA_CLAIM, MEMBERS, nodeSetName, ZONE_LABEL } from "../../resources/child-names.ts";
 import type { NodePlace } from "../../resources/node-spread.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";

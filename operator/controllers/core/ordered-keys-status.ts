@@ -1,7 +1,7 @@
 /** What a PikaTable's status says about its ordered index. The index has no effect on Ready. Pure. */
 
-import type { TableReply } from "../../../node/meta/manager-api.ts";
-import { describeIndexWait } from "../../../node/meta/ordered-keys-report.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import { describeIndexWait } from "../../../node/meta/reports/ordered-keys-report.ts";
 import { distributionOf } from "../../api/v1alpha1/distribution.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { makeCondition, type Why } from "./conditions.ts";

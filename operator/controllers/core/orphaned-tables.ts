@@ -1,6 +1,6 @@
 /** Tables that still serve although no PikaTable declares them, as after a prune with `deletionPolicy: Retain`. Pure. */
 
-import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";
 import { makeCondition } from "./conditions.ts";
 import { keepConditions, type Report } from "./health/notices.ts";

@@ -1,6 +1,6 @@
 /** What the `connectionSecret` of a PikaTable, and that of each of its users, shall hold. Pure. */
 
-import { loginOf } from "../../../node/meta/table-users.ts";
+import { loginOf } from "../../../node/meta/tables/table-users.ts";
 import { bindingEntries } from "../../api/v1alpha1/binding.ts";
 import { previousKeyOf, type SecretKeyRef } from "../../api/v1alpha1/passwords.ts";
 import { readAcceptedSpec } from "../../api/v1alpha1/stored-spec.ts";

@@ -4,9 +4,9 @@
  */
 
 import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
-import { BACKUP_LEVEL } from "../../../node/meta/backup-api.ts";
-import { MACHINES_SINCE } from "../../../node/meta/machines-api.ts";
-import type { PutClusterRequest } from "../../../node/meta/manager-api.ts";
+import { BACKUP_LEVEL } from "../../../node/meta/api/backup-api.ts";
+import { MACHINES_SINCE } from "../../../node/meta/api/machines-api.ts";
+import type { PutClusterRequest } from "../../../node/meta/api/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { failoverOf } from "../../api/v1alpha1/failover.ts";
 import { HELD_LEVEL_SINCE, heldLevelOf } from "../../api/v1alpha1/held-level.ts";

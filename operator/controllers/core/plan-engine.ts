@@ -3,7 +3,7 @@
  * engines"). Pure. The flag is an input of the pods, so an ordinary rolling update does the conversion.
  */
 
-import { engineOf } from "../../../node/meta/engine-report.ts";
+import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import { STORAGE_ENGINES, type StorageEngine } from "../../../node/meta/storage-engine.ts";
 import { LEVEL_OF_ENGINE, membersOf } from "../../api/v1alpha1/storage-engines.ts";
 import { ENGINE } from "../../resources/child-names.ts";

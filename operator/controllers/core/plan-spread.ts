@@ -9,8 +9,8 @@
  * Pure.
  */
 
+import type { NodeReply, TableHolding } from "../../../node/meta/api/manager-api.ts";
 import { countNeededPromises } from "../../../node/meta/lease-rules.ts";
-import type { NodeReply, TableHolding } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { CLUSTER_ID, RETIRING_NODE } from "../../resources/child-names.ts";
 import { growSpread, type NodePlace, type NodeSpread, placesToGo, totalOf } from "../../resources/node-spread.ts";

@@ -1,6 +1,6 @@
 /** The plan of one reconcile of a PikaTable: what it says, and the call to the manager. Pure. */
 
-import type { TableDeclaration, TableReply } from "../../../node/meta/manager-api.ts";
+import type { TableDeclaration, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/distribution.ts";
 import { minInSyncOf } from "../../api/v1alpha1/failover.ts";

@@ -4,7 +4,7 @@
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
-import type { TableDeclaration, TableReply } from "../../../node/meta/manager-api.ts";
+import type { TableDeclaration, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { decodeValues, type Passwords, readPasswords } from "../../api/v1alpha1/passwords.ts";
 import {
   convertFeatures,

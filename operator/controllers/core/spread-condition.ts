@@ -1,6 +1,6 @@
 /** The condition `ReplicasSpread` of a PikaCluster: whether the replicas of each slot are on different machines and in several zones. Pure. */
 
-import type { ReplicaSpread } from "../../../node/meta/machines-api.ts";
+import type { ReplicaSpread } from "../../../node/meta/api/machines-api.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation } from "./cluster-observation.ts";
 import { makeCondition, type Why } from "./conditions.ts";

@@ -1,6 +1,6 @@
 /** What a PikaTable's status says about its users and its quota. Each condition is present only while it holds. Pure. */
 
-import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { makeCondition } from "./conditions.ts";
 import type { Report } from "./health/notices.ts";

@@ -1,7 +1,7 @@
 /** What a reconcile of a PikaTable is decided from. Immutable. */
 
 import type { z } from "zod";
-import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { PikaTable } from "../../api/v1alpha1/pika-table.ts";
 import type { tableStatus } from "../../api/v1alpha1/pika-table-status.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";

@@ -6,7 +6,7 @@
  */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { NodeReply, TableReply } from "../../../node/meta/manager-api.ts";
+import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 
 /** With the heartbeats and looks that bring them, changes show within half a minute. */
 const MIN_INTERVAL_MS = 20_000;

@@ -4,7 +4,7 @@
  * waited for. Each fault names the fields whose edit can have caused it. Pure.
  */
 
-import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/external-access.ts";
+import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/topology/external-access.ts";
 import { ANNOUNCE_FIELD, ANNOUNCE_SINCE } from "../../api/v1alpha1/announce.ts";
 import { CLIENT_CERTIFICATES_SINCE, hasCertificateSource } from "../../api/v1alpha1/client-tls.ts";
 import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";

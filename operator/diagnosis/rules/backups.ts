@@ -1,6 +1,6 @@
 /** The continuous backup and named backups. Pure. */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { namesOf, type RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 

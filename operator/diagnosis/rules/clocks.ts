@@ -1,7 +1,7 @@
 /** Clocks that are wrong, and slots whose time is ahead of the clock. Pure. */
 
-import { isOutvoted, MAX_CLOCK_OFFSET_MS } from "../../../node/meta/clock-report.ts";
-import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import { isOutvoted, MAX_CLOCK_OFFSET_MS } from "../../../node/meta/reports/clock-report.ts";
 import { listRunning, namesOf, type RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { joinNames, listSome, nameTables } from "../wording.ts";

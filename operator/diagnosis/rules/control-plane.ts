@@ -1,6 +1,6 @@
 /** What keeps the desired state from taking effect: the metadata store, missing nodes, nodes that lag. Pure. */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { RuleInput, TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { countOf, joinNames } from "../wording.ts";

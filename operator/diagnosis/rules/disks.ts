@@ -1,10 +1,10 @@
 /** Nodes that are short of disk space, cannot write, or have damaged data. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import { lowRoomBytes } from "../../../node/meta/disk-report.ts";
-import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import type { NodeLoad } from "../../../node/meta/api/manager-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
-import type { NodeLoad } from "../../../node/meta/manager-api.ts";
+import { lowRoomBytes } from "../../../node/meta/reports/disk-report.ts";
 import { type Member, namesOf, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { joinNames, listSome } from "../wording.ts";

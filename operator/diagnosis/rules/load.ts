@@ -1,8 +1,8 @@
 /** Nodes and ranges that carry too much, and tables with `leaders: Together` that outgrow their one leader. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { Finding } from "../../../node/meta/findings-api.ts";
-import type { NodeLoad, NodeReply } from "../../../node/meta/manager-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import type { NodeLoad, NodeReply } from "../../../node/meta/api/manager-api.ts";
 import { listRunning, type RuleInput, type TableFacts } from "../facts.ts";
 import { type Explanation, makeFinding } from "../finding.ts";
 

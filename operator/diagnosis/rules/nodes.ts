@@ -1,7 +1,7 @@
 /** Nodes that do not serve, and states that a person has chosen and may have forgotten. Pure. */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
-import { describeBusy, describeBusyCause, type NodeBusy } from "../../../node/meta/node-busy.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import { describeBusy, describeBusyCause, type NodeBusy } from "../../../node/meta/reports/node-busy.ts";
 import type { Member, RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { countOf } from "../wording.ts";

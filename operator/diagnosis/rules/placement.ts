@@ -1,7 +1,7 @@
 /** Moves that are blocked, and replicas or nodes that one failure can take down together. Pure. */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
-import { listMajorities } from "../../../node/meta/machines-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import { listMajorities } from "../../../node/meta/api/machines-api.ts";
 import type { RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { isReason } from "../reasons.ts";

@@ -1,7 +1,7 @@
 /** Slots that are not served, refuse writes or lack a replica. Tables with the same fault share a finding. Pure. */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
-import type { SlotCounts } from "../../../node/meta/manager-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import type { SlotCounts } from "../../../node/meta/api/manager-api.ts";
 import { namesOf, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import type { Reason } from "../reasons.ts";

@@ -1,7 +1,7 @@
 /** What a table's own settings cause: quotas, a restore, a change of consistency, too few replicas. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { namesOf, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { capitalize, nameTables } from "../wording.ts";

@@ -1,10 +1,16 @@
 /** The questions that the API answers, from a leader's session: status, nodes, tables, restart safety. */
 
-import { engineOf } from "../../../node/meta/engine-report.ts";
+import type {
+  ClusterReply,
+  NodeReply,
+  SlotCounts,
+  StatusReply,
+  TableReply,
+} from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
-import type { ClusterReply, NodeReply, SlotCounts, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import type { StatusFacts, TableFacts } from "../../diagnosis/facts.ts";
 import { deriveStatusFields, deriveTableNotes } from "../../diagnosis/released-fields.ts";
 import { type ClusterState, findNode, findTable, type NodeRecord, type TableRecord } from "../core/cluster-state.ts";

@@ -1,6 +1,6 @@
-/** The calls of the archiver and about named backups (node/meta/backup-api.ts). */
+/** The calls of the archiver and about named backups (node/meta/api/backup-api.ts). */
 
-import type { BackupReport, BackupRequest, NamedBackupsReply } from "../../../node/meta/backup-api.ts";
+import type { BackupReport, BackupRequest, NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
 import { describeLostSpan, listLostSpans } from "../core/backup-status.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import { addBackup, type BackupRefusal, findLevelProblem, findRefusal, holdBackups } from "../core/named-backups.ts";

@@ -1,8 +1,8 @@
 /** Links between running nodes that stay down. A node that cannot reach a leader answers CLUSTERDOWN for its slots. */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import type { NodeReply, PeerReport } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { NodeReply, PeerReport } from "../../../node/meta/manager-api.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
 
 /** Longer than DNS caches keep the old address of a restarted pod. */

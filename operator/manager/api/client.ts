@@ -20,7 +20,7 @@ import {
   type NamedBackupsReply,
   namedBackupSchema,
   namedBackupsReplySchema,
-} from "../../../node/meta/backup-api.ts";
+} from "../../../node/meta/api/backup-api.ts";
 import {
   type DrainPreview,
   drainPreviewSchema,
@@ -36,7 +36,7 @@ import {
   type SlowCommandsReply,
   slotsReplySchema,
   slowCommandsReplySchema,
-} from "../../../node/meta/insight-api.ts";
+} from "../../../node/meta/api/insight-api.ts";
 import {
   type FailoverReply,
   type FailoverRequest,
@@ -44,7 +44,7 @@ import {
   type HandOverReply,
   type HandOverRequest,
   handOverReplySchema,
-} from "../../../node/meta/leadership-api.ts";
+} from "../../../node/meta/api/leadership-api.ts";
 import {
   type AcceptLossRequest,
   type ClusterReply,
@@ -67,27 +67,27 @@ import {
   statusReplySchema,
   type TableReply,
   tableReplySchema,
-} from "../../../node/meta/manager-api.ts";
+} from "../../../node/meta/api/manager-api.ts";
 import {
   type CancelReply,
   cancelReplySchema,
   type MoveSlotRequest,
   type MovesReply,
   movesReplySchema,
-} from "../../../node/meta/moves-api.ts";
-import { releaseOfLevel } from "../../../node/meta/protocol-version.ts";
+} from "../../../node/meta/api/moves-api.ts";
 import {
   type ProposalQuery,
   type ProposalReply,
   proposalReplySchema,
   type RangesReply,
   rangesReplySchema,
-} from "../../../node/meta/ranges-api.ts";
-import { ORDERED_KEYS_LEVEL } from "../../../node/meta/split-keys.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
-import { decodeTopology } from "../../../node/meta/topology-codec.ts";
-import { type UsersReply, usersReplySchema } from "../../../node/meta/users-api.ts";
-import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/verify-api.ts";
+} from "../../../node/meta/api/ranges-api.ts";
+import { type UsersReply, usersReplySchema } from "../../../node/meta/api/users-api.ts";
+import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/api/verify-api.ts";
+import { releaseOfLevel } from "../../../node/meta/protocol-version.ts";
+import { ORDERED_KEYS_LEVEL } from "../../../node/meta/tables/split-keys.ts";
+import { decodeTopology } from "../../../node/meta/topology/codec.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { describeLevelRefusal } from "../core/field-levels.ts";
 import { RereadSecret } from "./reread-secret.ts";
 

@@ -1,8 +1,8 @@
 /** Gives the diagnosis what only the leading manager knows: its own findings, and which nodes hold each table. */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import type { NodeReply } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type Diagnosis, diagnose } from "../../diagnosis/diagnose.ts";
 import type { ClusterFacts, TableFacts } from "../../diagnosis/facts.ts";

@@ -6,8 +6,8 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
+import type { FailoverReply } from "../../../node/meta/api/leadership-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { FailoverReply } from "../../../node/meta/leadership-api.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import type { ClusterState, Observations } from "../core/cluster-state.ts";
 import { explainStuck } from "../core/consensus-findings.ts";

@@ -1,6 +1,5 @@
-/** The calls that ask the nodes, and the time line (node/meta/insight-api.ts). */
+/** The calls that ask the nodes, and the time line (node/meta/api/insight-api.ts). */
 
-import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import {
   type EventsReply,
   type KeysReply,
@@ -10,8 +9,14 @@ import {
   type MissingNode,
   type SlotsReply,
   type SlowCommandsReply,
-} from "../../../node/meta/insight-api.ts";
-import { type AnswerOf, INSIGHT_LEVEL, MAX_QUESTIONS, type NodeQuestion } from "../../../node/meta/insight-relay.ts";
+} from "../../../node/meta/api/insight-api.ts";
+import {
+  type AnswerOf,
+  INSIGHT_LEVEL,
+  MAX_QUESTIONS,
+  type NodeQuestion,
+} from "../../../node/meta/api/insight-relay.ts";
+import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { type ClusterState, findTable, memberIds } from "../core/cluster-state.ts";
 import { joinKeyLists } from "../insight/core/key-lists.ts";
 import { mapSlots } from "../insight/core/slot-map.ts";

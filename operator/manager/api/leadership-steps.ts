@@ -2,13 +2,13 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
-import type { NodeId } from "../../../node/meta/ids.ts";
 import type {
   FailoverReply,
   FailoverRequest,
   HandOverReply,
   HandOverRequest,
-} from "../../../node/meta/leadership-api.ts";
+} from "../../../node/meta/api/leadership-api.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/cluster-state.ts";

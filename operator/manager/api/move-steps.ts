@@ -1,7 +1,7 @@
 /** The calls by which people see and steer moves. */
 
+import type { CancelReply, MoveSlotRequest, MovesReply, ShownMove } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { CancelReply, MoveSlotRequest, MovesReply, ShownMove } from "../../../node/meta/moves-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type ClusterState, findTable, withMoves } from "../core/cluster-state.ts";
 import { canBeCancelled, cancelMoves, findMoving, stageOf } from "../core/move-marks.ts";

@@ -1,7 +1,7 @@
 /** What a hand-over or a drain would do. Each runs the pure plans of the real step on a state that is never committed. */
 
+import type { DrainPreview, HandOverPreview } from "../../../node/meta/api/insight-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { DrainPreview, HandOverPreview } from "../../../node/meta/insight-api.ts";
 import { findNode } from "../core/cluster-state.ts";
 import { nameSuccessors, relieveNode } from "../core/hand-overs.ts";
 import { drainNode } from "../core/node-steps.ts";

@@ -1,19 +1,19 @@
-/** A table's ranges, and split keys that would divide it evenly (node/meta/ranges-api.ts). */
+/** A table's ranges, and split keys that would divide it evenly (node/meta/api/ranges-api.ts). */
 
 import { nextTurn } from "../../../node/base/clock.ts";
 import { escapeBytes } from "../../../node/base/text/escape-bytes.ts";
-import type { NodeId } from "../../../node/meta/ids.ts";
-import type { SlotSample } from "../../../node/meta/insight-relay.ts";
-import type { KeyRange } from "../../../node/meta/key-ranges.ts";
+import type { SlotSample } from "../../../node/meta/api/insight-relay.ts";
 import {
   DEFAULT_RANGES,
   type ProposalQuery,
   type ProposalReply,
   type RangesReply,
   type ShownRange,
-} from "../../../node/meta/ranges-api.ts";
+} from "../../../node/meta/api/ranges-api.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
 import { layoutOf } from "../../../node/meta/slot.ts";
-import type { SlotAssignment, TopologyTable } from "../../../node/meta/topology.ts";
+import type { KeyRange } from "../../../node/meta/tables/key-ranges.ts";
+import type { SlotAssignment, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { findTable } from "../core/cluster-state.ts";
 import { leaderNodeOf } from "../core/slot-changes.ts";
 import { isLed } from "../core/status.ts";

@@ -4,8 +4,8 @@
  * Invariant: a reply has only the fields of its route's schema, so a field of a newer leader cannot pass unseen.
  */
 
-import type { SlowCommandsReply } from "../../../node/meta/insight-api.ts";
-import type { ClusterReply, TableReply } from "../../../node/meta/manager-api.ts";
+import type { SlowCommandsReply } from "../../../node/meta/api/insight-api.ts";
+import type { ClusterReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import type { Route } from "./routes/route.ts";
 

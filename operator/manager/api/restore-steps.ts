@@ -1,7 +1,7 @@
-/** The PKRESTORE commands that nodes relay (node/meta/backup-api.ts). Each may be repeated. */
+/** The PKRESTORE commands that nodes relay (node/meta/api/backup-api.ts). Each may be repeated. */
 
 import { delay } from "../../../node/base/clock.ts";
-import { BACKUP_LEVEL, type RestoreStep, type RestoreStepReply } from "../../../node/meta/backup-api.ts";
+import { BACKUP_LEVEL, type RestoreStep, type RestoreStepReply } from "../../../node/meta/api/backup-api.ts";
 import {
   abortRestore,
   awaitsRestore,

@@ -1,9 +1,9 @@
-/** The list of a table's users, and the ACL SETUSER and DELUSER commands that nodes relay (node/meta/users-api.ts). Each may be repeated. */
+/** The list of a table's users, and the ACL SETUSER and DELUSER commands that nodes relay (node/meta/api/users-api.ts). Each may be repeated. */
 
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
-import { measureUsers } from "../../../node/meta/table-users.ts";
-import type { ChangeUsersReply, ChangeUsersRequest, UsersReply } from "../../../node/meta/users-api.ts";
+import type { ChangeUsersReply, ChangeUsersRequest, UsersReply } from "../../../node/meta/api/users-api.ts";
+import { measureUsers } from "../../../node/meta/tables/table-users.ts";
 import { findTable, memberIds } from "../core/cluster-state.ts";
 import { type RelayResult, relayChange } from "../core/table-users.ts";
 import type { Question } from "./answers.ts";

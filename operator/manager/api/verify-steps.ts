@@ -1,7 +1,7 @@
-/** The calls of `pika verify` and of the nodes that work for it (node/meta/verify-api.ts). */
+/** The calls of `pika verify` and of the nodes that work for it (node/meta/api/verify-api.ts). */
 
+import { VERIFY_LEVEL, type VerifyStep } from "../../../node/meta/api/verify-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { VERIFY_LEVEL, type VerifyStep } from "../../../node/meta/verify-api.ts";
 import { findNode } from "../core/cluster-state.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";

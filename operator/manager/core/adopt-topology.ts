@@ -17,14 +17,20 @@
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
-import { listFormerTables } from "../../../node/meta/displaced-tables.ts";
-import { commonGaps, type Gap, isInGap } from "../../../node/meta/gaps.ts";
 import { type NodeId, type TableId, tableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { MAX_NODES, MAX_TABLES } from "../../../node/meta/schemas.ts";
-import { splitKeysOf } from "../../../node/meta/split-keys.ts";
-import { listDeclared, listDynamic } from "../../../node/meta/table-users.ts";
-import type { Replica, SlotAssignment, Topology, TopologyNode, TopologyTable } from "../../../node/meta/topology.ts";
+import { splitKeysOf } from "../../../node/meta/tables/split-keys.ts";
+import { listDeclared, listDynamic } from "../../../node/meta/tables/table-users.ts";
+import { listFormerTables } from "../../../node/meta/topology/displaced-tables.ts";
+import { commonGaps, type Gap, isInGap } from "../../../node/meta/topology/gaps.ts";
+import type {
+  Replica,
+  SlotAssignment,
+  Topology,
+  TopologyNode,
+  TopologyTable,
+} from "../../../node/meta/topology/topology.ts";
 import { withFoundMarks } from "./backup-marks.ts";
 import {
   type ClusterState,

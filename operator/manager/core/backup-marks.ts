@@ -4,9 +4,9 @@
  * a restore ends. The spec never sets the mark a second time. A table is not archived while it is being restored.
  */
 
-import { BACKUP_LEVEL, type RestoreProgress, type RestoreStepReply } from "../../../node/meta/backup-api.ts";
-import type { TableSpec } from "../../../node/meta/manager-api.ts";
-import type { TopologyTable } from "../../../node/meta/topology.ts";
+import { BACKUP_LEVEL, type RestoreProgress, type RestoreStepReply } from "../../../node/meta/api/backup-api.ts";
+import type { TableSpec } from "../../../node/meta/api/manager-api.ts";
+import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, type TableRecord, withEntry } from "./cluster-state.ts";
 
 /** Whether the desired state was declared, and not only rebuilt from nodes or restored from an older copy. */

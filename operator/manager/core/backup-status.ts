@@ -11,7 +11,7 @@ import {
   MAX_PROBLEM_LENGTH,
   type RestorableWindow,
   type TableBackup,
-} from "../../../node/meta/backup-api.ts";
+} from "../../../node/meta/api/backup-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import type { ClusterState, TableRecord } from "./cluster-state.ts";
 import { findLevelProblem } from "./named-backups.ts";

@@ -4,15 +4,15 @@
  * by identity. `nodes`, `tables` and `assignments` hold the very objects of the topology.
  */
 
-import type { NamedBackup, RestoreProgress } from "../../../node/meta/backup-api.ts";
-import { EXTERNAL_ACCESS_LEVEL, type ExternalAccess } from "../../../node/meta/external-access.ts";
-import { FIT, type Unfitness } from "../../../node/meta/fitness.ts";
-import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
+import type { NamedBackup, RestoreProgress } from "../../../node/meta/api/backup-api.ts";
+import type { ClusterSpec, TableSpec } from "../../../node/meta/api/manager-api.ts";
+import { type ClusterPlacement, DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
-import type { ClusterSpec, TableSpec } from "../../../node/meta/manager-api.ts";
-import { type ClusterPlacement, DEFAULT_PLACEMENT } from "../../../node/meta/moves-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { FIT, type Unfitness } from "../../../node/meta/reports/fitness.ts";
+import { EXTERNAL_ACCESS_LEVEL, type ExternalAccess } from "../../../node/meta/topology/external-access.ts";
+import { type Gaps, NO_GAPS } from "../../../node/meta/topology/gaps.ts";
 import type {
   CopyLimits,
   Replica,
@@ -20,7 +20,7 @@ import type {
   Topology,
   TopologyNode,
   TopologyTable,
-} from "../../../node/meta/topology.ts";
+} from "../../../node/meta/topology/topology.ts";
 
 export interface NodeRecord {
   readonly node: TopologyNode;
@@ -135,7 +135,7 @@ export function unfitnessOf(node: NodeId | undefined, observed: Observations): U
 export interface ObservedPosition {
   readonly term: number;
   readonly index: number;
-  /** One of the REPLICA_ constants of node/meta/manager-api.ts. */
+  /** One of the REPLICA_ constants of node/meta/api/manager-api.ts. */
   readonly state: number;
   /** REPLICA_ELECTED or REPLICA_SETTLED, at the serving leader of a consistent table's slot. */
   readonly elected?: number;

@@ -4,10 +4,10 @@
  * (docs/decisions/0049-stop-records.md). Pure.
  */
 
+import { REPLICA_COPYING } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { REPLICA_COPYING } from "../../../node/meta/manager-api.ts";
-import { joiningOf } from "../../../node/meta/slot-moves.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { joiningOf } from "../../../node/meta/topology/slot-moves.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { NodeReports } from "./leases.ts";
 import { leaderNodeOf, type PlacedSlot } from "./slot-changes.ts";

@@ -1,9 +1,9 @@
 /** The findings of a consistent table, or of one that changes its mode: what it waits for, and what to do. Pure. */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
-import { votersOf } from "../../../node/meta/voters.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../node/meta/topology/voters.ts";
 import { type Explanation, makeFinding } from "../../diagnosis/finding.ts";
 import { countOf } from "../../diagnosis/wording.ts";
 import { type ClusterState, isRetired, type Observations, type TableRecord } from "./cluster-state.ts";

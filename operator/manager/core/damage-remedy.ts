@@ -1,7 +1,7 @@
 /** What a person can do for a node whose data is damaged, and that the manager refuses to replace. Pure. */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { TopologyNode } from "../../../node/meta/topology.ts";
+import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, isRetired, type Observations } from "./cluster-state.ts";
 import { countByTable } from "./holdings.ts";
 import { leaderNodeOf, type PlacedSlot } from "./slot-changes.ts";

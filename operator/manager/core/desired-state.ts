@@ -5,8 +5,6 @@
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
-import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/external-access.ts";
-import { type TableId, tableId } from "../../../node/meta/ids.ts";
 import {
   type DeleteTableRequest,
   MAX_POSITIONS,
@@ -14,11 +12,13 @@ import {
   type PutTableRequest,
   type RequestedSpec,
   type TableSpec,
-} from "../../../node/meta/manager-api.ts";
+} from "../../../node/meta/api/manager-api.ts";
+import { type TableId, tableId } from "../../../node/meta/ids.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
-import { firstKeysOf } from "../../../node/meta/split-keys.ts";
-import { listDeclared } from "../../../node/meta/table-users.ts";
-import type { TopologyTable } from "../../../node/meta/topology.ts";
+import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
+import { listDeclared } from "../../../node/meta/tables/table-users.ts";
+import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/topology/external-access.ts";
+import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/distribution.ts";
 import { EVICTION_NEEDS_LIMIT } from "../../api/v1alpha1/table-rules.ts";

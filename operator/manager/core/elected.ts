@@ -4,8 +4,8 @@
  */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
-import { votersOf } from "../../../node/meta/voters.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../node/meta/topology/voters.ts";
 import { type ClusterState, isRetired, type Observations, withEntry } from "./cluster-state.ts";
 import { listMarkedTables } from "./majorities.ts";
 import { wantsTogether } from "./together.ts";

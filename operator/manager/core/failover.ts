@@ -6,10 +6,10 @@
  * A slot that is becoming consistent fails over by the same rules until its first election, which then needs the successor's promise.
  */
 
+import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
-import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../node/meta/manager-api.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import type { Explanation } from "../../diagnosis/finding.ts";
 import { type ClusterState, isRetired, memberIds, unfitnessOf } from "./cluster-state.ts";
 import { findCompleteFollowers, hearsEnough } from "./complete-followers.ts";

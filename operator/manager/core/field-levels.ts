@@ -4,12 +4,12 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
-import { BACKUP_LEVEL } from "../../../node/meta/backup-api.ts";
-import type { RequestedSpec } from "../../../node/meta/manager-api.ts";
+import { BACKUP_LEVEL } from "../../../node/meta/api/backup-api.ts";
+import type { RequestedSpec } from "../../../node/meta/api/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
-import { ORDERED_KEYS_LEVEL } from "../../../node/meta/split-keys.ts";
-import { QUOTA_LEVEL } from "../../../node/meta/table-quota.ts";
-import { USERS_LEVEL } from "../../../node/meta/table-users.ts";
+import { ORDERED_KEYS_LEVEL } from "../../../node/meta/tables/split-keys.ts";
+import { QUOTA_LEVEL } from "../../../node/meta/tables/table-quota.ts";
+import { USERS_LEVEL } from "../../../node/meta/tables/table-users.ts";
 import { CONSISTENT_LEVEL } from "../../api/v1alpha1/consistency.ts";
 import type { ClusterState } from "./cluster-state.ts";
 

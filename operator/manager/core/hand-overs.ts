@@ -5,12 +5,12 @@
  * In a consistent table the mark is only a wish. The successor is elected, and the mark may go at any time.
  */
 
-import { DISK_UNWRITABLE, FIT } from "../../../node/meta/fitness.ts";
+import type { HandOverReply, HandOverRequest, SteppedDownRequest } from "../../../node/meta/api/leadership-api.ts";
+import { REPLICA_COPYING } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
-import type { HandOverReply, HandOverRequest, SteppedDownRequest } from "../../../node/meta/leadership-api.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
-import { REPLICA_COPYING } from "../../../node/meta/manager-api.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { DISK_UNWRITABLE, FIT } from "../../../node/meta/reports/fitness.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, isRetired, memberIds, type Observations, unfitnessOf, withEntry } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import type { NodeReports } from "./leases.ts";

@@ -1,6 +1,6 @@
 /** Which planned moves are due, and which wait for a person's word. Pure. */
 
-import type { Obstacle } from "../../../node/meta/moves-api.ts";
+import type { Obstacle } from "../../../node/meta/api/moves-api.ts";
 import { type ClusterState, placementOf } from "./cluster-state.ts";
 import { listNames } from "./plan-moves.ts";
 import { findStale, nameWish } from "./stale-wishes.ts";

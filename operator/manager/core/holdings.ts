@@ -1,8 +1,8 @@
 /** What nodes hold, by table, and what of it is nowhere else. Pure. */
 
+import { REPLICA_COPYING, REPLICA_IN_SYNC, type TableHolding } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { REPLICA_COPYING, REPLICA_IN_SYNC, type TableHolding } from "../../../node/meta/manager-api.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, isRetired, type Observations } from "./cluster-state.ts";
 import { canSpare } from "./majorities.ts";
 import { chooseSuccessor, isAhead } from "./plan.ts";

@@ -4,9 +4,9 @@
  * and a cluster that is even is left alone.
  */
 
-import { FIT } from "../../../node/meta/fitness.ts";
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { FIT } from "../../../node/meta/reports/fitness.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, unfitnessOf } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import { Takers } from "./hand-overs.ts";

@@ -6,6 +6,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
+import type { PeerReport } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import {
   type Bar,
@@ -13,9 +14,8 @@ import {
   DEFAULT_DETECTION_MS,
   type LeaseRules,
 } from "../../../node/meta/lease-rules.ts";
-import type { PeerReport } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "./cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "./slot-changes.ts";
 

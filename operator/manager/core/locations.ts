@@ -3,9 +3,9 @@
  * Replicas of a slot avoid sharing a machine first, and a zone second. A node that reports no machine counts as a machine of its own.
  */
 
+import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { NodeReply } from "../../../node/meta/manager-api.ts";
-import type { TopologyNode } from "../../../node/meta/topology.ts";
+import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
 export interface Location {

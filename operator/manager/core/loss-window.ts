@@ -6,7 +6,7 @@
 
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { isBarred, RENEW_MS } from "../../../node/meta/lease-rules.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, memberIds } from "./cluster-state.ts";
 import type { CompletenessView } from "./complete-followers.ts";
 import { heardByMs } from "./witnesses.ts";

@@ -3,10 +3,10 @@
  * The manager never takes it by itself: the survivors may lack acknowledged writes, and the others may still be running.
  */
 
+import { REPLICA_COPYING } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { REPLICA_COPYING } from "../../../node/meta/manager-api.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
-import { votersOf } from "../../../node/meta/voters.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../node/meta/topology/voters.ts";
 import { type ClusterState, isRetired, type Observations } from "./cluster-state.ts";
 import { hasElected } from "./elected.ts";
 import { canVote, isIntact, lacksMajority, TERM_LEAP } from "./majorities.ts";

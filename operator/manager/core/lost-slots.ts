@@ -5,7 +5,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, findTable, isRetired, type Observations, usableNodes, withEntry } from "./cluster-state.ts";
 import { locate } from "./locations.ts";
 import { leapTerm, replaceMajorities } from "./lost-majority.ts";

@@ -1,9 +1,9 @@
 /** Whether the slots of consistent tables have their majorities and elected leaders, as far as the manager hears. Pure. */
 
+import { REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import { REPLICA_IN_SYNC } from "../../../node/meta/manager-api.ts";
-import type { Consensus, Replica, SlotAssignment } from "../../../node/meta/topology.ts";
-import { MIN_TERM_LEAP, majorityOf, votersOf } from "../../../node/meta/voters.ts";
+import type { Consensus, Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { MIN_TERM_LEAP, majorityOf, votersOf } from "../../../node/meta/topology/voters.ts";
 import type { ClusterState, Observations } from "./cluster-state.ts";
 
 /** Added to a term that the manager assigns, so that it is above any that nodes have reached without being heard. */

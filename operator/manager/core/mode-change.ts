@@ -8,8 +8,8 @@
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
-import type { Consensus, Replica, SlotAssignment } from "../../../node/meta/topology.ts";
-import { votersOf } from "../../../node/meta/voters.ts";
+import type { Consensus, Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../node/meta/topology/voters.ts";
 import { type ClusterState, isRetired, type Observations, type TableRecord, withEntry } from "./cluster-state.ts";
 import { hasElected } from "./elected.ts";
 import type { FailoverView } from "./failover.ts";

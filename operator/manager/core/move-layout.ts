@@ -5,7 +5,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology.ts";
+import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, type TableRecord, usableNodes } from "./cluster-state.ts";
 import { Domains, type Location, locate } from "./locations.ts";
 import { diskBytesOf, type SlotSizes } from "./room-ledger.ts";

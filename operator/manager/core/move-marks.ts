@@ -5,8 +5,8 @@
 
 import { present } from "../../../node/base/assert.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
-import { joiningOf } from "../../../node/meta/slot-moves.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { joiningOf } from "../../../node/meta/topology/slot-moves.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import { keepReplicas, ReplicaIdSource } from "./placement.ts";
 import { changeSlots, findSlots, type PlacedSlot } from "./slot-changes.ts";

@@ -1,10 +1,10 @@
 /** Which planned moves begin now. Pure. */
 
 import { present } from "../../../node/base/assert.ts";
-import { MAX_REPLICAS } from "../../../node/meta/assignment-codec.ts";
+import type { Obstacle } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { Obstacle } from "../../../node/meta/moves-api.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import { MAX_REPLICAS } from "../../../node/meta/topology/assignment-codec.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, isRetired, placementOf } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import { isInSyncNow, Takers } from "./hand-overs.ts";

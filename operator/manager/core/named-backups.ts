@@ -11,7 +11,7 @@ import {
   MAX_NAMED_BACKUPS,
   type NamedBackup,
   type NamedBackupState,
-} from "../../../node/meta/backup-api.ts";
+} from "../../../node/meta/api/backup-api.ts";
 import { isDesiredCurrent } from "./backup-marks.ts";
 import type { ClusterState } from "./cluster-state.ts";
 

@@ -5,9 +5,9 @@
  * last copy of a slot away, nor the majority of its voters.
  */
 
+import type { DrainRequest, RetireRequest } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { DrainRequest, RetireRequest } from "../../../node/meta/manager-api.ts";
-import type { TopologyNode } from "../../../node/meta/topology.ts";
+import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import {
   type ClusterState,
   findNode,

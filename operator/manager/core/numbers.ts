@@ -5,7 +5,7 @@
  * two elections lie seconds. Where the clock was set back, what nodes know says it.
  */
 
-import { addGap } from "../../../node/meta/gaps.ts";
+import { addGap } from "../../../node/meta/topology/gaps.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
 /** Numbers are counted from here: 2026-01-01, UTC. */

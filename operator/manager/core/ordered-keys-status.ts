@@ -5,7 +5,7 @@
  */
 
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
-import type { OrderedKeysReport, OrderedKeysStatus } from "../../../node/meta/ordered-keys-report.ts";
+import type { OrderedKeysReport, OrderedKeysStatus } from "../../../node/meta/reports/ordered-keys-report.ts";
 import type { ClusterState, TableRecord } from "./cluster-state.ts";
 
 const MAX_NAMED_NODES = 10;

@@ -1,8 +1,8 @@
 /** The findings about a table's placement that need the manager's metadata. Pure. */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
 import type { Reason } from "../../diagnosis/reasons.ts";
 import { nameBeforeLoss } from "./adopt-topology.ts";

@@ -7,7 +7,7 @@
 
 import { assert, present } from "../../../node/base/assert.ts";
 import { type NodeId, type ReplicaId, replicaId } from "../../../node/meta/ids.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { colocationCost, type Location } from "./locations.ts";
 import type { TableRoom } from "./room-ledger.ts";
 

@@ -5,7 +5,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { Obstacle } from "../../../node/meta/moves-api.ts";
+import type { Obstacle } from "../../../node/meta/api/moves-api.ts";
 import type { ClusterState, TableRecord } from "./cluster-state.ts";
 import { at, Fleet, type MoveView, TableLayout } from "./move-layout.ts";
 import { type PlannedMove, type Shortfall, TableBalance, TOTAL_SLACK } from "./table-balance.ts";

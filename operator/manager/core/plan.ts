@@ -5,11 +5,11 @@
  */
 
 import { present } from "../../../node/base/assert.ts";
-import { MAX_REPLICAS } from "../../../node/meta/assignment-codec.ts";
+import { REPLICA_COPYING, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import { REPLICA_COPYING, REPLICA_IN_SYNC } from "../../../node/meta/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { MAX_REPLICAS } from "../../../node/meta/topology/assignment-codec.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/consistency.ts";
 import {
   type ClusterState,

@@ -1,7 +1,7 @@
 /** How much room the first keys of Range tables may take, so that a topology stays small. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { TopologyTable } from "../../../node/meta/topology.ts";
+import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
 /** The limit for all tables together. Every node writes them to its disk in each epoch. */

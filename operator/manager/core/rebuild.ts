@@ -8,9 +8,9 @@
  * 3. Epochs, table ids and replica ids continue above those of the topology, whatever the clock says.
  */
 
-import { addGap } from "../../../node/meta/gaps.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { Topology, TopologyNode } from "../../../node/meta/topology.ts";
+import { addGap } from "../../../node/meta/topology/gaps.ts";
+import type { Topology, TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { type AdoptionInput, adoptTopology } from "./adopt-topology.ts";
 import { type ClusterState, isRetired } from "./cluster-state.ts";
 import { riseAboveKnown } from "./numbers.ts";

@@ -6,10 +6,10 @@
 
 import { hostPort } from "../../../node/base/network/host-port.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
+import type { RegisterRequest, UsedTerm } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
-import type { RegisterRequest, UsedTerm } from "../../../node/meta/manager-api.ts";
 import { MAX_NODES } from "../../../node/meta/schemas.ts";
-import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology.ts";
+import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, type NodeRecord, withEntry } from "./cluster-state.ts";
 
 export type RegistrationVerdict =

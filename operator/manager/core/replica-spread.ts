@@ -1,8 +1,8 @@
 /** Reports the tables whose replicas share a machine or a zone, with the cause. Pure. */
 
+import { type Colocation, MACHINES_LEVEL, type ReplicaSpread } from "../../../node/meta/api/machines-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { type Colocation, MACHINES_LEVEL, type ReplicaSpread } from "../../../node/meta/machines-api.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, type TableRecord, usableNodes } from "./cluster-state.ts";
 import { type Location, locate } from "./locations.ts";
 import { listNames } from "./plan-moves.ts";

@@ -1,7 +1,7 @@
 /** The room that is left on the nodes' disks while one plan adds missing replicas. Pure. */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 
 /** By slot number. */
 export interface SlotSizes {

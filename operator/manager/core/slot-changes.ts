@@ -1,7 +1,7 @@
 /** Finding and changing slots over all tables. Pure. What does not change stays the same object. */
 
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState, Observations } from "./cluster-state.ts";
 import { highestTerm } from "./plan.ts";
 

@@ -6,7 +6,7 @@
 
 import type { TableId } from "../../../node/meta/ids.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, isRetired, type WishId, withMoves } from "./cluster-state.ts";
 
 /**

@@ -1,11 +1,11 @@
 /** The facts of a status: counts of slots and nodes, what nodes have applied, and which may be restarted. Pure. */
 
+import type { RestartSafetyReply, SlotCounts, StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { RestartSafetyReply, SlotCounts, StatusReply } from "../../../node/meta/manager-api.ts";
-import { uncountedOf } from "../../../node/meta/slot-moves.ts";
-import { listDynamic } from "../../../node/meta/table-users.ts";
-import type { Consistency, SlotAssignment } from "../../../node/meta/topology.ts";
-import { votersOf } from "../../../node/meta/voters.ts";
+import { listDynamic } from "../../../node/meta/tables/table-users.ts";
+import { uncountedOf } from "../../../node/meta/topology/slot-moves.ts";
+import type { Consistency, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../node/meta/topology/voters.ts";
 import type { TableFacts } from "../../diagnosis/facts.ts";
 import type { ClusterState, Observations, TableRecord } from "./cluster-state.ts";
 import { isLost } from "./lost-slots.ts";

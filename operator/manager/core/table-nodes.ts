@@ -1,7 +1,7 @@
 /** Which nodes a table may be on. Pure. */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology.ts";
+import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
 import type { TableRecord } from "./cluster-state.ts";
 import { interleave, type Location } from "./locations.ts";
 

@@ -11,6 +11,7 @@
 import { isSameData } from "../../../node/base/plain-data.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { declaredRules, findRulesFault } from "../../../node/meta/acl/rules.ts";
+import type { ChangeUsersRequest } from "../../../node/meta/api/users-api.ts";
 import {
   listDeclared,
   listDynamic,
@@ -20,9 +21,8 @@ import {
   sortUsers,
   type TableUser,
   USERS_LEVEL,
-} from "../../../node/meta/table-users.ts";
-import { changeUsers } from "../../../node/meta/user-changes.ts";
-import type { ChangeUsersRequest } from "../../../node/meta/users-api.ts";
+} from "../../../node/meta/tables/table-users.ts";
+import { changeUsers } from "../../../node/meta/tables/user-changes.ts";
 import { type ClusterState, comingEpoch, findTable, type TableRecord, withEntry } from "./cluster-state.ts";
 import { describeLevelRefusal } from "./field-levels.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import { changeSlots, leaderNodeOf, type PlacedSlot } from "./slot-changes.ts";
 

@@ -5,8 +5,8 @@
  */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
-import { votersOf } from "../../../node/meta/voters.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../node/meta/topology/voters.ts";
 import { type ClusterState, isRetired } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import { isCurrent } from "./majorities.ts";

@@ -11,10 +11,10 @@
  * A loss that a person has accepted is exempt from the first three.
  */
 
+import { REPLICA_SETTLED } from "../../../node/meta/api/manager-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
-import { REPLICA_SETTLED } from "../../../node/meta/manager-api.ts";
-import type { Consensus, Replica, SlotAssignment } from "../../../node/meta/topology.ts";
-import { votersOf } from "../../../node/meta/voters.ts";
+import type { Consensus, Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../node/meta/topology/voters.ts";
 import { isUnknownEpoch } from "./adopt-topology.ts";
 import { type ClusterState, withEntry } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";

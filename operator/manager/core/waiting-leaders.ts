@@ -3,10 +3,10 @@
  * the only copy of an acknowledged write (node/replication/core/candidacy.ts). Pure.
  */
 
-import type { Finding } from "../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { joiningOf } from "../../../node/meta/slot-moves.ts";
-import type { Replica, SlotAssignment } from "../../../node/meta/topology.ts";
+import { joiningOf } from "../../../node/meta/topology/slot-moves.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
 import { joinNames } from "../../diagnosis/wording.ts";
 import { type ClusterState, memberIds } from "./cluster-state.ts";

@@ -1,6 +1,6 @@
 /** A move that a person asks for. Pure. What the next plan would have to take back is refused. */
 
-import type { MoveSlotRequest } from "../../../node/meta/moves-api.ts";
+import type { MoveSlotRequest } from "../../../node/meta/api/moves-api.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { FailoverView } from "./failover.ts";
 import { colocationCost, locate, SHARED_MACHINE_COST } from "./locations.ts";

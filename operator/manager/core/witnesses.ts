@@ -3,9 +3,9 @@
  * their clients.
  */
 
+import type { PeerReport } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { GRANT_MS } from "../../../node/meta/lease-rules.ts";
-import type { PeerReport } from "../../../node/meta/manager-api.ts";
 import type { NodeReports } from "./leases.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** The events of the archive: base copies that have ended, and a backup that begins to fail or recovers. */
 
-import type { BackupStatus } from "../../../node/meta/backup-api.ts";
+import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import type { Timeline } from "./timeline.ts";
 

@@ -5,8 +5,8 @@
 
 import type { Clock } from "../../../node/base/clock.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import type { NodeBusy } from "../../../node/meta/node-busy.ts";
-import type { TopologyNode } from "../../../node/meta/topology.ts";
+import type { NodeBusy } from "../../../node/meta/reports/node-busy.ts";
+import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import type { FailoverView } from "../core/failover.ts";
 import type { FindStall, Stall } from "../node-pulse.ts";

@@ -4,7 +4,7 @@
  */
 
 import { codeOf } from "../../../node/base/errors.ts";
-import type { ClusterEvent } from "../../../node/meta/insight-api.ts";
+import type { ClusterEvent } from "../../../node/meta/api/insight-api.ts";
 import type { MetadataKeys } from "../store/keys.ts";
 import type { MetadataStore } from "../store/metadata-store.ts";
 import { decodeRecord, encodeRecord } from "../store/records.ts";

@@ -1,6 +1,6 @@
 /** What a leading manager keeps for people who watch the cluster. No decision depends on it. */
 
-import type { BackupStatus } from "../../../node/meta/backup-api.ts";
+import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { PreviousFinding } from "../../diagnosis/facts.ts";
 import type { ClusterState } from "../core/cluster-state.ts";

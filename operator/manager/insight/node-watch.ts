@@ -4,9 +4,9 @@
  * It is busy instead if its liveness probe answers that it is blocked.
  */
 
+import type { LiveNode } from "../../../node/meta/api/insight-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { LiveNode } from "../../../node/meta/insight-api.ts";
-import { describeBusyCause, type NodeBusy } from "../../../node/meta/node-busy.ts";
+import { describeBusyCause, type NodeBusy } from "../../../node/meta/reports/node-busy.ts";
 import type { ClusterState, NodeRecord } from "../core/cluster-state.ts";
 import type { FailoverView } from "../core/failover.ts";
 import type { BusyWatch } from "./busy-watch.ts";

@@ -8,7 +8,6 @@
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
-import type { NodeId } from "../../../node/meta/ids.ts";
 import {
   type AnswerOf,
   INSIGHT_POLL_MS,
@@ -17,7 +16,8 @@ import {
   MAX_QUESTIONS,
   type NodeAnswer,
   type NodeQuestion,
-} from "../../../node/meta/insight-relay.ts";
+} from "../../../node/meta/api/insight-relay.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
 
 /** The cluster counts as watched for so long after a question. */
 export const WATCH_MS = 10_000;

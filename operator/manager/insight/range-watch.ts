@@ -3,9 +3,9 @@
  * A new leading manager finds the open warnings in the time line, so it repeats none that is still listed there.
  */
 
+import type { ClusterEvent, EventKind } from "../../../node/meta/api/insight-api.ts";
+import { UNEVEN_KINDS, type UnevenKind, type UnevenRange } from "../../../node/meta/api/ranges-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
-import type { ClusterEvent, EventKind } from "../../../node/meta/insight-api.ts";
-import { UNEVEN_KINDS, type UnevenKind, type UnevenRange } from "../../../node/meta/ranges-api.ts";
 import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
 import type { FailoverView } from "../core/failover.ts";
 import type { SlotLoads } from "../core/move-layout.ts";

@@ -6,8 +6,8 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
-import type { ClusterEvent } from "../../../node/meta/insight-api.ts";
-import { INSIGHT_LEVEL } from "../../../node/meta/insight-relay.ts";
+import type { ClusterEvent } from "../../../node/meta/api/insight-api.ts";
+import { INSIGHT_LEVEL } from "../../../node/meta/api/insight-relay.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import { EventLog, type EventStep } from "./core/event-log.ts";
 import { findStateEvents } from "./core/state-events.ts";

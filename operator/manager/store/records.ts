@@ -6,12 +6,11 @@
 import { z } from "zod";
 import { decodeJson } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { namedBackupSchema, restoreStatusSchema } from "../../../node/meta/backup-api.ts";
-import { type Gaps, NO_GAPS } from "../../../node/meta/gaps.ts";
+import { namedBackupSchema, restoreStatusSchema } from "../../../node/meta/api/backup-api.ts";
+import { clusterEventSchema } from "../../../node/meta/api/insight-api.ts";
+import { machineSchema } from "../../../node/meta/api/machines-api.ts";
+import { clusterSpecSchema, tableSpecSchema } from "../../../node/meta/api/manager-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
-import { clusterEventSchema } from "../../../node/meta/insight-api.ts";
-import { machineSchema } from "../../../node/meta/machines-api.ts";
-import { clusterSpecSchema, tableSpecSchema } from "../../../node/meta/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import {
   clusterIdSchema,
@@ -23,9 +22,10 @@ import {
   tableIdSchema,
   urlSchema,
 } from "../../../node/meta/schemas.ts";
-import { splitKeysOf } from "../../../node/meta/split-keys.ts";
-import type { SlotAssignment, TopologyTable } from "../../../node/meta/topology.ts";
-import { topologyNodeSchema, topologyTableSchema } from "../../../node/meta/topology-codec.ts";
+import { splitKeysOf } from "../../../node/meta/tables/split-keys.ts";
+import { topologyNodeSchema, topologyTableSchema } from "../../../node/meta/topology/codec.ts";
+import { type Gaps, NO_GAPS } from "../../../node/meta/topology/gaps.ts";
+import type { SlotAssignment, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import type { Settings, TableRecord } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import type { MetadataEntry } from "./metadata-store.ts";

@@ -6,7 +6,7 @@
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
-import { addGap, type Gaps } from "../../../node/meta/gaps.ts";
+import { addGap, type Gaps } from "../../../node/meta/topology/gaps.ts";
 import { type ClusterState, copyLimitsOf, externalAccessOf, withoutTable } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import { type MetadataWrite, transactionBytes } from "./metadata-store.ts";

@@ -4,15 +4,15 @@
  * Invariant: changes are numbered from 0 without a gap, and go in the transaction that replaces or deletes their whole.
  */
 
+import type { TableId } from "../../../node/meta/ids.ts";
 import {
   applyAssignmentChange,
   decodeAssignment,
   encodeAssignment,
   encodeAssignmentChange,
-} from "../../../node/meta/assignment-codec.ts";
-import type { TableId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
-import { isSameSlot } from "../../../node/meta/topology-delta.ts";
+} from "../../../node/meta/topology/assignment-codec.ts";
+import { isSameSlot } from "../../../node/meta/topology/delta.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import type { MetadataEntry, MetadataWrite } from "./metadata-store.ts";

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { listBackups } from "../../../backup/cli/list-backups.ts";
 import { verifyBackups } from "../../../backup/cli/verify-backups.ts";
-import { firstKeysOf } from "../../../node/meta/split-keys.ts";
+import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import type { ArchiveQuery } from "../../../operator/cli/backup/backup-verbs.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { ModelArchive } from "../../support/model-archive.ts";

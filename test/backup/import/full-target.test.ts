@@ -1,7 +1,7 @@
 /** An import into a table with a quota says when keys did not fit. */
 
 import { expect, test } from "vitest";
-import type { TableQuota } from "../../../node/meta/table-quota.ts";
+import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
 import { importBetween, startRedis } from "../../support/import-bench.ts";
 import { QuotaNodes } from "../../support/quota-nodes.ts";
 

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
-import { firstKeysOf } from "../../../node/meta/split-keys.ts";
+import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
 import { RoutedServer } from "../../../operator/redis/routed-server.ts";
 import { Server } from "../../../operator/redis/server.ts";

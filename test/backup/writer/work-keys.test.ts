@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { isWorkKey, workKeyOf } from "../../../backup/writer/work-keys.ts";
-import { KeyRanges } from "../../../node/meta/key-ranges.ts";
 import { redisSlotOf } from "../../../node/meta/slot.ts";
+import { KeyRanges } from "../../../node/meta/tables/key-ranges.ts";
 import { budget } from "../../support/random-budget.ts";
 
 /** Few letters, so that keys lie at the edges of ranges, and bounds extend each other. */

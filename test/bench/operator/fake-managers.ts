@@ -14,7 +14,7 @@ import type {
   PutTableRequest,
   StatusReply,
   TableReply,
-} from "../../../node/meta/manager-api.ts";
+} from "../../../node/meta/api/manager-api.ts";
 
 /** Of all clusters: the bench gives it to the operator's clients in place of each cluster's own. */
 export const BENCH_SECRET = "bench-of-the-operator";

@@ -14,7 +14,7 @@ import {
   writeCommand,
   writeHeader,
 } from "../../../node/binlog/entry.ts";
-import { INTERNAL_DATABASE } from "../../../node/meta/databases.ts";
+import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 
 const scratch = { header: new EntryHeader(), argv: new Argv() };
 

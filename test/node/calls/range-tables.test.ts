@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { declaredRules } from "../../../node/meta/acl/rules.ts";
 import { tableId } from "../../../node/meta/ids.ts";
-import type { TableQuota } from "../../../node/meta/table-quota.ts";
+import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
 import { ERRORS } from "../../../node/resp/error-texts.ts";
 import { QuotaNodes, type QuotaNodesOptions, sendMany } from "../../support/quota-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
-import type { TopologyTable } from "../../../node/meta/topology.ts";
+import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { LinkedNodes } from "../../support/linked-nodes.ts";
 import { ReplySocket } from "../../support/redis-server.ts";
 import { decodeReplies } from "../../support/reply-decoder.ts";

@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test } from "vitest";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { command, Harness, type HarnessOptions } from "../../support/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 

@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import { dataCommands } from "../../../node/commands/registry.ts";
 import { DatabaseMap } from "../../../node/engine/database-map.ts";
 import { generationRange } from "../../../node/engine/key-codec.ts";
-import { INTERNAL_DATABASE } from "../../../node/meta/databases.ts";
+import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import { readText, scanAll, writeText } from "../../contract/transaction.contract.ts";
 import { EngineCommands } from "../../support/engine-commands.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../support/engine-harness.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { readOptions } from "../../../node/base/options.ts";
 import { LiveOptions } from "../../../node/member/live-options.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 
 function setUp(flags: Readonly<Record<string, string>> = {}) {

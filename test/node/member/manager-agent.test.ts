@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { type Logger, silentLogger } from "../../../node/base/log.ts";
 import { fixedTls } from "../../../node/base/tls/credentials.ts";
-import { REPLICA_COPYING, REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/manager-api.ts";
+import { REPLICA_COPYING, REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
 import { TestAuthority } from "../../support/certificates.ts";
 import { freePort } from "../../support/free-port.ts";
 import {

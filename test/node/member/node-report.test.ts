@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { NodeReporter, type ReportSources } from "../../../node/member/node-report.ts";
-import { REPLICA_CATCHING_UP, REPLICA_IN_SYNC } from "../../../node/meta/manager-api.ts";
+import { REPLICA_CATCHING_UP, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
 import { ReplicaMachine } from "../../support/replica-machine.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 

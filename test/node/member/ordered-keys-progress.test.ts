@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type ReplicaIndex, reportOrderedKeys } from "../../../node/member/ordered-keys-progress.ts";
 import { replicaId, tableId } from "../../../node/meta/ids.ts";
-import { orderedKeysReportSchema } from "../../../node/meta/ordered-keys-report.ts";
+import { orderedKeysReportSchema } from "../../../node/meta/reports/ordered-keys-report.ts";
 
 function indexOf(replica: number, over: Partial<ReplicaIndex> = {}): ReplicaIndex {
   return { table: tableId(1), replica: replicaId(replica), keyCount: 100, isComplete: true, builtShare: 1, ...over };

@@ -3,7 +3,7 @@ import { SystemClock } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Peering } from "../../../node/member/peering.ts";
 import { type NodeId, replicaId, tableId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment, Topology, TopologyNode } from "../../../node/meta/topology.ts";
+import type { SlotAssignment, Topology, TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { DEFAULT_LINK_LIMITS } from "../../../node/peers/peer-link.ts";
 import { ABSENT_MANAGER } from "../../support/absent-manager.ts";
 import { ReplicaMachine } from "../../support/replica-machine.ts";

@@ -5,8 +5,8 @@ import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { readTopologyFile, writeTopologyFile } from "../../../node/member/topology-file.ts";
 import type { ClusterId } from "../../../node/meta/ids.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
-import { encodeTopology } from "../../../node/meta/topology-codec.ts";
+import { encodeTopology } from "../../../node/meta/topology/codec.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { canMount, SmallDisk } from "../../support/small-disk.ts";
 import { CLUSTER, topologyArbitrary } from "../../support/topology-arbitrary.ts";
 

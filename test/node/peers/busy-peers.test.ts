@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { nextTurn, SystemClock } from "../../../node/base/clock.ts";
 import { AdminHttp } from "../../../node/base/network/admin-http.ts";
 import { HttpClient } from "../../../node/base/network/http-client.ts";
-import type { TopologyNode } from "../../../node/meta/topology.ts";
+import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { BusyPeers, createStallProbe, NO_STALL } from "../../../node/peers/busy-peers.ts";
 import { PeerNode } from "../../support/peer-node.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";

@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from "vitest";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { type Logger, silentLogger } from "../../../node/base/log.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { freePort } from "../../support/free-port.ts";
 import { PeerNode, type PeerNodeOptions, topologyOf } from "../../support/peer-node.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";

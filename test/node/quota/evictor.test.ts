@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { tableId } from "../../../node/meta/ids.ts";
-import { EVICTION_POLICIES } from "../../../node/meta/table-quota.ts";
+import { EVICTION_POLICIES } from "../../../node/meta/tables/table-quota.ts";
 import type { ListeningClient } from "../../support/listening-client.ts";
 import { QuotaNodes, sendMany } from "../../support/quota-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
-import { isOutvoted } from "../../../node/meta/clock-report.ts";
 import { RENEW_MS } from "../../../node/meta/lease-rules.ts";
+import { isOutvoted } from "../../../node/meta/reports/clock-report.ts";
 import { ClockWatch } from "../../../node/replication/clock-watch.ts";
 import { refineSkew } from "../../../node/replication/core/clock-median.ts";
 import { NodeTime } from "../../../node/shard/node-time.ts";

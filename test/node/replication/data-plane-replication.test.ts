@@ -5,7 +5,7 @@ import { SystemClock } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Peering } from "../../../node/member/peering.ts";
 import { type NodeId, replicaId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment, Topology } from "../../../node/meta/topology.ts";
+import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
 import { ABSENT_MANAGER } from "../../support/absent-manager.ts";
 import { createCalls } from "../../support/test-calls.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { countNeededGrants, countNeededPromises, type LeaseRules } from "../../../node/meta/lease-rules.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import { ClockWatch } from "../../../node/replication/clock-watch.ts";
 import { grantedByPeersUntilMs } from "../../../node/replication/core/lease.ts";

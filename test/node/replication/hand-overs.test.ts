@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { replicaId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment, Topology } from "../../../node/meta/topology.ts";
+import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import { Replication } from "../../../node/replication/replication.ts";
 import { ABSENT_MANAGER } from "../../support/absent-manager.ts";

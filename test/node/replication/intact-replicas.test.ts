@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Topology } from "../../../node/meta/topology.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { IntactReplicas, type IntactReplicasDeps } from "../../../node/replication/intact-replicas.ts";
 import { ReplicaMachine } from "../../support/replica-machine.ts";
 import { TABLE } from "../../support/test-log.ts";

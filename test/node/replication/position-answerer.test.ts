@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import { type ReplicaId, replicaId, tableId } from "../../../node/meta/ids.ts";
-import type { Topology, TopologyTable } from "../../../node/meta/topology.ts";
+import type { Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { ReplicationFollower } from "../../../node/replication/follower.ts";
 import { PositionAnswerer } from "../../../node/replication/position-answerer.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { replicaId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment, Topology } from "../../../node/meta/topology.ts";
+import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
 import type { AskedHistory } from "../../../node/replication/histories.ts";
 import { RemovedReplicas } from "../../../node/replication/removed-replicas.ts";
 import { ReplicaMachine } from "../../support/replica-machine.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { replicaId } from "../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { SimulatedCluster, TABLE } from "../../support/replication-cluster.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 

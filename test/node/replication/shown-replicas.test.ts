@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { keepDisplaced } from "../../../node/meta/displaced-tables.ts";
 import { tableId } from "../../../node/meta/ids.ts";
-import type { Topology, TopologyTable } from "../../../node/meta/topology.ts";
+import { keepDisplaced } from "../../../node/meta/topology/displaced-tables.ts";
+import type { Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { ShownReplicas } from "../../../node/replication/shown-replicas.ts";
 import type { ReplicaLog } from "../../../node/shard/replica-log.ts";
 import { CLUSTER, nodeIdOf } from "../../support/topology-arbitrary.ts";

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { Activity } from "../../../node/base/activity.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
-import { runningCommandSchema } from "../../../node/meta/node-busy.ts";
+import { runningCommandSchema } from "../../../node/meta/reports/node-busy.ts";
 import { ActivityNames } from "../../../node/status/activity-names.ts";
 import { TestShards } from "../../support/test-shards.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nameOf } from "../../../node/meta/databases.ts";
+import { nameOf } from "../../../node/meta/tables/databases.ts";
 import { KeyWatchers } from "../../../node/shard/key-watchers.ts";
 
 const keyOf = (name: string, database = 0) => ({ database, key: Buffer.from(name) });

@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
-import { KeyRanges } from "../../../node/meta/key-ranges.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { KeyRanges } from "../../../node/meta/tables/key-ranges.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
 

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
-import { pulseSchema } from "../../../node/meta/leadership-api.ts";
+import { pulseSchema } from "../../../node/meta/api/leadership-api.ts";
 import { HttpThread } from "../../../node/status/http-thread.ts";
 import { BEAT_MS, VitalSigns } from "../../../node/status/vital-signs.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";

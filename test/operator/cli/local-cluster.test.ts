@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
-import type { StatusReply } from "../../../node/meta/manager-api.ts";
+import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
 import { LocalCluster, type ManagerPort } from "../../../operator/cli/local-cluster.ts";
 import type { LocalPlan, LocalTable } from "../../../operator/cli/local-plan.ts";
 import { Supervisor } from "../../../operator/cli/supervisor.ts";

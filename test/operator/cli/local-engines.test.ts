@@ -1,7 +1,7 @@
 /** The conversion of a local cluster, with scripted node processes in virtual time. */
 
 import { expect, test } from "vitest";
-import type { NodeLoad } from "../../../node/meta/manager-api.ts";
+import type { NodeLoad } from "../../../node/meta/api/manager-api.ts";
 import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
 import { LocalCluster, type Progress } from "../../../operator/cli/local-cluster.ts";
 import type { LocalPlan } from "../../../operator/cli/local-plan.ts";

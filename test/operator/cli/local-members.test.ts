@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { Topology } from "../../../node/meta/topology.ts";
-import { encodeTopology } from "../../../node/meta/topology-codec.ts";
+import { encodeTopology } from "../../../node/meta/topology/codec.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { countLocalMembers } from "../../../operator/cli/local-members.ts";
 import { CLUSTER, topologyNode } from "../../support/topology-arbitrary.ts";
 

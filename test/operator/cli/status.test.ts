@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { runStatus, type StatusOptions, type StatusSource } from "../../../operator/cli/status.ts";
 import { makeFinding } from "../../../operator/diagnosis/finding.ts";

@@ -1,7 +1,7 @@
 /** When the list of held backups may be declared. test/kube/operator-backup.test.ts has the Deployment. */
 
 import { expect, test } from "vitest";
-import type { BackupRequest } from "../../../node/meta/backup-api.ts";
+import type { BackupRequest } from "../../../node/meta/api/backup-api.ts";
 import { type ArchiverCall, keepArchiver } from "../../../operator/controllers/archiver-keeper.ts";
 import { ObjectStore } from "../../../operator/kube/object-store.ts";
 import { leads, observe } from "../../support/cluster-observations.ts";

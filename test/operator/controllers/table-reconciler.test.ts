@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
-import type { TableReply } from "../../../node/meta/manager-api.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { BY_CLUSTER } from "../../../operator/controllers/caches.ts";
 import type { LiveCluster } from "../../../operator/controllers/core/cluster-observation.ts";
 import { TABLE_FINALIZER } from "../../../operator/controllers/core/plan-table.ts";

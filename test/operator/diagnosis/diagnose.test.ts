@@ -2,8 +2,8 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Finding, findingSchema } from "../../../node/meta/findings-api.ts";
-import type { NodeLoad, NodeReply, StatusReply, TableReply } from "../../../node/meta/manager-api.ts";
+import { type Finding, findingSchema } from "../../../node/meta/api/findings-api.ts";
+import type { NodeLoad, NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import { MAX_FINDINGS_OF_REASON } from "../../../operator/diagnosis/diagnose.ts";
 import { describeFinding } from "../../../operator/diagnosis/finding.ts";

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { diagnoseCluster } from "../../../console/server/core/problems.ts";
-import { type NodeReply, statusReplySchema, type TableReply } from "../../../node/meta/manager-api.ts";
+import { type NodeReply, statusReplySchema, type TableReply } from "../../../node/meta/api/manager-api.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { runStatus } from "../../../operator/cli/status.ts";
 import { SHARED_RULES } from "../../../operator/diagnosis/diagnose.ts";

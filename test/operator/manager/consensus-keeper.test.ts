@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { present } from "../../../node/base/assert.ts";
 import { Prng } from "../../../node/base/prng.ts";
-import type { FailoverReply } from "../../../node/meta/leadership-api.ts";
-import { REPLICA_CATCHING_UP, type TableReply, type TableSpec } from "../../../node/meta/manager-api.ts";
-import { votersOf } from "../../../node/meta/voters.ts";
+import type { FailoverReply } from "../../../node/meta/api/leadership-api.ts";
+import { REPLICA_CATCHING_UP, type TableReply, type TableSpec } from "../../../node/meta/api/manager-api.ts";
+import { votersOf } from "../../../node/meta/topology/voters.ts";
 import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { answerTable } from "../../../operator/manager/api/answers.ts";
 import { ConsensusKeeper } from "../../../operator/manager/consensus-keeper.ts";

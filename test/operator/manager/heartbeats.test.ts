@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { replicaId } from "../../../node/meta/ids.ts";
 import {
   type HeartbeatRequest,
   REPLICA_COPYING,
   REPLICA_IN_SYNC,
   type ReplicaPosition,
-} from "../../../node/meta/manager-api.ts";
+} from "../../../node/meta/api/manager-api.ts";
+import { replicaId } from "../../../node/meta/ids.ts";
 import { HeartbeatBook } from "../../../operator/manager/heartbeats.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 

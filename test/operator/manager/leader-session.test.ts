@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
+import type { HeartbeatRequest, ReplicaPosition, StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import type { HeartbeatRequest, ReplicaPosition, StatusReply } from "../../../node/meta/manager-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import {
   answerNodes,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { REPLICA_CATCHING_UP, REPLICA_COPYING, REPLICA_ORPHANED } from "../../../node/meta/api/manager-api.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
-import { REPLICA_CATCHING_UP, REPLICA_COPYING, REPLICA_ORPHANED } from "../../../node/meta/manager-api.ts";
 import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { explainObstacle } from "../../../operator/manager/core/failover.ts";
 import { STEADY_MS } from "../../../operator/manager/core/leader-spread.ts";

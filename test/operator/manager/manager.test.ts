@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
+import { REPLICA_COPYING, REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
 import { replicaId } from "../../../node/meta/ids.ts";
-import { REPLICA_COPYING, REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/manager-api.ts";
 import { ManagerClient } from "../../../operator/manager/api/client.ts";
 import type { MetadataStore, MetadataWatchListener } from "../../../operator/manager/store/metadata-store.ts";
 import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../../support/managers.ts";

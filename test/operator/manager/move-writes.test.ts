@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DEFAULT_PLACEMENT } from "../../../node/meta/moves-api.ts";
+import { DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "../../support/memory-metadata-store.ts";
 import { PromptNodes } from "../../support/prompt-nodes.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";

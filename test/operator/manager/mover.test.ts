@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { REPLICA_CATCHING_UP, type TableSpec } from "../../../node/meta/manager-api.ts";
-import { DEFAULT_PLACEMENT } from "../../../node/meta/moves-api.ts";
-import { uncountedOf } from "../../../node/meta/slot-moves.ts";
+import { REPLICA_CATCHING_UP, type TableSpec } from "../../../node/meta/api/manager-api.ts";
+import { DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
+import { uncountedOf } from "../../../node/meta/topology/slot-moves.ts";
 import { STEADY_MS } from "../../../operator/manager/core/leader-spread.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
 import { tableSpec } from "../../support/cluster-states.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { HttpClient } from "../../../node/base/network/http-client.ts";
-import type { TopologyNode } from "../../../node/meta/topology.ts";
+import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { takePulse } from "../../../operator/manager/node-pulse.ts";
 
 test.each([

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
-import { decodeTopology } from "../../../node/meta/topology-codec.ts";
-import { applyDelta } from "../../../node/meta/topology-delta.ts";
+import { decodeTopology } from "../../../node/meta/topology/codec.ts";
+import { applyDelta } from "../../../node/meta/topology/delta.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { TopologyFeed } from "../../../operator/manager/topology-feed.ts";
 import { topologyArbitrary } from "../../support/topology-arbitrary.ts";
 

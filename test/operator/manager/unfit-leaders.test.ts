@@ -1,7 +1,7 @@
 /** What the manager does with nodes that report a full disk or a wrong clock. */
 
 import { describe, expect, test } from "vitest";
-import type { FitnessReports } from "../../../node/meta/fitness.ts";
+import type { FitnessReports } from "../../../node/meta/reports/fitness.ts";
 import { STEADY_MS } from "../../../operator/manager/core/leader-spread.ts";
 import { tableSpec } from "../../support/cluster-states.ts";
 import { ScriptedNodes } from "../../support/scripted-nodes.ts";

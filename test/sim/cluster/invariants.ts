@@ -8,7 +8,7 @@
  * 6. Slots that lead together stay so, unless they have lost their leader's disk.
  */
 
-import type { Topology } from "../../../node/meta/topology.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
 import { History } from "../../support/simulated-managers.ts";

@@ -12,7 +12,7 @@ import { ManagerAgent } from "../../../node/member/manager-agent.ts";
 import { NodeReporter } from "../../../node/member/node-report.ts";
 import { Peering } from "../../../node/member/peering.ts";
 import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
-import type { Topology } from "../../../node/meta/topology.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { ElectedTopology } from "../../../node/replication/consensus/elected-topology.ts";
 import { type Crash, ReplicaMachine } from "../../support/replica-machine.ts";
 import { randomHexOf } from "../../support/simulated-managers.ts";

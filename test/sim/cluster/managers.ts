@@ -4,7 +4,7 @@ import { assert, present } from "../../../node/base/assert.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { GRANT_MS } from "../../../node/meta/lease-rules.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
-import type { TopologyNode } from "../../../node/meta/topology.ts";
+import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { type ApiReply, fault } from "../../../operator/manager/api/api-reply.ts";
 import { matchRoute } from "../../../operator/manager/api/routes.ts";
 import type { LeaderSession } from "../../../operator/manager/leader-session.ts";

@@ -4,7 +4,7 @@
  * is still spread in that way.
  */
 
-import { MAX_SAMPLE_SLOTS } from "../../../meta/insight-relay.ts";
+import { MAX_SAMPLE_SLOTS } from "../../../meta/api/insight-relay.ts";
 
 /** Records that all nodes together aim for. Rounding up in each slot adds some. */
 export const TABLE_RECORDS = 16_384;

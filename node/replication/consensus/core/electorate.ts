@@ -5,8 +5,8 @@
 
 import { crc32 } from "../../../base/bytes/crc32.ts";
 import type { NodeId, ReplicaId, TableId } from "../../../meta/ids.ts";
-import type { Consensus, SlotAssignment, Topology } from "../../../meta/topology.ts";
-import { majorityOf, votersOf } from "../../../meta/voters.ts";
+import type { Consensus, SlotAssignment, Topology } from "../../../meta/topology/topology.ts";
+import { majorityOf, votersOf } from "../../../meta/topology/voters.ts";
 
 /** `slot` is the group's first. */
 export interface GroupName {

@@ -1,7 +1,7 @@
 /** The findings of a PikaCluster or PikaTable, each with the conditions that show it, and their wording there. Pure. */
 
-import type { Finding } from "../../../../node/meta/findings-api.ts";
-import type { TableReply } from "../../../../node/meta/manager-api.ts";
+import type { Finding } from "../../../../node/meta/api/findings-api.ts";
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { renderCommands } from "../../../diagnosis/commands.ts";
 import type { PreviousFinding } from "../../../diagnosis/facts.ts";
 import { describeFinding } from "../../../diagnosis/finding.ts";

@@ -1,6 +1,6 @@
 /** What findings mean for `Ready`, `Available` and `ReplicationHealthy`. The most harmful one comes first in each. Pure. */
 
-import type { SlotCounts } from "../../../../node/meta/manager-api.ts";
+import type { SlotCounts } from "../../../../node/meta/api/manager-api.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import { makeCondition } from "../conditions.ts";
 import { reportedReason } from "../reasons/reported-reason.ts";

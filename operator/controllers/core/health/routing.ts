@@ -4,7 +4,7 @@
  * mere remark is shown somewhere: without a condition of its own, or with a reason of a later version, it is in `Degraded`.
  */
 
-import type { Finding } from "../../../../node/meta/findings-api.ts";
+import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import { isReason, type Reason, rowOf } from "../../../diagnosis/reasons.ts";
 import { CONDITIONS, isConditionType, type ResourceKind } from "../reasons/condition-types.ts";
 import type { ReadyReason } from "../reasons/ready-reasons.ts";

@@ -1,6 +1,6 @@
 /** The conditions that are present only while findings feed them, such as `DiskSpaceLow` and `Degraded`, and their events. Pure. */
 
-import type { TableReply } from "../../../../node/meta/manager-api.ts";
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { REASONS, rowOf } from "../../../diagnosis/reasons.ts";
 import { findSoleLeader } from "../../../diagnosis/rules/load.ts";
 import type { ClusterObservation } from "../cluster-observation.ts";

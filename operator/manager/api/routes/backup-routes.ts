@@ -9,7 +9,7 @@ import {
   namedBackupsReplySchema,
   restoreStepReplySchema,
   restoreStepSchema,
-} from "../../../../node/meta/backup-api.ts";
+} from "../../../../node/meta/api/backup-api.ts";
 import { answerBackupReport, answerBackups, answerCreateBackup, answerHoldBackups } from "../backup-steps.ts";
 import { answerRestoreStep } from "../restore-steps.ts";
 import { type Route, route } from "./route.ts";

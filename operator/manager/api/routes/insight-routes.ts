@@ -9,16 +9,16 @@ import {
   liveReplySchema,
   slotsReplySchema,
   slowCommandsReplySchema,
-} from "../../../../node/meta/insight-api.ts";
+} from "../../../../node/meta/api/insight-api.ts";
 import {
   insightAnswerReplySchema,
   insightAnswerRequestSchema,
   insightPollReplySchema,
   insightPollRequestSchema,
-} from "../../../../node/meta/insight-relay.ts";
-import { cancelReplySchema } from "../../../../node/meta/moves-api.ts";
-import { proposalQuerySchema, proposalReplySchema, rangesReplySchema } from "../../../../node/meta/ranges-api.ts";
-import { usersReplySchema } from "../../../../node/meta/users-api.ts";
+} from "../../../../node/meta/api/insight-relay.ts";
+import { cancelReplySchema } from "../../../../node/meta/api/moves-api.ts";
+import { proposalQuerySchema, proposalReplySchema, rangesReplySchema } from "../../../../node/meta/api/ranges-api.ts";
+import { usersReplySchema } from "../../../../node/meta/api/users-api.ts";
 import { answer } from "../api-reply.ts";
 import {
   answerEvents,

@@ -6,7 +6,7 @@ import {
   grantReplySchema,
   grantRequestSchema,
   steppedDownRequestSchema,
-} from "../../../../node/meta/leadership-api.ts";
+} from "../../../../node/meta/api/leadership-api.ts";
 import {
   heartbeatReplySchema,
   heartbeatRequestSchema,
@@ -18,8 +18,8 @@ import {
   tellTopologyReplySchema,
   tellTopologyRequestSchema,
   topologyReplySchema,
-} from "../../../../node/meta/manager-api.ts";
-import { changeUsersReplySchema, changeUsersRequestSchema } from "../../../../node/meta/users-api.ts";
+} from "../../../../node/meta/api/manager-api.ts";
+import { changeUsersReplySchema, changeUsersRequestSchema } from "../../../../node/meta/api/users-api.ts";
 import { type ApiReply, answer, fault } from "../api-reply.ts";
 import { answerChangeUsers } from "../user-steps.ts";
 import { type Call, type Route, route } from "./route.ts";

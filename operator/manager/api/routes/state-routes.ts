@@ -1,7 +1,7 @@
 /** The calls that read the cluster's state, and those that declare the desired state. */
 
 import { z } from "zod";
-import { changedReplySchema } from "../../../../node/meta/leadership-api.ts";
+import { changedReplySchema } from "../../../../node/meta/api/leadership-api.ts";
 import {
   clusterReplySchema,
   deleteTableRequestSchema,
@@ -11,7 +11,7 @@ import {
   restartSafetyReplySchema,
   statusReplySchema,
   tableReplySchema,
-} from "../../../../node/meta/manager-api.ts";
+} from "../../../../node/meta/api/manager-api.ts";
 import {
   answerCluster,
   answerNode,

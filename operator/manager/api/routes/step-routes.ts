@@ -6,14 +6,14 @@ import {
   failoverRequestSchema,
   handOverReplySchema,
   handOverRequestSchema,
-} from "../../../../node/meta/leadership-api.ts";
+} from "../../../../node/meta/api/leadership-api.ts";
 import {
   acceptLossRequestSchema,
   drainRequestSchema,
   nodeStepReplySchema,
   retireRequestSchema,
-} from "../../../../node/meta/manager-api.ts";
-import { cancelReplySchema, moveSlotRequestSchema, movesReplySchema } from "../../../../node/meta/moves-api.ts";
+} from "../../../../node/meta/api/manager-api.ts";
+import { cancelReplySchema, moveSlotRequestSchema, movesReplySchema } from "../../../../node/meta/api/moves-api.ts";
 import { answerHandOver, answerNodeFailover, answerSlotFailover } from "../leadership-steps.ts";
 import { answerCancel, answerMoveSlot, answerMoves, answerRebalance } from "../move-steps.ts";
 import { answerDrain, answerRetire } from "../node-steps.ts";

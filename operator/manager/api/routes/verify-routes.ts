@@ -7,7 +7,7 @@ import {
   verifyResultRequestSchema,
   verifyStateSchema,
   verifyStepSchema,
-} from "../../../../node/meta/verify-api.ts";
+} from "../../../../node/meta/api/verify-api.ts";
 import { answer } from "../api-reply.ts";
 import { answerVerifyPoll, answerVerifyStep } from "../verify-steps.ts";
 import { type Route, route } from "./route.ts";

@@ -7,7 +7,7 @@
  * 3. A group of keys, such as `user:42:*`, is not cut if it fills at most half a range, unless too few ranges would be left.
  */
 
-import type { Measure } from "../../../../node/meta/ranges-api.ts";
+import type { Measure } from "../../../../node/meta/api/ranges-api.ts";
 import { findKeyBetween } from "./key-between.ts";
 
 /** A cut moves by up to this share of a range if that makes its key shorter. */

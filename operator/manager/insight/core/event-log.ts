@@ -3,7 +3,12 @@
  * Steps that belong together become one event, so a rebalance of 16,384 slots or a failover in 1,000 tables displaces nothing.
  */
 
-import { type ClusterEvent, type EventKind, MAX_EVENT_TABLES, MAX_EVENTS } from "../../../../node/meta/insight-api.ts";
+import {
+  type ClusterEvent,
+  type EventKind,
+  MAX_EVENT_TABLES,
+  MAX_EVENTS,
+} from "../../../../node/meta/api/insight-api.ts";
 
 const PAGE_EVENTS = 32;
 const PAGES = MAX_EVENTS / PAGE_EVENTS;

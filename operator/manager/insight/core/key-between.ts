@@ -4,7 +4,7 @@
  * All strings here have one character a byte, so `<` compares them as keys are compared.
  */
 
-import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/split-keys.ts";
+import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/tables/split-keys.ts";
 
 /** One well-formed character of more than one byte. */
 const WIDE_CHARACTER =

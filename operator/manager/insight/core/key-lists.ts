@@ -1,7 +1,7 @@
 /** Joins the nodes' lists of hot and large keys into those of the table. Pure. */
 
-import { type KeysReply, MAX_SHOWN_KEYS } from "../../../../node/meta/insight-api.ts";
-import type { AnswerOf } from "../../../../node/meta/insight-relay.ts";
+import { type KeysReply, MAX_SHOWN_KEYS } from "../../../../node/meta/api/insight-api.ts";
+import type { AnswerOf } from "../../../../node/meta/api/insight-relay.ts";
 import { roundFigure } from "./traffic.ts";
 
 /** A node's answer, with its name. */

@@ -1,10 +1,10 @@
 /** A table's slots in columns, from its assignment and from what its leaders answered. Pure. */
 
+import type { ShownReplica, SlotHolder, SlotsReply } from "../../../../node/meta/api/insight-api.ts";
+import type { AnswerOf } from "../../../../node/meta/api/insight-relay.ts";
+import { REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
-import type { ShownReplica, SlotHolder, SlotsReply } from "../../../../node/meta/insight-api.ts";
-import type { AnswerOf } from "../../../../node/meta/insight-relay.ts";
-import { REPLICA_COPYING } from "../../../../node/meta/manager-api.ts";
-import type { Replica, SlotAssignment } from "../../../../node/meta/topology.ts";
+import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import type { Observations } from "../../core/cluster-state.ts";
 import type { SlotLoads } from "../../core/move-layout.ts";
 import { isReplicaInSync } from "../../core/plan.ts";

@@ -1,9 +1,9 @@
 /** Proposes split keys from the samples of a table's slots. Pure. */
 
-import type { SlotSample } from "../../../../node/meta/insight-relay.ts";
-import type { KeyRange } from "../../../../node/meta/key-ranges.ts";
-import type { Measure, ProposalReply } from "../../../../node/meta/ranges-api.ts";
-import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/split-keys.ts";
+import type { SlotSample } from "../../../../node/meta/api/insight-relay.ts";
+import type { Measure, ProposalReply } from "../../../../node/meta/api/ranges-api.ts";
+import type { KeyRange } from "../../../../node/meta/tables/key-ranges.ts";
+import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/tables/split-keys.ts";
 import { cutEvenly, type Part, type Steps, type WeightedKey } from "./even-cuts.ts";
 import { countOf } from "./event-log.ts";
 import { roundFigure } from "./traffic.ts";

@@ -1,8 +1,8 @@
 /** The time line's events for a change of the metadata. Pure. Records that are still the same object are skipped. */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
-import { listDeclared, listDynamic } from "../../../../node/meta/table-users.ts";
-import type { SlotAssignment, TopologyTable } from "../../../../node/meta/topology.ts";
+import { listDeclared, listDynamic } from "../../../../node/meta/tables/table-users.ts";
+import type { SlotAssignment, TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
 import { holdingsOf } from "../../core/holdings.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";

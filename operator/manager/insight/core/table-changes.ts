@@ -5,8 +5,8 @@
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
-import type { TableQuota } from "../../../../node/meta/table-quota.ts";
-import type { TableUser } from "../../../../node/meta/table-users.ts";
+import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";
+import type { TableUser } from "../../../../node/meta/tables/table-users.ts";
 
 export interface Logins {
   /** The hashes of the table's own passwords. */

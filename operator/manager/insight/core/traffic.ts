@@ -1,8 +1,8 @@
 /** Adds up what nodes have counted, each over a time of its own, into rates and percentiles. Pure. */
 
 import { DURATION_BOUNDS_MS, DURATION_BUCKETS } from "../../../../node/base/durations.ts";
-import type { Traffic } from "../../../../node/meta/insight-api.ts";
-import type { TrafficCounts } from "../../../../node/meta/insight-relay.ts";
+import type { Traffic } from "../../../../node/meta/api/insight-api.ts";
+import type { TrafficCounts } from "../../../../node/meta/api/insight-relay.ts";
 
 export class TrafficSum {
   readonly #rates = { commands: 0, errors: 0, hits: 0, misses: 0 };

@@ -4,7 +4,7 @@
  * those for its start, and both must hold for a while, so figures near a limit raise one warning.
  */
 
-import type { UnevenKind } from "../../../../node/meta/ranges-api.ts";
+import type { UnevenKind } from "../../../../node/meta/api/ranges-api.ts";
 import { describeFinding } from "../../../diagnosis/finding.ts";
 import { explainUneven } from "../../../diagnosis/rules/load.ts";
 

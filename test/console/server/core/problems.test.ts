@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { diagnoseCluster, diagnoseNode, diagnoseTable } from "../../../../console/server/core/problems.ts";
-import type { Finding } from "../../../../node/meta/findings-api.ts";
-import type { TableReply } from "../../../../node/meta/manager-api.ts";
+import type { Finding } from "../../../../node/meta/api/findings-api.ts";
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { LOCAL, ON_KUBERNETES } from "../served-console.ts";
 import { IDLE_LOAD, nodeReply, snapshotOf, tableReply, WHOLE } from "./snapshots.ts";
 

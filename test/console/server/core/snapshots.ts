@@ -1,8 +1,8 @@
 /** Replies of managers, for states that are hard to bring about. */
 
 import type { Snapshot } from "../../../../console/server/core/snapshot.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { ClusterId, NodeId, TableId } from "../../../../node/meta/ids.ts";
-import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/manager-api.ts";
 import { tableSpec } from "../../../support/cluster-states.ts";
 
 export const WHOLE = { total: 16, withLeader: 16, underReplicated: 0, lost: 0 };

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { RouteTable } from "../../../../node/calls/core/route.ts";
 import type { TableId } from "../../../../node/meta/ids.ts";
-import type { Topology, TopologyNode } from "../../../../node/meta/topology.ts";
+import type { Topology, TopologyNode } from "../../../../node/meta/topology/topology.ts";
 import { nodeIdOf, topologyArbitrary } from "../../../support/topology-arbitrary.ts";
 
 const SELF = nodeIdOf(1);

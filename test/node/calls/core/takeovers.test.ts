@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { findTakeovers } from "../../../../node/calls/core/takeovers.ts";
 import { replicaId, tableId } from "../../../../node/meta/ids.ts";
 import type { Bar } from "../../../../node/meta/lease-rules.ts";
-import type { SlotAssignment, Topology } from "../../../../node/meta/topology.ts";
+import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
 import { topologyOf } from "../../../support/peer-node.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 

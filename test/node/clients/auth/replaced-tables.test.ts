@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { afterEach, describe, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
-import type { TopologyTable } from "../../../../node/meta/topology.ts";
+import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { Harness, type HarnessTable, type RawClient } from "../../../support/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { nodeName } from "../../../../node/clients/commands/cluster-shards.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { redisSlotOf } from "../../../../node/meta/slot.ts";
-import type { TopologyTable } from "../../../../node/meta/topology.ts";
+import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { QuotaNodes } from "../../../support/quota-nodes.ts";
 import { command, Harness } from "../../../support/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { addressFor, readdressFollowers } from "../../../../node/clients/commands/told-addresses.ts";
-import type { ExternalAccess } from "../../../../node/meta/external-access.ts";
-import type { Topology } from "../../../../node/meta/topology.ts";
+import type { ExternalAccess } from "../../../../node/meta/topology/external-access.ts";
+import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import { nodeIdOf, topologyNode } from "../../../support/topology-arbitrary.ts";
 
 const nodeOf = (number: number) => topologyNode(number, { announceHost: "pod", announcePort: number });

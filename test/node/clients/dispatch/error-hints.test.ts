@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { type LogFields, type Logger, silentLogger } from "../../../../node/base/log.ts";
 import { ErrorHints } from "../../../../node/clients/dispatch/error-hints.ts";
-import { KeyRanges } from "../../../../node/meta/key-ranges.ts";
+import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 import { ERRORS } from "../../../../node/resp/error-texts.ts";
 import { freePort } from "../../../support/free-port.ts";
 import { startRedis } from "../../../support/import-bench.ts";

@@ -5,7 +5,7 @@ import { OperatingError } from "../../../../node/base/errors.ts";
 import { RESTORING } from "../../../../node/calls/refusals.ts";
 import type { RelayRestoreStep } from "../../../../node/clients/dispatch/restore-gate.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import type { RestoreStep } from "../../../../node/meta/backup-api.ts";
+import type { RestoreStep } from "../../../../node/meta/api/backup-api.ts";
 import { RespClient } from "../../../support/resp-client.ts";
 import { Harness } from "../../../support/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";

@@ -14,8 +14,8 @@ import {
 import { commandNamed } from "../../../../node/commands/registry.ts";
 import { ALL_SLOTS, NO_KEYS, type TableReach, UNCLEAR_KEYS } from "../../../../node/commands/table/key-slots.ts";
 import { matchesAll, matchesGlob } from "../../../../node/datatypes/glob.ts";
-import { KeyRanges } from "../../../../node/meta/key-ranges.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
+import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 import { budget } from "../../../support/random-budget.ts";
 
 const HASHED: TableReach = { ...hashLayout(64), hasOrderedKeys: true, isTogether: false };

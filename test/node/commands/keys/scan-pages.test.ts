@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { bytesOf } from "../../../../node/commands/keys/key-search.ts";
 import { scanRequestOf } from "../../../../node/commands/keys/scan-pages.ts";
-import { KeyRanges } from "../../../../node/meta/key-ranges.ts";
 import { hashLayout } from "../../../../node/meta/slot.ts";
+import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 
 const firstKeys = ["", ...Array.from({ length: 255 }, (_, i) => `k${i}`)];
 

@@ -11,8 +11,8 @@ import {
   mergeSlots,
   type PieceQuestion,
 } from "../../../../node/commands/multi-slot/key-merge.ts";
-import { KeyRanges } from "../../../../node/meta/key-ranges.ts";
 import { hashLayout, type SlotLayout, slotOf } from "../../../../node/meta/slot.ts";
+import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 import { budget } from "../../../support/random-budget.ts";
 
 const ALL: KeySearch = { low: "", high: END, isReverse: false, pattern: undefined, type: undefined };

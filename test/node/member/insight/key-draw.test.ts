@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { Prng } from "../../../../node/base/prng.ts";
 import { drawKeys } from "../../../../node/member/insight/key-draw.ts";
+import { type AnswerOf, insightAnswerRequestSchema } from "../../../../node/meta/api/insight-relay.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { type AnswerOf, insightAnswerRequestSchema } from "../../../../node/meta/insight-relay.ts";
 import { QuotaNodes, sendMany } from "../../../support/quota-nodes.ts";
 
 /** @param share of the table that this node is told it has. @param stepMs passes whenever it reads the clock. */

@@ -11,7 +11,7 @@ import {
   parseStoredRules,
   printRules,
 } from "../../../../node/meta/acl/rules.ts";
-import type { TableUser } from "../../../../node/meta/table-users.ts";
+import type { TableUser } from "../../../../node/meta/tables/table-users.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { commandNamesFile } from "../../../support/reference/command-names.ts";
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { replicaId, type TableId, tableId } from "../../../../node/meta/ids.ts";
-import type { Topology } from "../../../../node/meta/topology.ts";
+import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import {
   deletedTables,
   heedPromise,

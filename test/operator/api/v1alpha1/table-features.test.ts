@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { tableSpecSchema } from "../../../../node/meta/manager-api.ts";
+import { tableSpecSchema } from "../../../../node/meta/api/manager-api.ts";
 import { readPasswords } from "../../../../operator/api/v1alpha1/passwords.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { convertFeatures, describeFieldFault } from "../../../../operator/api/v1alpha1/table-features.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { BackupStatus, NamedBackup } from "../../../../node/meta/backup-api.ts";
+import type { BackupStatus, NamedBackup } from "../../../../node/meta/api/backup-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { describeRestore, listProgress, printArchive } from "../../../../operator/cli/backup/backup-status.ts";
 import { Output } from "../../../../operator/cli/output.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
-import type { BackupStatus, NamedBackup } from "../../../../node/meta/backup-api.ts";
+import type { BackupStatus, NamedBackup } from "../../../../node/meta/api/backup-api.ts";
 import { runCreateBackup } from "../../../../operator/cli/backup/create-backup.ts";
 import { Output } from "../../../../operator/cli/output.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";

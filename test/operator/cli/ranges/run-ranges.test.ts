@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
-import type { ProposalReply } from "../../../../node/meta/ranges-api.ts";
+import type { ProposalReply } from "../../../../node/meta/api/ranges-api.ts";
 import { Output } from "../../../../operator/cli/output.ts";
 import { type RangesOptions, runRanges } from "../../../../operator/cli/ranges/run-ranges.ts";
 import { tableReply } from "../../../console/server/core/snapshots.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { BackupStatus } from "../../../../node/meta/backup-api.ts";
+import type { BackupStatus } from "../../../../node/meta/api/backup-api.ts";
 import {
   type ArchiverFacts,
   backupConditions,

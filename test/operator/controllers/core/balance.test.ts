@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { TableReply } from "../../../../node/meta/manager-api.ts";
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { judgeBalanced, judgePlaced } from "../../../../operator/controllers/core/balance.ts";
 import { healthOfCluster } from "../../../../operator/controllers/core/health/health.ts";
 import { leads, moveSummary, observe } from "../../../support/cluster-observations.ts";

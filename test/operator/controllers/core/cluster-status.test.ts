@@ -1,7 +1,7 @@
 /** Conditions and figures of a PikaCluster's status; what decides `Ready` is in plan-cluster.test.ts. */
 
 import { describe, expect, test } from "vitest";
-import type { NodeReply, StatusReply } from "../../../../node/meta/manager-api.ts";
+import type { NodeReply, StatusReply } from "../../../../node/meta/api/manager-api.ts";
 import type { Claim, ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { reportCluster } from "../../../../operator/controllers/core/cluster-status.ts";
 import { newsOfCluster } from "../../../../operator/controllers/core/news.ts";

@@ -1,7 +1,7 @@
 /** `spec.service.announce`, from an observation to the Services, the addresses for the managers, and the status. */
 
 import { describe, expect, test } from "vitest";
-import type { ExternalAccess } from "../../../../node/meta/external-access.ts";
+import type { ExternalAccess } from "../../../../node/meta/topology/external-access.ts";
 import { storedClusterSpec } from "../../../../operator/api/v1alpha1/stored-spec.ts";
 import { ClientCertificateReader } from "../../../../operator/controllers/client-certificate-reader.ts";
 import type { ClusterObservation, Pod, Service } from "../../../../operator/controllers/core/cluster-observation.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MAX_NAMED_BACKUPS, type NamedBackup } from "../../../../node/meta/backup-api.ts";
+import { MAX_NAMED_BACKUPS, type NamedBackup } from "../../../../node/meta/api/backup-api.ts";
 import {
   type BackupObservation,
   backupStatusOf,

@@ -1,7 +1,7 @@
 /** Ordered keys and ranges in the plan, the status and the events of a PikaTable. */
 
 import { expect, test } from "vitest";
-import type { TableReply } from "../../../../node/meta/manager-api.ts";
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { newsOfTable } from "../../../../operator/controllers/core/news.ts";
 import { reportOrphans } from "../../../../operator/controllers/core/orphaned-tables.ts";

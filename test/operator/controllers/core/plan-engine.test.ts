@@ -1,8 +1,8 @@
 /** `spec.nodes.storage.engine` in consecutive reconciles: the pods' flag, the rollout and the status. */
 
 import { describe, expect, test } from "vitest";
-import type { EngineReport } from "../../../../node/meta/engine-report.ts";
-import type { NodeLoad } from "../../../../node/meta/manager-api.ts";
+import type { NodeLoad } from "../../../../node/meta/api/manager-api.ts";
+import type { EngineReport } from "../../../../node/meta/reports/engine-report.ts";
 import type {
   ClusterObservation,
   Pod,

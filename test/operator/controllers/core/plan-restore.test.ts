@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { RestoreProgress, RestoreStatus } from "../../../../node/meta/backup-api.ts";
-import type { TableReply } from "../../../../node/meta/manager-api.ts";
+import type { RestoreProgress, RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import type { Pod } from "../../../../operator/controllers/core/cluster-observation.ts";
 import {

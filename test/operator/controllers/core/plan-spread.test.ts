@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { NodeReply } from "../../../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { currentSpread, planSpread } from "../../../../operator/controllers/core/plan-spread.ts";
 import { nodeSetName } from "../../../../operator/resources/child-names.ts";

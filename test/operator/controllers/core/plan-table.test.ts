@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/manager-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { newsOfTable } from "../../../../operator/controllers/core/news.ts";
 import { listBindings } from "../../../../operator/controllers/core/plan-binding.ts";

@@ -1,7 +1,7 @@
 /** Users, quota and password rotation in the plan, the status and the connection Secrets of a PikaTable. */
 
 import { expect, test } from "vitest";
-import type { TableReply } from "../../../../node/meta/manager-api.ts";
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { decodeValues } from "../../../../operator/api/v1alpha1/passwords.ts";
 import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { newsOfTable } from "../../../../operator/controllers/core/news.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { ReplicaSpread } from "../../../../node/meta/machines-api.ts";
+import type { ReplicaSpread } from "../../../../node/meta/api/machines-api.ts";
 import { healthOfCluster } from "../../../../operator/controllers/core/health/health.ts";
 import { newsOfCluster } from "../../../../operator/controllers/core/news.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { NodeReply, TableReply } from "../../../../node/meta/manager-api.ts";
+import type { NodeReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import {
   diskBytesOf,
   settleUsage,

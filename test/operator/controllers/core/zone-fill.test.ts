@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { NodeReply } from "../../../../node/meta/manager-api.ts";
+import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";
 import { nodeSetName, UNFILLED, ZONE_LABEL } from "../../../../operator/resources/child-names.ts";

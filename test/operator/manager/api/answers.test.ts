@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { NodeReporter, type ReportSources } from "../../../../node/member/node-report.ts";
-import { REPLICA_CATCHING_UP, statusReplySchema, type TableReply } from "../../../../node/meta/manager-api.ts";
+import { REPLICA_CATCHING_UP, statusReplySchema, type TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { answerRestartSafety, answerStatus, answerTable } from "../../../../operator/manager/api/answers.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 

@@ -1,7 +1,7 @@
 /** Requests for named backups, through the manager's calls and its store. */
 
 import { expect, test } from "vitest";
-import { type BackupRequest, MAX_NAMED_BACKUPS } from "../../../../node/meta/backup-api.ts";
+import { type BackupRequest, MAX_NAMED_BACKUPS } from "../../../../node/meta/api/backup-api.ts";
 import { answerHoldBackups } from "../../../../operator/manager/api/backup-steps.ts";
 import { KEEP_FINISHED_MS, MAX_PENDING_MS, settleBackups } from "../../../../operator/manager/core/named-backups.ts";
 import { ScriptedBackup } from "../../../support/scripted-backup.ts";

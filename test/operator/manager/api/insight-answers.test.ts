@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
-import { liveReplySchema, slotsReplySchema } from "../../../../node/meta/insight-api.ts";
-import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/manager-api.ts";
+import { liveReplySchema, slotsReplySchema } from "../../../../node/meta/api/insight-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { Output } from "../../../../operator/cli/output.ts";
 import { runTableStatus } from "../../../../operator/cli/table-status.ts";
 import { mapSlots } from "../../../../operator/manager/insight/core/slot-map.ts";

@@ -3,8 +3,8 @@
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { reportOrderedKeys } from "../../../../node/member/ordered-keys-progress.ts";
-import type { TableSpec } from "../../../../node/meta/manager-api.ts";
-import type { Replica } from "../../../../node/meta/topology.ts";
+import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import type { Replica } from "../../../../node/meta/topology/topology.ts";
 import { matchRoute } from "../../../../operator/manager/api/routes.ts";
 import { findTable } from "../../../../operator/manager/core/cluster-state.ts";
 import { describeOrderedKeys } from "../../../../operator/manager/core/ordered-keys-status.ts";

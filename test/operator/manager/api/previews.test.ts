@@ -1,7 +1,7 @@
 /** Each preview changes nothing, and says what its step then does. */
 
 import { expect, test } from "vitest";
-import { drainPreviewSchema, handOverPreviewSchema } from "../../../../node/meta/insight-api.ts";
+import { drainPreviewSchema, handOverPreviewSchema } from "../../../../node/meta/api/insight-api.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 
 test("hand over", async () => {

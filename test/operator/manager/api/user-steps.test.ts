@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import { randomHex } from "../../../../node/base/auth/mac.ts";
-import type { ClusterSpec, TableSpec } from "../../../../node/meta/manager-api.ts";
-import type { UserChange } from "../../../../node/meta/users-api.ts";
+import type { ClusterSpec, TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import type { UserChange } from "../../../../node/meta/api/users-api.ts";
 import { registerRequest, tableSpec } from "../../../support/cluster-states.ts";
 import { ScriptedBackup } from "../../../support/scripted-backup.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";

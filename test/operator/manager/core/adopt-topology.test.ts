@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { keepDisplaced } from "../../../../node/meta/displaced-tables.ts";
-import type { SlotAssignment, Topology, TopologyTable } from "../../../../node/meta/topology.ts";
+import { keepDisplaced } from "../../../../node/meta/topology/displaced-tables.ts";
+import type { SlotAssignment, Topology, TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import {
   adoptTopology,
   isTooLarge,

@@ -1,8 +1,8 @@
 /** The cluster has started without node 0, so no follower has been in sync with it since its own start. */
 
 import { describe, expect, test } from "vitest";
+import { REPLICA_CATCHING_UP, type TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
-import { REPLICA_CATCHING_UP, type TableSpec } from "../../../../node/meta/manager-api.ts";
 import { adoptTopology } from "../../../../operator/manager/core/adopt-topology.ts";
 import { type ClusterState, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
 import { judgeCover } from "../../../../operator/manager/core/complete-followers.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { replicaId, tableId } from "../../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { emptyState } from "../../../../operator/manager/core/cluster-state.ts";
 import { bookRooms } from "../../../../operator/manager/core/disk-rooms.ts";
 import { CLUSTER, nodeIdOf } from "../../../support/topology-arbitrary.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { TableSpec } from "../../../../node/meta/manager-api.ts";
+import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../support/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 

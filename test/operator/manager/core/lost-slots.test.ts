@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { REPLICA_CATCHING_UP, REPLICA_COPYING } from "../../../../node/meta/manager-api.ts";
-import type { SlotAssignment } from "../../../../node/meta/topology.ts";
+import { REPLICA_CATCHING_UP, REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";
+import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import type { ClusterState, ObservedPosition } from "../../../../operator/manager/core/cluster-state.ts";
 import { acceptLoss, isLost } from "../../../../operator/manager/core/lost-slots.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";

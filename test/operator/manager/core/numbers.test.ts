@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { REPLICA_ID_LIMIT } from "../../../../node/meta/assignment-codec.ts";
-import { isInGap, MAX_GAPS, NO_GAPS } from "../../../../node/meta/gaps.ts";
+import { REPLICA_ID_LIMIT } from "../../../../node/meta/topology/assignment-codec.ts";
+import { isInGap, MAX_GAPS, NO_GAPS } from "../../../../node/meta/topology/gaps.ts";
 import { emptyState } from "../../../../operator/manager/core/cluster-state.ts";
 import { beginNumbers, NUMBERS_BEGIN_MS, riseAboveKnown } from "../../../../operator/manager/core/numbers.ts";
 import { CLUSTER } from "../../../support/topology-arbitrary.ts";

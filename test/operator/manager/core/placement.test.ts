@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { NodeId } from "../../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import {
   NodeLoads,
   type PlacementNode,

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { Prng } from "../../../../node/base/prng.ts";
+import { REPLICA_IN_SYNC } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
-import { REPLICA_IN_SYNC } from "../../../../node/meta/manager-api.ts";
 import { type ClusterState, usableNodes } from "../../../../operator/manager/core/cluster-state.ts";
 import type { FailoverView } from "../../../../operator/manager/core/failover.ts";
 import type { MoveView } from "../../../../operator/manager/core/move-layout.ts";

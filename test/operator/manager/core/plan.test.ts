@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ReplicaId } from "../../../../node/meta/ids.ts";
-import type { SlotAssignment } from "../../../../node/meta/topology.ts";
-import { checkTopology } from "../../../../node/meta/topology-codec.ts";
+import { checkTopology } from "../../../../node/meta/topology/codec.ts";
+import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
 import { drainNode } from "../../../../operator/manager/core/node-steps.ts";

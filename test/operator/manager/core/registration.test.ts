@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { MAX_NODES } from "../../../../node/meta/schemas.ts";
-import type { SlotAssignment } from "../../../../node/meta/topology.ts";
+import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "../../../../operator/manager/core/cluster-state.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import {

@@ -2,12 +2,12 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { randomHex } from "../../../../node/base/auth/mac.ts";
-import type { TableSpec } from "../../../../node/meta/manager-api.ts";
-import { listDynamic, MAX_USERS_OF_KIND, measureUsers } from "../../../../node/meta/table-users.ts";
-import { decodeTopology, encodeTopology } from "../../../../node/meta/topology-codec.ts";
-import { applyDelta, diffTopology } from "../../../../node/meta/topology-delta.ts";
-import { MAX_DYNAMIC_BYTES } from "../../../../node/meta/user-changes.ts";
-import type { UserChange } from "../../../../node/meta/users-api.ts";
+import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import type { UserChange } from "../../../../node/meta/api/users-api.ts";
+import { listDynamic, MAX_USERS_OF_KIND, measureUsers } from "../../../../node/meta/tables/table-users.ts";
+import { MAX_DYNAMIC_BYTES } from "../../../../node/meta/tables/user-changes.ts";
+import { decodeTopology, encodeTopology } from "../../../../node/meta/topology/codec.ts";
+import { applyDelta, diffTopology } from "../../../../node/meta/topology/delta.ts";
 import {
   type ClusterState,
   emptyState,

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
+import { REPLICA_ELECTED, REPLICA_IN_SYNC, REPLICA_SETTLED } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
-import { REPLICA_ELECTED, REPLICA_IN_SYNC, REPLICA_SETTLED } from "../../../../node/meta/manager-api.ts";
-import type { Replica } from "../../../../node/meta/topology.ts";
+import type { Replica } from "../../../../node/meta/topology/topology.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { findConsensusFaults } from "../../../../operator/manager/core/consensus-findings.ts";
 import type { FailoverView } from "../../../../operator/manager/core/failover.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { REPLICA_CATCHING_UP } from "../../../../node/meta/manager-api.ts";
+import { REPLICA_CATCHING_UP } from "../../../../node/meta/api/manager-api.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { explainObstacle } from "../../../../operator/manager/core/failover.ts";
 import type { LossView } from "../../../../operator/manager/core/loss-window.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { eventsReplySchema } from "../../../../node/meta/insight-api.ts";
-import { nodeReplySchema } from "../../../../node/meta/manager-api.ts";
-import { describeBusy } from "../../../../node/meta/node-busy.ts";
+import { eventsReplySchema } from "../../../../node/meta/api/insight-api.ts";
+import { nodeReplySchema } from "../../../../node/meta/api/manager-api.ts";
+import { describeBusy } from "../../../../node/meta/reports/node-busy.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 
 async function readBusy(play: ScriptedNodes): Promise<(string | undefined)[]> {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { MAX_QUESTIONS } from "../../../../node/meta/api/insight-relay.ts";
 import { type NodeId, tableId } from "../../../../node/meta/ids.ts";
-import { MAX_QUESTIONS } from "../../../../node/meta/insight-relay.ts";
 import { QuestionRelay, WATCH_MS } from "../../../../operator/manager/insight/question-relay.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 import { settle, VirtualClock } from "../../../support/virtual-clock.ts";

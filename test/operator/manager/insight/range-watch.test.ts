@@ -1,9 +1,9 @@
 /** The warnings about uneven ranges, from heartbeats to the time line and the table's status. Nobody watches the cluster. */
 
 import { expect, test } from "vitest";
-import { eventsReplySchema } from "../../../../node/meta/insight-api.ts";
-import { tableReplySchema } from "../../../../node/meta/manager-api.ts";
-import { rangesReplySchema } from "../../../../node/meta/ranges-api.ts";
+import { eventsReplySchema } from "../../../../node/meta/api/insight-api.ts";
+import { tableReplySchema } from "../../../../node/meta/api/manager-api.ts";
+import { rangesReplySchema } from "../../../../node/meta/api/ranges-api.ts";
 import { CLEAR_AFTER_MS, RAISE_AFTER_MS } from "../../../../operator/manager/insight/core/uneven-range.ts";
 import { tableSpec } from "../../../support/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";

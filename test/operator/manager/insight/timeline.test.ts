@@ -2,10 +2,10 @@
 
 import { expect, test } from "vitest";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
-import type { BackupStatus } from "../../../../node/meta/backup-api.ts";
+import type { BackupStatus } from "../../../../node/meta/api/backup-api.ts";
+import { eventsReplySchema } from "../../../../node/meta/api/insight-api.ts";
+import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { eventsReplySchema } from "../../../../node/meta/insight-api.ts";
-import type { TableSpec } from "../../../../node/meta/manager-api.ts";
 import { relayChange } from "../../../../operator/manager/core/table-users.ts";
 import { BackupWatch } from "../../../../operator/manager/insight/backup-watch.ts";
 import { tableSpec } from "../../../support/cluster-states.ts";

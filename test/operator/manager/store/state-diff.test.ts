@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { decodeTopology, encodeTopology } from "../../../../node/meta/topology-codec.ts";
+import { decodeTopology, encodeTopology } from "../../../../node/meta/topology/codec.ts";
 import { type ClusterState, emptyState, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
 import { deleteTable, putCluster } from "../../../../operator/manager/core/desired-state.ts";
 import { withLevel } from "../../../../operator/manager/core/feature-level.ts";

@@ -1,7 +1,7 @@
 /** A simulated cluster whose table `default` is consistent, or changes its mode. An asynchronous table is beside it. */
 
 import { present } from "../../../../node/base/assert.ts";
-import type { Consistency, SlotAssignment, Topology } from "../../../../node/meta/topology.ts";
+import type { Consistency, SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
 import type { SlotReplica } from "../../../../node/shard/slot-replica.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { tableSpec } from "../../../support/cluster-states.ts";

@@ -8,8 +8,8 @@
  * 6. The rules of `History` and `ReplicaWatch` hold.
  */
 
-import type { SlotAssignment, Topology } from "../../../../node/meta/topology.ts";
-import { votersOf } from "../../../../node/meta/voters.ts";
+import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import type { Promised } from "../../../../node/shard/replica-log.ts";
 import type { SlotReplica } from "../../../../node/shard/slot-replica.ts";
 import { TERM_LEAP } from "../../../../operator/manager/core/majorities.ts";

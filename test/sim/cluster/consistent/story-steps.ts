@@ -1,7 +1,7 @@
 /** The steps that the stories of consistent tables share: choosing machines, inflicting faults and waiting for writes. */
 
 import { present } from "../../../../node/base/assert.ts";
-import { votersOf } from "../../../../node/meta/voters.ts";
+import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import { DETECTION_MS } from "../cluster.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
 import { type Exchange, isSuccess } from "./clients.ts";

@@ -1,7 +1,7 @@
 /** Stories of faults while the voters of a slot change. */
 
 import { present } from "../../../../node/base/assert.ts";
-import { votersOf } from "../../../../node/meta/voters.ts";
+import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import type { Machine } from "../machine.ts";
 import { MANAGER_HOSTS } from "../managers.ts";
 import type { ConsistentCluster } from "./cluster.ts";

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Prng } from "../../../../../node/base/prng.ts";
 import { planDraw, type SlotSize, TABLE_RECORDS } from "../../../../../node/member/insight/core/draw-plan.ts";
-import { MAX_SAMPLE_SLOTS } from "../../../../../node/meta/insight-relay.ts";
+import { MAX_SAMPLE_SLOTS } from "../../../../../node/meta/api/insight-relay.ts";
 import { budget } from "../../../../support/random-budget.ts";
 
 const UNKNOWN = { tableKeys: 0, tableBytes: 0 };

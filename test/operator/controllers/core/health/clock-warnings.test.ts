@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { NodeLoad } from "../../../../../node/meta/manager-api.ts";
+import type { NodeLoad } from "../../../../../node/meta/api/manager-api.ts";
 import { isWritten } from "../../../../../operator/kube/core/status-change.ts";
 import { leads, memberReply } from "../../../../support/cluster-observations.ts";
 import { Reconciles } from "../../../../support/reconciles.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { TableReply } from "../../../../../node/meta/manager-api.ts";
+import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { healthOfTable } from "../../../../../operator/controllers/core/health/health.ts";
 import { type ReportedStatus, reportedPartOf } from "../../../../../operator/controllers/core/health/notices.ts";
 import { warningsOfTable } from "../../../../../operator/controllers/core/health/warnings.ts";

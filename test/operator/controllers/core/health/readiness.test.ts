@@ -1,7 +1,7 @@
 /** `Ready` names the most harmful cause first, with the replies of a manager that serves no findings. */
 
 import { describe, expect, test } from "vitest";
-import type { NodeReply, TableReply } from "../../../../../node/meta/manager-api.ts";
+import type { NodeReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { planTable } from "../../../../../operator/controllers/core/plan-table.ts";
 import type { TableObservation } from "../../../../../operator/controllers/core/table-observation.ts";

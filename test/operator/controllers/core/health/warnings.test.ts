@@ -1,8 +1,8 @@
 /** Findings that a manager serves become conditions and events by their rows alone. */
 
 import { expect, test } from "vitest";
-import type { Finding } from "../../../../../node/meta/findings-api.ts";
-import type { NodeLoad } from "../../../../../node/meta/manager-api.ts";
+import type { Finding } from "../../../../../node/meta/api/findings-api.ts";
+import type { NodeLoad } from "../../../../../node/meta/api/manager-api.ts";
 import { routeFinding } from "../../../../../operator/controllers/core/health/routing.ts";
 import { makeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import { isWritten } from "../../../../../operator/kube/core/status-change.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MAX_EVENT_TABLES, MAX_EVENTS } from "../../../../../node/meta/insight-api.ts";
+import { MAX_EVENT_TABLES, MAX_EVENTS } from "../../../../../node/meta/api/insight-api.ts";
 import { EventLog, type EventStep } from "../../../../../operator/manager/insight/core/event-log.ts";
 
 test("a burst over a thousand tables is one event, and a later step is another", () => {

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { SlotSample } from "../../../../../node/meta/insight-relay.ts";
-import { KeyRanges } from "../../../../../node/meta/key-ranges.ts";
-import { type Measure, proposalReplySchema } from "../../../../../node/meta/ranges-api.ts";
-import { findSplitKeyFault } from "../../../../../node/meta/split-keys.ts";
+import type { SlotSample } from "../../../../../node/meta/api/insight-relay.ts";
+import { type Measure, proposalReplySchema } from "../../../../../node/meta/api/ranges-api.ts";
+import { KeyRanges } from "../../../../../node/meta/tables/key-ranges.ts";
+import { findSplitKeyFault } from "../../../../../node/meta/tables/split-keys.ts";
 import { proposeSplitKeys } from "../../../../../operator/manager/insight/core/split-proposal.ts";
 import { budget } from "../../../../support/random-budget.ts";
 

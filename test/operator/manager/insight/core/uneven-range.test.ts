@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { UnevenKind } from "../../../../../node/meta/ranges-api.ts";
+import type { UnevenKind } from "../../../../../node/meta/api/ranges-api.ts";
 import {
   advanceUnevenness,
   CLEAR_AFTER_MS,

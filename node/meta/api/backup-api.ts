@@ -1,0 +1,196 @@
+/**
+ * Backup in the manager's API: desired state, named backups, status, and the reports of the archiver and of a restore
+ * (docs/formats/metadata.md, "Backup and restore").
+ * Times are milliseconds since 1970.
+ */
+
+import { z } from "zod";
+import { countSchema, MAX_TABLES, tableIdSchema, tableNameSchema } from "../schemas.ts";
+
+/** The feature level from which tables can be archived, and closed for a restore. */
+export const BACKUP_LEVEL = 3;
+export const BACKUP_REPORT_INTERVAL_MS = 1000;
+/** An idle table gets a log object this often, so its window ends at most so long ago. */
+export const IDLE_SEAL_MS = 30_000;
+/** Requests for named backups that a cluster can have at once. */
+export const MAX_NAMED_BACKUPS = 1024;
+/** A report has the newest windows of each table. */
+export const MAX_REPORTED_WINDOWS = 8;
+export const MAX_PROBLEM_LENGTH = 1024;
+
+/** The rule for names of Kubernetes objects. The name is part of an object's key. */
+export const backupNameSchema = z
+  .string()
+  .min(1)
+  .max(200)
+  .regex(/^[0-9a-z]([0-9a-z.-]*[0-9a-z])?$/, "must be lower-case letters, digits, '.' and '-'");
+const backupIdSchema = z.string().regex(/^[0-9a-f-]{1,64}$/);
+/** `reason` is CamelCase, for a condition. `message` has the cause and the remedy. */
+const problemSchema = z.object({ reason: z.string().max(64), message: z.string().max(MAX_PROBLEM_LENGTH) });
+export type BackupProblem = z.infer<typeof problemSchema>;
+
+const windowSchema = z.object({ fromMs: countSchema, untilMs: countSchema });
+export type RestorableWindow = z.infer<typeof windowSchema>;
+
+const tableBackupSchema = z.object({
+  id: tableIdSchema,
+  name: tableNameSchema,
+  /** What the store holds now, oldest first. The time between two windows is lost. Empty before the first base copy. */
+  windows: z.array(windowSchema).max(MAX_REPORTED_WINDOWS),
+  /** Every slot has a base copy of this time or later. */
+  lastBaseCopyMs: countSchema.optional(),
+  /** While base copies are being made. */
+  copy: z.object({ doneSlots: countSchema, totalSlots: countSchema, copiedBytes: countSchema }).optional(),
+  problem: problemSchema.optional(),
+});
+export type TableBackup = z.infer<typeof tableBackupSchema>;
+
+const namedBackupStateSchema = z.object({
+  id: backupIdSchema,
+  name: backupNameSchema,
+  state: z.enum(["pending", "ready", "failed"]),
+  /** Present once the backup is ready. */
+  timeMs: countSchema.optional(),
+  sizeBytes: countSchema.optional(),
+  /** Why it failed, or what it waits for. */
+  problem: problemSchema.optional(),
+});
+export type NamedBackupState = z.infer<typeof namedBackupStateSchema>;
+
+export const backupReportSchema = z.object({
+  /** Drawn by each archiver process at its start. */
+  run: z.string().regex(/^[0-9a-f]{16}$/),
+  url: z.string().max(2048),
+  /** A table is missing until the archiver has seen it in the topology. */
+  tables: z.array(tableBackupSchema).max(MAX_TABLES),
+  /** One that concerns all tables, such as wrong credentials. */
+  problem: problemSchema.optional(),
+  /** One for each backup that the last reply wanted. */
+  backups: z.array(namedBackupStateSchema).max(MAX_NAMED_BACKUPS),
+  /** Since the process started. */
+  uploadedBytes: countSchema,
+});
+export type BackupReport = z.infer<typeof backupReportSchema>;
+
+const wantedBackupSchema = z.object({
+  id: backupIdSchema,
+  name: backupNameSchema,
+  /** Absent: all archived tables. */
+  tables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
+  /** Retention keeps a held backup, however old it is. */
+  isHeld: z.boolean(),
+  /** The moment of one that was ready before. It must not be taken again. */
+  timeMs: countSchema.optional(),
+});
+export type WantedBackup = z.infer<typeof wantedBackupSchema>;
+
+export const backupReportReplySchema = z.object({
+  epoch: countSchema,
+  /** All that are pending or held. Absent while the manager cannot know them all, and nothing is pruned then. */
+  wanted: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
+  /** Given instead of `wanted`: those that the manager knows so far, so that they are taken meanwhile. */
+  wantedSoFar: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
+});
+export type BackupReportReply = z.infer<typeof backupReportReplySchema>;
+
+/** The argument of PKRESTORE REPORT and END. */
+export const restoreProgressSchema = z.object({
+  /** The moment that is being restored. Absent if the restore failed before it found one. */
+  timeMs: countSchema.optional(),
+  /** Slots of the archived table. */
+  doneSlots: countSchema,
+  totalSlots: countSchema,
+  /** Uncompressed bytes of base copies and log. */
+  doneBytes: countSchema,
+  totalBytes: countSchema,
+  keyCount: countSchema,
+  bytesPerSecond: countSchema,
+  secondsLeft: countSchema.optional(),
+  /** Why the restore has stopped. */
+  problem: problemSchema.optional(),
+});
+export type RestoreProgress = z.infer<typeof restoreProgressSchema>;
+
+/** The field `backup` of the cluster's desired state. */
+export const backupSpecSchema = z.object({
+  /** Absent: all tables. */
+  tables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
+  /** The owner declares held backups. Nothing is pruned until it has declared them to the manager that leads now. */
+  expectsHeld: z.literal(true).optional(),
+});
+export type BackupSpec = z.infer<typeof backupSpecSchema>;
+
+/** The caller draws `id`, so a repeated request is the same backup. */
+export const backupRequestSchema = wantedBackupSchema.pick({ id: true, name: true, tables: true });
+export type BackupRequest = z.infer<typeof backupRequestSchema>;
+
+/** All held backups. One that is missing is released. */
+export const holdBackupsRequestSchema = z.object({ backups: z.array(backupRequestSchema).max(MAX_NAMED_BACKUPS) });
+
+export const namedBackupSchema = z.object({
+  ...wantedBackupSchema.shape,
+  ...namedBackupStateSchema.shape,
+  requestedMs: countSchema,
+  /** When it became ready or failed. */
+  finishedMs: countSchema.optional(),
+});
+export type NamedBackup = z.infer<typeof namedBackupSchema>;
+
+export const namedBackupsReplySchema = z.object({
+  /** Oldest first. */
+  backups: z.array(namedBackupSchema).max(MAX_NAMED_BACKUPS),
+  /** False while this manager waits for the owner to declare the held backups. */
+  isHeldKnown: z.boolean(),
+});
+export type NamedBackupsReply = z.infer<typeof namedBackupsReplySchema>;
+
+export const backupStatusSchema = z.object({
+  /**
+   * - `starting`: it waits for the feature level, the archiver's first report or a first base copy.
+   * - `unknown`: this manager was just elected and has no report yet. Readers keep what they knew.
+   */
+  health: z.enum(["healthy", "starting", "failing", "unknown"]),
+  /** The most urgent one. Absent only if it is healthy. */
+  problem: problemSchema.optional(),
+  url: z.string().optional(),
+  /** The overlap of the tables' newest windows. A table that was created within it does not shorten it. */
+  restorableFromMs: countSchema.optional(),
+  restorableUntilMs: countSchema.optional(),
+  /** The oldest of the tables' `lastBaseCopyMs`. */
+  lastBaseCopyMs: countSchema.optional(),
+  /** Archiver processes that have reported in the last seconds. */
+  archiverCount: countSchema,
+  /** When the last report arrived. */
+  reportedMs: countSchema.optional(),
+  /** The archived tables. `problem` is the archiver's or the manager's. */
+  tables: z.array(tableBackupSchema).max(MAX_TABLES),
+  /** For people: all problems, lost spans, a second archiver, paused retention. */
+  notes: z.array(z.string()),
+});
+export type BackupStatus = z.infer<typeof backupStatusSchema>;
+
+/** The status of a table that is closed for a restore, or whose restore has finished. */
+export const restoreStatusSchema = z.object({
+  state: z.enum(["restoring", "restored"]),
+  /** The last report; its `problem` says why the restore has stopped. Absent until the first one. */
+  progress: restoreProgressSchema.optional(),
+  reportedMs: countSchema.optional(),
+  finishedMs: countSchema.optional(),
+});
+export type RestoreStatus = z.infer<typeof restoreStatusSchema>;
+
+/** A PKRESTORE command as a node relays it. */
+export const restoreStepSchema = z.object({
+  table: tableIdSchema,
+  action: z.enum(["begin", "report", "end", "abort", "state"]),
+  /** With `report` and `end`. */
+  progress: restoreProgressSchema.optional(),
+});
+export type RestoreStep = z.infer<typeof restoreStepSchema>;
+
+export const restoreStepReplySchema = z.object({
+  state: z.enum(["none", "restoring", "restored"]),
+  /** Whether all live nodes have the topology with this state. If not, the node repeats the step. */
+  isApplied: z.boolean(),
+});
+export type RestoreStepReply = z.infer<typeof restoreStepReplySchema>;

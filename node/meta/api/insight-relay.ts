@@ -1,0 +1,129 @@
+/**
+ * The questions that a leading manager asks nodes while somebody watches the cluster, and their answers
+ * (docs/formats/metadata.md, "Asking the nodes"). A node polls for questions only after a heartbeat's reply had `isWatched`.
+ */
+
+import { z } from "zod";
+import { DURATION_BUCKETS } from "../../base/durations.ts";
+import { countSchema, MAX_TABLES, nodeIdSchema, tableIdSchema } from "../schemas.ts";
+import { REDIS_SLOT_COUNT } from "../slot.ts";
+import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../tables/split-keys.ts";
+import { MAX_KEY_BYTES, MAX_SHOWN_KEYS, MAX_SLOW_COMMANDS, slowEntrySchema } from "./insight-api.ts";
+
+/** Nodes that know this feature level answer, whatever the cluster's level is. */
+export const INSIGHT_LEVEL = 3;
+/** How long a manager holds a node's poll. */
+export const INSIGHT_POLL_MS = 5000;
+/** Different questions that may be open at once. */
+export const MAX_QUESTIONS = 32;
+/** A node names more hot keys than are shown, because a key's reads may be spread over its replicas. */
+export const MAX_REPORTED_HOT_KEYS = 2 * MAX_SHOWN_KEYS;
+/** Limits of one node's sample. Each range can have a sample of its own. */
+export const MAX_SAMPLE_KEYS = 32_768;
+export const MAX_SAMPLE_SLOTS = MAX_SPLIT_KEYS + 1;
+
+const questionSchema = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal("live") }),
+  z.object({ kind: z.enum(["slots", "keys", "slow"]), table: tableIdSchema }),
+  // From the size of the whole table, a node finds its share of the sample.
+  z.object({ kind: z.literal("sample"), table: tableIdSchema, tableKeys: countSchema, tableBytes: countSchema }),
+]);
+export type NodeQuestion = z.infer<typeof questionSchema>;
+export type QuestionOf<Kind extends NodeQuestion["kind"]> = Extract<NodeQuestion, { readonly kind: Kind }>;
+
+/** What was counted within `elapsedMs`, and the clients now. `durations` has the buckets of base/durations.ts. */
+const countsSchema = z.object({
+  commands: countSchema,
+  errors: countSchema,
+  hits: countSchema,
+  misses: countSchema,
+  clients: countSchema,
+  /** Without the empty buckets at the end. */
+  durations: z.array(countSchema).max(DURATION_BUCKETS),
+});
+export type TrafficCounts = z.infer<typeof countsSchema>;
+
+const liveAnswerSchema = z.object({
+  kind: z.literal("live"),
+  elapsedMs: z.number().positive(),
+  total: countsSchema,
+  tables: z.array(z.tuple([tableIdSchema, countsSchema])).max(MAX_TABLES),
+});
+
+const slotsAnswerSchema = z.object({
+  kind: z.literal("slots"),
+  /** `[slot, keys, bytes, commands a second, entries that the slowest follower lacks]` of the slots that it leads. */
+  slots: z.array(z.tuple([countSchema, countSchema, countSchema, countSchema, countSchema])).max(REDIS_SLOT_COUNT),
+});
+
+const keyShape = {
+  key: z.string().max(4 * MAX_KEY_BYTES),
+  keyBytes: countSchema,
+  database: countSchema,
+  slot: countSchema,
+};
+const rateSchema = z.number().min(0);
+
+const keysAnswerSchema = z.object({
+  kind: z.literal("keys"),
+  /** `digest` tells cut keys apart. */
+  hot: z
+    .array(z.object({ ...keyShape, digest: countSchema, opsPerSecond: rateSchema, errorPerSecond: rateSchema }))
+    .max(MAX_REPORTED_HOT_KEYS),
+  usesPerSecond: rateSchema,
+  large: z.array(z.object({ ...keyShape, type: z.string().max(16), sizeBytes: countSchema })).max(MAX_SHOWN_KEYS),
+  sampledKeys: countSchema,
+  totalKeys: countSchema,
+});
+
+const slowAnswerSchema = z.object({
+  kind: z.literal("slow"),
+  commands: z.array(slowEntrySchema).max(MAX_SLOW_COMMANDS),
+});
+
+/** `[key, bytes of the key with its value]`. The key is cut, and has one character a byte. */
+const sampledKeysSchema = z.array(z.tuple([z.string().max(MAX_SPLIT_KEY_BYTES), z.int().min(1)])).max(MAX_SAMPLE_KEYS);
+
+const slotSampleSchema = z.object({
+  slot: countSchema,
+  /** The keys of this slot, and of those that it stands for on a node with very many. */
+  keys: countSchema,
+  bytes: countSchema,
+  /** At random, over all databases. Empty where time ran out. */
+  drawn: sampledKeysSchema,
+  /** Keys that are known to be large. They are not among `drawn`. */
+  large: sampledKeysSchema,
+});
+export type SlotSample = z.infer<typeof slotSampleSchema>;
+
+const sampleAnswerSchema = z.object({
+  kind: z.literal("sample"),
+  /** The slots that it leads, empty ones too. */
+  led: z.array(countSchema).max(REDIS_SLOT_COUNT),
+  slots: z.array(slotSampleSchema).max(MAX_SAMPLE_SLOTS),
+});
+
+const answerSchema = z.discriminatedUnion("kind", [
+  liveAnswerSchema,
+  slotsAnswerSchema,
+  keysAnswerSchema,
+  slowAnswerSchema,
+  sampleAnswerSchema,
+]);
+export type NodeAnswer = z.infer<typeof answerSchema>;
+export type AnswerOf<Kind extends NodeAnswer["kind"]> = Extract<NodeAnswer, { readonly kind: Kind }>;
+
+export const insightPollRequestSchema = z.object({ nodeId: nodeIdSchema });
+
+export const insightPollReplySchema = z.object({
+  /** False: nobody has asked for a while, so stop polling. */
+  isWatched: z.boolean(),
+  /** A node skips a question that it does not know. */
+  questions: z.array(z.object({ id: countSchema, question: questionSchema.nullable().catch(null) })).max(MAX_QUESTIONS),
+});
+export type InsightPollReply = z.infer<typeof insightPollReplySchema>;
+
+export const insightAnswerRequestSchema = z.object({ nodeId: nodeIdSchema, id: countSchema, answer: answerSchema });
+export type InsightAnswerRequest = z.infer<typeof insightAnswerRequestSchema>;
+
+export const insightAnswerReplySchema = z.object({});

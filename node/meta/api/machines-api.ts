@@ -1,0 +1,66 @@
+/** The messages of the manager's HTTP API about the machines that nodes run on (docs/operations/moves.md, "Machines and zones"). */
+
+import { z } from "zod";
+import { countSchema, tableNameSchema, zoneSchema } from "../schemas.ts";
+
+/** The feature level from which managers store the machine of each node, and place replicas by it. */
+export const MACHINES_LEVEL = 3;
+/** The first release whose nodes report a machine. */
+export const MACHINES_SINCE = "0.3.0";
+
+/** The longest name of a Kubernetes node. */
+const MAX_MACHINE_LENGTH = 253;
+export const machineSchema = z.string().min(1).max(MAX_MACHINE_LENGTH);
+
+/** The zone of each machine whose zone is known. It applies to nodes that have no `zone` of their own. */
+export const machineZonesSchema = z.record(machineSchema, zoneSchema);
+export type MachineZones = z.infer<typeof machineZonesSchema>;
+
+/** A table with slots whose replicas one failure can take down together. */
+const colocationSchema = z.object({
+  /** `TooFewMachines`, `WaitingForFeatureLevel`, `SharedMachine` or `SharedZone`. Later versions may add others. */
+  reason: z.string(),
+  table: tableNameSchema,
+  slots: countSchema,
+  /** The cause and the remedy. It has no count that changes with each move. */
+  text: z.string(),
+});
+export type Colocation = z.infer<typeof colocationSchema>;
+
+export const replicaSpreadSchema = z.object({
+  /** The number of machines that active nodes run on. */
+  machines: countSchema,
+  /** The number of known zones of these nodes. */
+  zones: countSchema,
+  /** A machine that runs more than half of the nodes, while there are others. If it fails, the rest cannot fail over. */
+  majorityMachine: machineSchema.optional(),
+  /** The same for a zone. Absent from managers before 0.4.0. */
+  majorityZone: zoneSchema.optional(),
+  /** At most 20 tables, the most serious first. */
+  colocations: z.array(colocationSchema),
+});
+export type ReplicaSpread = z.infer<typeof replicaSpreadSchema>;
+
+export interface Majority {
+  readonly kind: "machine" | "zone";
+  /** Such as `on m1` or `in zone a`. */
+  readonly place: string;
+  /** The risk and the remedy. */
+  readonly text: string;
+}
+
+/** The machine and the zone whose loss would stop automatic failover. */
+export function listMajorities({ majorityMachine, majorityZone }: Partial<ReplicaSpread> = {}): Majority[] {
+  const describe = (kind: string, name: string) =>
+    `the ${kind} ${name} runs more than half of the nodes, so there is no automatic failover if it fails: spread the nodes over three or more ${kind}s`;
+  const majorities: Majority[] = [];
+  if (majorityMachine !== undefined) {
+    const text = describe("machine", majorityMachine);
+    majorities.push({ kind: "machine", place: `on ${majorityMachine}`, text });
+  }
+  if (majorityZone !== undefined) {
+    const text = describe("zone", majorityZone);
+    majorities.push({ kind: "zone", place: `in zone ${majorityZone}`, text });
+  }
+  return majorities;
+}

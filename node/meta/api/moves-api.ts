@@ -1,0 +1,108 @@
+/** The messages of the manager's HTTP API about where replicas are and how they move. Moves need feature level 2. */
+
+import { z } from "zod";
+import {
+  copyLimitsSchema,
+  countSchema,
+  nodeIdSchema,
+  nodeNameSchema,
+  replicaIdSchema,
+  tableNameSchema,
+  zoneSchema,
+} from "../schemas.ts";
+import { changedReplySchema } from "./leadership-api.ts";
+
+/** `Manual`: replicas move for evenness only when a person asks. What the declared state demands moves all the same. */
+export const clusterPlacementSchema = z.object({
+  rebalance: z.enum(["Automatic", "Manual"]),
+  ...copyLimitsSchema.shape,
+});
+export type ClusterPlacement = z.infer<typeof clusterPlacementSchema>;
+
+export const DEFAULT_PLACEMENT: ClusterPlacement = {
+  rebalance: "Automatic",
+  maxConcurrentMoves: 2,
+  bandwidthMiBps: 50,
+};
+
+/** A node may hold the table if it is in both lists. A list that is absent or empty allows all. */
+export const tablePlacementSchema = z.object({
+  zones: z.array(zoneSchema).max(16).optional(),
+  nodes: z.array(z.string().max(253)).max(256).optional(),
+});
+
+/** `[replica id, bytes, commands a second since the last report]` of a replica that leads. */
+export const slotLoadSchema = z.tuple([replicaIdSchema, countSchema, countSchema]);
+
+/** How far a replica that takes a copy is. */
+export const copyReportSchema = z.object({
+  replica: replicaIdSchema,
+  copiedBytes: countSchema,
+  /** The last attempts have failed so often for one reason. A broken link is no failure. */
+  failure: z.object({ count: countSchema, reason: z.string().max(500) }).optional(),
+});
+export type CopyReport = z.infer<typeof copyReportSchema>;
+
+/** Something that the declared state asks for and that cannot be done. `text` has the numbers and the way out. */
+const obstacleSchema = z.object({
+  /** `TooFewNodes`, `TooFewZones`, `NoRoom`, `NodeAway`, `MoveFailed`, `Cancelled` or `Restored`. Later versions may add others. */
+  reason: z.string(),
+  text: z.string(),
+  table: tableNameSchema.optional(),
+  /** The nodes that keep replicas because of it. */
+  nodes: z.array(nodeNameSchema),
+});
+export type Obstacle = z.infer<typeof obstacleSchema>;
+
+export const moveSummarySchema = z.object({
+  /** Replicas that are moving or being added, and replicas that will move without a person's word. */
+  running: countSchema,
+  pending: countSchema,
+  /** What these still have to copy. */
+  bytes: countSchema,
+  /** The progress of all moves since the cluster was last at rest, in steps of 5; 100 at rest. */
+  percent: countSchema,
+  /** When a copy last got further, ms since 1970; absent if this manager has seen none. */
+  progressedMs: countSchema.optional(),
+  /** Nothing moves, and `pika rebalance` would move nothing. */
+  isBalanced: z.boolean(),
+  obstacles: z.array(obstacleSchema),
+});
+export type MoveSummary = z.infer<typeof moveSummarySchema>;
+
+const shownMoveSchema = z.object({
+  table: tableNameSchema,
+  slot: countSchema,
+  from: nodeNameSchema,
+  /** null: the replica is only removed. */
+  to: nodeNameSchema.nullable(),
+  bytes: countSchema,
+  copiedBytes: countSchema,
+  stage: z.enum(["planned", "copying", "handingOver", "removing"]),
+});
+export type ShownMove = z.infer<typeof shownMoveSchema>;
+
+const holdingSchema = z.object({ replicas: countSchema, bytes: countSchema });
+
+/** The moves that run, and then those that `pika rebalance` would add. */
+export const movesReplySchema = z.object({
+  ...changedReplySchema.shape,
+  summary: moveSummarySchema,
+  /** The number of all moves. `moves` has the first thousand. */
+  count: countSchema,
+  bytes: countSchema,
+  moves: z.array(shownMoveSchema),
+  nodes: z.array(z.object({ name: nodeNameSchema, before: holdingSchema, after: holdingSchema })),
+});
+export type MovesReply = z.infer<typeof movesReplySchema>;
+
+/** `finishing`: moves that were past their hand-over, and go on. */
+export const cancelReplySchema = z.object({
+  ...changedReplySchema.shape,
+  cancelled: countSchema,
+  finishing: countSchema,
+});
+export type CancelReply = z.infer<typeof cancelReplySchema>;
+
+export const moveSlotRequestSchema = z.object({ expectedEpoch: countSchema, from: nodeIdSchema, to: nodeIdSchema });
+export type MoveSlotRequest = z.infer<typeof moveSlotRequestSchema>;

@@ -1,0 +1,40 @@
+/** The messages that list a table's users, and that relay ACL SETUSER and DELUSER to the managers (docs/formats/metadata.md, "Users"). */
+
+import { z } from "zod";
+import { MAX_CHANGE_LENGTH } from "../acl/rules.ts";
+import { countSchema, startIdSchema, tableIdSchema, userNameSchema } from "../schemas.ts";
+import { MAX_USER_WORDS } from "../tables/user-store.ts";
+
+const userChangeSchema = z.discriminatedUnion("action", [
+  z.object({
+    action: z.literal("set"),
+    name: userNameSchema,
+    /** Passwords are given as `#hash` and `!hash`. */
+    words: z.array(z.string().max(MAX_CHANGE_LENGTH)).max(MAX_USER_WORDS).readonly(),
+  }),
+  z.object({ action: z.literal("delete"), names: z.array(userNameSchema).max(MAX_USER_WORDS).readonly() }),
+]);
+export type UserChange = z.infer<typeof userChangeSchema>;
+
+export const changeUsersRequestSchema = z.object({
+  /** Random, and the same in each attempt. Rules add up, so a change must not be applied twice. */
+  id: startIdSchema,
+  table: tableIdSchema,
+  /** The epoch of the node's topology. */
+  knownEpoch: countSchema,
+  change: userChangeSchema,
+});
+export type ChangeUsersRequest = z.infer<typeof changeUsersRequestSchema>;
+
+export const changeUsersReplySchema = z.object({
+  /** Topologies of this epoch and later ones have the change. */
+  epoch: countSchema,
+  deletedCount: countSchema,
+});
+export type ChangeUsersReply = z.infer<typeof changeUsersReplySchema>;
+
+export const usersReplySchema = z.object({
+  /** By name, without password hashes. `rules` are as ACL LIST shows them. */
+  users: z.array(z.object({ name: userNameSchema, rules: z.string(), isDeclared: z.boolean() })),
+});
+export type UsersReply = z.infer<typeof usersReplySchema>;

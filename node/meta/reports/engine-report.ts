@@ -1,0 +1,32 @@
+/** What a node reports about its storage engine in each heartbeat. Nodes before 0.3.0 do not, and managers before 0.3.0 drop it. */
+
+import { z } from "zod";
+import { STORAGE_ENGINES, type StorageReport } from "../storage-engine.ts";
+
+const MAX_TEXT_LENGTH = 1024;
+
+export const engineReportSchema = z.object({
+  /** A StorageEngine; later versions may add others. Absent while the database is not open, or is empty and has no engine yet. */
+  engine: z.string().max(32).optional(),
+  /** The engine that `--engine` names. Absent for `auto`. */
+  requested: z.string().max(32).optional(),
+  blocker: z.string().max(MAX_TEXT_LENGTH).optional(),
+  damage: z.string().max(MAX_TEXT_LENGTH).optional(),
+});
+export type EngineReport = z.infer<typeof engineReportSchema>;
+
+/** A long text is cut, because a manager would refuse the whole heartbeat. @param option the value of `--engine`. */
+export function makeEngineReport(storage: StorageReport | undefined, option: string): EngineReport {
+  return {
+    engine: storage?.engine,
+    requested: STORAGE_ENGINES.find((engine) => engine.toLowerCase() === option),
+    blocker: storage?.blocker?.slice(0, MAX_TEXT_LENGTH),
+    damage: storage?.damage?.slice(0, MAX_TEXT_LENGTH),
+  };
+}
+
+/** The engine of a node, by its last heartbeat. A heartbeat without a report comes from a release that has only LevelDB. */
+export function engineOf(load: { readonly storage?: EngineReport | undefined } | null | undefined): string | undefined {
+  if (!load) return undefined;
+  return load.storage === undefined ? "LevelDB" : load.storage.engine;
+}

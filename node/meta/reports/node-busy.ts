@@ -1,0 +1,43 @@
+/** What blocks a node's main thread, as the node's liveness probe and the managers report it. */
+
+import { z } from "zod";
+import { countSchema, tableNameSchema } from "../schemas.ts";
+
+/** The probe is not authenticated, and these names are shown to people. */
+const commandNameSchema = z.string().regex(/^[A-Z0-9_. -]{1,64}$/);
+
+const commandShape = {
+  /** Absent while a log entry is committed. */
+  command: commandNameSchema.optional(),
+  /** EXEC, or the script command that has called `command`. */
+  within: commandNameSchema.optional(),
+  /** The node executes an entry of its log, as a follower or before it leads. */
+  isReplay: z.boolean().optional(),
+};
+
+/** `table` is the table's id. */
+export const runningCommandSchema = z.object({ table: countSchema, ...commandShape });
+export type RunningCommand = z.infer<typeof runningCommandSchema>;
+
+/** It has only `durationMs` if the cause is no command, such as a garbage collection, or if the node is older than 0.4.0. */
+export const nodeBusySchema = z.object({
+  durationMs: countSchema,
+  table: tableNameSchema.optional(),
+  ...commandShape,
+  /** The thread waits for a write or a sync of the binlog. */
+  isWritingLog: z.boolean().optional(),
+});
+export type NodeBusy = z.infer<typeof nodeBusySchema>;
+
+/** For example `blocked for 4 s by LTRIM (in EXEC) on table orders`. */
+export function describeBusy(busy: NodeBusy): string {
+  return `blocked for ${Math.max(1, Math.round(busy.durationMs / 1000))} s${describeBusyCause(busy)}`;
+}
+
+/** For example ` by LTRIM on table orders`, with its leading space. Empty if the cause is unknown. */
+export function describeBusyCause({ table, command, within, isReplay, isWritingLog }: NodeBusy): string {
+  if (isWritingLog) return " by a write to the binlog";
+  const named = within === undefined ? command : `${command} (in ${within})`;
+  const what = isReplay ? `the replay of ${named ?? "a write"}` : named;
+  return `${what === undefined ? "" : ` by ${what}`}${table === undefined ? "" : ` on table ${table}`}`;
+}

@@ -1,0 +1,21 @@
+/** What nodes report about tables with a quota, and what the managers make of it (docs/formats/metadata.md, "Quotas"). */
+
+import { z } from "zod";
+import { countSchema, tableIdSchema } from "../schemas.ts";
+
+const quotaStateShape = {
+  /** Writes that grow the table are refused with OOM. A cache that can evict is not full. */
+  isFull: z.boolean(),
+  /** Commands were delayed in the last few seconds. */
+  isThrottled: z.boolean(),
+  /** The commands that count against `maxOpsPerSecond`; 0 without that limit. */
+  opsPerSecond: z.number().min(0),
+};
+
+/** One node's part. `evictedKeys` counts the keys that it has evicted as a leader since its start. */
+export const quotaReportSchema = z.object({ table: tableIdSchema, ...quotaStateShape, evictedKeys: countSchema });
+export type QuotaReport = z.infer<typeof quotaReportSchema>;
+
+/** The quota's state on all live nodes. `evictedKeys` is their sum, so it falls when a node restarts. */
+export const quotaStatusSchema = z.object({ ...quotaStateShape, evictedKeys: countSchema });
+export type QuotaStatus = z.infer<typeof quotaStatusSchema>;

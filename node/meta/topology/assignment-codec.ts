@@ -1,0 +1,149 @@
+/**
+ * A table's assignment as one compact value (docs/formats/metadata.md, "The assignment value").
+ * Grammar, all integers big-endian, varint = LEB128, zigzag maps 0, −1, 1, −2 … to 0, 1, 2, 3 …:
+ *
+ *   value   = u8 version, u8 flags, varint slots, varint nodes, node id (16 bytes)*, slot*, u32 crc
+ *   slot    = u8 (leader + 1) << 4 | replicas, varint term, replica*, in version 2 varint marks (slot-marks.ts)
+ *   replica = varint node index, varint zigzag(id − id before)
+ *
+ * A change has the flags 1 and only some slots, each behind a varint with its number.
+ * Example: one slot, term 1, led by replica 1 on node 00…0a: 01 00 01 01 00×15 0a 11 01 00 02 <crc>.
+ * Refuses what is not exactly that: another version, a wrong checksum, bytes too many or too few, an index out of range.
+ */
+
+import { assert, present } from "../../base/assert.ts";
+import { ByteReader } from "../../base/bytes/byte-reader.ts";
+import { ByteWriter } from "../../base/bytes/byte-writer.ts";
+import { crc32 } from "../../base/bytes/crc32.ts";
+import { OperatingError } from "../../base/errors.ts";
+import { type NodeId, type ReplicaId, replicaId } from "../ids.ts";
+import { REDIS_SLOT_COUNT } from "../slot.ts";
+import { marksOf, withMarks } from "./slot-marks.ts";
+import type { Replica, SlotAssignment } from "./topology.ts";
+
+/** A table without marks is written in version 1, so nothing newer is stored before the feature level allows marks. */
+const VERSION = 2;
+const IS_CHANGE = 1;
+const NODE_ID_BYTES = 16;
+/** A slot has at most so many replicas: what a nibble holds. */
+export const MAX_REPLICAS = 15;
+/** Ids stay below it, so that the zigzag of a difference is a safe integer. */
+export const REPLICA_ID_LIMIT = 2 ** 48;
+
+/** The value of a table's slots, in order. Slots have at most MAX_REPLICAS replicas. */
+export function encodeAssignment(slots: readonly SlotAssignment[]): Buffer {
+  return encode(slots, undefined);
+}
+
+/** The value of a change: those of a table's slots that have these numbers. */
+export function encodeAssignmentChange(slots: readonly SlotAssignment[], numbers: readonly number[]): Buffer {
+  return encode(
+    numbers.map((number) => present(slots[number], "a slot of the table")),
+    numbers,
+  );
+}
+
+function encode(slots: readonly SlotAssignment[], numbers: readonly number[] | undefined): Buffer {
+  const nodeIndex = new Map<NodeId, number>();
+  for (const slot of slots) {
+    for (const { node } of slot.replicas) if (!nodeIndex.has(node)) nodeIndex.set(node, nodeIndex.size);
+  }
+  const writer = new ByteWriter(64 + nodeIndex.size * NODE_ID_BYTES + slots.length * 16);
+  const hasMarks = numbers !== undefined || slots.some((slot) => marksOf(slot) !== 0);
+  writer.u8(hasMarks ? VERSION : 1);
+  writer.u8(numbers === undefined ? 0 : IS_CHANGE);
+  writer.varint(slots.length);
+  writer.varint(nodeIndex.size);
+  for (const node of nodeIndex.keys()) writer.id128(node);
+  let previousId = 0;
+  for (const [i, slot] of slots.entries()) {
+    if (numbers !== undefined) writer.varint(numbers[i] as number);
+    assert(slot.replicas.length <= MAX_REPLICAS, "a slot has at most 15 replicas");
+    assert(slot.leader >= -1 && slot.leader < slot.replicas.length, "a slot's leader is one of its replicas");
+    assert(Number.isSafeInteger(slot.term) && slot.term >= 0, "a term is a safe integer from 0");
+    writer.u8(((slot.leader + 1) << 4) | slot.replicas.length);
+    writer.varint(slot.term);
+    for (const replica of slot.replicas) {
+      writer.varint(nodeIndex.get(replica.node) ?? 0);
+      const difference = replica.id - previousId;
+      assert(Number.isSafeInteger(2 * difference), "the zigzag of two ids' difference is a safe integer");
+      writer.varint(difference >= 0 ? 2 * difference : -2 * difference - 1);
+      previousId = replica.id;
+    }
+    if (hasMarks) writer.varint(marksOf(slot));
+  }
+  writer.u32(crc32(writer.buf, 0, writer.length));
+  return writer.written();
+}
+
+/**
+ * The slots of a value.
+ * @throws OperatingError `BadAssignment` that names `where` (the key or path it comes from), the offset and the fault.
+ */
+export function decodeAssignment(value: Buffer, where: string): readonly SlotAssignment[] {
+  const slots: SlotAssignment[] = [];
+  decodeInto(slots, value, { where, flags: 0 });
+  return slots;
+}
+
+/** Overwrites the slots that a change names, and returns how many those are. @throws as `decodeAssignment` does. */
+export function applyAssignmentChange(slots: SlotAssignment[], value: Buffer, where: string): number {
+  return decodeInto(slots, value, { where, flags: IS_CHANGE });
+}
+
+function decodeInto(
+  slots: SlotAssignment[],
+  value: Buffer,
+  { where, flags }: { where: string; flags: number },
+): number {
+  const isChange = flags === IS_CHANGE;
+  const reader = openValue(value, where, flags);
+  const slotCount = reader.varint();
+  if (!isChange && (slotCount < 1 || slotCount > REDIS_SLOT_COUNT))
+    throw reader.fault(`${slotCount} slots are not from 1 to ${REDIS_SLOT_COUNT}`);
+  const nodeCount = reader.varint();
+  const nodes: NodeId[] = [];
+  for (let i = 0; i < nodeCount; i++) nodes.push(reader.id128() as NodeId);
+  let previousId = 0;
+  for (let read = 0; read < slotCount; read++) {
+    const slot = isChange ? reader.varint() : read;
+    if (isChange && slot >= slots.length) throw reader.fault(`slot ${slot} of ${slots.length}`);
+    const head = reader.u8();
+    const replicaCount = head & 15;
+    const leader = (head >>> 4) - 1;
+    if (leader >= replicaCount) throw reader.fault(`slot ${slot}: leader ${leader} of ${replicaCount} replicas`);
+    const term = reader.varint();
+    const replicas: Replica[] = [];
+    for (let i = 0; i < replicaCount; i++) {
+      const node = nodes[reader.varint()];
+      if (node === undefined) throw reader.fault(`slot ${slot}: a replica's node is not in the list`);
+      const zigzag = reader.varint();
+      previousId += zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2;
+      if (previousId < 1 || previousId >= REPLICA_ID_LIMIT)
+        throw reader.fault(`slot ${slot}: replica id ${previousId}`);
+      replicas.push({ id: replicaId(previousId) satisfies ReplicaId, node });
+    }
+    const marked = withMarks({ term, leader, replicas }, value[0] === 1 ? 0 : reader.varint());
+    if (marked === undefined) throw reader.fault(`slot ${slot}: its marks name a replica that it does not have`);
+    slots[slot] = marked;
+  }
+  reader.finish();
+  return slotCount;
+}
+
+/** Checks version, checksum and flags, and returns a reader of what lies between them. */
+function openValue(value: Buffer, where: string, flags: number): ByteReader {
+  const fault = (problem: string): OperatingError =>
+    new OperatingError("BadAssignment", `${where}: assignment value, offset ${reader.at}: ${problem}`, {
+      data: { where, offset: reader.at },
+    });
+  const reader = new ByteReader(fault);
+  const crcAt = value.length - 4;
+  if (value.length < 8) throw fault(`${value.length} bytes are too few`);
+  if (value[0] !== 1 && value[0] !== VERSION)
+    throw fault(`version ${value[0]} is not known, this program knows 1 and ${VERSION}`);
+  if (crc32(value, 0, crcAt) !== value.readUInt32BE(crcAt)) throw fault("wrong checksum");
+  if (value[1] !== flags) throw fault(`flags ${value[1]} are not known`);
+  reader.reset(value, 2, crcAt);
+  return reader;
+}

@@ -1,0 +1,28 @@
+/**
+ * The addresses of nodes for clients outside the cluster's network (docs/operations/external-access.md). Such clients arrive on
+ * a port of their own, so each connection is told the addresses of its own side.
+ */
+
+import { z } from "zod";
+import { hostSchema, MAX_NODES, nodeNameSchema, portSchema } from "../schemas.ts";
+import type { TopologyExternal } from "./topology.ts";
+
+/** The feature level from which the topology has these addresses. An older node would store it without them. */
+export const EXTERNAL_ACCESS_LEVEL = 3;
+
+const addressSchema = z.object({ host: hostSchema, port: portSchema });
+export type ClientAddress = z.infer<typeof addressSchema>;
+
+export const externalAccessSchema = z.object({
+  /** Every node also listens for clients on this port. */
+  port: portSchema,
+  /** By node name, so an address outlives its node's volume. A node is missing until it has an address. */
+  addresses: z
+    .record(nodeNameSchema, addressSchema)
+    .refine((addresses) => Object.keys(addresses).length <= MAX_NODES, `may have at most ${MAX_NODES} entries`),
+}) satisfies z.ZodType<TopologyExternal>;
+export type ExternalAccess = z.infer<typeof externalAccessSchema>;
+
+export function findExternalAddress(access: ExternalAccess | undefined, name: string): ClientAddress | undefined {
+  return access !== undefined && Object.hasOwn(access.addresses, name) ? access.addresses[name] : undefined;
+}

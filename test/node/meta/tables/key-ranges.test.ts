@@ -1,0 +1,116 @@
+/** The layout of a Range table against a search through all first keys. */
+
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { hashLayout, layoutOf, slotOf, slotOfPrefix, slotsBetween } from "../../../../node/meta/slot.ts";
+import { endOfPrefix, KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
+import { firstKeysOf, MAX_SPLIT_KEYS } from "../../../../node/meta/tables/split-keys.ts";
+import { budget } from "../../../support/random-budget.ts";
+
+/** Few bytes, so that keys share prefixes. They include both ends, and both sides of the sign bit. */
+const keys = fc
+  .array(fc.constantFrom(0, 1, 0x7f, 0x80, 0xfe, 0xff), { maxLength: 4 })
+  .map((bytes): Buffer => Buffer.from(bytes));
+const firstKeyLists = fc
+  .uniqueArray(keys, { selector: (key) => key.toString("hex"), maxLength: 40, size: "max" })
+  .map((list) => [Buffer.alloc(0), ...list.filter((key) => key.length > 0)])
+  .chain((list) => fc.shuffledSubarray(list, { minLength: list.length }));
+const RUNS = { numRuns: budget(300) };
+
+function layoutFrom(firstKeys: readonly Buffer[]) {
+  return layoutOf({ slots: firstKeys.length, firstKeys: firstKeys.map((key) => key.toString("base64")) });
+}
+
+function searchSlot(firstKeys: readonly Buffer[], key: Buffer): number {
+  const notAbove = firstKeys.filter((first) => first.compare(key) <= 0);
+  return firstKeys.indexOf(notAbove.sort(Buffer.compare).at(-1) as Buffer);
+}
+
+/** An interval meets the range of its first key, and each range that begins in it. */
+function searchSlots(firstKeys: readonly Buffer[], from: Buffer, isWithin: (key: Buffer) => boolean): number[] {
+  const met = [from, ...firstKeys].filter(isWithin).sort(Buffer.compare);
+  return [...new Set(met.map((key) => searchSlot(firstKeys, key)))];
+}
+
+const hasPrefix = (key: Buffer, prefix: Buffer) => key.subarray(0, prefix.length).equals(prefix);
+
+test("a key lies in the slot with the largest first key that is not above it, whatever stands around it", () => {
+  fc.assert(
+    fc.property(firstKeyLists, fc.array(keys), keys, (firstKeys, others, frame) => {
+      const layout = layoutFrom(firstKeys);
+      const all = [...firstKeys, ...others];
+      const find = (key: Buffer) =>
+        slotOf(Buffer.concat([frame, key, frame]), frame.length, frame.length + key.length, layout);
+      expect(all.map(find)).toEqual(all.map((key) => searchSlot(firstKeys, key)));
+    }),
+    RUNS,
+  );
+});
+
+test("the ranges follow each other without a gap", () => {
+  fc.assert(
+    fc.property(firstKeyLists, (firstKeys) => {
+      const ranges = new KeyRanges(firstKeys);
+      const sorted = firstKeys.toSorted(Buffer.compare);
+      const ranks = firstKeys.map((key) => sorted.indexOf(key));
+      expect(firstKeys.map((_, slot) => ranges.rangeOf(slot))).toEqual(
+        ranks.map((rank, slot) => ({ slot, firstKey: sorted[rank], endKey: sorted[rank + 1] })),
+      );
+    }),
+    { numRuns: budget(30) },
+  );
+});
+
+test("an interval meets its slots in key order, without the one that begins at its end", () => {
+  fc.assert(
+    fc.property(firstKeyLists, keys, fc.option(keys, { nil: undefined }), (firstKeys, from, to) => {
+      const isWithin = (key: Buffer) => key.compare(from) >= 0 && (to === undefined || key.compare(to) < 0);
+      expect(slotsBetween(layoutFrom(firstKeys), from, to)).toEqual(searchSlots(firstKeys, from, isWithin));
+    }),
+    RUNS,
+  );
+});
+
+test("a prefix meets its slots in key order, and has a slot of its own if that is one", () => {
+  fc.assert(
+    fc.property(firstKeyLists, keys, (firstKeys, prefix) => {
+      const layout = layoutFrom(firstKeys);
+      const met = searchSlots(firstKeys, prefix, (key) => hasPrefix(key, prefix));
+      expect(slotsBetween(layout, prefix, endOfPrefix(prefix))).toEqual(met);
+      expect(slotOfPrefix(layout, prefix)).toBe(met.length === 1 ? met[0] : undefined);
+    }),
+    RUNS,
+  );
+});
+
+test("exactly the keys with a prefix lie between it and its end", () => {
+  fc.assert(
+    fc.property(keys, keys, keys, (prefix, other, tail) => {
+      const end = endOfPrefix(prefix);
+      for (const key of [other, Buffer.concat([prefix, tail])]) {
+        expect(key.compare(prefix) >= 0 && (end === undefined || key.compare(end) < 0)).toBe(hasPrefix(key, prefix));
+      }
+    }),
+    RUNS,
+  );
+});
+
+test("the most split keys, of the greatest length, each begin their slot", () => {
+  const splitKeys = Array.from({ length: MAX_SPLIT_KEYS }, (_, i) => String(i + 1).padStart(256, "0"));
+  const layout = layoutOf({ slots: MAX_SPLIT_KEYS + 1, firstKeys: firstKeysOf(splitKeys) });
+  const found = splitKeys.map((key) => slotOf(Buffer.from(key), 0, key.length, layout));
+  expect(found).toEqual(splitKeys.map((_, i) => i + 1));
+});
+
+test("first keys that leave keys without a slot, or with two, are a fault", () => {
+  expect(() => new KeyRanges([Buffer.from("a")])).toThrow("empty key");
+  expect(() => new KeyRanges(["", "a", "a"].map((key) => Buffer.from(key)))).toThrow("same key");
+});
+
+test("where keys are hashed, only a whole hash tag narrows a prefix", () => {
+  const layout = hashLayout(4);
+  const find = (prefix: string) => slotOfPrefix(layout, Buffer.from(prefix));
+  expect(find("x{a}y")).toBe(slotOf(Buffer.from("a"), 0, 1, layout));
+  for (const prefix of ["", "a", "{a", "{}{a}"]) expect(find(prefix)).toBeUndefined();
+  expect(slotsBetween(layout, Buffer.from("a"), Buffer.from("b"))).toEqual([0, 1, 2, 3]);
+});

@@ -1,0 +1,75 @@
+import { describe, expect, test } from "vitest";
+import { replicaId, tableId } from "../../../../node/meta/ids.ts";
+import { decodeTopology, encodeTopology } from "../../../../node/meta/topology/codec.ts";
+import {
+  forgetUnheld,
+  keepDisplaced,
+  listDisplaced,
+  listFormerTables,
+} from "../../../../node/meta/topology/displaced-tables.ts";
+import type { Topology } from "../../../../node/meta/topology/topology.ts";
+import { CLUSTER, nodeIdOf, topologyNode } from "../../../support/topology-arbitrary.ts";
+
+const [HOLDER, OTHER] = [nodeIdOf(1), nodeIdOf(2)];
+
+/** One table with id 5, of one slot with a replica on both nodes. */
+function topologyWith(name: string, hashSeed: string, epoch: number): Topology {
+  const id = tableId(5);
+  const table = { id, name, slots: 1, replicas: 2, hashSeed, passwordHashes: [] };
+  const replicas = [
+    { id: replicaId(7), node: HOLDER },
+    { id: replicaId(8), node: OTHER },
+  ];
+  return {
+    clusterId: CLUSTER,
+    epoch,
+    nodes: new Map([1, 2, 3].map((number) => [nodeIdOf(number), topologyNode(number)])),
+    tables: new Map([[id, { ...table, consistency: "Asynchronous", clientRouting: "Forward" }]]),
+    assignments: new Map([[id, [{ term: 4, leader: 0, replicas }]]]),
+    adminPasswordHashes: [],
+    nodeConfig: {},
+    featureLevel: 1,
+    managers: [],
+  };
+}
+
+const alpha = topologyWith("alpha", "a".repeat(16), 9);
+const beta = topologyWith("beta", "b".repeat(16), 12);
+
+describe("an id that names another table", () => {
+  test("leaves what the node holds as it is, without a leader, and is told by its old name", () => {
+    const kept = keepDisplaced(alpha, beta, HOLDER);
+    expect(kept.epoch).toBe(12);
+    expect([...kept.tables.values()]).toMatchObject([{ name: "alpha.displaced-5", hashSeed: "a".repeat(16) }]);
+    expect(kept.assignments.get(tableId(5))).toEqual([
+      { term: 4, leader: -1, replicas: alpha.assignments.get(tableId(5))?.[0]?.replicas },
+    ]);
+    expect(listFormerTables(kept)).toEqual([...alpha.tables.values()]);
+    expect(listDisplaced(kept)).toEqual(["alpha"]);
+    expect(decodeTopology(encodeTopology(kept))).toMatchObject({ ok: true });
+  });
+
+  test("stays so with each topology and each start, until a manager gives the id up", () => {
+    const kept = keepDisplaced(alpha, beta, HOLDER);
+    expect(forgetUnheld(kept)).toBe(kept);
+    expect(keepDisplaced(kept, { ...beta, epoch: 13 }, HOLDER)).toEqual({ ...kept, epoch: 13 });
+    const without = { ...beta, epoch: 14, tables: new Map(), assignments: new Map() };
+    expect(keepDisplaced(kept, without, HOLDER)).toBe(without);
+  });
+
+  test("a node that holds nothing of it shows its clients nothing of the other, and forgets it at its next start", () => {
+    const kept = keepDisplaced(alpha, beta, nodeIdOf(3));
+    expect(kept.assignments.size).toBe(0);
+    expect(kept.tables.get(tableId(5))?.name).toBe("alpha.displaced-5");
+    expect(listDisplaced(kept)).toEqual([]);
+    const restarted = forgetUnheld(kept);
+    expect(restarted.tables.size).toBe(0);
+    expect(keepDisplaced(restarted, beta, nodeIdOf(3))).toBe(beta);
+  });
+
+  test("changes nothing where all are the same tables", () => {
+    const next = topologyWith("alpha", "a".repeat(16), 12);
+    expect(keepDisplaced(alpha, next, HOLDER)).toBe(next);
+    expect(keepDisplaced(undefined, next, HOLDER)).toBe(next);
+  });
+});

@@ -1,0 +1,40 @@
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { addGap, commonGaps, type Gap, isInGap, MAX_GAPS } from "../../../../node/meta/topology/gaps.ts";
+
+const HIGHEST = 60;
+const numbers = Array.from({ length: HIGHEST + 1 }, (_, i) => i);
+const inside = (gaps: readonly Gap[]) => numbers.filter((number) => isInGap(gaps, number));
+
+const gapsArbitrary = fc
+  .uniqueArray(fc.integer({ min: 0, max: HIGHEST }), { maxLength: 12 })
+  .map((ends) => ends.toSorted((a, b) => a - b))
+  .map((ends) => ends.flatMap((first, i): Gap[] => (i % 2 === 0 ? [[first, ends[i + 1] ?? HIGHEST]] : [])));
+
+describe("gaps", () => {
+  test("what is missing in both is missing in common", () => {
+    fc.assert(
+      fc.property(gapsArbitrary, gapsArbitrary, (a, b) => {
+        const other = inside(b);
+        expect(inside(commonGaps(a, b))).toEqual(inside(a).filter((number) => other.includes(number)));
+      }),
+    );
+  });
+
+  test("a gap that is none changes nothing", () => {
+    const gaps: readonly Gap[] = [[3, 5]];
+    expect(addGap(gaps, 8, 7)).toBe(gaps);
+    expect(addGap(gaps, 8, 8)).toEqual([
+      [3, 5],
+      [8, 8],
+    ]);
+  });
+
+  test("there are never more than so many: the oldest are joined, and none of them is forgotten", () => {
+    let gaps: readonly Gap[] = [];
+    for (let at = 0; at < 3 * MAX_GAPS; at++) gaps = addGap(gaps, 10 * at, 10 * at + 3);
+    expect(gaps).toHaveLength(MAX_GAPS);
+    for (let at = 0; at < 3 * MAX_GAPS; at++) expect(isInGap(gaps, 10 * at + 2)).toBe(true);
+    expect(isInGap(gaps, 10 * (3 * MAX_GAPS - 1) - 1)).toBe(false);
+  });
+});

@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { isTogether } from "../../../../node/meta/topology/together.ts";
+import type { Topology } from "../../../../node/meta/topology/topology.ts";
+import { TABLE } from "../../../support/test-log.ts";
+
+/** Each slot is the letters of its nodes. A capital one is a learner. */
+function topologyOf(slots: string[], leaders: string | undefined, featureLevel: number) {
+  const replicasOf = (nodes: string) =>
+    [...nodes].map((node) => ({ node: node.toLowerCase(), isLearner: node !== node.toLowerCase() }));
+  const assignments = new Map([[TABLE, slots.map((nodes) => ({ replicas: replicasOf(nodes) }))]]);
+  return { featureLevel, tables: new Map([[TABLE, { leaders }]]), assignments } as unknown as Topology;
+}
+
+test.each([
+  [["ab", "ba"], "Together", 2, true],
+  [["abC", "ab"], "Together", 2, true],
+  [["ab", "ac"], "Together", 2, false],
+  [["ab", "a"], "Together", 2, false],
+  [["ab", "ab"], undefined, 2, false],
+  [["ab", "ab"], "Together", 1, false],
+])("slots on %j with leaders %s at level %i are together: %s", (slots, leaders, level, expected) => {
+  expect(isTogether(topologyOf(slots, leaders, level), TABLE)).toBe(expected);
+});
