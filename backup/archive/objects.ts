@@ -21,9 +21,9 @@ import {
 } from "../../node/meta/schemas.ts";
 import { INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
 import { findFirstKeysFault } from "../../node/meta/tables/split-keys.ts";
-import { POSITION } from "../../node/wire/binlog-sync.ts";
 import { type Layout, list, record, U16, U32, U64, type ValueOf } from "../../node/wire/layout.ts";
-import type { SnapshotEntry } from "../../node/wire/snapshot.ts";
+import { POSITION } from "../../node/wire/replication/binlog-sync.ts";
+import type { SnapshotEntry } from "../../node/wire/replication/snapshot.ts";
 import { damagedObject, packContainer, type StoredObject, unpackBody, unpackHeader } from "./container.ts";
 
 /** The ranges of a table from a time on: each slot's first key in base64, by slot number. */

@@ -2,7 +2,7 @@
 
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../../node/wire/snapshot.ts";
+import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../../node/wire/replication/snapshot.ts";
 import { baseFolder, basePartKey } from "../archive/names.ts";
 import { type BaseCopy, packPart } from "../archive/objects.ts";
 import { archiveLevel, type TableContext } from "./table-context.ts";

@@ -6,8 +6,8 @@
 import { messageOf } from "../../node/base/errors.ts";
 import type { BackupProblem } from "../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import { MAX_ARCHIVE_SLOTS, type SlotAnswer } from "../../node/wire/archive.ts";
-import type { LogPosition } from "../../node/wire/binlog-sync.ts";
+import { MAX_ARCHIVE_SLOTS, type SlotAnswer } from "../../node/wire/replication/archive.ts";
+import type { LogPosition } from "../../node/wire/replication/binlog-sync.ts";
 import { nameOfNode, nodesOfSlot, problem, type TableContext } from "./table-context.ts";
 
 /** A slot that was written within ACTIVE_MS is polled in every round, and others this often. */

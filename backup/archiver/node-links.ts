@@ -8,10 +8,10 @@ import { OperatingError } from "../../node/base/errors.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { Channel } from "../../node/replication/channel.ts";
 import { Gate } from "../../node/replication/gate.ts";
-import type { ArchiveCopy, ArchiveEntries, ArchiveFetch, ArchiveKeep } from "../../node/wire/archive.ts";
 import { type HandlersOf, MESSAGES } from "../../node/wire/messages.ts";
 import { ARCHIVE_VERSION } from "../../node/wire/protocol-version.ts";
-import type { SnapshotAbort, SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../../node/wire/snapshot.ts";
+import type { ArchiveCopy, ArchiveEntries, ArchiveFetch, ArchiveKeep } from "../../node/wire/replication/archive.ts";
+import type { SnapshotAbort, SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../../node/wire/replication/snapshot.ts";
 
 const REQUESTS_PER_NODE = 2;
 /** A dead node's link closes much sooner. This ends what a live one never answers, such as a flush that waits for a commit. */

@@ -5,7 +5,7 @@ import { delay } from "../../node/base/clock.ts";
 import { MAX_REPORTED_WINDOWS, type TableBackup } from "../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { TopologyTable } from "../../node/meta/topology/topology.ts";
-import { MAX_ARCHIVE_SLOTS } from "../../node/wire/archive.ts";
+import { MAX_ARCHIVE_SLOTS } from "../../node/wire/replication/archive.ts";
 import { tableFolder } from "../archive/names.ts";
 import { BaseCopier } from "./base-copier.ts";
 import { TableLog } from "./core/table-log.ts";

@@ -8,7 +8,7 @@ import type { NodeId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { Topology, TopologyTable } from "../../node/meta/topology/topology.ts";
 import type { Gate } from "../../node/replication/gate.ts";
-import type { ArchiveTable } from "../../node/wire/archive.ts";
+import type { ArchiveTable } from "../../node/wire/replication/archive.ts";
 import type { ObjectStore } from "../store/object-store.ts";
 import type { TableLog } from "./core/table-log.ts";
 import type { NodeLinks } from "./node-links.ts";

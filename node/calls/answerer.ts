@@ -1,11 +1,11 @@
 /** The answering side of forwarding: the links that peers dialled, each with the calls that came over it. */
 
 import type { PeerLink, PeerLinkEvents } from "../peers/peer-link.ts";
-import type { Forward } from "../wire/forward.ts";
-import type { ForwardRun } from "../wire/forward-run.ts";
-import type { OutputLimit } from "../wire/output-limit.ts";
+import type { Forward } from "../wire/forwarding/forward.ts";
+import type { ForwardRun } from "../wire/forwarding/forward-run.ts";
+import type { OutputLimit } from "../wire/forwarding/output-limit.ts";
+import type { LaneWatch, Unwatch, Watch } from "../wire/forwarding/watch.ts";
 import { LANES_VERSION } from "../wire/protocol-version.ts";
-import type { LaneWatch, Unwatch, Watch } from "../wire/watch.ts";
 import { AnsweredPeer, type AnsweredPeerDeps } from "./answered-peer.ts";
 
 /** How long a node that stops waits for peers to take their last answers. */

@@ -6,12 +6,12 @@
 
 import type { Argv } from "../base/argv.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
-import { type Forward, forwardPieces, forwardSizeBytes } from "../wire/forward.ts";
-import type { ForwardReply } from "../wire/forward-reply.ts";
-import type { ForwardRunReply } from "../wire/forward-run.ts";
+import { type Forward, forwardPieces, forwardSizeBytes } from "../wire/forwarding/forward.ts";
+import type { ForwardReply } from "../wire/forwarding/forward-reply.ts";
+import type { ForwardRunReply } from "../wire/forwarding/forward-run.ts";
+import type { WatchMade } from "../wire/forwarding/watch.ts";
 import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
 import { LANES_VERSION, OUTPUT_LIMIT_VERSION, WATCH_MARKS_VERSION } from "../wire/protocol-version.ts";
-import type { WatchMade } from "../wire/watch.ts";
 import { AbandonedCall, type AskedCall, AskedRuns } from "./asked-runs.ts";
 import { outcomeUnknownText } from "./refusals.ts";
 import { render } from "./replies.ts";

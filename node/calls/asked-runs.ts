@@ -7,7 +7,12 @@
 
 import { ByteWriter } from "../base/bytes/byte-writer.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
-import { type ForwardRunReply, MAX_RUN_COMMANDS, writeRunCommand, writeRunLane } from "../wire/forward-run.ts";
+import {
+  type ForwardRunReply,
+  MAX_RUN_COMMANDS,
+  writeRunCommand,
+  writeRunLane,
+} from "../wire/forwarding/forward-run.ts";
 import { protocolError } from "../wire/protocol-error.ts";
 import { LANES_VERSION } from "../wire/protocol-version.ts";
 import type { Reply } from "./replies.ts";

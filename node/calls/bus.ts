@@ -10,7 +10,7 @@
 
 import { ByteWriter } from "../base/bytes/byte-writer.ts";
 import type { NodeId } from "../meta/ids.ts";
-import { type BusMessage, TOPICS, type TopicName } from "../wire/bus.ts";
+import { type BusMessage, TOPICS, type TopicName } from "../wire/bus/bus.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";
 import { readerOf } from "../wire/pieces.ts";
 import { APPLICATIONS_VERSION } from "../wire/protocol-version.ts";

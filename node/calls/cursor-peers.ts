@@ -2,7 +2,7 @@
 
 import { bytesOf } from "../commands/keys/key-search.ts";
 import { isOrderedCursor, mayHaveIssued, type ScanCursors, type ScanScope } from "../commands/keys/scan-cursors.ts";
-import { type CursorQuestion, cursorQuestionCodec } from "../wire/scan-cursors.ts";
+import { type CursorQuestion, cursorQuestionCodec } from "../wire/bus/scan-cursors.ts";
 import type { Bus, Topic } from "./bus.ts";
 import type { Routes } from "./routes.ts";
 

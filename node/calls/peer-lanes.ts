@@ -10,7 +10,7 @@
 import type { NodeId } from "../meta/ids.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import { FIRST_TRACKED_LANE } from "../wire/tracking.ts";
+import { FIRST_TRACKED_LANE } from "../wire/bus/tracking.ts";
 import { Lane } from "./lane.ts";
 import type { CallWorld, OpenCall } from "./open-call.ts";
 import { REPLY_WINDOW_BYTES } from "./send-window.ts";

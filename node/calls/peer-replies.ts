@@ -7,8 +7,8 @@
 import type { PeerLink } from "../peers/peer-link.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { isNilReply } from "../resp/reply-scan.ts";
-import { forwardReplyPieces } from "../wire/forward-reply.ts";
-import { runReplyPieces } from "../wire/forward-run.ts";
+import { forwardReplyPieces } from "../wire/forwarding/forward-reply.ts";
+import { runReplyPieces } from "../wire/forwarding/forward-run.ts";
 import { MAX_MESSAGE_BYTES } from "../wire/frame.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import { LANES_VERSION } from "../wire/protocol-version.ts";

@@ -12,7 +12,7 @@ import { mayBlock } from "../commands/table/command.ts";
 import { NO_KEYS, SEVERAL_SLOTS, slotOfKeys, UNCLEAR_KEYS } from "../commands/table/key-slots.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { BatchStep } from "../shard/executor.ts";
-import type { Forward } from "../wire/forward.ts";
+import type { Forward } from "../wire/forwarding/forward.ts";
 import { type ReplicaWaits, readWaitLimits } from "./replica-waits.ts";
 import type { Routes } from "./routes.ts";
 import { acrossCall, batchCall, type CallTarget, commandCall, LED_SLOTS, type SlotCall } from "./slot-call.ts";

@@ -15,8 +15,8 @@ import { type DatabaseKey, nameOf } from "../meta/tables/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
 import type { Executors, SlotExecutor } from "../shard/executor.ts";
+import type { WatchMade, WatchSince } from "../wire/forwarding/watch.ts";
 import { WATCH_MARKS_VERSION } from "../wire/protocol-version.ts";
-import type { WatchMade, WatchSince } from "../wire/watch.ts";
 
 /** Counted for each watched key beside its bytes. */
 const KEY_BYTES = 64;

@@ -11,7 +11,7 @@ import type { QuotaReport } from "../meta/reports/quota-report.ts";
 import type { EvictionPolicy } from "../meta/tables/table-quota.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { SlotQuota } from "../shard/slot-quota.ts";
-import { MAX_READ_KEYS, type QuotaMessage } from "../wire/quota.ts";
+import { MAX_READ_KEYS, type QuotaMessage } from "../wire/bus/quota.ts";
 import { useHashOf } from "./key-ranking.ts";
 import { type QuotaWorld, spaceOf } from "./quota-world.ts";
 import { SizeLimit } from "./size-limit.ts";

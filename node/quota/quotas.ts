@@ -10,7 +10,7 @@ import { Pace } from "../base/time/pace.ts";
 import type { Topic } from "../calls/bus.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
-import { type QuotaMessage, quotaCodec } from "../wire/quota.ts";
+import { type QuotaMessage, quotaCodec } from "../wire/bus/quota.ts";
 import { LimitedTable } from "./limited-table.ts";
 import { type QuotaWorld, spaceOf } from "./quota-world.ts";
 

@@ -7,7 +7,7 @@ import type { SlotSpace } from "../engine/slot-space.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { EvictionPolicy } from "../meta/tables/table-quota.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
-import type { QuotaMessage } from "../wire/quota.ts";
+import type { QuotaMessage } from "../wire/bus/quota.ts";
 import { SizeLedger } from "./core/size-ledger.ts";
 import { Evictor } from "./evictor.ts";
 import { KeyRanking } from "./key-ranking.ts";

@@ -10,7 +10,7 @@ import { assert } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { ThrottledClient } from "../calls/table-limits.ts";
 import type { NodeId } from "../meta/ids.ts";
-import type { QuotaMessage } from "../wire/quota.ts";
+import type { QuotaMessage } from "../wire/bus/quota.ts";
 import { OpBudget } from "./core/op-budget.ts";
 
 /** Between two rounds of grants. */

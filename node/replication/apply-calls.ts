@@ -1,10 +1,10 @@
-/** Both sides of ApplyAsk (wire/apply.ts): a successor that has executed its log can serve as soon as it leads. */
+/** Both sides of ApplyAsk (wire/replication/apply.ts): a successor that has executed its log can serve as soon as it leads. */
 
 import type { Clock } from "../base/clock.ts";
 import { MAX_HANDED_SLOTS } from "../meta/api/leadership-api.ts";
 import { type NodeId, tableId } from "../meta/ids.ts";
-import type { ApplyAsk } from "../wire/apply.ts";
 import { protocolError } from "../wire/protocol-error.ts";
+import type { ApplyAsk } from "../wire/replication/apply.ts";
 import type { Channel } from "./channel.ts";
 import type { ReplicationFollower } from "./follower.ts";
 

@@ -21,8 +21,14 @@ import type { Logger } from "../base/log.ts";
 import { isGrouped } from "../binlog/group-link.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
-import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, LogPosition, StreamAck } from "../wire/binlog-sync.ts";
-import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOffer } from "../wire/snapshot.ts";
+import type {
+  BinlogSync,
+  BinlogSyncProbe,
+  BinlogSyncRefused,
+  LogPosition,
+  StreamAck,
+} from "../wire/replication/binlog-sync.ts";
+import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOffer } from "../wire/replication/snapshot.ts";
 import type { Channel } from "./channel.ts";
 import { CopyProgress, type CopyTotals, LOG_OUTRUN } from "./core/copy-progress.ts";
 import { progressOf } from "./core/follower-track.ts";

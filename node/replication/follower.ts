@@ -12,9 +12,15 @@ import type { Logger } from "../base/log.ts";
 import type { CopyReport } from "../meta/api/moves-api.ts";
 import type { NodeId, ReplicaId, TableId } from "../meta/ids.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
-import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, StreamAck } from "../wire/binlog-sync.ts";
-import type { Commits } from "../wire/consensus.ts";
-import type { SnapshotAbort, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOffer } from "../wire/snapshot.ts";
+import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, StreamAck } from "../wire/replication/binlog-sync.ts";
+import type { Commits } from "../wire/replication/consensus.ts";
+import type {
+  SnapshotAbort,
+  SnapshotBegin,
+  SnapshotChunk,
+  SnapshotEnd,
+  SnapshotOffer,
+} from "../wire/replication/snapshot.ts";
 import { type Channel, slotKey } from "./channel.ts";
 import { CopyTotals } from "./core/copy-progress.ts";
 import { type FollowerState, FollowerStream, type FollowerStreamHost } from "./follower-stream.ts";

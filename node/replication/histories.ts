@@ -5,9 +5,9 @@
 
 import { type NodeId, tableId } from "../meta/ids.ts";
 import type { TermHistory } from "../shard/term-history.ts";
-import type { HistoryAnswer, HistoryAsk } from "../wire/history.ts";
 import { protocolError } from "../wire/protocol-error.ts";
 import { HISTORY_VERSION } from "../wire/protocol-version.ts";
+import type { HistoryAnswer, HistoryAsk } from "../wire/replication/history.ts";
 import type { Channel } from "./channel.ts";
 import type { ReplicaFinder } from "./shown-replicas.ts";
 

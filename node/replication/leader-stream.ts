@@ -13,8 +13,8 @@ import type {
   LogPosition,
   StreamAck,
   SyncRefusalCode,
-} from "../wire/binlog-sync.ts";
-import type { SnapshotCause, SnapshotWants } from "../wire/snapshot.ts";
+} from "../wire/replication/binlog-sync.ts";
+import type { SnapshotCause, SnapshotWants } from "../wire/replication/snapshot.ts";
 import type { Channel } from "./channel.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
 import type { FollowerTrack } from "./core/follower-track.ts";

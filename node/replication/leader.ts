@@ -16,15 +16,15 @@ import { type NodeId, type ReplicaId, type TableId, tableId } from "../meta/ids.
 import { uncountedOf } from "../meta/topology/slot-moves.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
+import { protocolError } from "../wire/protocol-error.ts";
 import type {
   BinlogSyncAck,
   BinlogSyncOpen,
   BinlogSyncProbeAsk,
   LogPosition,
   SyncRefusalCode,
-} from "../wire/binlog-sync.ts";
-import { protocolError } from "../wire/protocol-error.ts";
-import type { SnapshotAbort, SnapshotAck, SnapshotWants } from "../wire/snapshot.ts";
+} from "../wire/replication/binlog-sync.ts";
+import type { SnapshotAbort, SnapshotAck, SnapshotWants } from "../wire/replication/snapshot.ts";
 import { type Channel, slotKey } from "./channel.ts";
 import { CopyThrottle } from "./copy-throttle.ts";
 import { type FollowerMode, FollowerTrack, progressOf } from "./core/follower-track.ts";

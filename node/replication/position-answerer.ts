@@ -16,8 +16,8 @@ import { type NodeId, type ReplicaId, type TableId, tableId } from "../meta/ids.
 import { isBarred } from "../meta/lease-rules.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
-import type { AskedSlot, PositionsAsk, SlotStanding, StandingKind } from "../wire/positions.ts";
 import { SUSPECT_VERSION } from "../wire/protocol-version.ts";
+import type { AskedSlot, PositionsAsk, SlotStanding, StandingKind } from "../wire/replication/positions.ts";
 import type { Channel } from "./channel.ts";
 import { isLearnerIn } from "./core/learners.ts";
 import { compareLogs, NO_POSITION } from "./core/log-comparison.ts";

@@ -6,8 +6,8 @@
  */
 
 import type { NodeId } from "../meta/ids.ts";
-import type { AskedSlot, PositionsAnswer, Standing } from "../wire/positions.ts";
 import { protocolError } from "../wire/protocol-error.ts";
+import type { AskedSlot, PositionsAnswer, Standing } from "../wire/replication/positions.ts";
 import { type Channel, slotKey } from "./channel.ts";
 
 export interface PositionAskerDeps {

@@ -14,7 +14,7 @@ import type { DiskHealth } from "../shard/disk-health.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { ReplicaLog } from "../shard/replica-log.ts";
 import { protocolError } from "../wire/protocol-error.ts";
-import type { SnapshotAbort, SnapshotAck } from "../wire/snapshot.ts";
+import type { SnapshotAbort, SnapshotAck } from "../wire/replication/snapshot.ts";
 import { ApplyCalls } from "./apply-calls.ts";
 import { ArchiveSource } from "./archive-source.ts";
 import { Candidacies } from "./candidacies.ts";

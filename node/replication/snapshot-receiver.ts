@@ -9,7 +9,13 @@ import type { Clock } from "../base/clock.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
 import { sizeOfEntries } from "../shard/copy-ranges.ts";
 import type { RangeComparison, ReplicaLog, SnapshotSink } from "../shard/replica-log.ts";
-import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotEntry, SnapshotOffer } from "../wire/snapshot.ts";
+import type {
+  SnapshotBegin,
+  SnapshotChunk,
+  SnapshotEnd,
+  SnapshotEntry,
+  SnapshotOffer,
+} from "../wire/replication/snapshot.ts";
 import { estimateCompressedShare } from "./compressed-share.ts";
 
 /** Chunks and offers that may wait here: the sender's windows and some to spare; more is a broken sender. */

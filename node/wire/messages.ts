@@ -4,8 +4,17 @@
  * Numbers are never reused. Reserved: 0x37–0x3f hand-overs, 0x49–0x4f consensus, 0x52–0x57 migration, 0x5c–0x5f archive, 0x60–0x6f topology.
  */
 
-import { applyAskCodec } from "./apply.ts";
-import { archiveCopyCodec, archiveEntriesCodec, archiveFetchCodec, archiveKeepCodec } from "./archive.ts";
+import { busMessageCodec, rawCodec } from "./bus/bus.ts";
+import { forwardCodec } from "./forwarding/forward.ts";
+import { forwardReplyCodec } from "./forwarding/forward-reply.ts";
+import { forwardRunCodec, forwardRunReplyCodec } from "./forwarding/forward-run.ts";
+import { outputLimitCodec } from "./forwarding/output-limit.ts";
+import { laneWatchCodec, unwatchCodec, watchCodec, watchMadeCodec, watchReplyCodec } from "./forwarding/watch.ts";
+import { challengeCodec, handshakeRefusedCodec, helloCodec, proofCodec } from "./handshake-messages.ts";
+import { grantSetCodec, heartbeatCodec, heartbeatReplyCodec } from "./heartbeat.ts";
+import { emptyCodec, type MessageCodec } from "./message-codec.ts";
+import { applyAskCodec } from "./replication/apply.ts";
+import { archiveCopyCodec, archiveEntriesCodec, archiveFetchCodec, archiveKeepCodec } from "./replication/archive.ts";
 import {
   binlogSyncAckCodec,
   binlogSyncCodec,
@@ -13,8 +22,7 @@ import {
   binlogSyncProbeAskCodec,
   binlogSyncProbeCodec,
   binlogSyncRefusedCodec,
-} from "./binlog-sync.ts";
-import { busMessageCodec, rawCodec } from "./bus.ts";
+} from "./replication/binlog-sync.ts";
 import {
   commitsCodec,
   leadingCodec,
@@ -23,16 +31,9 @@ import {
   streamGrantCodec,
   voteAnswerCodec,
   voteAskCodec,
-} from "./consensus.ts";
-import { forwardCodec } from "./forward.ts";
-import { forwardReplyCodec } from "./forward-reply.ts";
-import { forwardRunCodec, forwardRunReplyCodec } from "./forward-run.ts";
-import { challengeCodec, handshakeRefusedCodec, helloCodec, proofCodec } from "./handshake-messages.ts";
-import { grantSetCodec, heartbeatCodec, heartbeatReplyCodec } from "./heartbeat.ts";
-import { historyAnswerCodec, historyAskCodec } from "./history.ts";
-import { emptyCodec, type MessageCodec } from "./message-codec.ts";
-import { outputLimitCodec } from "./output-limit.ts";
-import { positionsAnswerCodec, positionsAskCodec } from "./positions.ts";
+} from "./replication/consensus.ts";
+import { historyAnswerCodec, historyAskCodec } from "./replication/history.ts";
+import { positionsAnswerCodec, positionsAskCodec } from "./replication/positions.ts";
 import {
   snapshotAbortCodec,
   snapshotAckCodec,
@@ -41,9 +42,8 @@ import {
   snapshotEndCodec,
   snapshotOfferCodec,
   snapshotWantsCodec,
-} from "./snapshot.ts";
-import { finalPositionsCodec, stoppingCodec } from "./stop-notice.ts";
-import { laneWatchCodec, unwatchCodec, watchCodec, watchMadeCodec, watchReplyCodec } from "./watch.ts";
+} from "./replication/snapshot.ts";
+import { finalPositionsCodec, stoppingCodec } from "./replication/stop-notice.ts";
 
 /** Messages of the handshake: the only ones before a link is open, and never after. */
 export const HANDSHAKE_MESSAGES = {

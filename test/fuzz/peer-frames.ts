@@ -5,7 +5,7 @@ import { Argv } from "../../node/base/argv.ts";
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { crc32 } from "../../node/base/bytes/crc32.ts";
 import type { TableId } from "../../node/meta/ids.ts";
-import { writeRunCommand, writeRunLane } from "../../node/wire/forward-run.ts";
+import { writeRunCommand, writeRunLane } from "../../node/wire/forwarding/forward-run.ts";
 import { FRAME_HEADER_BYTES, FrameWriter, MAX_FRAME_PAYLOAD_BYTES } from "../../node/wire/frame.ts";
 import type { MessageCodec } from "../../node/wire/message-codec.ts";
 import { HANDSHAKE_MESSAGES, MESSAGES, type MessageName, type MessageOf } from "../../node/wire/messages.ts";

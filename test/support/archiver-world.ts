@@ -19,7 +19,7 @@ import { replicaId } from "../../node/meta/ids.ts";
 import type { Topology, TopologyTable } from "../../node/meta/topology/topology.ts";
 import { ArchiveSource } from "../../node/replication/archive-source.ts";
 import { previousCrcOf } from "../../node/replication/log-view.ts";
-import type { LogPosition } from "../../node/wire/binlog-sync.ts";
+import type { LogPosition } from "../../node/wire/replication/binlog-sync.ts";
 import { MemoryLink } from "./memory-network.ts";
 import { MemoryObjectStore } from "./memory-object-store.ts";
 import { ReplicaMachine } from "./replica-machine.ts";

@@ -3,8 +3,8 @@
 import type { TlsSource } from "../../node/base/tls/credentials.ts";
 import type { Calls } from "../../node/calls/calls.ts";
 import type { PeerLink, PeerLinkLimits } from "../../node/peers/peer-link.ts";
-import type { Forward } from "../../node/wire/forward.ts";
-import type { ForwardRun } from "../../node/wire/forward-run.ts";
+import type { Forward } from "../../node/wire/forwarding/forward.ts";
+import type { ForwardRun } from "../../node/wire/forwarding/forward-run.ts";
 import { PeerNode } from "./peer-node.ts";
 
 export interface HarnessLinkOptions {

@@ -3,7 +3,7 @@
  * A failover can void archived entries. The chain is then rewound to a position that the new leader has.
  */
 
-import type { LogPosition } from "../../../node/wire/binlog-sync.ts";
+import type { LogPosition } from "../../../node/wire/replication/binlog-sync.ts";
 import type { SlotCheckpoint } from "../../archive/objects.ts";
 
 /** Older positions are thinned out so that their ages double. At five fetches a second these reach back several minutes. */

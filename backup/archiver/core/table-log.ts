@@ -11,8 +11,8 @@ import { crc32 } from "../../../node/base/bytes/crc32.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, readHeader, viewOf } from "../../../node/binlog/entry.ts";
 import type { RestorableWindow } from "../../../node/meta/api/backup-api.ts";
-import type { SlotAnswer } from "../../../node/wire/archive.ts";
-import type { LogPosition } from "../../../node/wire/binlog-sync.ts";
+import type { SlotAnswer } from "../../../node/wire/replication/archive.ts";
+import type { LogPosition } from "../../../node/wire/replication/binlog-sync.ts";
 import { ENTRY_PREFIX_BYTES, type LogHeader, type LogRun, type SlotCheckpoint } from "../../archive/objects.ts";
 import { SlotChain } from "./slot-chain.ts";
 

@@ -7,7 +7,7 @@ import type { EvalCommands, ScriptSharing } from "../../scripts/eval-commands.ts
 import type { FunctionSharing } from "../../scripts/function-commands.ts";
 import type { FunctionCopies } from "../../scripts/function-copies.ts";
 import { createScript, type Script } from "../../scripts/script-cache.ts";
-import { type ScriptMessage, scriptMessageCodec } from "../../wire/scripts.ts";
+import { type ScriptMessage, scriptMessageCodec } from "../../wire/bus/scripts.ts";
 import type { Bus, Topic } from "../bus.ts";
 import type { RunningScript, RunningScripts } from "./running-scripts.ts";
 

@@ -1,7 +1,7 @@
 /** A command as MONITOR shows it: each argument quoted as Redis does, and no password. */
 
 import type { Argv } from "../../base/argv.ts";
-import type { MonitorLine } from "../../wire/monitor.ts";
+import type { MonitorLine } from "../../wire/bus/monitor.ts";
 import { REDACTED, secretsOf } from "../auth/secret-arguments.ts";
 
 /** The limit for the arguments of one command. Each is counted with its quotes and a space. */

@@ -14,7 +14,7 @@ import type { Calls } from "../../calls/calls.ts";
 import { NO_TABLE, type TableView } from "../../calls/tables.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
-import { type MonitorInterest, type MonitorLine, type MonitorMessage, monitorCodec } from "../../wire/monitor.ts";
+import { type MonitorInterest, type MonitorLine, type MonitorMessage, monitorCodec } from "../../wire/bus/monitor.ts";
 import type { Client } from "../client.ts";
 import type { SessionMonitor, Switched } from "../commands/tracking-port.ts";
 import type { ClientSession } from "../state/session.ts";

@@ -6,7 +6,7 @@
 import type { Bus, Topic } from "../../calls/bus.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { ScriptDenial } from "../../scripts/script-context.ts";
-import { type ScriptDenialMessage, scriptDenialCodec } from "../../wire/script-denial.ts";
+import { type ScriptDenialMessage, scriptDenialCodec } from "../../wire/bus/script-denial.ts";
 import type { ClientList } from "../admin/client-list.ts";
 
 const TAKEN = Buffer.of(1);

@@ -11,7 +11,7 @@ import { allKeys, oneKey } from "../../commands/table/keys.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import type { SubscriptionKind } from "../../wire/pubsub.ts";
+import type { SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import { refuseSentinelChannel } from "../sentinel/channels.ts";
 import { answerHelp, summarize } from "./help-reply.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "./session-rows.ts";

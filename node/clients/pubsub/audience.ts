@@ -2,7 +2,7 @@
 
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Protocol } from "../../resp/reply.ts";
-import type { SubscriptionKind } from "../../wire/pubsub.ts";
+import type { SubscriptionKind } from "../../wire/bus/pubsub.ts";
 
 export interface Hearer {
   readonly protocol: Protocol;

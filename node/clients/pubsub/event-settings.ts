@@ -6,7 +6,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Bus, Topic } from "../../calls/bus.ts";
 import { hasClass, MAX_EVENT_CLASSES } from "../../meta/event-classes.ts";
-import { type EventSetting, eventSettingsCodec } from "../../wire/event-settings.ts";
+import { type EventSetting, eventSettingsCodec } from "../../wire/bus/event-settings.ts";
 import type { SettingsFile } from "./settings-file.ts";
 
 export interface EventSettingsDeps {

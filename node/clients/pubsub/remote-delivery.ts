@@ -5,7 +5,7 @@ import { NO_CLAIM } from "../../calls/claims.ts";
 import type { Turn } from "../../calls/turn.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/announcer.ts";
-import { publicationsCodec, type SentPublication } from "../../wire/pubsub.ts";
+import { publicationsCodec, type SentPublication } from "../../wire/bus/pubsub.ts";
 import type { Audience } from "./audience.ts";
 
 /** A frame that has reached this size leaves before the end of its turn. */

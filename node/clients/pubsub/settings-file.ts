@@ -11,7 +11,7 @@ import { replaceFileInBackground } from "../../base/files/whole-file.ts";
 import type { Logger } from "../../base/log.ts";
 import { MAX_EVENT_CLASSES } from "../../meta/event-classes.ts";
 import { countSchema, tableIdSchema } from "../../meta/schemas.ts";
-import type { EventSetting } from "../../wire/event-settings.ts";
+import type { EventSetting } from "../../wire/bus/event-settings.ts";
 
 const FILE_NAME = "notifications.json";
 

@@ -5,7 +5,7 @@
 
 import { type ByteRange, type GlobWork, matchesGlob } from "../../datatypes/glob.ts";
 import type { TableId } from "../../meta/ids.ts";
-import { MAX_NAME_BYTES, type SubscriptionKind } from "../../wire/pubsub.ts";
+import { MAX_NAME_BYTES, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import { Audience } from "./audience.ts";
 
 /** A pattern is filed by at most so many of its first bytes. */

@@ -3,7 +3,7 @@
  * replies leave, and when each reply has its place. What follows each other and is alike is told as one.
  */
 
-import type { TrackingKind } from "../../wire/tracking.ts";
+import type { TrackingKind } from "../../wire/bus/tracking.ts";
 
 /** A notice takes no more names once it has so many bytes of them. */
 const NOTICE_BYTES = 64 * 1024;

@@ -7,7 +7,7 @@
 
 import type { Topic } from "../../calls/bus.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
-import type { TrackingKind, TrackingMessage } from "../../wire/tracking.ts";
+import type { TrackingKind, TrackingMessage } from "../../wire/bus/tracking.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Client } from "../client.ts";
 import type { RedirectTarget } from "../commands/tracking-port.ts";

@@ -7,7 +7,7 @@
 
 import type { CallOrigin } from "../../calls/call-origin.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
-import type { TrackingKind, TrackingMessage } from "../../wire/tracking.ts";
+import type { TrackingKind, TrackingMessage } from "../../wire/bus/tracking.ts";
 import { KEY_BYTES } from "./invalidation.ts";
 import type { Notices } from "./notices.ts";
 import { PrefixIndex } from "./prefix-index.ts";

@@ -16,7 +16,7 @@ import type { TableView } from "../../calls/tables.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import { slotOf } from "../../meta/slot.ts";
 import type { KeyListener } from "../../shard/key-changes.ts";
-import { FIRST_TRACKED_LANE, type TrackingMessage, trackingCodec } from "../../wire/tracking.ts";
+import { FIRST_TRACKED_LANE, type TrackingMessage, trackingCodec } from "../../wire/bus/tracking.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import { type Notice, Notices } from "./notices.ts";
 import { Redirects } from "./redirects.ts";

@@ -17,7 +17,14 @@ import type { SlotAssignment, Topology } from "../../meta/topology/topology.ts";
 import type { Leadership } from "../../shard/leaderships.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { ReplicaLog } from "../../shard/replica-log.ts";
-import type { GroupTerm, Leading, LogMark, StreamGrant, VoteAnswer, VoteAsk } from "../../wire/consensus.ts";
+import type {
+  GroupTerm,
+  Leading,
+  LogMark,
+  StreamGrant,
+  VoteAnswer,
+  VoteAsk,
+} from "../../wire/replication/consensus.ts";
 import { type Channel, slotKey } from "../channel.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
 import type { FollowingStatus, ReplicationFollower } from "../follower.ts";

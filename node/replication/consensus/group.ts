@@ -14,7 +14,7 @@ import { nextTurn, type Timer } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { NodeId, ReplicaId } from "../../meta/ids.ts";
 import type { ReplicaLog } from "../../shard/replica-log.ts";
-import type { VoteAsk } from "../../wire/consensus.ts";
+import type { VoteAsk } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
 import { Campaign, type CampaignResult, describeLog } from "./campaign.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { NodeId } from "../../meta/ids.ts";
-import type { GroupTerm, LeaderClaim, Leading } from "../../wire/consensus.ts";
+import type { GroupTerm, LeaderClaim, Leading } from "../../wire/replication/consensus.ts";
 import { type Channel, slotKey } from "../channel.ts";
 import type { GroupName } from "./core/electorate.ts";
 import type { ElectedLeader, ElectedTopology } from "./elected-topology.ts";

@@ -6,7 +6,7 @@
 import { isBehind } from "../../binlog/local-record.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import type { LogHistory } from "../../shard/log-history.ts";
-import type { LogMark } from "../../wire/consensus.ts";
+import type { LogMark } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
 
 /** A mark of an ended process may still be on its way, so the last few processes of a node are remembered. */

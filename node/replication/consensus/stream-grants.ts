@@ -11,7 +11,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import { BOUND_MS, GRANT_MS, RENEW_MS } from "../../meta/lease-rules.ts";
 import type { Lease } from "../../shard/lease.ts";
-import type { StreamGrant } from "../../wire/consensus.ts";
+import type { StreamGrant } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
 import type { Links } from "./links.ts";
 

@@ -11,8 +11,8 @@
  */
 
 import type { NodeId } from "../../meta/ids.ts";
-import type { LogPosition } from "../../wire/binlog-sync.ts";
-import type { Standing } from "../../wire/positions.ts";
+import type { LogPosition } from "../../wire/replication/binlog-sync.ts";
+import type { Standing } from "../../wire/replication/positions.ts";
 
 /** Another replica of the slot, as the candidate sees it. */
 export interface OtherReplica {

@@ -5,8 +5,8 @@
  * have one position in common are the same up to it. The position before the first entry (all 0) is common to all.
  */
 
-import type { LogPosition } from "../../wire/binlog-sync.ts";
-import type { SnapshotCause } from "../../wire/snapshot.ts";
+import type { LogPosition } from "../../wire/replication/binlog-sync.ts";
+import type { SnapshotCause } from "../../wire/replication/snapshot.ts";
 
 /** As much of a slot's log as a comparison looks at. */
 export interface LogView {

@@ -20,7 +20,12 @@ import type { TopologySource } from "../../meta/topology/source.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
 import { STOP_NOTICE_VERSION } from "../../wire/protocol-version.ts";
-import { type FinalPosition, type FinalPositions, MAX_FINAL_POSITIONS, type Stopping } from "../../wire/stop-notice.ts";
+import {
+  type FinalPosition,
+  type FinalPositions,
+  MAX_FINAL_POSITIONS,
+  type Stopping,
+} from "../../wire/replication/stop-notice.ts";
 import type { Channel } from "../channel.ts";
 import { type WantedReplica, wantedReplicas } from "../core/replica-roles.ts";
 import type { ReplicationFollower } from "../follower.ts";

@@ -21,7 +21,7 @@ import type { StopRecordReport } from "../../meta/api/manager-api.ts";
 import { type NodeId, parseNodeId, type ReplicaId } from "../../meta/ids.ts";
 import { countSchema, replicaIdSchema, startIdSchema, tableIdSchema } from "../../meta/schemas.ts";
 import type { ReplicaLog } from "../../shard/replica-log.ts";
-import type { FinalPosition } from "../../wire/stop-notice.ts";
+import type { FinalPosition } from "../../wire/replication/stop-notice.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
 
 const PREFIX = "stop-record.";

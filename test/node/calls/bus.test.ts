@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { Bus } from "../../../node/calls/bus.ts";
 import type { BusLink } from "../../../node/calls/told-peer.ts";
-import { type BusMessage, rawCodec } from "../../../node/wire/bus.ts";
+import { type BusMessage, rawCodec } from "../../../node/wire/bus/bus.ts";
 import { APPLICATIONS_VERSION } from "../../../node/wire/protocol-version.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 

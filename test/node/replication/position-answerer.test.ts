@@ -6,7 +6,7 @@ import { ReplicationFollower } from "../../../node/replication/follower.ts";
 import { PositionAnswerer } from "../../../node/replication/position-answerer.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
-import type { AskedSlot, PositionsAnswer } from "../../../node/wire/positions.ts";
+import type { AskedSlot, PositionsAnswer } from "../../../node/wire/replication/positions.ts";
 import { topologyOf } from "../../support/peer-node.ts";
 import { makeEntries, ReplicaMachine } from "../../support/replica-machine.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";

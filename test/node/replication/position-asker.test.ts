@@ -2,7 +2,7 @@ import { beforeEach, expect, it } from "vitest";
 import { tableId } from "../../../node/meta/ids.ts";
 import { PositionAsker } from "../../../node/replication/position-asker.ts";
 import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
-import type { AskedSlot, PositionsAsk } from "../../../node/wire/positions.ts";
+import type { AskedSlot, PositionsAsk } from "../../../node/wire/replication/positions.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 
 const NODE = nodeIdOf(2);

@@ -7,7 +7,7 @@ import { generationRange, pageKey } from "../../../node/engine/key-codec.ts";
 import { MemoryStore } from "../../../node/engine/memory-store.ts";
 import { cutIntoRanges, describeRange } from "../../../node/shard/copy-ranges.ts";
 import { IncomingCopy } from "../../../node/shard/incoming-copy.ts";
-import type { SnapshotEntry } from "../../../node/wire/snapshot.ts";
+import type { SnapshotEntry } from "../../../node/wire/replication/snapshot.ts";
 import { budget } from "../../support/random-budget.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 

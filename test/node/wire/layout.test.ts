@@ -1,7 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ByteReader } from "../../../node/base/bytes/byte-reader.ts";
-import { binlogSyncRefusedCodec } from "../../../node/wire/binlog-sync.ts";
 import { handshakeRefusedCodec } from "../../../node/wire/handshake-messages.ts";
 import {
   BOOLEAN,
@@ -23,9 +22,10 @@ import {
   untilEnd,
   VARINT,
 } from "../../../node/wire/layout.ts";
-import { positionsAnswerCodec } from "../../../node/wire/positions.ts";
 import { protocolError } from "../../../node/wire/protocol-error.ts";
-import { snapshotBeginCodec } from "../../../node/wire/snapshot.ts";
+import { binlogSyncRefusedCodec } from "../../../node/wire/replication/binlog-sync.ts";
+import { positionsAnswerCodec } from "../../../node/wire/replication/positions.ts";
+import { snapshotBeginCodec } from "../../../node/wire/replication/snapshot.ts";
 import { anyBytes, anyU16, anyU32, describeCodec, encodeMessage } from "../../support/codec-suite.ts";
 
 const inputOf = (hex: string) => new ByteReader(protocolError, Buffer.from(hex.replaceAll(" ", ""), "hex"));

@@ -2,9 +2,9 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { codeOf } from "../../../node/base/errors.ts";
-import { forwardCodec, forwardPieces } from "../../../node/wire/forward.ts";
-import { forwardReplyCodec, forwardReplyPieces } from "../../../node/wire/forward-reply.ts";
-import { forwardRunReplyCodec, runReplyPieces } from "../../../node/wire/forward-run.ts";
+import { forwardCodec, forwardPieces } from "../../../node/wire/forwarding/forward.ts";
+import { forwardReplyCodec, forwardReplyPieces } from "../../../node/wire/forwarding/forward-reply.ts";
+import { forwardRunReplyCodec, runReplyPieces } from "../../../node/wire/forwarding/forward-run.ts";
 import { readJoined } from "../../../node/wire/pieces.ts";
 import { anyBytes, encodeMessage } from "../../support/codec-suite.ts";
 

@@ -5,7 +5,7 @@
 
 import { assert } from "../../../base/assert.ts";
 import type { NodeId } from "../../../meta/ids.ts";
-import type { VoterLog } from "../../../wire/consensus.ts";
+import type { VoterLog } from "../../../wire/replication/consensus.ts";
 import type { Electorate } from "./electorate.ts";
 
 /** The logs of those who have voted, the candidate first. */

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { LogWitness } from "../../../../node/replication/consensus/log-witness.ts";
-import type { LogMark } from "../../../../node/wire/consensus.ts";
+import type { LogMark } from "../../../../node/wire/replication/consensus.ts";
 
 const place = (offset: number) => ({ segment: 1, offset });
 const mark = (start: number, recovered: number, durable: number) => ({

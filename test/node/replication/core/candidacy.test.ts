@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type CandidateView, decideCandidacy, type OtherReplica } from "../../../../node/replication/core/candidacy.ts";
-import type { Standing, StandingKind } from "../../../../node/wire/positions.ts";
+import type { Standing, StandingKind } from "../../../../node/wire/replication/positions.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const [A, B] = [nodeIdOf(2), nodeIdOf(3)];

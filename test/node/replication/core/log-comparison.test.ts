@@ -9,7 +9,7 @@ import {
   resolveProbe,
   UNPROBED,
 } from "../../../../node/replication/core/log-comparison.ts";
-import type { LogPosition } from "../../../../node/wire/binlog-sync.ts";
+import type { LogPosition } from "../../../../node/wire/replication/binlog-sync.ts";
 
 /** A log of which each entry is named by the branch it was written in; entries below `firstIndex` are gone. */
 function logOf(branches: readonly number[], firstIndex = 1): LogView {

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import type { NodeId } from "../../../../../node/meta/ids.ts";
 import { findBestLogs, isWon, needsSnapshot } from "../../../../../node/replication/consensus/core/ballot.ts";
 import type { Electorate } from "../../../../../node/replication/consensus/core/electorate.ts";
-import type { VoterLog } from "../../../../../node/wire/consensus.ts";
+import type { VoterLog } from "../../../../../node/wire/replication/consensus.ts";
 
 const log = (term: number, index: number, firstIndex = 1) => ({
   replica: 1,

@@ -1,0 +1,45 @@
+/**
+ * BusMessage and BusAnswer: what a node tells or asks another one by topic (docs/formats/peer-wire.md). The payload
+ * is the topic's own.
+ *
+ * Example: `ab cd` of topic 2 = `02  ab cd`.
+ */
+
+import type { MessageCodec } from "../message-codec.ts";
+
+/** Numbers are never reused. */
+export const TOPICS = {
+  /** The receiver forgets what it was told by the sender, whose state follows. */
+  greetingBegins: 0,
+  greetingEnds: 1,
+  interest: 2,
+  publications: 3,
+  scripts: 4,
+  tracking: 5,
+  monitor: 6,
+  eventSettings: 7,
+  quota: 8,
+  scanCursors: 9,
+  scriptDenials: 16,
+} as const;
+
+export type TopicName = Exclude<keyof typeof TOPICS, "greetingBegins" | "greetingEnds">;
+
+export interface BusMessage {
+  readonly topic: number;
+  readonly payload: Buffer;
+}
+
+export const busMessageCodec: MessageCodec<BusMessage> = {
+  write(out, { topic, payload }) {
+    out.u8(topic);
+    out.raw(payload, 0, payload.length);
+  },
+  read: (input) => ({ topic: input.u8(), payload: input.raw(input.remaining) }),
+};
+
+/** A payload as it is. */
+export const rawCodec: MessageCodec<Buffer> = {
+  write: (out, payload) => out.raw(payload, 0, payload.length),
+  read: (input) => input.raw(input.remaining),
+};

@@ -1,0 +1,18 @@
+/**
+ * The payload of the topic `eventSettings` on the bus (docs/formats/peer-wire.md).
+ *
+ * Example: `Ex` for table 1, set at 5 ms = `00 00 00 01  10 40  00 00 00 00 00 00 00 05`.
+ */
+
+import { record, U16, U32, U64, untilEnd, type ValueOf } from "../layout.ts";
+
+const EVENT_SETTING = record({
+  table: U32,
+  /** Bits of meta/event-classes.ts. */
+  classes: U16,
+  /** Milliseconds since 1970 when it was set, and above that of the setting before. */
+  version: U64,
+});
+export type EventSetting = ValueOf<typeof EVENT_SETTING>;
+
+export const eventSettingsCodec = untilEnd(EVENT_SETTING);

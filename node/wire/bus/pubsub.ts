@@ -1,0 +1,75 @@
+/**
+ * The payloads of pub/sub's topics on the bus (docs/formats/peer-wire.md). Names are text of one character a byte.
+ *
+ * Examples: two listeners of channel `c` in table 1 = `00 00 00 01  00  01 63  02`;
+ * `m` published to `c`, which the pattern `*` matches = `00 00 00 01  00  01 63  01 6d  01  01 2a`.
+ */
+
+import { BOOLEAN, LATIN1, type Layout, list, oneOf, record, U32, untilEnd, VARINT, type ValueOf } from "../layout.ts";
+import type { MessageCodec } from "../message-codec.ts";
+import { protocolError } from "../protocol-error.ts";
+
+/** By their numbers. */
+export const SUBSCRIPTION_KINDS = ["channel", "shard", "pattern"] as const;
+export type SubscriptionKind = (typeof SUBSCRIPTION_KINDS)[number];
+
+/** V8 hashes a longer string by its length alone, which would make a table of such names slow. */
+export const MAX_NAME_BYTES = 16_383;
+
+const NAME: Layout<string> = {
+  ...LATIN1,
+  read(input) {
+    const bytes = input.bytes();
+    if (bytes.length > MAX_NAME_BYTES) throw protocolError("a subscription with too long a name");
+    return bytes.toString("latin1");
+  },
+};
+
+const INTEREST = record({
+  table: U32,
+  kind: oneOf("kind of subscription", SUBSCRIPTION_KINDS),
+  name: NAME,
+  /** The sender's listeners now. */
+  count: VARINT,
+});
+export type Interest = ValueOf<typeof INTEREST>;
+
+export const interestsCodec = untilEnd(INTEREST);
+
+export interface SentPublication {
+  readonly table: number;
+  readonly isSharded: boolean;
+  readonly channel: Buffer;
+  readonly message: Buffer;
+  /** The receiver's patterns that match the channel. */
+  readonly patterns: readonly string[];
+}
+
+const PATTERNS = list(NAME);
+
+export const publicationsCodec: MessageCodec<readonly SentPublication[]> = {
+  write(out, publications) {
+    for (const { table, isSharded, channel, message, patterns } of publications) {
+      out.u32(table);
+      BOOLEAN.write(out, isSharded);
+      out.bytes(channel, 0, channel.length);
+      out.bytes(message, 0, message.length);
+      PATTERNS.write(out, patterns);
+    }
+  },
+  read(input) {
+    const publications: SentPublication[] = [];
+    while (input.remaining > 0) {
+      const table = input.u32();
+      const isSharded = BOOLEAN.read(input);
+      publications.push({
+        table,
+        isSharded,
+        channel: input.bytes(),
+        message: input.bytes(),
+        patterns: PATTERNS.read(input),
+      });
+    }
+    return publications;
+  },
+};

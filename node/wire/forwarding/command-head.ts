@@ -1,0 +1,60 @@
+/**
+ * How a forwarded command begins (docs/formats/peer-wire.md): the count of its arguments as a varint. A command of another
+ * database than 0 has the count 0 and its database u8 before that. Such a command exists from feature level 2 on, at which
+ * every peer can read it.
+ *
+ * A user's script adds 0x80 to the database, which may then be 0, and has its caller behind it: text login, text rules,
+ * u64 client id. Users exist from feature level 3 on. An older peer takes that byte for a protocol error and runs nothing.
+ *
+ * Example: a command of two arguments in database 9 begins with `00 09 02`.
+ */
+
+import type { Argv, ScriptCaller } from "../../base/argv.ts";
+import type { ByteReader } from "../../base/bytes/byte-reader.ts";
+import type { ByteWriter } from "../../base/bytes/byte-writer.ts";
+import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
+import { protocolError } from "../protocol-error.ts";
+
+const HAS_CALLER = 0x80;
+
+type CommandContext = Readonly<Pick<Argv, "database" | "caller">>;
+
+const PLAIN: CommandContext = { database: 0, caller: undefined };
+
+export function writeCommandHead(out: ByteWriter, { database, caller, count }: Argv): void {
+  if (database !== 0 || caller !== undefined) {
+    out.u8(0);
+    out.u8(caller === undefined ? database : database | HAS_CALLER);
+    if (caller !== undefined) {
+      out.text(caller.login);
+      out.text(caller.rules);
+      out.u64(caller.clientId);
+    }
+  }
+  out.varint(count);
+}
+
+/** An upper bound of the bytes of a command's head. */
+export function commandHeadBytes({ caller }: Argv): number {
+  return caller === undefined ? 8 : 32 + 3 * (caller.login.length + caller.rules.length);
+}
+
+export function readCommandContext(input: ByteReader): CommandContext {
+  if (input.remaining === 0 || input.buf[input.at] !== 0) return PLAIN;
+  input.skip(1);
+  const byte = input.u8();
+  const database = byte & ~HAS_CALLER;
+  if (byte === 0 || database >= DATABASE_COUNT) throw protocolError(`a command for the database ${byte}`);
+  return { database, caller: byte & HAS_CALLER ? readCaller(input) : undefined };
+}
+
+function readCaller(input: ByteReader): ScriptCaller {
+  return { login: input.text(), rules: input.text(), clientId: input.u64() };
+}
+
+/** Reads the count that follows the context. */
+export function readArgumentCount(input: ByteReader): number {
+  const count = input.count(1);
+  if (count === 0) throw protocolError("a forward of a command without a name");
+  return count;
+}

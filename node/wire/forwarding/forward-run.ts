@@ -1,0 +1,165 @@
+/**
+ * ForwardRun: commands of many clients in one frame, each for one slot, and ForwardRunReply: the replies to some of
+ * them that follow each other (docs/formats/peer-wire.md). A command costs no frame, no CRC and no id of its own.
+ * Invariant: what is read is valid until the next run is read: its objects are used again; nothing is copied.
+ *
+ * Example: `GET k` for slot 3, as the only command for table 1 at epoch 9, RESP2:
+ * `00 00 00 01  00 00 00 00 00 00 00 09  00  01  00 03 02 03 47 45 54 01 6b`; its reply `+OK` by a node of epoch 9:
+ * `00  01  00 00 00 00 00 00 00 09  05  2b 4f 4b 0d 0a`.
+ */
+
+import { Argv } from "../../base/argv.ts";
+import type { ByteReader } from "../../base/bytes/byte-reader.ts";
+import { ByteWriter } from "../../base/bytes/byte-writer.ts";
+import type { MessageCodec } from "../message-codec.ts";
+import { headOf, piecesBehind, readerOf, readJoined, sizeOfPieces } from "../pieces.ts";
+import { protocolError } from "../protocol-error.ts";
+import { readArgumentCount, readCommandContext, writeCommandHead } from "./command-head.ts";
+
+const FLAG_RESP3 = 1;
+const FLAG_LANES = 2;
+/** The most that stands in front of the only reply of a message. */
+const MAX_HEADER_BYTES = 32;
+/** Most commands of a run. */
+export const MAX_RUN_COMMANDS = 1024;
+
+export interface ForwardRunHeader {
+  readonly table: number;
+  readonly epoch: number;
+  readonly protocol: 2 | 3;
+}
+
+/** A run as it is made: its commands are written one by one, by `writeRunCommand`. */
+export interface ForwardRun extends ForwardRunHeader {
+  readonly count: number;
+  /** Command i is `commands[i]`, for slot `slots[i]`. Given when it was read. */
+  readonly slots: readonly number[];
+  readonly commands: readonly Argv[];
+  /** The lane of each command; absent before protocol 4. In a run that is written it only says that the body has them. */
+  readonly lanes?: readonly number[] | undefined;
+  /** The commands' bytes. Given when it is written. */
+  readonly body: ByteWriter | undefined;
+}
+
+/** In a run that has lanes this comes before each command. */
+export function writeRunLane(body: ByteWriter, lane: number): void {
+  body.u32(lane);
+}
+
+/** Writes the next command of a run into its body. */
+export function writeRunCommand(body: ByteWriter, slot: number, argv: Argv): void {
+  body.u16(slot);
+  writeCommandHead(body, argv);
+  for (let i = 0; i < argv.count; i++) body.bytes(argv.buf, argv.start(i), argv.end(i));
+}
+
+const readLanes: number[] = [];
+const readSlots: number[] = [];
+
+export const forwardRunCodec: MessageCodec<ForwardRun> = {
+  write(out, m) {
+    out.u32(m.table);
+    out.u64(m.epoch);
+    out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | (m.lanes === undefined ? 0 : FLAG_LANES));
+    out.varint(m.count);
+    if (m.body !== undefined) out.raw(m.body.buf, 0, m.body.length);
+  },
+  read(input) {
+    const table = input.u32();
+    const epoch = input.u64();
+    const flags = input.u8();
+    if (flags > (FLAG_RESP3 | FLAG_LANES)) throw protocolError("a run of forwards with unknown flags");
+    const count = input.count(4);
+    if (count === 0 || count > MAX_RUN_COMMANDS) throw protocolError(`a run of ${count} forwards`);
+    const lanes = flags & FLAG_LANES ? readLanes : undefined;
+    const commands: Argv[] = [];
+    for (let i = 0; i < count; i++) {
+      if (lanes !== undefined) lanes[i] = input.u32();
+      readSlots[i] = input.u16();
+      commands.push(readCommand(input));
+    }
+    const protocol = flags & FLAG_RESP3 ? 3 : 2;
+    return { table, epoch, protocol, count, lanes, slots: readSlots, commands, body: undefined };
+  },
+};
+
+function readCommand(input: ByteReader): Argv {
+  const { database, caller } = readCommandContext(input);
+  const count = readArgumentCount(input);
+  const argv = Argv.unfilled(input.buf, count);
+  argv.database = database;
+  argv.caller = caller;
+  for (let i = 0; i < count; i++) {
+    const size = input.byteLength();
+    argv.set(i, input.at, input.at + size);
+    input.at += size;
+  }
+  return argv;
+}
+
+/** The replies to the commands `first` and on of a run: one behind the other from `buf[start]` on. */
+export interface ForwardRunReply {
+  readonly first: number;
+  /** The answerer's epoch, for those that it refused. */
+  readonly epoch: number;
+  readonly count: number;
+  /** Bytes of each reply; 0: refused, not executed. */
+  readonly lengths: readonly number[];
+  readonly buf: Buffer;
+  readonly start: number;
+  /** In place of `buf`: the only reply, where it came in several frames. */
+  readonly pieces?: readonly Buffer[];
+}
+
+const readLengths: number[] = [];
+
+export const forwardRunReplyCodec: MessageCodec<ForwardRunReply> = {
+  write(out, m) {
+    out.varint(m.first);
+    out.varint(m.count);
+    out.u64(m.epoch);
+    let sizeBytes = 0;
+    for (let i = 0; i < m.count; i++) {
+      const length = m.lengths[i] as number;
+      out.varint(length);
+      sizeBytes += length;
+    }
+    out.raw(m.buf, m.start, m.start + sizeBytes);
+  },
+  read(input) {
+    const first = input.varint();
+    const count = input.count(1);
+    if (count === 0 || first + count > MAX_RUN_COMMANDS) throw protocolError("replies that no run has asked for");
+    const epoch = input.u64();
+    let sizeBytes = 0;
+    for (let i = 0; i < count; i++) {
+      const length = input.varint();
+      readLengths[i] = length;
+      sizeBytes += length;
+    }
+    const start = input.at;
+    if (sizeBytes > input.remaining) throw protocolError("a payload that ends too early");
+    input.at += sizeBytes;
+    return { first, epoch, count, lengths: readLengths, buf: input.buf, start };
+  },
+  readPieces(all) {
+    const input = readerOf(headOf(all, MAX_HEADER_BYTES));
+    const first = input.varint();
+    if (input.varint() !== 1) return readJoined(forwardRunReplyCodec, all);
+    const epoch = input.u64();
+    const length = input.varint();
+    const pieces = piecesBehind(all, input.at);
+    if (sizeOfPieces(pieces) !== length) throw protocolError("a reply that is not as long as it says");
+    return { first, epoch, count: 1, lengths: [length], buf: input.buf, start: 0, pieces };
+  },
+};
+
+/** The payload of the message that has only the reply to command `first`, in pieces. */
+export function runReplyPieces(first: number, epoch: number, reply: readonly Buffer[]): Buffer[] {
+  const out = new ByteWriter(MAX_HEADER_BYTES);
+  out.varint(first);
+  out.varint(1);
+  out.u64(epoch);
+  out.varint(sizeOfPieces(reply));
+  return [out.written(), ...reply];
+}
