@@ -28,7 +28,7 @@ import type { FsyncPolicy } from "./binlog/syncer.ts";
 import type { Command } from "./commands/table/command.ts";
 import { Engine } from "./engine/engine.ts";
 import { engineOptions } from "./engine/engine-options.ts";
-import type { Store } from "./engine/store.ts";
+import type { Store } from "./engine/store/store.ts";
 import type { ClusterId, NodeId, TableId } from "./meta/ids.ts";
 import { nodeOptions } from "./options/node-options.ts";
 import { DiskRoom } from "./shard/disk-room.ts";

@@ -15,7 +15,7 @@ import { type FileSystem, type LogFile, NodeFileSystem } from "../../node/binlog
 import { DataPlane } from "../../node/data-plane.ts";
 import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
 import { RocksStore } from "../../node/engine/rocksdb/rocksdb-store.ts";
-import type { Store } from "../../node/engine/store.ts";
+import type { Store } from "../../node/engine/store/store.ts";
 import { type ClusterId, type NodeId, replicaId, type TableId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { StoredSlot } from "../../node/shard/hash/stored-slot.ts";

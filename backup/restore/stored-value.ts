@@ -10,7 +10,7 @@ import {
   treeBytesOf,
 } from "../../node/commands/keys/stored-key.ts";
 import { Hash } from "../../node/datatypes/hash.ts";
-import { RECORD_HASH, recordEndMs, recordExpireAtMs, recordType } from "../../node/engine/record-format.ts";
+import { RECORD_HASH, recordEndMs, recordExpireAtMs, recordType } from "../../node/engine/format/record-format.ts";
 import { decodeLibrary } from "../../node/scripts/catalog.ts";
 import type { PiecewiseValue, WholeValue } from "../writer/key-writer.ts";
 import { addPieces, copyOf, typeOf } from "./value-pieces.ts";

@@ -15,7 +15,7 @@ import {
   RECORD_STREAM,
   RECORD_STRING,
   RECORD_ZSET,
-} from "../../node/engine/record-format.ts";
+} from "../../node/engine/format/record-format.ts";
 import type { View } from "../../node/engine/transaction.ts";
 import { MAX_COMMAND_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import type { PieceWriter } from "../writer/piece-writer.ts";

@@ -4,7 +4,7 @@
 
 import { codeOf, messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
-import { isStoreDamage } from "../engine/store.ts";
+import { isStoreDamage } from "../engine/store/store.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 
 /** Replies that were held (held-replies.ts) and cannot leave. */

@@ -7,10 +7,10 @@
  */
 
 import { isPauseDue, type Steps } from "../base/steps.ts";
-import type { BytePiece } from "../engine/byte-pieces.ts";
-import { CHUNK_MAX_BYTES } from "../engine/page.ts";
-import { RECORD_STRING } from "../engine/record-format.ts";
+import { RECORD_STRING } from "../engine/format/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
+import type { BytePiece } from "../engine/trees/byte-pieces.ts";
+import { CHUNK_MAX_BYTES } from "../engine/trees/page.ts";
 import { createLongString, INLINE_STRING_MAX_BYTES, overwriteLongString } from "./long-string.ts";
 import { type LiveRecord, TREE_FORM } from "./record.ts";
 import { stringSize, writeString } from "./string.ts";

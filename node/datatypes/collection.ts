@@ -9,9 +9,9 @@
 
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
-import { RECORD_ZSET, type RecordType } from "../engine/record-format.ts";
+import { RECORD_ZSET, type RecordType } from "../engine/format/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
-import { DESCRIPTOR_BYTES, treeSizeBytes } from "../engine/tree-pages.ts";
+import { DESCRIPTOR_BYTES, treeSizeBytes } from "../engine/trees/tree-pages.ts";
 import type { InlineEntries } from "./inline-entries.ts";
 import { LiveRecord, TREE_FORM } from "./record.ts";
 import { Scratch } from "./scratch.ts";

@@ -12,10 +12,10 @@
 import { assert } from "../base/assert.ts";
 import { copyRange, readU48, writeU32, writeU48 } from "../base/bytes/bytes.ts";
 import { hash32 } from "../base/bytes/hash.ts";
-import { KeyedTree } from "../engine/keyed-tree.ts";
-import { FIELD_EXPIRY_BYTES } from "../engine/record-format.ts";
+import { FIELD_EXPIRY_BYTES } from "../engine/format/record-format.ts";
 import { type Transaction, View } from "../engine/transaction.ts";
-import { TreeCursor } from "../engine/tree-cursor.ts";
+import { TreeCursor } from "../engine/trees/cursor.ts";
+import { KeyedTree } from "../engine/trees/keyed-tree.ts";
 import { MAX_FIELD_EXPIRY_MS } from "../meta/field-expiry.ts";
 import { TreeKey } from "./tree-key.ts";
 

@@ -13,9 +13,9 @@
 
 import type { Argv } from "../base/argv.ts";
 import { copyRange, readU48, writeU48 } from "../base/bytes/bytes.ts";
-import { earlierExpiry, FIELD_EXPIRY_BYTES, HAS_FIELD_EXPIRIES, RECORD_HASH } from "../engine/record-format.ts";
+import { earlierExpiry, FIELD_EXPIRY_BYTES, HAS_FIELD_EXPIRIES, RECORD_HASH } from "../engine/format/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
-import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
+import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
 import { ByteRange } from "./collection.ts";
 import { FieldExpiryTree, type Span } from "./field-expiry-tree.ts";
 import { InlineHash } from "./hash-inline.ts";

@@ -7,9 +7,9 @@
 import { assert } from "../base/assert.ts";
 import { copyRange, readU32, writeU32 } from "../base/bytes/bytes.ts";
 import { type HashKey, hash32 } from "../base/bytes/hash.ts";
-import { KeyedTree } from "../engine/keyed-tree.ts";
 import { type Transaction, View } from "../engine/transaction.ts";
-import { TreeCursor } from "../engine/tree-cursor.ts";
+import { TreeCursor } from "../engine/trees/cursor.ts";
+import { KeyedTree } from "../engine/trees/keyed-tree.ts";
 import { ByteRange } from "./collection.ts";
 import { TreeKey } from "./tree-key.ts";
 

@@ -3,7 +3,7 @@
  * element, element). The subclasses add how an element is put in, and what `next` shows of it.
  */
 
-import type { RecordType } from "../engine/record-format.ts";
+import type { RecordType } from "../engine/format/record-format.ts";
 import { ByteRange, Collection } from "./collection.ts";
 import { HashedTree } from "./hashed-tree.ts";
 import type { InlineEntries } from "./inline-entries.ts";

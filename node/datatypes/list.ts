@@ -5,10 +5,10 @@
 
 import { compareRanges } from "../base/bytes/bytes.ts";
 import type { Steps } from "../base/steps.ts";
-import { ListTree } from "../engine/list-tree.ts";
-import { RECORD_LIST } from "../engine/record-format.ts";
+import { RECORD_LIST } from "../engine/format/record-format.ts";
 import { View } from "../engine/transaction.ts";
-import { TreeCursor } from "../engine/tree-cursor.ts";
+import { TreeCursor } from "../engine/trees/cursor.ts";
+import { ListTree } from "../engine/trees/list-tree.ts";
 import { Collection } from "./collection.ts";
 import { InlineList } from "./list-inline.ts";
 

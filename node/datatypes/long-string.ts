@@ -7,9 +7,9 @@
 
 import { assert } from "../base/assert.ts";
 import { readU48 } from "../base/bytes/bytes.ts";
-import { ByteTree } from "../engine/byte-tree.ts";
 import type { Transaction } from "../engine/transaction.ts";
-import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
+import { ByteTree } from "../engine/trees/byte-tree.ts";
+import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
 
 /** Level 1: a string of more bytes is made a tree when it is written; once a tree, it stays one until it is overwritten. */
 export const INLINE_STRING_MAX_BYTES = 16_384;

@@ -2,10 +2,10 @@
 
 import { assert } from "../base/assert.ts";
 import type { Steps } from "../base/steps.ts";
-import type { TreeKind } from "../engine/page.ts";
-import { descriptorsOffset } from "../engine/record-format.ts";
+import { descriptorsOffset } from "../engine/format/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
-import { DESCRIPTOR_BYTES, TreePages } from "../engine/tree-pages.ts";
+import type { TreeKind } from "../engine/trees/page.ts";
+import { DESCRIPTOR_BYTES, TreePages } from "../engine/trees/tree-pages.ts";
 import type { LiveRecord } from "./record.ts";
 import { Scratch } from "./scratch.ts";
 

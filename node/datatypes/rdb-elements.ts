@@ -5,7 +5,7 @@
 
 import { RDB_TYPE } from "../base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../base/steps.ts";
-import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_ZSET } from "../engine/record-format.ts";
+import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_ZSET } from "../engine/format/record-format.ts";
 import { MAX_FIELD_EXPIRY_MS } from "../meta/field-expiry.ts";
 import { ByteRange } from "./collection.ts";
 import { Intset, Listpack, type Pack, Ziplist, Zipmap } from "./rdb-packs.ts";

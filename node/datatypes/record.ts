@@ -28,9 +28,9 @@ import {
   recordPayloadStart,
   recordType,
   writeRecordHeader,
-} from "../engine/record-format.ts";
+} from "../engine/format/record-format.ts";
 import { type Transaction, View } from "../engine/transaction.ts";
-import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
+import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
 import { Scratch } from "./scratch.ts";
 
 /** Added to a type in `write`: the payload has the descriptors of trees, not the value itself. */

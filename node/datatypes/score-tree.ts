@@ -4,9 +4,9 @@
  */
 
 import { copyRange } from "../base/bytes/bytes.ts";
-import { KeyedTree } from "../engine/keyed-tree.ts";
 import type { Transaction } from "../engine/transaction.ts";
-import { TreeCursor } from "../engine/tree-cursor.ts";
+import { TreeCursor } from "../engine/trees/cursor.ts";
+import { KeyedTree } from "../engine/trees/keyed-tree.ts";
 import { ByteRange } from "./collection.ts";
 import { TreeKey } from "./tree-key.ts";
 import { readScore, SCORE_BYTES, writeScore } from "./zset-score.ts";

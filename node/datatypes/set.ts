@@ -4,7 +4,7 @@
  * Reads stand on a member: `element` is valid until the next call.
  */
 
-import { RECORD_SET } from "../engine/record-format.ts";
+import { RECORD_SET } from "../engine/format/record-format.ts";
 import { KeyedCollection } from "./keyed-collection.ts";
 import { InlineSet } from "./set-inline.ts";
 

@@ -11,9 +11,9 @@ import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { copyRange } from "../base/bytes/bytes.ts";
 import { readVarint, varintSize, writeVarint } from "../base/bytes/varint.ts";
-import { KeyedTree } from "../engine/keyed-tree.ts";
 import { View } from "../engine/transaction.ts";
-import { TreeCursor } from "../engine/tree-cursor.ts";
+import { TreeCursor } from "../engine/trees/cursor.ts";
+import { KeyedTree } from "../engine/trees/keyed-tree.ts";
 import { ID_BYTES, MAX_ID, readId, type StreamId, writeId } from "./stream-id.ts";
 
 /** Trimming copies what stays to a new tree where the old one has so many bytes at least, and so many times as much. */

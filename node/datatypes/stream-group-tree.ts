@@ -4,9 +4,9 @@
  */
 
 import { compareRanges } from "../base/bytes/bytes.ts";
-import { KeyedTree } from "../engine/keyed-tree.ts";
 import { type Transaction, View } from "../engine/transaction.ts";
-import { TreeCursor } from "../engine/tree-cursor.ts";
+import { TreeCursor } from "../engine/trees/cursor.ts";
+import { KeyedTree } from "../engine/trees/keyed-tree.ts";
 
 export class GroupTree {
   readonly tree = new KeyedTree();

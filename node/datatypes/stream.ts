@@ -9,9 +9,9 @@
 
 import type { Argv } from "../base/argv.ts";
 import { readU16, readU32, readU48, writeU16, writeU32, writeU48 } from "../base/bytes/bytes.ts";
-import { RECORD_STREAM, STREAM_HEADER_BYTES } from "../engine/record-format.ts";
+import { RECORD_STREAM, STREAM_HEADER_BYTES } from "../engine/format/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
-import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
+import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
 import { LiveRecord, TREE_FORM } from "./record.ts";
 import { Scratch } from "./scratch.ts";
 import { type NewFields, StreamEntries } from "./stream-entries.ts";

@@ -4,8 +4,8 @@
  */
 
 import { finishSteps, type Steps } from "../base/steps.ts";
-import { type BytePiece, BytePieces, type PieceRange } from "../engine/byte-pieces.ts";
 import type { Transaction } from "../engine/transaction.ts";
+import { type BytePiece, BytePieces, type PieceRange } from "../engine/trees/byte-pieces.ts";
 import type { LiveRecord } from "./record.ts";
 
 const tree = new BytePieces();

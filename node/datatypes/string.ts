@@ -7,9 +7,9 @@
 import { assert } from "../base/assert.ts";
 import { copyRange } from "../base/bytes/bytes.ts";
 import type { Steps } from "../base/steps.ts";
-import { CHUNK_MAX_BYTES } from "../engine/page.ts";
-import { RECORD_STRING } from "../engine/record-format.ts";
+import { RECORD_STRING } from "../engine/format/record-format.ts";
 import type { Transaction } from "../engine/transaction.ts";
+import { CHUNK_MAX_BYTES } from "../engine/trees/page.ts";
 import {
   createLongString,
   INLINE_STRING_MAX_BYTES,

@@ -6,8 +6,8 @@
  */
 
 import { isPauseDue, type Steps } from "../base/steps.ts";
-import { RECORD_ZSET } from "../engine/record-format.ts";
-import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
+import { RECORD_ZSET } from "../engine/format/record-format.ts";
+import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
 import { ByteRange, Collection } from "./collection.ts";
 import { HashedTree } from "./hashed-tree.ts";
 import { ScoreTree } from "./score-tree.ts";

@@ -11,7 +11,7 @@ import { OperatingError } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
 import type { TimeAccount } from "../base/time/time-account.ts";
 import type { WorkKind } from "../base/time/work-kinds.ts";
-import type { RecordCache } from "./record-cache.ts";
+import type { RecordCache } from "./cache/record-cache.ts";
 import type { SlotSpace } from "./slot-space.ts";
 import {
   isStoreDamage,
@@ -20,7 +20,7 @@ import {
   type Store,
   type StoreEntry,
   type StoreRange,
-} from "./store.ts";
+} from "./store/store.ts";
 
 /** How long a slot is passed over after its work has met damage. An I/O error may have passed by then. */
 const DAMAGE_PAUSE_MS = 60_000;

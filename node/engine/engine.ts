@@ -18,13 +18,17 @@ import { codeOf } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
 import { TimeAccount } from "../base/time/time-account.ts";
 import type { BackgroundDeps } from "./background-rounds.ts";
-import type { DirtyList } from "./dirty-list.ts";
-import { DirtyTracker } from "./dirty-tracker.ts";
+import type { DirtyList } from "./cache/dirty-list.ts";
+import { DirtyTracker } from "./cache/dirty-tracker.ts";
+import { RecordCache } from "./cache/record-cache.ts";
+import { Slab } from "./cache/slab.ts";
+import { Expirer } from "./cleanup/expirer.ts";
+import { GarbageCollector } from "./cleanup/garbage.ts";
+import { KeyspaceCollector } from "./cleanup/keyspace-collector.ts";
+import { verifySize } from "./cleanup/size-check.ts";
 import { chunkBytesFor, type EngineOptions } from "./engine-options.ts";
-import { Expirer } from "./expirer.ts";
-import { Flusher, type FlusherDeps, type LogGate } from "./flusher.ts";
-import { GarbageCollector } from "./garbage.ts";
-import { IncomingGenerations } from "./incoming-generations.ts";
+import { Flusher, type FlusherDeps, type LogGate } from "./flush/flusher.ts";
+import { dropPagesAhead } from "./flush/pages-ahead.ts";
 import {
   countersKey,
   droppedGenerationKey,
@@ -34,25 +38,21 @@ import {
   parseSlotKey,
   slotKey,
   slotKeyRange,
-} from "./key-codec.ts";
-import { KeyspaceCollector } from "./keyspace-collector.ts";
+} from "./format/key-codec.ts";
+import { decodeSlotRecord, encodeSlotRecord, type SlotRecord } from "./format/slot-record.ts";
+import { IncomingGenerations } from "./incoming-generations.ts";
 import { IndexBuilder } from "./ordered/index-builder.ts";
 import { IndexMerger, type IndexWorkDeps } from "./ordered/index-merger.ts";
 import { IndexSwitch } from "./ordered/index-switch.ts";
-import { OverlayTransaction } from "./overlay-transaction.ts";
-import { dropPagesAhead } from "./pages-ahead.ts";
-import { ReadPath } from "./read-path.ts";
-import { RecordCache } from "./record-cache.ts";
-import { RecordSampler } from "./record-sampler.ts";
-import { SideTransactions } from "./side-transactions.ts";
-import { verifySize } from "./size-check.ts";
-import { Slab } from "./slab.ts";
-import { decodeSlotRecord, encodeSlotRecord, type SlotRecord } from "./slot-record.ts";
+import { ReadPath } from "./reads/read-path.ts";
+import { RecordSampler } from "./reads/record-sampler.ts";
 import { type SlotIdentity, SlotSpace } from "./slot-space.ts";
-import { isStoreDamage, type Store, type StoreBatch } from "./store.ts";
-import type { SlotChanges, TransactionDeps } from "./transaction-deps.ts";
-import { FIRST_DRAFT_TREE, ValueDraft } from "./value-draft.ts";
-import { type RecordCopy, ValueSnapshot, type ValueSnapshotDeps } from "./value-snapshot.ts";
+import { isStoreDamage, type Store, type StoreBatch } from "./store/store.ts";
+import { OverlayTransaction } from "./transactions/overlay-transaction.ts";
+import { SideTransactions } from "./transactions/side-transactions.ts";
+import type { SlotChanges, TransactionDeps } from "./transactions/transaction-deps.ts";
+import { FIRST_DRAFT_TREE, ValueDraft } from "./transactions/value-draft.ts";
+import { type RecordCopy, ValueSnapshot, type ValueSnapshotDeps } from "./transactions/value-snapshot.ts";
 
 const NOTHING = Buffer.alloc(0);
 /** Slot records read at a time when the database is opened. */

@@ -12,8 +12,8 @@ import {
   parseDroppedGenerationKey,
   parseSlotKey,
   slotKey,
-} from "./key-codec.ts";
-import type { Store, StoreBatch } from "./store.ts";
+} from "./format/key-codec.ts";
+import type { Store, StoreBatch } from "./store/store.ts";
 
 const NOTHING = Buffer.alloc(0);
 const READ_MARKS = 1024;

@@ -11,14 +11,14 @@
 
 import { assert } from "../base/assert.ts";
 import type { HashKey } from "../base/bytes/hash.ts";
-import { FLAG_PARITY } from "./cache-entry.ts";
-import { DatabaseMap } from "./database-map.ts";
-import { DeadBytes } from "./dead-bytes.ts";
-import { type DirtyList, type EarlyWrites, KeyPack } from "./dirty-list.ts";
-import type { Generation } from "./key-codec.ts";
+import { FLAG_PARITY } from "./cache/cache-entry.ts";
+import { type DirtyList, type EarlyWrites, KeyPack } from "./cache/dirty-list.ts";
+import { DeadBytes } from "./cleanup/dead-bytes.ts";
+import { DatabaseMap } from "./format/database-map.ts";
+import type { Generation } from "./format/key-codec.ts";
+import { MAX_TERM_ENDS, type SlotRecord } from "./format/slot-record.ts";
 import { builtShare } from "./ordered/build-position.ts";
 import type { FrozenIndex, SlotIndex } from "./ordered/slot-index.ts";
-import { MAX_TERM_ENDS, type SlotRecord } from "./slot-record.ts";
 import type { TreeId } from "./transaction.ts";
 
 /** A slot's dirty set at one applied index, on its way to the database. */

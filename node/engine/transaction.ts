@@ -14,8 +14,8 @@
 
 import type { HashKey } from "../base/bytes/hash.ts";
 import type { Prng } from "../base/prng.ts";
-import type { KeySpan } from "./key-span.ts";
-import type { RecordType } from "./record-format.ts";
+import type { KeySpan } from "./format/key-span.ts";
+import type { RecordType } from "./format/record-format.ts";
 
 /** A window onto bytes that belong to the cache, the overlay or a read buffer. */
 export class View {

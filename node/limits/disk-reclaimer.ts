@@ -8,10 +8,10 @@ import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { DataPlane } from "../data-plane.ts";
+import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "../engine/cleanup/garbage.ts";
 import { LEVEL_TABLE_BYTES } from "../engine/engine-options.ts";
-import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "../engine/garbage.ts";
-import { generationRange } from "../engine/key-codec.ts";
-import type { StoreRange } from "../engine/store.ts";
+import { generationRange } from "../engine/format/key-codec.ts";
+import type { StoreRange } from "../engine/store/store.ts";
 import type { DiskReport } from "../meta/reports/disk-report.ts";
 
 const CHECK_EVERY_MS = 5000;

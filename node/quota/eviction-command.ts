@@ -6,7 +6,7 @@
 import { Argv } from "../base/argv.ts";
 import { commandNamed } from "../commands/registry.ts";
 import type { DataCommand, DataContext } from "../commands/table/command.ts";
-import { hasRecordExpiry } from "../engine/record-format.ts";
+import { hasRecordExpiry } from "../engine/format/record-format.ts";
 import { View } from "../engine/transaction.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import { headerNumber } from "../resp/reply-scan.ts";

@@ -9,7 +9,7 @@
 import { assert } from "../base/assert.ts";
 import { OperatingError } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
-import { countEvictable } from "../engine/record-sampler.ts";
+import { countEvictable } from "../engine/reads/record-sampler.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
 import { coldnessStep, type SizeLedger } from "./core/size-ledger.ts";

@@ -1,8 +1,8 @@
 /** What an eviction policy makes of a table's keys on one node: which may go, in which order, and what it remembers of their use. */
 
 import type { Prng } from "../base/prng.ts";
-import { saltOf } from "../engine/keyspace-salt.ts";
-import type { SampleRequest } from "../engine/record-sampler.ts";
+import { saltOf } from "../engine/format/keyspace-salt.ts";
+import type { SampleRequest } from "../engine/reads/record-sampler.ts";
 import type { EvictionPolicy } from "../meta/tables/table-quota.ts";
 import { FrequencySketch } from "./core/frequency-sketch.ts";
 import { RecencySketch } from "./core/recency-sketch.ts";

@@ -1,8 +1,8 @@
 /** A table's `maxBytes` on one node: it keeps the ledger up to date, and decides whether writes run, wait or are refused. */
 
 import type { TableView } from "../calls/tables.ts";
-import { DeadBytes } from "../engine/dead-bytes.ts";
-import { verifyNewSize } from "../engine/size-check.ts";
+import { DeadBytes } from "../engine/cleanup/dead-bytes.ts";
+import { verifyNewSize } from "../engine/cleanup/size-check.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { EvictionPolicy } from "../meta/tables/table-quota.ts";

@@ -8,9 +8,9 @@ import type { Argv } from "../base/argv.ts";
 import { type Clock, nextTurn } from "../base/clock.ts";
 import type { WriteSlices } from "../commands/steps/write-slices.ts";
 import type { DataCommand, DataContext } from "../commands/table/command.ts";
-import { isRecordExpired } from "../engine/record-format.ts";
+import { isRecordExpired } from "../engine/format/record-format.ts";
 import { MISS, type Transaction } from "../engine/transaction.ts";
-import type { ValueDraft } from "../engine/value-draft.ts";
+import type { ValueDraft } from "../engine/transactions/value-draft.ts";
 import { copyRecord, MAX_MISSES, peekRecord, type SlotData } from "./slot-data.ts";
 
 /** A step ends after this time or this many slices, whichever comes first. */

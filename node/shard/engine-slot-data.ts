@@ -2,11 +2,11 @@
 
 import { nextTurn } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { KeyBytes } from "../engine/key-codec.ts";
-import type { OverlayTransaction } from "../engine/overlay-transaction.ts";
+import type { KeyBytes } from "../engine/format/key-codec.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
-import type { ValueDraft } from "../engine/value-draft.ts";
-import type { RecordCopy, ValueSnapshot } from "../engine/value-snapshot.ts";
+import type { OverlayTransaction } from "../engine/transactions/overlay-transaction.ts";
+import type { ValueDraft } from "../engine/transactions/value-draft.ts";
+import type { RecordCopy, ValueSnapshot } from "../engine/transactions/value-snapshot.ts";
 import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import type { LastingTransaction, SlotData, SlotState, TransactionStamp } from "./slot-data.ts";
 

@@ -2,8 +2,8 @@
 
 import { scanSlot } from "../commands/keys/scan.ts";
 import type { ScanOptions } from "../commands/keys/scan-options.ts";
-import { HASHES } from "../engine/loaded-range.ts";
-import { ignoreDamage } from "../engine/store.ts";
+import { HASHES } from "../engine/reads/loaded-range.ts";
+import { ignoreDamage } from "../engine/store/store.ts";
 import { MISS, type Transaction } from "../engine/transaction.ts";
 import { enterSlot, type TableSlots, type TableWalk, untilRead } from "./table-walk.ts";
 

@@ -10,8 +10,8 @@
 import { writeU64 } from "../base/bytes/bytes.ts";
 import { ScratchBuffer } from "../base/bytes/scratch-buffer.ts";
 import type { Pace } from "../base/time/pace.ts";
-import { type Generation, generationRange, KIND_DROPPED_TREE, KIND_PAGE } from "../engine/key-codec.ts";
-import type { Store, StoreIterator } from "../engine/store.ts";
+import { type Generation, generationRange, KIND_DROPPED_TREE, KIND_PAGE } from "../engine/format/key-codec.ts";
+import type { Store, StoreIterator } from "../engine/store/store.ts";
 import { describeRange, isRangeFull, sizeOfEntries } from "./copy-ranges.ts";
 import type { RangeComparison, SnapshotEntry, SnapshotRange } from "./replica-log.ts";
 

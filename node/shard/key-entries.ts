@@ -24,9 +24,9 @@ import {
   setCommandOf,
   treeBytesOf,
 } from "../commands/keys/stored-key.ts";
-import { pageKey, recordKeyOffset } from "../engine/key-codec.ts";
-import { isRecordExpired } from "../engine/record-format.ts";
-import type { Store } from "../engine/store.ts";
+import { pageKey, recordKeyOffset } from "../engine/format/key-codec.ts";
+import { isRecordExpired } from "../engine/format/record-format.ts";
+import type { Store } from "../engine/store/store.ts";
 import { replyLimit } from "../resp/limits.ts";
 import type { StoredSlot } from "./hash/stored-slot.ts";
 import { MAX_ENTRY_BYTES } from "./slot-data.ts";

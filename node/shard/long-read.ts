@@ -6,7 +6,7 @@
 import { ReplyPart } from "../commands/steps/reply-part.ts";
 import { lookups } from "../datatypes/record.ts";
 import { MISS } from "../engine/transaction.ts";
-import type { ValueSnapshot } from "../engine/value-snapshot.ts";
+import type { ValueSnapshot } from "../engine/transactions/value-snapshot.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { StepOutcome } from "./executor.ts";
 import { SlotRun } from "./long-run.ts";

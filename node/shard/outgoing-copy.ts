@@ -1,8 +1,8 @@
 /** The entries of a slot's snapshot in the order of their keys. The database reads the next slice while the last one is sent. */
 
 import type { Pace } from "../base/time/pace.ts";
-import type { SlotRecord } from "../engine/slot-record.ts";
-import type { StoreIterator } from "../engine/store.ts";
+import type { SlotRecord } from "../engine/format/slot-record.ts";
+import type { StoreIterator } from "../engine/store/store.ts";
 import { readSlice } from "./incoming-copy.ts";
 import type { SnapshotEntry, SnapshotSource } from "./replica-log.ts";
 

@@ -12,7 +12,7 @@ import type { Pace } from "../base/time/pace.ts";
 import type { WorkKind } from "../base/time/work-kinds.ts";
 import type { GroupLink } from "../binlog/group-link.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
-import type { SlotRecord } from "../engine/slot-record.ts";
+import type { SlotRecord } from "../engine/format/slot-record.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import type { Leadership } from "./leaderships.ts";
 import type { TermHistory } from "./term-history.ts";

@@ -8,11 +8,11 @@
  */
 
 import { MAX_BODY_BYTES } from "../binlog/segment.ts";
-import type { KeyBytes } from "../engine/key-codec.ts";
-import type { AppliedPosition, SlotRecord } from "../engine/slot-record.ts";
+import type { KeyBytes } from "../engine/format/key-codec.ts";
+import type { AppliedPosition, SlotRecord } from "../engine/format/slot-record.ts";
 import { MISS, type Transaction, View } from "../engine/transaction.ts";
-import type { ValueDraft } from "../engine/value-draft.ts";
-import type { RecordCopy, ValueSnapshot } from "../engine/value-snapshot.ts";
+import type { ValueDraft } from "../engine/transactions/value-draft.ts";
+import type { RecordCopy, ValueSnapshot } from "../engine/transactions/value-snapshot.ts";
 import type { DatabaseKey, ReplacedDatabases } from "../meta/tables/databases.ts";
 
 /**

@@ -21,7 +21,7 @@ import { LONG_WRITE_ARGUMENTS, LONG_WRITE_BYTES } from "../commands/steps/write-
 import { BLOCK, type DataCommand } from "../commands/table/command.ts";
 import type { TableReach } from "../commands/table/key-slots.ts";
 import { lookups } from "../datatypes/record.ts";
-import { isStoreDamage } from "../engine/store.ts";
+import { isStoreDamage } from "../engine/store/store.ts";
 import { MISS } from "../engine/transaction.ts";
 import { type DatabaseKey, nameOfKey } from "../meta/tables/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";

@@ -10,7 +10,7 @@
 
 import { OperatingError } from "../base/errors.ts";
 import { formatBytes } from "../base/text/format-bytes.ts";
-import type { StoreIterator } from "../engine/store.ts";
+import type { StoreIterator } from "../engine/store/store.ts";
 
 /** The disk is filling if it has lost the slack within so many checks, which are a second apart. */
 const RECENT_CHECKS = 10;

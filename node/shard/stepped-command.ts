@@ -1,6 +1,6 @@
 /**
  * SteppedCommand: executes a command in steps, without a transaction that stays open. It reads copies of the slots' records and
- * pages, and writes into memory of its own (engine/trial-transaction.ts). Its pages then go to a draft, so the transaction that
+ * pages, and writes into memory of its own (engine/transactions/trial-transaction.ts). Its pages then go to a draft, so the transaction that
  * commits it only writes the records. A leader and a replay use it alike.
  *
  * Invariants
@@ -16,7 +16,6 @@ import { Prng } from "../base/prng.ts";
 import type { Steps } from "../base/steps.ts";
 import { type AtCommit, steppingOf } from "../commands/steps/in-steps.ts";
 import { WHOLE_REPLY } from "../commands/steps/reply-part.ts";
-import { ReadOnlyTransaction } from "../engine/read-only-transaction.ts";
 import {
   descriptorsOffset,
   isRecordTree,
@@ -24,11 +23,12 @@ import {
   recordPayloadStart,
   recordTreeIds,
   recordType,
-} from "../engine/record-format.ts";
+} from "../engine/format/record-format.ts";
 import { type PageNumber, type Transaction, type TreeId, View } from "../engine/transaction.ts";
-import { DESCRIPTOR_BYTES } from "../engine/tree-pages.ts";
-import { TrialTransaction } from "../engine/trial-transaction.ts";
-import { FIRST_DRAFT_TREE, type ValueDraft } from "../engine/value-draft.ts";
+import { ReadOnlyTransaction } from "../engine/transactions/read-only-transaction.ts";
+import { TrialTransaction } from "../engine/transactions/trial-transaction.ts";
+import { FIRST_DRAFT_TREE, type ValueDraft } from "../engine/transactions/value-draft.ts";
+import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { BatchStep } from "./executor.ts";
 import type { SlotData, TransactionStamp } from "./slot-data.ts";

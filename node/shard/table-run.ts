@@ -34,7 +34,7 @@ import {
 import { unlogged } from "../commands/table/unlogged.ts";
 import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
-import { type SlotTransactions, TrialTransaction } from "../engine/trial-transaction.ts";
+import { type SlotTransactions, TrialTransaction } from "../engine/transactions/trial-transaction.ts";
 import { levelTooLowText } from "../meta/protocol-version.ts";
 import { slotOf } from "../meta/slot.ts";
 import { INTERNAL_DATABASE } from "../meta/tables/databases.ts";

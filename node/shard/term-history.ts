@@ -3,7 +3,7 @@
  * A history lists the last index of each term that a replica remembers, oldest first, and ends with its last entry.
  */
 
-import { MAX_TERM_ENDS, type TermEnd } from "../engine/slot-record.ts";
+import { MAX_TERM_ENDS, type TermEnd } from "../engine/format/slot-record.ts";
 
 export type TermHistory = readonly TermEnd[];
 

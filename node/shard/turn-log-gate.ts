@@ -5,7 +5,7 @@
 import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { Binlog } from "../binlog/binlog.ts";
-import type { AppliedSpace, LogGate } from "../engine/flusher.ts";
+import type { AppliedSpace, LogGate } from "../engine/flush/flusher.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { Shards } from "./shards.ts";
 

@@ -4,8 +4,8 @@ import type { Clock } from "../base/clock.ts";
 import { Pace } from "../base/time/pace.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
-import type { DiskStore } from "../engine/disk-store.ts";
-import { NO_STATISTICS, type StoreStatistics } from "../engine/store-statistics.ts";
+import type { DiskStore } from "../engine/store/disk-store.ts";
+import { NO_STATISTICS, type StoreStatistics } from "../engine/store/statistics.ts";
 import { Census, SlotCensus, type SlotCensusDeps } from "../member/slot-census.ts";
 import type { TableSample, TableSeries } from "./table-series.ts";
 

@@ -19,9 +19,9 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { readU64, writeU64 } from "../base/bytes/bytes.ts";
-import { damagedFileError } from "../engine/disk-store.ts";
-import { batchMarkKey, batchMarkRange, batchOriginKey } from "../engine/key-codec.ts";
-import type { Store, StoreBatch } from "../engine/store.ts";
+import { batchMarkKey, batchMarkRange, batchOriginKey } from "../engine/format/key-codec.ts";
+import { damagedFileError } from "../engine/store/disk-store.ts";
+import type { Store, StoreBatch } from "../engine/store/store.ts";
 
 export const LAST_BATCH_FILE = "LAST-BATCH";
 /** There are no more keys for marks. */

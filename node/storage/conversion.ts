@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { OperatingError } from "../base/errors.ts";
 import { formatBytes } from "../base/text/format-bytes.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
-import type { DiskStore } from "../engine/disk-store.ts";
-import type { StoreEntry, StoreRange } from "../engine/store.ts";
+import type { DiskStore } from "../engine/store/disk-store.ts";
+import type { StoreEntry, StoreRange } from "../engine/store/store.ts";
 import type { StorageEngine } from "../meta/storage-engine.ts";
 import { BatchMarks } from "./batch-marks.ts";
 

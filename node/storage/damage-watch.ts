@@ -5,7 +5,7 @@
 
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
-import { isStoreDamage } from "../engine/store.ts";
+import { isStoreDamage } from "../engine/store/store.ts";
 
 /** The code of the error that a node stops with in order to be refilled. */
 export const DAMAGE_FOUND = "DamageFound";

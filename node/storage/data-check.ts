@@ -17,8 +17,8 @@ import { Pace } from "../base/time/pace.ts";
 import type { TimeAccount } from "../base/time/time-account.ts";
 import type { Segment } from "../binlog/log-index.ts";
 import { checkSegment } from "../binlog/segment-check.ts";
-import type { DiskStore } from "../engine/disk-store.ts";
-import { isStoreDamage } from "../engine/store.ts";
+import type { DiskStore } from "../engine/store/disk-store.ts";
+import { isStoreDamage } from "../engine/store/store.ts";
 import type { StorageEngine } from "../meta/storage-engine.ts";
 
 const DATA_CHECK_FILE = "data-check.json";

@@ -3,7 +3,7 @@
 import { codeOf, messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { loadBinding } from "../engine/rocksdb/binding.ts";
-import { isStoreDamage } from "../engine/store.ts";
+import { isStoreDamage } from "../engine/store/store.ts";
 import type { StorageEngine } from "../meta/storage-engine.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 import { type ConversionDeps, convertDatabase, refuseForRoom } from "./conversion.ts";

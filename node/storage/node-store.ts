@@ -8,9 +8,10 @@
  *   directory, which earlier releases can open.
  */
 
-import { type CheckStep, type DiskStore, storeError } from "../engine/disk-store.ts";
-import { MemoryStore } from "../engine/memory-store.ts";
-import { PackedBatch, unpack } from "../engine/packed-batch.ts";
+import { type CheckStep, type DiskStore, storeError } from "../engine/store/disk-store.ts";
+import { MemoryStore } from "../engine/store/memory-store.ts";
+import { PackedBatch, unpack } from "../engine/store/packed-batch.ts";
+import { NO_STATISTICS, type StoreStatistics } from "../engine/store/statistics.ts";
 import {
   isStoreDamage,
   type RangeRead,
@@ -21,8 +22,7 @@ import {
   type StoreRange,
   type StoreSnapshot,
   type WriteOptions,
-} from "../engine/store.ts";
-import { NO_STATISTICS, type StoreStatistics } from "../engine/store-statistics.ts";
+} from "../engine/store/store.ts";
 import { BatchMarks } from "./batch-marks.ts";
 import { ALL_KEYS } from "./conversion.ts";
 

@@ -10,7 +10,7 @@ import { Prng } from "../../node/base/prng.ts";
 import { dataCommands } from "../../node/commands/registry.ts";
 import { Engine } from "../../node/engine/engine.ts";
 import { engineOptions } from "../../node/engine/engine-options.ts";
-import { MemoryStore } from "../../node/engine/memory-store.ts";
+import { MemoryStore } from "../../node/engine/store/memory-store.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 
 const OPERATIONS = 200_000;

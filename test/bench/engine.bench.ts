@@ -15,11 +15,11 @@ import { SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { Engine } from "../../node/engine/engine.ts";
 import { engineOptions, LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../node/engine/engine-options.ts";
+import { RECORD_STRING } from "../../node/engine/format/record-format.ts";
 import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
-import type { OverlayTransaction } from "../../node/engine/overlay-transaction.ts";
-import { RECORD_STRING } from "../../node/engine/record-format.ts";
 import type { SlotSpace } from "../../node/engine/slot-space.ts";
 import { MISS, View } from "../../node/engine/transaction.ts";
+import type { OverlayTransaction } from "../../node/engine/transactions/overlay-transaction.ts";
 
 const KEY_BYTES = 16;
 const VALUE_BYTES = 100;

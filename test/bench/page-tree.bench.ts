@@ -4,10 +4,10 @@
  */
 
 import { Prng } from "../../node/base/prng.ts";
-import { KeyedTree } from "../../node/engine/keyed-tree.ts";
-import { ListTree } from "../../node/engine/list-tree.ts";
 import { MISS, type PageChange, type Transaction, View } from "../../node/engine/transaction.ts";
-import { TreeCursor } from "../../node/engine/tree-cursor.ts";
+import { TreeCursor } from "../../node/engine/trees/cursor.ts";
+import { KeyedTree } from "../../node/engine/trees/keyed-tree.ts";
+import { ListTree } from "../../node/engine/trees/list-tree.ts";
 
 /** Transaction over pages in a Map, changed in place; of the port only what trees use. */
 function createPagesInPlace(): { tx: Transaction; pages: Map<number, Buffer> } {

@@ -6,7 +6,7 @@
 import { nextTurn, SystemClock } from "../../node/base/clock.ts";
 import { DurationHistogram } from "../../node/base/durations.ts";
 import { Metrics } from "../../node/base/metrics.ts";
-import { NO_STATISTICS } from "../../node/engine/store-statistics.ts";
+import { NO_STATISTICS } from "../../node/engine/store/statistics.ts";
 import { tableId } from "../../node/meta/ids.ts";
 import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { NodeFigures } from "../../node/status/node-figures.ts";

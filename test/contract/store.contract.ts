@@ -2,7 +2,14 @@
 
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { RangeRead, RangeSlice, Store, StoreEntry, StoreRange, StoreSnapshot } from "../../node/engine/store.ts";
+import type {
+  RangeRead,
+  RangeSlice,
+  Store,
+  StoreEntry,
+  StoreRange,
+  StoreSnapshot,
+} from "../../node/engine/store/store.ts";
 import { budget } from "../support/random-budget.ts";
 
 const bytes = (text: string) => Buffer.from(text, "latin1");

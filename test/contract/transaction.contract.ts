@@ -6,9 +6,8 @@
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { hash32 } from "../../node/base/bytes/hash.ts";
-import { MAX_USER_KEY_BYTES } from "../../node/engine/key-codec.ts";
-import type { KeySpan } from "../../node/engine/key-span.ts";
-import { HEADER_BYTES } from "../../node/engine/page.ts";
+import { MAX_USER_KEY_BYTES } from "../../node/engine/format/key-codec.ts";
+import type { KeySpan } from "../../node/engine/format/key-span.ts";
 import {
   hasRecordExpiry,
   RECORD_HASH,
@@ -17,9 +16,10 @@ import {
   recordHeaderBytes,
   recordPayloadStart,
   writeRecordHeader,
-} from "../../node/engine/record-format.ts";
-import { SCANNED_VALUE_BYTES } from "../../node/engine/record-pack.ts";
+} from "../../node/engine/format/record-format.ts";
+import { SCANNED_VALUE_BYTES } from "../../node/engine/reads/record-pack.ts";
 import { type Transaction, View } from "../../node/engine/transaction.ts";
+import { HEADER_BYTES } from "../../node/engine/trees/page.ts";
 import { DATABASE_COUNT, INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
 import { budget } from "../support/random-budget.ts";
 

@@ -6,7 +6,6 @@
 import assert from "node:assert/strict";
 import { hash32 } from "../../node/base/bytes/hash.ts";
 import { readVarint, varintSize } from "../../node/base/bytes/varint.ts";
-import { KeyedTree } from "../../node/engine/keyed-tree.ts";
 import {
   isRecordTree,
   RECORD_HASH,
@@ -14,9 +13,10 @@ import {
   RECORD_ZSET,
   recordPayloadStart,
   recordType,
-} from "../../node/engine/record-format.ts";
-import { TreeCursor } from "../../node/engine/tree-cursor.ts";
-import { DESCRIPTOR_BYTES } from "../../node/engine/tree-pages.ts";
+} from "../../node/engine/format/record-format.ts";
+import { TreeCursor } from "../../node/engine/trees/cursor.ts";
+import { KeyedTree } from "../../node/engine/trees/keyed-tree.ts";
+import { DESCRIPTOR_BYTES } from "../../node/engine/trees/tree-pages.ts";
 import type { MapTransaction } from "./map-transaction.ts";
 import { checkTree } from "./tree-invariants.ts";
 

@@ -2,9 +2,9 @@
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { DiskStore } from "../../node/engine/disk-store.ts";
 import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
 import { RocksStore } from "../../node/engine/rocksdb/rocksdb-store.ts";
+import type { DiskStore } from "../../node/engine/store/disk-store.ts";
 import type { StorageEngine } from "../../node/meta/storage-engine.ts";
 
 const MIB = 1024 * 1024;

@@ -2,8 +2,8 @@
 
 import { Engine, type EngineDeps } from "../../node/engine/engine.ts";
 import { type EngineOptions, engineOptions } from "../../node/engine/engine-options.ts";
-import { MemoryStore } from "../../node/engine/memory-store.ts";
 import type { SlotSpace } from "../../node/engine/slot-space.ts";
+import { MemoryStore } from "../../node/engine/store/memory-store.ts";
 import { MISS, type Transaction, View } from "../../node/engine/transaction.ts";
 import { MAX_MISSES } from "../../node/shard/slot-data.ts";
 import type { TransactionHarness } from "../contract/transaction.contract.ts";

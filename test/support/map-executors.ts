@@ -11,7 +11,7 @@ import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import type { DataCommand } from "../../node/commands/table/command.ts";
 import { Engine } from "../../node/engine/engine.ts";
 import { engineOptions } from "../../node/engine/engine-options.ts";
-import { MemoryStore } from "../../node/engine/memory-store.ts";
+import { MemoryStore } from "../../node/engine/store/memory-store.ts";
 import type { TableId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { ReplyWriter } from "../../node/resp/reply.ts";

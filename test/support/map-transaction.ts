@@ -9,8 +9,8 @@
 import { assert } from "../../node/base/assert.ts";
 import { type HashKey, hash32 } from "../../node/base/bytes/hash.ts";
 import { Prng } from "../../node/base/prng.ts";
-import { type KeySpan, spanAfter } from "../../node/engine/key-span.ts";
-import { hasRecordExpiry, recordEndMs, recordTreeIds, recordType } from "../../node/engine/record-format.ts";
+import { type KeySpan, spanAfter } from "../../node/engine/format/key-span.ts";
+import { hasRecordExpiry, recordEndMs, recordTreeIds, recordType } from "../../node/engine/format/record-format.ts";
 import {
   type KeyVisitor,
   MISS,

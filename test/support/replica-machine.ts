@@ -12,7 +12,7 @@ import { Prng } from "../../node/base/prng.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import type { DataCommand } from "../../node/commands/table/command.ts";
 import { DataPlane, type DataPlaneOptions } from "../../node/data-plane.ts";
-import type { Store } from "../../node/engine/store.ts";
+import type { Store } from "../../node/engine/store/store.ts";
 import { replicaId } from "../../node/meta/ids.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import type { SlotHost } from "../../node/shard/slot-host.ts";

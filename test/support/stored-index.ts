@@ -1,10 +1,10 @@
 /** What the database has of a slot's ordered index, checked against its records. It reads the bytes as docs/formats/keys.md gives them. */
 
 import { expect } from "vitest";
-import { recordKeyOffset, recordKeyspace, slotKey } from "../../node/engine/key-codec.ts";
-import { recordEndMs, recordType } from "../../node/engine/record-format.ts";
-import { decodeSlotRecord } from "../../node/engine/slot-record.ts";
-import type { Store, StoreEntry } from "../../node/engine/store.ts";
+import { recordKeyOffset, recordKeyspace, slotKey } from "../../node/engine/format/key-codec.ts";
+import { recordEndMs, recordType } from "../../node/engine/format/record-format.ts";
+import { decodeSlotRecord } from "../../node/engine/format/slot-record.ts";
+import type { Store, StoreEntry } from "../../node/engine/store/store.ts";
 import { INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
 
 const PHASES = ["none", "building", "complete", "removing"] as const;

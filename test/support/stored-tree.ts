@@ -1,6 +1,6 @@
 /** A tree whose descriptor is kept between transactions, as a record would keep it. Each `run` is a transaction. */
 
-import { DESCRIPTOR_BYTES, type TreePages } from "../../node/engine/tree-pages.ts";
+import { DESCRIPTOR_BYTES, type TreePages } from "../../node/engine/trees/tree-pages.ts";
 import { MapTransaction } from "./map-transaction.ts";
 
 export class StoredTree<Tree extends TreePages> {

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { readVarint, varintSize } from "../../node/base/bytes/varint.ts";
 import { dataCommands } from "../../node/commands/registry.ts";
-import { KeyedTree } from "../../node/engine/keyed-tree.ts";
-import { RECORD_STREAM, recordPayloadStart, recordType } from "../../node/engine/record-format.ts";
+import { RECORD_STREAM, recordPayloadStart, recordType } from "../../node/engine/format/record-format.ts";
 import type { View } from "../../node/engine/transaction.ts";
-import { TreeCursor } from "../../node/engine/tree-cursor.ts";
+import { TreeCursor } from "../../node/engine/trees/cursor.ts";
+import { KeyedTree } from "../../node/engine/trees/keyed-tree.ts";
 import type { MapTransaction } from "./map-transaction.ts";
 import { type CallReply, CommandRunner, type CommandRunnerOptions } from "./run-command.ts";
 import { checkTree } from "./tree-invariants.ts";

@@ -4,7 +4,7 @@ import { Argv } from "../../node/base/argv.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { DataPlane, type DataPlaneOptions } from "../../node/data-plane.ts";
-import { MemoryStore } from "../../node/engine/memory-store.ts";
+import { MemoryStore } from "../../node/engine/store/memory-store.ts";
 import type { ReplicaId } from "../../node/meta/ids.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import type { Outcome } from "../../node/shard/executor.ts";

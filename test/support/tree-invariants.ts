@@ -1,14 +1,15 @@
 /**
- * Checks the invariants of a tree of pages (node/engine/page-tree.ts) from its descriptor and the stored pages of a
+ * Checks the invariants of a tree of pages (node/engine/trees/page-tree.ts) from its descriptor and the stored pages of a
  * MapTransaction: order, counts, sizes, fill, and that the store has the tree's pages and no others.
  */
 
 import assert from "node:assert/strict";
 import { present } from "../../node/base/assert.ts";
 import { compareRanges } from "../../node/base/bytes/bytes.ts";
-import { childCount, childPage, childSize, viewSeparator } from "../../node/engine/inner-page.ts";
-import { KeySearch } from "../../node/engine/key-search.ts";
-import { elementAt, elementsContentBytes, findElement, viewKey } from "../../node/engine/leaf-page.ts";
+import { View } from "../../node/engine/transaction.ts";
+import { childCount, childPage, childSize, viewSeparator } from "../../node/engine/trees/inner-page.ts";
+import { KeySearch } from "../../node/engine/trees/key-search.ts";
+import { elementAt, elementsContentBytes, findElement, viewKey } from "../../node/engine/trees/leaf-page.ts";
 import {
   BYTES,
   contentBytes,
@@ -22,9 +23,8 @@ import {
   kindOf,
   LEAF_MAX_BYTES,
   slotCount,
-} from "../../node/engine/page.ts";
-import { View } from "../../node/engine/transaction.ts";
-import type { TreePages } from "../../node/engine/tree-pages.ts";
+} from "../../node/engine/trees/page.ts";
+import type { TreePages } from "../../node/engine/trees/tree-pages.ts";
 import type { MapTransaction } from "./map-transaction.ts";
 
 interface Totals {

@@ -3,7 +3,7 @@
 import type { Argv } from "../../base/argv.ts";
 import type { TableView } from "../../calls/tables.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
-import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
+import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Client } from "../client.ts";

@@ -13,8 +13,8 @@ import {
 import { LiveRecord } from "../../datatypes/record.ts";
 import { stringSize } from "../../datatypes/string.ts";
 import { StringEditor } from "../../datatypes/string-editor.ts";
-import { LEAF_MAX_BYTES } from "../../engine/page.ts";
-import { RECORD_STRING } from "../../engine/record-format.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
+import { LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, parseInteger, readInteger } from "../argument-reader.ts";
 import { requireMemory } from "../steps/work-memory.ts";

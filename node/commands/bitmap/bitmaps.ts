@@ -7,7 +7,7 @@ import type { Steps } from "../../base/steps.ts";
 import { BitCombination } from "../../datatypes/bit-combination.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { copyFromString, MAX_STRING_BYTES, overwriteString, stringSize } from "../../datatypes/string.ts";
-import { RECORD_STRING } from "../../engine/record-format.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";

@@ -4,8 +4,8 @@
  */
 
 import { streamFacts } from "../../datatypes/stream-facts.ts";
-import type { KeySpan } from "../../engine/key-span.ts";
-import { endsWithLastField, recordEndMs, recordExpireAtMs } from "../../engine/record-format.ts";
+import type { KeySpan } from "../../engine/format/key-span.ts";
+import { endsWithLastField, recordEndMs, recordExpireAtMs } from "../../engine/format/record-format.ts";
 import {
   type FieldChange,
   type KeyVisitor,

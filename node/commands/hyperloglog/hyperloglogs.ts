@@ -8,7 +8,7 @@ import { estimateCount, RankHistogram } from "../../datatypes/hll-estimate.ts";
 import { INDEX_BITS, placeElement, REGISTER_COUNT } from "../../datatypes/hll-hash.ts";
 import { HyperLogLog } from "../../datatypes/hyperloglog.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { RECORD_STRING } from "../../engine/record-format.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { counted, missesAllKeys, when } from "../events/event-rules.ts";

@@ -31,7 +31,7 @@ import {
   RECORD_STREAM,
   RECORD_STRING,
   RECORD_ZSET,
-} from "../../engine/record-format.ts";
+} from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { FIELD_EXPIRY_LEVEL, FIELD_EXPIRY_RDB_VERSION } from "../../meta/field-expiry.ts";
 import { levelTooLowText } from "../../meta/protocol-version.ts";

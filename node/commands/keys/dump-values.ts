@@ -14,7 +14,7 @@ import { RedisSet } from "../../datatypes/set.ts";
 import { stringSize, visitString, writeString } from "../../datatypes/string.ts";
 import { Zset } from "../../datatypes/zset.ts";
 import { readScore, SCORE_BYTES, writeScore } from "../../datatypes/zset-score.ts";
-import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_STRING, RECORD_ZSET } from "../../engine/record-format.ts";
+import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_STRING, RECORD_ZSET } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 
 /** One type's part in DUMP and RESTORE. */

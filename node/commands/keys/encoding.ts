@@ -16,7 +16,7 @@ import {
   RECORD_STREAM,
   RECORD_STRING,
   RECORD_ZSET,
-} from "../../engine/record-format.ts";
+} from "../../engine/format/record-format.ts";
 import { parseInteger } from "../argument-reader.ts";
 import type { DataContext } from "../table/command.ts";
 

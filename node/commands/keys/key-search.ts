@@ -6,7 +6,7 @@
 import type { Argv } from "../../base/argv.ts";
 import { type ByteRange, readLiteralPrefix } from "../../datatypes/glob.ts";
 import type { Bytes } from "../../datatypes/shortlist.ts";
-import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
+import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
 import { type SlotLayout, slotOf, slotOfPrefix, slotsBetween } from "../../meta/slot.ts";
 import { endOfPrefix } from "../../meta/tables/key-ranges.ts";
 import { ERRORS } from "../../resp/error-texts.ts";

@@ -6,9 +6,9 @@
 
 import { readU32, readU48 } from "../../base/bytes/bytes.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { LEAF_MAX_BYTES } from "../../engine/page.ts";
-import { descriptorsOffset, RECORD_STREAM } from "../../engine/record-format.ts";
-import { DESCRIPTOR_BYTES } from "../../engine/tree-pages.ts";
+import { descriptorsOffset, RECORD_STREAM } from "../../engine/format/record-format.ts";
+import { LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
+import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { missesNothing } from "../events/event-rules.ts";
 import type { DataContext } from "../table/command.ts";

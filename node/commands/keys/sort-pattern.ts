@@ -13,8 +13,8 @@ import { LiveRecord } from "../../datatypes/record.ts";
 import { Scratch } from "../../datatypes/scratch.ts";
 import type { Bytes } from "../../datatypes/shortlist.ts";
 import { stringSize, visitString } from "../../datatypes/string.ts";
-import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
-import { RECORD_STRING } from "../../engine/record-format.ts";
+import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { DataContext } from "../table/command.ts";
 
 interface KeyPattern {

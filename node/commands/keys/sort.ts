@@ -14,7 +14,7 @@ import { RedisSet } from "../../datatypes/set.ts";
 import { type Bytes, NO_BYTES, Shortlist, type ShortlistRow } from "../../datatypes/shortlist.ts";
 import { Zset } from "../../datatypes/zset.ts";
 import type { PositionRange } from "../../datatypes/zset-bounds.ts";
-import { RECORD_SET, RECORD_ZSET } from "../../engine/record-format.ts";
+import { RECORD_SET, RECORD_ZSET } from "../../engine/format/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { parseDouble } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";

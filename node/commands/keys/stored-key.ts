@@ -5,7 +5,6 @@ import { present } from "../../base/assert.ts";
 import type { HashKey } from "../../base/bytes/hash.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { stringSize } from "../../datatypes/string.ts";
-import { ReadOnlyTransaction } from "../../engine/read-only-transaction.ts";
 import {
   descriptorsOffset,
   isRecordTree,
@@ -13,9 +12,10 @@ import {
   recordExpireAtMs,
   recordPayloadStart,
   recordType,
-} from "../../engine/record-format.ts";
+} from "../../engine/format/record-format.ts";
 import type { PageNumber, Transaction, TreeId, View } from "../../engine/transaction.ts";
-import { DESCRIPTOR_BYTES, treeSizeBytes } from "../../engine/tree-pages.ts";
+import { ReadOnlyTransaction } from "../../engine/transactions/read-only-transaction.ts";
+import { DESCRIPTOR_BYTES, treeSizeBytes } from "../../engine/trees/tree-pages.ts";
 import type { DumpedKey } from "./dump-rdb.ts";
 
 const NO_NAME = Buffer.alloc(0);

@@ -7,7 +7,7 @@ import {
   RECORD_STREAM,
   RECORD_STRING,
   RECORD_ZSET,
-} from "../../engine/record-format.ts";
+} from "../../engine/format/record-format.ts";
 
 const NAMES: Readonly<Record<number, string>> = {
   [RECORD_STRING]: "string",

@@ -3,7 +3,7 @@
 import { FieldReader, type StreamEntries } from "../../datatypes/stream-entries.ts";
 import { formatId, formatStoredId, type StreamId } from "../../datatypes/stream-id.ts";
 import { View } from "../../engine/transaction.ts";
-import type { TreeCursor } from "../../engine/tree-cursor.ts";
+import type { TreeCursor } from "../../engine/trees/cursor.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 
 const field = new FieldReader();

@@ -4,7 +4,7 @@ import type { Argv } from "../../base/argv.ts";
 import { commonLength, findMatches, type Match, tableBytes } from "../../datatypes/common-subsequence.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { copyFromString, MAX_STRING_BYTES, stringSize } from "../../datatypes/string.ts";
-import { RECORD_STRING } from "../../engine/record-format.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";

@@ -5,7 +5,7 @@ import { isPauseDue, type Steps } from "../../base/steps.ts";
 import { isPast } from "../../datatypes/expiry.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { stringSize, visitStringInSteps, writeString } from "../../datatypes/string.ts";
-import { RECORD_STRING } from "../../engine/record-format.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";

@@ -2,7 +2,7 @@
 
 import type { Steps } from "../../base/steps.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { RECORD_STRING } from "../../engine/record-format.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { missesFirstKey, removeEvents } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";

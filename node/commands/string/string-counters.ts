@@ -8,7 +8,7 @@ import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../datatyp
 import { LiveRecord } from "../../datatypes/record.ts";
 import { Scratch } from "../../datatypes/scratch.ts";
 import { stringSize } from "../../datatypes/string.ts";
-import { RECORD_STRING } from "../../engine/record-format.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { addIntegers, narrowInteger, parseInteger, readInteger } from "../argument-reader.ts";

@@ -2,7 +2,7 @@
 
 import { LiveRecord } from "../../datatypes/record.ts";
 import { appendToString, MAX_STRING_BYTES, overwriteString, stringSize } from "../../datatypes/string.ts";
-import { RECORD_STRING } from "../../engine/record-format.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";
 import { always, when } from "../events/event-rules.ts";

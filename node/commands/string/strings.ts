@@ -6,7 +6,7 @@
 import { isPast, MILLISECONDS, SECONDS, type TimeUnit } from "../../datatypes/expiry.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { stringSize, writeString } from "../../datatypes/string.ts";
-import { RECORD_STRING } from "../../engine/record-format.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";

@@ -6,7 +6,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { Transaction } from "../../engine/transaction.ts";
-import type { TrialTransaction } from "../../engine/trial-transaction.ts";
+import type { TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
 import type { SlotLayout } from "../../meta/slot.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { EventRule, MissRule } from "../events/key-events.ts";

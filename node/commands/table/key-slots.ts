@@ -1,7 +1,7 @@
 /** Which slots the keys of a command lie in. */
 
 import type { Argv } from "../../base/argv.ts";
-import { MAX_USER_KEY_BYTES } from "../../engine/key-codec.ts";
+import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
 import { type SlotLayout, slotOf, slotOfPrefix } from "../../meta/slot.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import type { DataCommand } from "./command.ts";

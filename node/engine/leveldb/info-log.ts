@@ -12,7 +12,7 @@
 
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { NO_STATISTICS, type StoreStatistics } from "../store-statistics.ts";
+import { NO_STATISTICS, type StoreStatistics } from "../store/statistics.ts";
 
 /** Read and parsed in one go: about 400 lines. */
 const CHUNK_BYTES = 32 * 1024;

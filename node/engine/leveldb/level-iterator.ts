@@ -7,7 +7,7 @@
  * the limit. So a read that reaches its limit asks for one more entry, which also empties the copy.
  */
 
-import type { StoreEntry, StoreIterator } from "../store.ts";
+import type { StoreEntry, StoreIterator } from "../store/store.ts";
 
 /** What the library keeps of each entry beside its bytes, and of each iterator. */
 const ENTRY_BYTES = 64;

@@ -9,6 +9,7 @@ import { assert } from "../../base/assert.ts";
 import type { OperatingError } from "../../base/errors.ts";
 import { createLevelDatabase, type LevelDatabase } from "../../base/files/level-database.ts";
 import { findShortTable, listLevelTables } from "../../base/level-files/level-tables.ts";
+import { LEVEL_TABLE_BYTES, openTablesWithin } from "../engine-options.ts";
 import {
   type CheckStep,
   type DiskStore,
@@ -16,9 +17,9 @@ import {
   notOpenError,
   refuseDamagedLog,
   storeError,
-} from "../disk-store.ts";
-import { LEVEL_TABLE_BYTES, openTablesWithin } from "../engine-options.ts";
-import { sliceOf } from "../range-slice.ts";
+} from "../store/disk-store.ts";
+import { sliceOf } from "../store/range-slice.ts";
+import { StatisticsSum, type StoreStatistics } from "../store/statistics.ts";
 import type {
   RangeRead,
   RangeSlice,
@@ -28,8 +29,7 @@ import type {
   StorePin,
   StoreRange,
   StoreSnapshot,
-} from "../store.ts";
-import { StatisticsSum, type StoreStatistics } from "../store-statistics.ts";
+} from "../store/store.ts";
 import { InfoLog } from "./info-log.ts";
 import { type IteratorEvents, LevelIterator, type NativeIterator } from "./level-iterator.ts";
 import { TableCheck } from "./table-check.ts";

@@ -2,7 +2,7 @@
 
 import { type LevelTable, listLevelTables } from "../../base/level-files/level-tables.ts";
 import { readTable } from "../../base/level-files/table-blocks.ts";
-import { type CheckStep, damagedFileError } from "../disk-store.ts";
+import { type CheckStep, damagedFileError } from "../store/disk-store.ts";
 
 /** Its checksum takes this thread about a third of a millisecond. */
 const PART_BYTES = 256 * 1024;

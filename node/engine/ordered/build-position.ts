@@ -12,8 +12,8 @@ import {
   recordKeyHash,
   recordKeyOffset,
   recordKeyspace,
-} from "../key-codec.ts";
-import type { StoreRange } from "../store.ts";
+} from "../format/key-codec.ts";
+import type { StoreRange } from "../store/store.ts";
 
 const GENERATION_BYTES = 8;
 const HASHES = 2 ** 32;

@@ -11,12 +11,12 @@
 import { assert } from "../../base/assert.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import { BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
-import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "../garbage.ts";
-import { indexStateKey, recordKeyOffset, recordKeyspace, wholeIndexRange } from "../key-codec.ts";
-import { sliceBytes, sliceKey } from "../range-slice.ts";
-import { recordEndMs, recordType } from "../record-format.ts";
+import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "../cleanup/garbage.ts";
+import { indexStateKey, recordKeyOffset, recordKeyspace, wholeIndexRange } from "../format/key-codec.ts";
+import { recordEndMs, recordType } from "../format/record-format.ts";
 import type { SlotSpace } from "../slot-space.ts";
-import type { RangeRead, RangeSlice, StoreBatch, StoreRange } from "../store.ts";
+import { sliceBytes, sliceKey } from "../store/range-slice.ts";
+import type { RangeRead, RangeSlice, StoreBatch, StoreRange } from "../store/store.ts";
 import { afterRange, buildRange, positionOf } from "./build-position.ts";
 import { writeRun } from "./index-flush.ts";
 import { encodeIndexState, type StoredRuns } from "./index-format.ts";

@@ -2,9 +2,9 @@
 
 import { assert } from "../../base/assert.ts";
 import type { Pace } from "../../base/time/pace.ts";
-import { indexStateKey } from "../key-codec.ts";
-import type { SlotRecord } from "../slot-record.ts";
-import type { StoreBatch } from "../store.ts";
+import { indexStateKey } from "../format/key-codec.ts";
+import type { SlotRecord } from "../format/slot-record.ts";
+import type { StoreBatch } from "../store/store.ts";
 import { encodeIndexState, NO_TYPE, REMOVING, type StoredRuns } from "./index-format.ts";
 import type { KeyBlock } from "./key-block.ts";
 import { wholeBlockCursors } from "./key-cursors.ts";

@@ -7,7 +7,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { readU32, readU64, writeU32, writeU64 } from "../../base/bytes/bytes.ts";
-import type { SlotRecord } from "../slot-record.ts";
+import type { SlotRecord } from "../format/slot-record.ts";
 
 /** In place of the type of a key that was deleted. */
 export const NO_TYPE = 0;

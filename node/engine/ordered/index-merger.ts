@@ -8,9 +8,9 @@
 
 import { assert } from "../../base/assert.ts";
 import { type BackgroundDeps, BackgroundRounds, SlotTurns } from "../background-rounds.ts";
-import { indexStateKey } from "../key-codec.ts";
+import { indexStateKey } from "../format/key-codec.ts";
 import type { SlotSpace } from "../slot-space.ts";
-import type { StoreBatch } from "../store.ts";
+import type { StoreBatch } from "../store/store.ts";
 import { encodeIndexState, type StoredRuns } from "./index-format.ts";
 import type { IndexSwitch } from "./index-switch.ts";
 import { chooseMerge } from "./merge-choice.ts";

@@ -7,9 +7,9 @@
 import { assert } from "../../base/assert.ts";
 import { compareRanges } from "../../base/bytes/bytes.ts";
 import type { Keyspace } from "../../meta/tables/databases.ts";
-import { INDEX_KEY_OFFSET } from "../key-codec.ts";
-import type { KeySpan } from "../key-span.ts";
-import type { RangeSlice } from "../store.ts";
+import { INDEX_KEY_OFFSET } from "../format/key-codec.ts";
+import type { KeySpan } from "../format/key-span.ts";
+import type { RangeSlice } from "../store/store.ts";
 import type { KeyBlock } from "./key-block.ts";
 
 export class IndexPiece {

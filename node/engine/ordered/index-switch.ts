@@ -11,10 +11,10 @@
 
 import { assert } from "../../base/assert.ts";
 import { OperatingError } from "../../base/errors.ts";
-import type { DirtyTracker } from "../dirty-tracker.ts";
-import { indexStateKey } from "../key-codec.ts";
+import type { DirtyTracker } from "../cache/dirty-tracker.ts";
+import { indexStateKey } from "../format/key-codec.ts";
 import type { SlotSpace } from "../slot-space.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../store/store.ts";
 import { BUILD_START } from "./build-position.ts";
 import { decodeIndexState, EMPTY, type IndexState, REMOVING } from "./index-format.ts";
 import type { PieceLoader } from "./piece-loader.ts";

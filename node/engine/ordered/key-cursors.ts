@@ -2,12 +2,12 @@
 
 import { compareRanges, readU64 } from "../../base/bytes/bytes.ts";
 import type { Keyspace } from "../../meta/tables/databases.ts";
-import { INDEX_KEY_OFFSET } from "../key-codec.ts";
-import type { KeySpan } from "../key-span.ts";
-import type { Overlay } from "../overlay.ts";
-import { OVERLAY_DELETED, OVERLAY_WRITTEN } from "../overlay-entry.ts";
-import type { RangeSlice } from "../store.ts";
+import { INDEX_KEY_OFFSET } from "../format/key-codec.ts";
+import type { KeySpan } from "../format/key-span.ts";
+import type { RangeSlice } from "../store/store.ts";
 import { View } from "../transaction.ts";
+import type { Overlay } from "../transactions/overlay.ts";
+import { OVERLAY_DELETED, OVERLAY_WRITTEN } from "../transactions/overlay-entry.ts";
 import { NO_TYPE } from "./index-format.ts";
 import type { KeyBlock } from "./key-block.ts";
 import type { KeySource } from "./key-merge.ts";

@@ -6,11 +6,11 @@
 
 import { assert } from "../../base/assert.ts";
 import type { Keyspace } from "../../meta/tables/databases.ts";
-import { type KeySpan, spanAfter } from "../key-span.ts";
-import type { Misses } from "../misses.ts";
-import type { RecordType } from "../record-format.ts";
+import { type KeySpan, spanAfter } from "../format/key-span.ts";
+import type { RecordType } from "../format/record-format.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import type { KeyVisitor } from "../transaction.ts";
+import type { Misses } from "../transactions/misses.ts";
 import { NO_TYPE } from "./index-format.ts";
 import { compareBounds, type IndexPiece } from "./index-piece.ts";
 import { addRunCursors, type KeyCursor, sliceCursor } from "./key-cursors.ts";

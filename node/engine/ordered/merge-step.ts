@@ -6,9 +6,9 @@
 
 import { assert } from "../../base/assert.ts";
 import type { Pace } from "../../base/time/pace.ts";
-import { BLOCK_KEY_OFFSET, type Generation, indexRunRange } from "../key-codec.ts";
-import { sliceKey } from "../range-slice.ts";
-import type { RangeRead, RangeSlice, StoreBatch } from "../store.ts";
+import { BLOCK_KEY_OFFSET, type Generation, indexRunRange } from "../format/key-codec.ts";
+import { sliceKey } from "../store/range-slice.ts";
+import type { RangeRead, RangeSlice, StoreBatch } from "../store/store.ts";
 import { NO_TYPE, type Run, type StoredRuns } from "./index-format.ts";
 import { SourceMerge } from "./key-merge.ts";
 import { blocksOf, RunCursor, RunWriter } from "./run-format.ts";

@@ -3,7 +3,7 @@
  * scans and writes in a loop sorts each key once. An entry's number is its position in the overlay, which has its present state.
  */
 
-import type { Overlay } from "../overlay.ts";
+import type { Overlay } from "../transactions/overlay.ts";
 import { NO_TYPE } from "./index-format.ts";
 import { KeyBlock } from "./key-block.ts";
 

@@ -1,10 +1,10 @@
 /** Makes a piece of the stored index from the first blocks of each run: one sorted slice without deleted keys. */
 
 import { writeU64 } from "../../base/bytes/bytes.ts";
-import { indexBounds, indexRunRange } from "../key-codec.ts";
-import { keyAbove } from "../key-span.ts";
-import type { SlicePacker } from "../range-slice.ts";
-import type { RangeRead, RangeSlice } from "../store.ts";
+import { indexBounds, indexRunRange } from "../format/key-codec.ts";
+import { keyAbove } from "../format/key-span.ts";
+import type { SlicePacker } from "../store/range-slice.ts";
+import type { RangeRead, RangeSlice } from "../store/store.ts";
 import { View } from "../transaction.ts";
 import { NO_TYPE } from "./index-format.ts";
 import { compareBounds, type IndexPiece } from "./index-piece.ts";

@@ -11,8 +11,8 @@
 import { assert } from "../../base/assert.ts";
 import { compareRanges, copyRange, readU32, readU64, writeU64 } from "../../base/bytes/bytes.ts";
 import { OperatingError } from "../../base/errors.ts";
-import { indexBlockKey, MAX_INDEX_KEY_BYTES, type RunPlace } from "../key-codec.ts";
-import type { RangeSlice, StoreBatch } from "../store.ts";
+import { indexBlockKey, MAX_INDEX_KEY_BYTES, type RunPlace } from "../format/key-codec.ts";
+import type { RangeSlice, StoreBatch } from "../store/store.ts";
 import { View } from "../transaction.ts";
 import { NO_TYPE } from "./index-format.ts";
 import type { KeySource } from "./key-merge.ts";

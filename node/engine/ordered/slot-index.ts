@@ -10,8 +10,8 @@
 
 import { assert } from "../../base/assert.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
-import type { Generation } from "../key-codec.ts";
-import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "../overlay-entry.ts";
+import type { Generation } from "../format/key-codec.ts";
+import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "../transactions/overlay-entry.ts";
 import { type IndexState, NO_TYPE, type StoredRuns } from "./index-format.ts";
 import type { IndexPiece } from "./index-piece.ts";
 import { KeyBlock } from "./key-block.ts";

@@ -6,7 +6,7 @@
  * in the background, until they are gone.
  */
 
-import type { StoreRange } from "../store.ts";
+import type { StoreRange } from "../store/store.ts";
 import { type NativeDatabase, readProperty } from "./binding.ts";
 
 /** Dead blobs are collected once they are this share of all files. */

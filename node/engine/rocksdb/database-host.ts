@@ -8,11 +8,11 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { present } from "../../base/assert.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { CheckStep } from "../disk-store.ts";
-import { bufferOf, type Chunks, freeChunks } from "../packed-batch.ts";
-import { type PackedSlices, SlicePacker } from "../range-slice.ts";
-import type { RangeRead, WriteOptions } from "../store.ts";
-import type { StoreStatistics } from "../store-statistics.ts";
+import type { CheckStep } from "../store/disk-store.ts";
+import { bufferOf, type Chunks, freeChunks } from "../store/packed-batch.ts";
+import { type PackedSlices, SlicePacker } from "../store/range-slice.ts";
+import type { StoreStatistics } from "../store/statistics.ts";
+import type { RangeRead, WriteOptions } from "../store/store.ts";
 import {
   loadBinding,
   type NativeDatabase,

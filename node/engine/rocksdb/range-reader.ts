@@ -1,8 +1,8 @@
 /** Iterators over RocksDB. They read the disk on the calling thread, so only the store's own thread uses them. */
 
 import { ScratchBuffer } from "../../base/bytes/scratch-buffer.ts";
-import { type Chunks, PackedBatch } from "../packed-batch.ts";
-import type { StoreRange } from "../store.ts";
+import { type Chunks, PackedBatch } from "../store/packed-batch.ts";
+import type { StoreRange } from "../store/store.ts";
 import { loadBinding, type NativeDatabase, type NativeIterator, type NativeTransaction } from "./binding.ts";
 
 /** Room for the two bounds of a range. A key is a user's key of up to 65,535 bytes, with a prefix. */

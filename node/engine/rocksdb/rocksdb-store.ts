@@ -17,9 +17,10 @@ import {
   notOpenError,
   refuseDamagedLog,
   storeError,
-} from "../disk-store.ts";
-import { bufferOf, type Chunks, freeChunks, PackedBatch, unpack } from "../packed-batch.ts";
-import { unpackSlices } from "../range-slice.ts";
+} from "../store/disk-store.ts";
+import { bufferOf, type Chunks, freeChunks, PackedBatch, unpack } from "../store/packed-batch.ts";
+import { unpackSlices } from "../store/range-slice.ts";
+import { StatisticsSum, type StoreStatistics } from "../store/statistics.ts";
 import type {
   RangeRead,
   RangeSlice,
@@ -30,8 +31,7 @@ import type {
   StoreRange,
   StoreSnapshot,
   WriteOptions,
-} from "../store.ts";
-import { StatisticsSum, type StoreStatistics } from "../store-statistics.ts";
+} from "../store/store.ts";
 import { loadBinding, type NativeDatabase, readMany } from "./binding.ts";
 import type { SentRange, SentRead } from "./database-host.ts";
 import { StoreThread } from "./store-thread.ts";

@@ -2,7 +2,7 @@
 
 import { parentPort } from "node:worker_threads";
 import { messageOf } from "../../base/errors.ts";
-import type { Chunks } from "../packed-batch.ts";
+import type { Chunks } from "../store/packed-batch.ts";
 import { DatabaseHost } from "./database-host.ts";
 
 export type Call = readonly [id: number, method: keyof DatabaseHost, args: readonly unknown[]];

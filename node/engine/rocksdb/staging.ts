@@ -5,7 +5,7 @@
  */
 
 import { copyRange } from "../../base/bytes/bytes.ts";
-import { bufferOf, forEachEntry } from "../packed-batch.ts";
+import { bufferOf, forEachEntry } from "../store/packed-batch.ts";
 import type { BufferPart, NativeTransaction } from "./binding.ts";
 
 const SHORT_BYTES = 1024;

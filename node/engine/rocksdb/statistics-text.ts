@@ -8,7 +8,7 @@
  *   Cumulative stall: 00:00:0.022 H:M:S, 2.7 percent               dbstats
  */
 
-import type { StoreStatistics } from "../store-statistics.ts";
+import type { StoreStatistics } from "../store/statistics.ts";
 
 export function parseStatistics(cfStats: string, dbStats: string): Omit<StoreStatistics, "pendingCompactionBytes"> {
   const columns = /^Priority .*/m.exec(cfStats)?.[0].trim().split(/\s+/) ?? [];

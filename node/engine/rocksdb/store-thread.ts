@@ -2,7 +2,7 @@
 
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
-import type { Chunks } from "../packed-batch.ts";
+import type { Chunks } from "../store/packed-batch.ts";
 import type { DatabaseHost } from "./database-host.ts";
 import type { Answer, Call } from "./rocksdb-worker.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import { Pace } from "../../base/time/pace.ts";
-import { countEvictable } from "../../engine/record-sampler.ts";
+import { countEvictable } from "../../engine/reads/record-sampler.ts";
 import { type AnswerOf, MAX_SAMPLE_KEYS, type QuestionOf, type SlotSample } from "../../meta/api/insight-relay.ts";
 import { MAX_SPLIT_KEY_BYTES } from "../../meta/tables/split-keys.ts";
 import { spaceOf } from "../../quota/quota-world.ts";

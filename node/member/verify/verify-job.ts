@@ -6,7 +6,7 @@
 
 import { aborted, type Clock, delay, type Timer } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { isStoreDamage } from "../../engine/store.ts";
+import { isStoreDamage } from "../../engine/store/store.ts";
 import type { VerifyPosition, VerifyState } from "../../meta/api/verify-api.ts";
 import type { Throttle } from "../../shard/hash/hash-writer.ts";
 import { hashSlot } from "../../shard/hash/slot-hash.ts";

@@ -3,7 +3,7 @@
  * compete again with the next sample. Pure.
  */
 
-import type { SampledRecord } from "../../engine/record-sampler.ts";
+import type { SampledRecord } from "../../engine/reads/record-sampler.ts";
 
 const SAMPLES_A_VICTIM = 5;
 const MAX_RUNNERS_UP = 128;

@@ -7,12 +7,12 @@
 import { readU32 } from "../../base/bytes/bytes.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
 import { OperatingError } from "../../base/errors.ts";
-import { INDEX_KEY_OFFSET, recordKeyOffset, recordKeyspace } from "../../engine/key-codec.ts";
+import { INDEX_KEY_OFFSET, recordKeyOffset, recordKeyspace } from "../../engine/format/key-codec.ts";
+import { recordEndMs, recordType } from "../../engine/format/record-format.ts";
 import { NO_TYPE } from "../../engine/ordered/index-format.ts";
 import { type KeySource, SourceMerge } from "../../engine/ordered/key-merge.ts";
 import { RunCursor } from "../../engine/ordered/run-format.ts";
-import { recordEndMs, recordType } from "../../engine/record-format.ts";
-import type { StoreEntry } from "../../engine/store.ts";
+import type { StoreEntry } from "../../engine/store/store.ts";
 import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { Throttle } from "./hash-writer.ts";
 import type { StoredIndex, StoredSlot } from "./stored-slot.ts";

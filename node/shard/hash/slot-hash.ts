@@ -6,7 +6,7 @@
  */
 
 import { ByteReader } from "../../base/bytes/byte-reader.ts";
-import { recordKeyHash, recordKeyOffset } from "../../engine/key-codec.ts";
+import { recordKeyHash, recordKeyOffset } from "../../engine/format/key-codec.ts";
 import {
   firstFieldExpiryMs,
   hasFieldExpiries,
@@ -16,8 +16,8 @@ import {
   recordExpireAtMs,
   recordPayloadStart,
   recordType,
-} from "../../engine/record-format.ts";
-import type { StoreEntry } from "../../engine/store.ts";
+} from "../../engine/format/record-format.ts";
+import type { StoreEntry } from "../../engine/store/store.ts";
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
 import { HashWriter, STEP_BYTES, type Throttle } from "./hash-writer.ts";
 import { IndexCheck } from "./index-check.ts";

@@ -1,10 +1,10 @@
 /** A slot's records and pages as the database has them at one log position. It may be held for long, and must be closed. */
 
 import type { HashKey } from "../../base/bytes/hash.ts";
-import { indexRunRange, indexStateKey, pageKey, recordRange } from "../../engine/key-codec.ts";
+import { indexRunRange, indexStateKey, pageKey, recordRange } from "../../engine/format/key-codec.ts";
+import type { AppliedPosition, SlotRecord } from "../../engine/format/slot-record.ts";
 import { decodeIndexState } from "../../engine/ordered/index-format.ts";
-import type { AppliedPosition, SlotRecord } from "../../engine/slot-record.ts";
-import type { Store, StoreIterator, StorePin, StoreSnapshot } from "../../engine/store.ts";
+import type { Store, StoreIterator, StorePin, StoreSnapshot } from "../../engine/store/store.ts";
 import type { PageNumber, TreeId } from "../../engine/transaction.ts";
 import { DATABASE_COUNT, type Keyspace } from "../../meta/tables/databases.ts";
 

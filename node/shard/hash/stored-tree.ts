@@ -6,8 +6,9 @@
 import { ByteReader } from "../../base/bytes/byte-reader.ts";
 import { readU32, readU48 } from "../../base/bytes/bytes.ts";
 import { OperatingError } from "../../base/errors.ts";
-import { childCount, childPage, childSize } from "../../engine/inner-page.ts";
-import { elementAt } from "../../engine/leaf-page.ts";
+import { type PageNumber, type TreeId, View } from "../../engine/transaction.ts";
+import { childCount, childPage, childSize } from "../../engine/trees/inner-page.ts";
+import { elementAt } from "../../engine/trees/leaf-page.ts";
 import {
   BYTES,
   HEADER_BYTES,
@@ -18,9 +19,8 @@ import {
   slotCount,
   slotsStart,
   type TreeKind,
-} from "../../engine/page.ts";
-import { type PageNumber, type TreeId, View } from "../../engine/transaction.ts";
-import { DESCRIPTOR_BYTES } from "../../engine/tree-pages.ts";
+} from "../../engine/trees/page.ts";
+import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
 import { STEP_BYTES, type Throttle } from "./hash-writer.ts";
 import type { StoredSlot } from "./stored-slot.ts";
 

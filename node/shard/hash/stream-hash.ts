@@ -6,8 +6,8 @@
 
 import { createHash } from "node:crypto";
 import { ByteReader } from "../../base/bytes/byte-reader.ts";
-import { KEYED } from "../../engine/page.ts";
-import { STREAM_HEADER_BYTES } from "../../engine/record-format.ts";
+import { STREAM_HEADER_BYTES } from "../../engine/format/record-format.ts";
+import { KEYED } from "../../engine/trees/page.ts";
 import type { HashWriter } from "./hash-writer.ts";
 import type { StoredSlot } from "./stored-slot.ts";
 import { damaged, type Element, StoredTree } from "./stored-tree.ts";

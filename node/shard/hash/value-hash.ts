@@ -5,7 +5,6 @@
 
 import type { ByteReader } from "../../base/bytes/byte-reader.ts";
 import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
-import { BYTES, KEYED, LIST } from "../../engine/page.ts";
 import {
   FIELD_EXPIRY_BYTES,
   RECORD_HASH,
@@ -14,7 +13,8 @@ import {
   RECORD_STREAM,
   RECORD_STRING,
   RECORD_ZSET,
-} from "../../engine/record-format.ts";
+} from "../../engine/format/record-format.ts";
+import { BYTES, KEYED, LIST } from "../../engine/trees/page.ts";
 import type { HashWriter } from "./hash-writer.ts";
 import type { StoredSlot } from "./stored-slot.ts";
 import { damaged, type Element, NO_BYTES, StoredTree } from "./stored-tree.ts";

@@ -7,7 +7,7 @@ import { readTable } from "../../../backup/archive/documents.ts";
 import { baseDoneKey, basesFolder, namedBackupKey, tableKey } from "../../../backup/archive/names.ts";
 import { namedBackupSchema, unpackPart } from "../../../backup/archive/objects.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { isIndexKind } from "../../../node/engine/key-codec.ts";
+import { isIndexKind } from "../../../node/engine/format/key-codec.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/archiver-world.ts";
 import { budget } from "../../support/random-budget.ts";

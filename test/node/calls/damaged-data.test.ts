@@ -8,9 +8,9 @@ import {
   recordRange,
   treeRange,
   wholeIndexRange,
-} from "../../../node/engine/key-codec.ts";
+} from "../../../node/engine/format/key-codec.ts";
 import type { SlotSpace } from "../../../node/engine/slot-space.ts";
-import type { StoreRange } from "../../../node/engine/store.ts";
+import type { StoreRange } from "../../../node/engine/store/store.ts";
 import { DAMAGE_TEXT, damageEntries } from "../../support/damaged-store.ts";
 import { importBetween, makeFolder, openEnd, startRedis, startTable } from "../../support/import-bench.ts";
 import { LiveNode, type LiveNodeOptions } from "../../support/live-node.ts";

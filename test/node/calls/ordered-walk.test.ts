@@ -9,7 +9,7 @@ import { STOPPED } from "../../../node/calls/walk-calls.ts";
 import { keyPieceCommand } from "../../../node/commands/keys/key-piece.ts";
 import { MAX_RESTARTS } from "../../../node/commands/keys/scan-cursors.ts";
 import { SCAN_SKIPPED_KEYS } from "../../../node/commands/keys/scan-pages.ts";
-import { OverlayTransaction } from "../../../node/engine/overlay-transaction.ts";
+import { OverlayTransaction } from "../../../node/engine/transactions/overlay-transaction.ts";
 import type { ListeningClient } from "../../support/listening-client.ts";
 import { randomName, randomRange } from "../../support/name-range-model.ts";
 import { keysOf, numberedKeys, openOrdered, type ScanPage, scanPages, setKeys } from "../../support/ordered-nodes.ts";

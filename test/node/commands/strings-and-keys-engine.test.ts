@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { keyCommands } from "../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../node/commands/string/strings.ts";
-import { hasRecordExpiry } from "../../../node/engine/record-format.ts";
+import { hasRecordExpiry } from "../../../node/engine/format/record-format.ts";
 import { EngineCommands } from "../../support/engine-commands.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../support/engine-harness.ts";
 import { KeyModel } from "../../support/key-model.ts";

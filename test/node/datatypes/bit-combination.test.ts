@@ -4,7 +4,7 @@ import { finishSteps } from "../../../node/base/steps.ts";
 import { BitCombination } from "../../../node/datatypes/bit-combination.ts";
 import { LiveRecord } from "../../../node/datatypes/record.ts";
 import { copyFromString, overwriteString, stringSize } from "../../../node/datatypes/string.ts";
-import { ByteTree } from "../../../node/engine/byte-tree.ts";
+import { ByteTree } from "../../../node/engine/trees/byte-tree.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
 import { budget } from "../../support/random-budget.ts";
 import { checkTree } from "../../support/tree-invariants.ts";

@@ -3,7 +3,7 @@ import { fieldEndBytes, readField, writeField } from "../../../node/datatypes/bi
 import { LiveRecord } from "../../../node/datatypes/record.ts";
 import { copyFromString, writeString } from "../../../node/datatypes/string.ts";
 import { StringEditor } from "../../../node/datatypes/string-editor.ts";
-import { CHUNK_MAX_BYTES } from "../../../node/engine/page.ts";
+import { CHUNK_MAX_BYTES } from "../../../node/engine/trees/page.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
 
 const KEY = Buffer.from("k");

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { LiveRecord, TREE_FORM } from "../../../node/datatypes/record.ts";
-import { RECORD_HASH, RECORD_STRING } from "../../../node/engine/record-format.ts";
+import { RECORD_HASH, RECORD_STRING } from "../../../node/engine/format/record-format.ts";
 import { View } from "../../../node/engine/transaction.ts";
 import { MapTransaction } from "../../support/map-transaction.ts";
 

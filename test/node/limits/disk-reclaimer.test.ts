@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
-import { COMPACT_STEP_BYTES } from "../../../node/engine/garbage.ts";
-import { generationRange } from "../../../node/engine/key-codec.ts";
-import type { StoreRange } from "../../../node/engine/store.ts";
+import { COMPACT_STEP_BYTES } from "../../../node/engine/cleanup/garbage.ts";
+import { generationRange } from "../../../node/engine/format/key-codec.ts";
+import type { StoreRange } from "../../../node/engine/store/store.ts";
 import { DiskReclaimer } from "../../../node/limits/disk-reclaimer.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 

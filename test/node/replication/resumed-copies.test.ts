@@ -1,7 +1,7 @@
 /** Copies that are interrupted, in virtual time. */
 
 import { expect, test } from "vitest";
-import { generationRange, incomingGenerationRange } from "../../../node/engine/key-codec.ts";
+import { generationRange, incomingGenerationRange } from "../../../node/engine/format/key-codec.ts";
 import { LearnerCluster, MIB, TARGET } from "../../support/learner-cluster.ts";
 import { seeds } from "../../support/random-budget.ts";
 import type { Crash } from "../../support/replica-machine.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { expect, test, vi } from "vitest";
-import { OverlayTransaction } from "../../../node/engine/overlay-transaction.ts";
+import { OverlayTransaction } from "../../../node/engine/transactions/overlay-transaction.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 import type { ListeningClient } from "../../support/listening-client.ts";
 import { keysOf, numberedKeys, openOrdered, type ScanPage, scanPages, setKeys } from "../../support/ordered-nodes.ts";

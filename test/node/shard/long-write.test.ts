@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { present } from "../../../node/base/assert.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { Prng } from "../../../node/base/prng.ts";
-import { ReadPath } from "../../../node/engine/read-path.ts";
+import { ReadPath } from "../../../node/engine/reads/read-path.ts";
 import { hangLimitMs, seeds } from "../../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
 import { TABLE } from "../../support/test-log.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { sha256 } from "../../../node/base/auth/mac.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { generationRange, incomingGenerationRange, KIND_PAGE } from "../../../node/engine/key-codec.ts";
+import { generationRange, incomingGenerationRange, KIND_PAGE } from "../../../node/engine/format/key-codec.ts";
 import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
 import { TABLE } from "../../support/test-log.ts";

@@ -5,7 +5,7 @@ import { nextTurn } from "../../../node/base/clock.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
 import { TimeAccount } from "../../../node/base/time/time-account.ts";
 import { TableView } from "../../../node/calls/tables.ts";
-import { NO_STATISTICS, type StoreStatistics } from "../../../node/engine/store-statistics.ts";
+import { NO_STATISTICS, type StoreStatistics } from "../../../node/engine/store/statistics.ts";
 import { STEP_REPLICAS } from "../../../node/member/slot-census.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 import { hashLayout } from "../../../node/meta/slot.ts";

@@ -4,7 +4,7 @@ import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
-import { NO_STATISTICS } from "../../../node/engine/store-statistics.ts";
+import { NO_STATISTICS } from "../../../node/engine/store/statistics.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { NodeFigures } from "../../../node/status/node-figures.ts";
 import { observeTables } from "../../../node/status/table-metrics.ts";

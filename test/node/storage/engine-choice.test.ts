@@ -6,7 +6,7 @@ import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { DataDirectory } from "../../../node/engine/data-directory.ts";
-import { batchMarkRange } from "../../../node/engine/key-codec.ts";
+import { batchMarkRange } from "../../../node/engine/format/key-codec.ts";
 import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
 import { ALL_KEYS } from "../../../node/storage/conversion.ts";
 import { EngineChoice } from "../../../node/storage/engine-choice.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { codeOf } from "../../../node/base/errors.ts";
 import { DataDirectory } from "../../../node/engine/data-directory.ts";
-import { isStoreDamage, type StoreEntry } from "../../../node/engine/store.ts";
+import { isStoreDamage, type StoreEntry } from "../../../node/engine/store/store.ts";
 import { STORAGE_ENGINES, type StorageEngine } from "../../../node/meta/storage-engine.ts";
 import { isDataFault } from "../../../node/program/replace-data.ts";
 import { LAST_BATCH_FILE } from "../../../node/storage/batch-marks.ts";

@@ -163,7 +163,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "consistent/tornTurns",
   },
   "flush-past-commit": {
-    file: "node/engine/flusher.ts",
+    file: "node/engine/flush/flusher.ts",
     edits: [["this.#deps.commitIndexOf?.(space) ?? ", ""]],
     foundBy: /^past the commit/,
     story: "consistent/noMajority",

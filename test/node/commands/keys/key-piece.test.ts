@@ -18,7 +18,7 @@ import { bytesOf, END, type KeySearch } from "../../../../node/commands/keys/key
 import { commandNamed } from "../../../../node/commands/registry.ts";
 import type { DataCommand } from "../../../../node/commands/table/command.ts";
 import { lookups } from "../../../../node/datatypes/record.ts";
-import { RECORD_STRING } from "../../../../node/engine/record-format.ts";
+import { RECORD_STRING } from "../../../../node/engine/format/record-format.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { MapTransaction } from "../../../support/map-transaction.ts";
 import { budget } from "../../../support/random-budget.ts";

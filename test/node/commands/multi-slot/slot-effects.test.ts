@@ -3,7 +3,7 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { findEffects } from "../../../../node/commands/multi-slot/slot-effects.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
 import type { Transaction } from "../../../../node/engine/transaction.ts";
-import { TrialTransaction } from "../../../../node/engine/trial-transaction.ts";
+import { TrialTransaction } from "../../../../node/engine/transactions/trial-transaction.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { MapTransaction } from "../../../support/map-transaction.ts";
 

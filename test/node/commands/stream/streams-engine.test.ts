@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { generationRange, KIND_PAGE } from "../../../../node/engine/key-codec.ts";
+import { generationRange, KIND_PAGE } from "../../../../node/engine/format/key-codec.ts";
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";

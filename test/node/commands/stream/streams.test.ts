@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { BLOCK } from "../../../../node/commands/table/command.ts";
 import { findKeyPositions } from "../../../../node/commands/table/keys.ts";
-import { FREE_PAGE_NUMBERS } from "../../../../node/engine/tree-pages.ts";
+import { FREE_PAGE_NUMBERS } from "../../../../node/engine/trees/tree-pages.ts";
 import { checkStreams, StreamRunner } from "../../../support/stream-runner.ts";
 
 const MAX = "18446744073709551615";

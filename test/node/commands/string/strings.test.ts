@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { keyCommands } from "../../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
-import { RECORD_HASH } from "../../../../node/engine/record-format.ts";
+import { RECORD_HASH } from "../../../../node/engine/format/record-format.ts";
 import { CommandRunner } from "../../../support/run-command.ts";
 import { testCommand } from "../../../support/test-command.ts";
 

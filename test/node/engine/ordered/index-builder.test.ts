@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
-import { indexStateKey, wholeIndexRange } from "../../../../node/engine/key-codec.ts";
+import { indexStateKey, wholeIndexRange } from "../../../../node/engine/format/key-codec.ts";
 import { TURN } from "../../../../node/engine/ordered/index-builder.ts";
 import { deleteText, scanInOrder, writeText } from "../../../contract/transaction.contract.ts";
 import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/engine-harness.ts";

@@ -1,8 +1,8 @@
 /** What an ordered scan costs: reads of the database, memory, and the work of one call. */
 
 import { expect, test, vi } from "vitest";
-import { MAX_USER_KEY_BYTES } from "../../../../node/engine/key-codec.ts";
-import type { KeySpan } from "../../../../node/engine/key-span.ts";
+import { MAX_USER_KEY_BYTES } from "../../../../node/engine/format/key-codec.ts";
+import type { KeySpan } from "../../../../node/engine/format/key-span.ts";
 import type { SlotSpace } from "../../../../node/engine/slot-space.ts";
 import { MISS } from "../../../../node/engine/transaction.ts";
 import { ALL_KEYS, deleteText, scanInOrder, writeText } from "../../../contract/transaction.contract.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
-import { generationRange, KIND_PAGE } from "../../../../node/engine/key-codec.ts";
+import { generationRange, KIND_PAGE } from "../../../../node/engine/format/key-codec.ts";
 import { hashSlot } from "../../../../node/shard/hash/slot-hash.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { DatabaseMap } from "../../../../node/engine/database-map.ts";
+import { DatabaseMap } from "../../../../node/engine/format/database-map.ts";
 import {
   snapshotAbortCodec,
   snapshotAckCodec,

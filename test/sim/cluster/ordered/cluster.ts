@@ -4,7 +4,7 @@ import { present } from "../../../../node/base/assert.ts";
 import { delay, every } from "../../../../node/base/clock.ts";
 import { ClientServer } from "../../../../node/clients/client-server.ts";
 import type { DataPlaneOptions } from "../../../../node/data-plane.ts";
-import { MemoryStore } from "../../../../node/engine/memory-store.ts";
+import { MemoryStore } from "../../../../node/engine/store/memory-store.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { Consistency, SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
 import { tableSpec } from "../../../support/cluster-states.ts";

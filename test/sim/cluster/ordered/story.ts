@@ -1,6 +1,6 @@
 /** The story of ordered keys: a table of any kind, and a client that compares it with a model before, during and after faults. */
 
-import { isIndexKind } from "../../../../node/engine/key-codec.ts";
+import { isIndexKind } from "../../../../node/engine/format/key-codec.ts";
 import { TURN } from "../../../../node/engine/ordered/index-builder.ts";
 import { MERGE_TURN } from "../../../../node/engine/ordered/index-merger.ts";
 import { BLOCK } from "../../../../node/engine/ordered/run-format.ts";

@@ -1,0 +1,128 @@
+/**
+ * The dirty entries of one slot in the order in which they became dirty, in typed arrays.
+ * Invariant: an entry knows its position (word 4), so that it can be replaced when it moves and taken out in O(1);
+ * a position that was taken out holds ref 0.
+ */
+
+import type { StoreBatch } from "../store/store.ts";
+import type { Ref } from "./slab.ts";
+
+const FIRST_CAPACITY = 16;
+/** Sort keys of pages start here: behind all hashes of records. */
+export const PAGE_SORT_BASE = 2 ** 32;
+/** Sorted in one go, about a millisecond: the order only makes the database's work shorter. */
+export const SORTED_TOGETHER = 16 * 1024;
+/** A sort key of 33 bits and a position of 20 fit a double. */
+const MAX_QUICKLY_SORTED = 1 << 20;
+
+/** The numbers below `count` in the order of `keys`, which are whole numbers below 2^33. */
+export function orderByKey(keys: ArrayLike<number>, count: number): Uint32Array {
+  const order = new Uint32Array(count);
+  if (count > MAX_QUICKLY_SORTED) {
+    // Only where flushes were held up for long: sorting by a function takes ten times as long.
+    for (let i = 0; i < count; i++) order[i] = i;
+    return order.sort((left, right) => (keys[left] as number) - (keys[right] as number) || left - right);
+  }
+  const joined = new Float64Array(count);
+  for (let i = 0; i < count; i++) joined[i] = (keys[i] as number) * MAX_QUICKLY_SORTED + i;
+  joined.sort();
+  for (let i = 0; i < count; i++) order[i] = (joined[i] as number) % MAX_QUICKLY_SORTED;
+  return order;
+}
+
+export class DirtyList {
+  refs = new Int32Array(FIRST_CAPACITY);
+  /** What orders each entry by its database key, roughly; pages behind records. */
+  sortKeys = new Float64Array(FIRST_CAPACITY);
+  /** Positions in use, those taken out included. */
+  count = 0;
+  /** Bytes of the entries in it, headers included. */
+  sizeBytes = 0;
+
+  /** Adds an entry and answers its position. */
+  add(ref: Ref, sortKey: number): number {
+    if (this.count === this.refs.length) this.#grow();
+    const position = this.count++;
+    this.refs[position] = ref;
+    this.sortKeys[position] = sortKey;
+    return position;
+  }
+
+  /** SORTED_TOGETHER positions from `from` on, or what there is, in the order of the entries' database keys. */
+  order(from: number): Uint32Array {
+    const end = Math.min(this.count, from + SORTED_TOGETHER);
+    return orderByKey(this.sortKeys.subarray(from, end), end - from).map((position) => from + position);
+  }
+
+  hasMorePagesThan(limit: number): boolean {
+    let pageCount = 0;
+    for (let i = 0; i < this.count; i++) {
+      if ((this.sortKeys[i] as number) >= PAGE_SORT_BASE && ++pageCount > limit) return true;
+    }
+    return false;
+  }
+
+  #grow(): void {
+    const refs = new Int32Array(2 * this.refs.length);
+    refs.set(this.refs);
+    this.refs = refs;
+    const sortKeys = new Float64Array(2 * this.sortKeys.length);
+    sortKeys.set(this.sortKeys);
+    this.sortKeys = sortKeys;
+  }
+}
+
+/** Keys one behind the other: there may be as many as dirty entries, each for seconds only. */
+export class KeyPack {
+  #bytes = Buffer.alloc(0);
+  readonly #ends: number[] = [];
+
+  get count(): number {
+    return this.#ends.length;
+  }
+
+  add(key: Buffer): void {
+    const start = this.#ends.at(-1) ?? 0;
+    const end = start + key.length;
+    if (end > this.#bytes.length) {
+      const larger = Buffer.allocUnsafeSlow(Math.max(256, 2 * end));
+      this.#bytes.copy(larger, 0, 0, start);
+      this.#bytes = larger;
+    }
+    key.copy(this.#bytes, start);
+    this.#ends.push(end);
+  }
+
+  addAll(others: KeyPack): void {
+    for (let i = 0; i < others.count; i++) this.add(others.at(i));
+  }
+
+  /** Valid until the next `add`. */
+  at(position: number): Buffer {
+    return this.#bytes.subarray(this.#ends[position - 1] ?? 0, this.#ends[position]);
+  }
+}
+
+/** Writes that are kept as copies until the batch that they belong to is made. */
+export class EarlyWrites {
+  /** Keys and values: memory that is taken beside the cache. */
+  sizeBytes = 0;
+  readonly #operations: { readonly key: Buffer; readonly value: Buffer | undefined }[] = [];
+
+  put(key: Buffer, value: Buffer): void {
+    this.#operations.push({ key: Buffer.from(key), value: Buffer.from(value) });
+    this.sizeBytes += key.length + value.length;
+  }
+
+  delete(key: Buffer): void {
+    this.#operations.push({ key: Buffer.from(key), value: undefined });
+    this.sizeBytes += key.length;
+  }
+
+  addTo(batch: StoreBatch): void {
+    for (const { key, value } of this.#operations) {
+      if (value) batch.put(key, value);
+      else batch.delete(key);
+    }
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * Turns a cache entry into the database writes that stand for it (docs/formats/keys.md).
+ * A record with an expiry, its own or a field's, also gets its entry in the expiry index; that of an earlier expiry goes by the slot's
+ * `staleExpiryKeys`.
+ */
+
+import { hash32 } from "../../base/bytes/hash.ts";
+import { expiryKey, rawPageKey, recordKey } from "../format/key-codec.ts";
+import { keyspaceOf } from "../format/keyspace-salt.ts";
+import { recordDueMs } from "../format/record-format.ts";
+import type { FrozenSet } from "../slot-space.ts";
+import type { StoreBatch } from "../store/store.ts";
+import {
+  ENTRY_HEADER_BYTES,
+  FLAG_ABSENT,
+  FLAG_PAGE,
+  KEY_LENGTH_MASK,
+  WORD_FLAGS,
+  WORD_HASH,
+  WORD_LENGTH,
+} from "./cache-entry.ts";
+import type { Ref, Slab } from "./slab.ts";
+
+const NOTHING = Buffer.alloc(0);
+
+/** Adds what the entry at `ref` is to `out`, which copies it. */
+export function encodeEntry(
+  slab: Slab,
+  ref: Ref,
+  target: {
+    readonly frozen: FrozenSet;
+    readonly out: Pick<StoreBatch, "put" | "delete">;
+  },
+): void {
+  const { buf, words } = slab.chunkOf(ref);
+  const at = slab.wordOf(ref);
+  const flags = words[at + WORD_FLAGS] as number;
+  const start = (at << 2) + ENTRY_HEADER_BYTES;
+  const end = start + (flags & KEY_LENGTH_MASK);
+  const hash = (words[at + WORD_HASH] as number) >>> 0;
+  const { frozen, out } = target;
+  const { generation } = frozen.record;
+  const range = { buf, start, end };
+  const key = flags & FLAG_PAGE ? rawPageKey(generation, range) : keyOfRecord(frozen, hash, range);
+  if (flags & FLAG_ABSENT) {
+    out.delete(key);
+    return;
+  }
+  out.put(key, buf.subarray(end, end + (words[at + WORD_LENGTH] as number)));
+  const expireAtMs = flags & FLAG_PAGE ? 0 : recordDueMs(buf, end);
+  if (expireAtMs !== 0) {
+    out.put(expiryKey(generation, { expireAtMs, hash }, range), NOTHING);
+    if (expireAtMs < frozen.nextExpiryMs) frozen.nextExpiryMs = expireAtMs;
+  }
+}
+
+function keyOfRecord(
+  { record, hashKey }: FrozenSet,
+  saltedHash: number,
+  key: { readonly buf: Buffer; readonly start: number; readonly end: number },
+): Buffer {
+  // A slot without a map has dirty records in key space 0 alone, and is spared the hashing.
+  const hash = record.databases === undefined ? saltedHash : hash32(hashKey, key.buf, key.start, key.end);
+  return recordKey({ generation: record.generation, keyspace: keyspaceOf(saltedHash, hash) }, hash, key);
+}

@@ -1,0 +1,48 @@
+/**
+ * A Bloom filter of the records that the cache has evicted. If a slot was empty at some time since the start, a record that is
+ * neither cached nor in this filter does not exist. So a bulk load need not ask the database about each new key.
+ * Nothing is ever removed. A full filter only sends every lookup to the database, as if there were none.
+ */
+
+import type { Generation } from "../format/key-codec.ts";
+
+const MAX_BYTES = 256 * 1024 * 1024;
+
+export class EvictedFilter {
+  /** What it takes now. */
+  sizeBytes = 0;
+  readonly #wordCount: number;
+  /** A record sets up to four bits of one word, so a lookup touches one cache line. Made by the first eviction. */
+  #words: Int32Array | undefined;
+
+  /** It takes the largest power of two up to `limitBytes`. */
+  constructor(limitBytes: number) {
+    this.#wordCount = 2 ** Math.floor(Math.log2(Math.max(1, Math.min(MAX_BYTES, limitBytes) / 4)));
+  }
+
+  /** @param hash as the cache knows it. */
+  add(generation: Generation, hash: number): void {
+    this.#words ??= new Int32Array(this.#wordCount);
+    this.sizeBytes = 4 * this.#wordCount;
+    const mixed = mix(generation, hash);
+    const at = mixed & (this.#words.length - 1);
+    this.#words[at] = (this.#words[at] as number) | bitsOf(mixed);
+  }
+
+  mayHave(generation: Generation, hash: number): boolean {
+    const words = this.#words;
+    if (words === undefined) return false;
+    const mixed = mix(generation, hash);
+    return (bitsOf(mixed) & ~(words[mixed & (words.length - 1)] as number)) === 0;
+  }
+}
+
+function mix(generation: Generation, hash: number): number {
+  return hash ^ Math.imul(generation, 0x85ebca6b);
+}
+
+/** A shift takes the low five bits of its count. */
+function bitsOf(mixed: number): number {
+  const spread = Math.imul(mixed ^ (mixed >>> 16), 0x9e3779b1);
+  return (1 << (spread >>> 27)) | (1 << (spread >>> 22)) | (1 << (spread >>> 17)) | (1 << (spread >>> 12));
+}

@@ -1,0 +1,248 @@
+/**
+ * Deletes in the background what was dropped at once: generations (FLUSHDB, dropped replicas) and trees, in the
+ * database; and entries of dropped generations in the cache.
+ * Invariants: what is to be deleted is marked in the database by the batch that dropped it, and the mark is deleted
+ * last, so that the work goes on after a crash. Nothing here is read again. Generations and trees do not wait for each
+ * other.
+ */
+
+import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
+import { PAGE_KEY_BYTES } from "../cache/cache-entry.ts";
+import {
+  droppedGenerationRange,
+  droppedTreeRange,
+  generationRange,
+  parseDroppedGenerationKey,
+  parseDroppedTreeKey,
+  slotKey,
+  treeRange,
+} from "../format/key-codec.ts";
+import { encodeSlotRecord, type SlotRecord } from "../format/slot-record.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import { isStoreDamage, type StoreBatch, type StoreEntry, type StoreRange } from "../store/store.ts";
+
+const POLL_MS = 500;
+/** Keys deleted at a time, marks included. */
+const TURN_KEYS = 1024;
+/** And their values at most, but for the last: one element of a collection may have any size. */
+const TURN_BYTES = 1024 * 1024;
+/**
+ * Nothing is written to a dropped generation's range again, so the engine would keep its files for good. It is compacted in steps of
+ * this size, each of which holds up other compactions for about a second.
+ */
+export const COMPACT_STEP_BYTES = 128 * 1024 * 1024;
+/** Less than this shares its tables with other data, and is not worth rewriting them. */
+export const COMPACT_FROM_BYTES = 8 * 1024 * 1024;
+/** Cache items looked at in a row. */
+const SWEEP_ITEMS = 2048;
+
+export interface GarbageDeps extends BackgroundDeps {
+  /** See Flusher. */
+  readonly runAlone: (work: () => Promise<void>) => Promise<void>;
+}
+
+export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
+  /** Keys deleted since the start, without marks. */
+  deletedCount = 0;
+  readonly #turns: SlotTurns;
+  #mayHaveGenerations = true;
+  /** Marks of generations that were read and are still to be worked off. */
+  #generations: readonly Buffer[] = [];
+  /** Where a range goes on that is deleted in part, by its mark: the engine would walk over all that was deleted before. */
+  readonly #reached = new Map<string, Buffer>();
+  /** The marks of ranges that are damaged. They stay until the next start, and the others are worked off. */
+  readonly #damaged = new Set<string>();
+  /** What was deleted of a generation since it was last compacted. */
+  #uncompacted: { readonly gte: Buffer; sizeBytes: number } | undefined;
+  #sweepHand: { chunk: number; item: number } | undefined;
+
+  constructor(deps: GarbageDeps) {
+    super(deps, "garbage", POLL_MS);
+    this.#turns = new SlotTurns(deps, (space) => space.mayHaveDroppedTrees);
+  }
+
+  /** A slot was opened with data of an earlier run. */
+  noteStored(space: SlotSpace): void {
+    space.mayHaveDroppedTrees = true;
+  }
+
+  /** The database may have marks of generations that were not seen yet. */
+  noteMarked(): void {
+    this.#mayHaveGenerations = true;
+  }
+
+  /** A generation was dropped: the cache has entries of it, and the database a mark now or after the slot's flush. */
+  noteDropped(): void {
+    this.noteMarked();
+    this.#sweepHand = { chunk: 1, item: 0 };
+  }
+
+  protected async turn(): Promise<boolean> {
+    this.pace.chargeTo(undefined);
+    await this.#sweep();
+    const hadGenerations = await this.#deleteGenerations();
+    const space = this.#turns.next();
+    if (space !== undefined) await this.#turns.blame(space, this.#deleteTrees(space));
+    const hadWork = hadGenerations || space !== undefined;
+    // What is left then is of slots that were dropped themselves meanwhile.
+    if (!hadWork) this.#reached.clear();
+    return hadWork;
+  }
+
+  async #deleteGenerations(): Promise<boolean> {
+    if (this.#generations.length === 0 && this.#mayHaveGenerations) {
+      this.#mayHaveGenerations = false;
+      const marks = await this.read(droppedGenerationRange(), TURN_KEYS, TURN_BYTES);
+      if (marks.length === TURN_KEYS) this.#mayHaveGenerations = true;
+      this.#generations = this.#intact(marks.map(({ key }) => key));
+    }
+    if (this.#generations.length === 0) return false;
+    const range = generationRange(parseDroppedGenerationKey(this.#generations[0] as Buffer));
+    const { doneCount, entries } = await this.#deleteMarked(this.#generations, (mark) =>
+      generationRange(parseDroppedGenerationKey(mark)),
+    );
+    this.#generations = this.#generations.slice(doneCount);
+    this.#uncompacted ??= { gte: range.gte, sizeBytes: 0 };
+    this.#uncompacted.sizeBytes += entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    const { gte, sizeBytes } = this.#uncompacted;
+    if (doneCount === 0 && sizeBytes < COMPACT_STEP_BYTES) return true;
+    const lt = doneCount > 0 ? range.lt : (entries.at(-1)?.key ?? gte);
+    this.#uncompacted = doneCount > 0 ? undefined : { gte: lt, sizeBytes: 0 };
+    if (sizeBytes >= COMPACT_FROM_BYTES) await this.deps.store.compact({ gte, lt });
+    return true;
+  }
+
+  async #deleteTrees(space: SlotSpace): Promise<void> {
+    const { generation } = space;
+    this.pace.chargeTo(space.table);
+    space.mayHaveDroppedTrees = false;
+    const found = await this.read(droppedTreeRange(generation, TURN_KEYS), TURN_KEYS, TURN_BYTES);
+    const marks = this.#intact(found.map(({ key }) => key));
+    if (marks.length === 0) return;
+    // Alone: the slot record says the size, too, and no flush may write another one meanwhile.
+    await this.deps.runAlone(async () => {
+      let size: SizeChange | undefined;
+      const { doneCount, entries } = await this.#deleteMarked(
+        marks,
+        (mark) => treeRange(generation, parseDroppedTreeKey(mark)),
+        (batch, entries) => {
+          size = new SizeChange(space, generation, entries);
+          size.addTo(batch);
+        },
+      );
+      size?.apply();
+      if (space.generation === generation && space.deadBytes !== undefined) {
+        for (const { key, value } of entries) {
+          space.deadBytes.noteCollected(parseDroppedTreeKey(key), PAGE_KEY_BYTES + value.length);
+        }
+        for (const mark of marks.slice(0, doneCount))
+          space.deadBytes.noteCollected(parseDroppedTreeKey(mark), Infinity);
+      }
+      const isLeft = doneCount < marks.length || found.length === TURN_KEYS;
+      if (isLeft && space.generation === generation) space.mayHaveDroppedTrees = true;
+    });
+  }
+
+  /**
+   * Deletes up to TURN_KEYS keys in one batch: what the marks stand for, one after another, and the marks of what is gone
+   * by that. Answers how many marks those are. `complete` adds to the batch, which has the other entries.
+   */
+  async #deleteMarked(
+    marks: readonly Buffer[],
+    rangeOf: (mark: Buffer) => StoreRange,
+    complete: (batch: StoreBatch, entries: readonly StoreEntry[]) => void = () => {},
+  ): Promise<{ readonly doneCount: number; readonly entries: readonly StoreEntry[] }> {
+    const { store } = this.deps;
+    const entries: StoreEntry[] = [];
+    const done: Buffer[] = [];
+    let begun: Buffer | undefined;
+    for (const mark of marks) {
+      const limit = TURN_KEYS - entries.length - done.length;
+      if (limit === 0 || this.isStopped) break;
+      const { gte, lt } = rangeOf(mark);
+      this.deps.cache.readers.beforeCollect({ gte, lt });
+      const found = await this.read({ gte: this.#reached.get(nameOf(mark)) ?? gte, lt }, limit, TURN_BYTES).catch(
+        (error: unknown) => {
+          if (isStoreDamage(error)) this.#damaged.add(nameOf(mark));
+          throw error;
+        },
+      );
+      entries.push(...found);
+      if (found.length === limit || found.reduce((sum, { value }) => sum + value.length, 0) >= TURN_BYTES) {
+        begun = mark;
+        break;
+      }
+      done.push(mark);
+    }
+    const batch = store.newBatch();
+    for (const { key } of entries) batch.delete(key);
+    for (const mark of done) batch.delete(mark);
+    complete(batch, entries);
+    // What takes several batches: after a loss of power the last one may be there, and an earlier one not. Its keys would stay
+    // for good without the mark.
+    const isPart = begun !== undefined || done.some((mark) => this.#reached.has(nameOf(mark)));
+    await store.write(batch, { sync: isPart });
+    this.deletedCount += entries.length;
+    for (const mark of done) this.#reached.delete(nameOf(mark));
+    const last = entries.at(-1);
+    if (begun && last) this.#reached.set(nameOf(begun), keyBehind(last.key));
+    return { doneCount: done.length, entries };
+  }
+
+  #intact(marks: readonly Buffer[]): readonly Buffer[] {
+    return marks.filter((mark) => !this.#damaged.has(nameOf(mark)));
+  }
+
+  async #sweep(): Promise<void> {
+    while (this.#sweepHand !== undefined && !this.isStopped) {
+      if (this.deps.cache.sweep(this.#sweepHand, SWEEP_ITEMS)) this.#sweepHand = undefined;
+      await this.pace.nextSlice();
+    }
+  }
+
+  protected forgetProgress(): void {
+    this.#mayHaveGenerations = true;
+    this.#generations = this.#intact(this.#generations);
+    for (const space of this.deps.spaces()) space.mayHaveDroppedTrees = true;
+  }
+}
+
+/** What a slot's size loses with deleted pages: in the database by the same batch, so that a crash cannot part them. */
+class SizeChange {
+  readonly #space: SlotSpace;
+  readonly #generation: number;
+  readonly #sizeBytes: number;
+  /** Undefined where the database has the slot in another generation by now. */
+  readonly #flushed: SlotRecord | undefined;
+
+  constructor(space: SlotSpace, generation: number, deleted: readonly StoreEntry[]) {
+    this.#space = space;
+    this.#generation = generation;
+    this.#sizeBytes = deleted.reduce((sum, { value }) => sum + PAGE_KEY_BYTES + value.length, 0);
+    const { flushed, isDropped } = space;
+    const isSame = flushed.generation === generation && !isDropped;
+    this.#flushed = isSame ? reduced(flushed, this.#sizeBytes) : undefined;
+  }
+
+  addTo(batch: StoreBatch): void {
+    const { table, slot } = this.#space;
+    if (this.#flushed !== undefined) batch.put(slotKey(table, slot), encodeSlotRecord(this.#flushed));
+  }
+
+  /** The batch is written. Where the slot was emptied meanwhile, its size is another one. */
+  apply(): void {
+    const space = this.#space;
+    const { frozen } = space;
+    if (this.#flushed !== undefined) space.flushed = this.#flushed;
+    if (space.generation === this.#generation) space.sizeBytes -= this.#sizeBytes;
+    if (frozen?.record.generation === this.#generation) frozen.record = reduced(frozen.record, this.#sizeBytes);
+  }
+}
+
+function reduced(record: SlotRecord, bySizeBytes: number): SlotRecord {
+  return { ...record, sizeBytes: Math.max(0, record.sizeBytes - bySizeBytes) };
+}
+
+function nameOf(mark: Buffer): string {
+  return mark.toString("latin1");
+}

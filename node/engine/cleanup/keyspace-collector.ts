@@ -1,0 +1,171 @@
+/**
+ * Removes the records of abandoned key spaces in the background: what FLUSHDB has left beside other databases.
+ *
+ * Invariants
+ * 1. Records are deleted by transactions that are not logged, as the expirer's are. So their trees, expiry entries and counts
+ *    go with them in one flush, and a crash or a revert leaves a state from which the work goes on.
+ * 2. Only the slot's present map says what is abandoned. It is asked in the transaction that deletes.
+ * 3. A pass sees what the database has. What was dirty then is found by the next one, which waits for a flush.
+ */
+
+import type { Keyspace } from "../../meta/tables/databases.ts";
+import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
+import { type DatabaseMap, NO_DATABASE } from "../format/database-map.ts";
+import { type Generation, KEYSPACES, keyspacesRange, recordKeyOffset, recordKeyspace } from "../format/key-codec.ts";
+import { recordTreeIds } from "../format/record-format.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import type { StoreEntry, StoreRange } from "../store/store.ts";
+import { MISS, View } from "../transaction.ts";
+import type { OverlayTransaction } from "../transactions/overlay-transaction.ts";
+import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "./garbage.ts";
+
+const POLL_MS = 500;
+/** Records read in one turn, and their values at most. */
+const TURN_RECORDS = 1024;
+const TURN_BYTES = 1024 * 1024;
+/** Records deleted by one transaction. */
+const GROUP_RECORDS = 32;
+
+export interface KeyspaceCollectorDeps extends BackgroundDeps {
+  readonly begin: (space: SlotSpace, nowMs: number, seed: number) => OverlayTransaction;
+  /** Whether so much is dirty that writes wait. */
+  readonly isBehind: () => boolean;
+}
+
+/** One walk over the abandoned key spaces of a slot, a run of them at a time. */
+interface Pass {
+  readonly generation: Generation;
+  /** The slot's `settleCount` when it began. */
+  readonly settleCount: number;
+  /** Where the next run is looked for. */
+  nextKeyspace: Keyspace;
+  /** What is left of the present run. */
+  run: StoreRange | undefined;
+  /** What was deleted of the run since it was last compacted. */
+  uncompacted: { readonly gte: Buffer; sizeBytes: number } | undefined;
+  /** What is to be compacted once the database has its deletions, which is at this `settleCount` at the latest. */
+  compaction: { readonly range: StoreRange; readonly settleCount: number } | undefined;
+}
+
+export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
+  readonly #turns: SlotTurns;
+  #passes = new WeakMap<SlotSpace, Pass>();
+  readonly #value = new View();
+
+  constructor(deps: KeyspaceCollectorDeps) {
+    super(deps, "garbage", POLL_MS);
+    this.#turns = new SlotTurns(deps, (space) => this.#hasWork(space));
+  }
+
+  #hasWork(space: SlotSpace): boolean {
+    if (space.databases === undefined || space.isDropped || space.lastingCount > 0) return false;
+    const pass = this.#passOf(space);
+    if (pass?.compaction !== undefined) {
+      return space.settleCount >= pass.compaction.settleCount || (!space.isQueued && space.frozen === undefined);
+    }
+    if (pass !== undefined && !isOver(pass)) return true;
+    return space.abandonedCount > 0 && pass?.settleCount !== space.settleCount;
+  }
+
+  #passOf(space: SlotSpace): Pass | undefined {
+    const pass = this.#passes.get(space);
+    return pass?.generation === space.generation ? pass : undefined;
+  }
+
+  protected async turn(): Promise<boolean> {
+    const space = this.deps.isBehind() ? undefined : this.#turns.next();
+    if (space?.databases === undefined) return false;
+    this.pace.chargeTo(space.table);
+    let pass = this.#passOf(space);
+    if (pass?.compaction !== undefined) {
+      const { range } = pass.compaction;
+      pass.compaction = undefined;
+      await this.deps.store.compact(range);
+      return true;
+    }
+    if (pass === undefined || isOver(pass)) {
+      const { generation, settleCount } = space;
+      pass = {
+        generation,
+        settleCount,
+        nextKeyspace: 0,
+        run: undefined,
+        uncompacted: undefined,
+        compaction: undefined,
+      };
+      this.#passes.set(space, pass);
+    }
+    if (pass.run !== undefined) await this.#turns.blame(space, this.#workOff(space, pass, pass.run));
+    else if (space.abandonedCount > 0) beginRun(pass, space.databases);
+    else pass.nextKeyspace = KEYSPACES;
+    return true;
+  }
+
+  /** Deletes the next records of a run. */
+  async #workOff(space: SlotSpace, pass: Pass, run: StoreRange): Promise<void> {
+    const entries = await this.read(run, TURN_RECORDS, TURN_BYTES);
+    for (let at = 0; at < entries.length; at += GROUP_RECORDS) {
+      await this.#remove(space, pass.generation, entries.slice(at, at + GROUP_RECORDS));
+      if (this.pace.isOver()) await this.pace.nextSlice();
+    }
+    const last = entries.at(-1);
+    pass.run = last && { gte: keyBehind(last.key), lt: run.lt };
+    pass.uncompacted ??= { gte: run.gte, sizeBytes: 0 };
+    for (const { key, value } of entries) pass.uncompacted.sizeBytes += key.length + value.length;
+    const { gte, sizeBytes } = pass.uncompacted;
+    if (pass.run !== undefined && sizeBytes < COMPACT_STEP_BYTES) return;
+    pass.uncompacted = undefined;
+    if (sizeBytes < COMPACT_FROM_BYTES) return;
+    // A flush that is under way lacks the last deletions. The one behind it has them.
+    pass.compaction = { range: { gte, lt: pass.run?.gte ?? run.lt }, settleCount: space.settleCount + 2 };
+  }
+
+  async #remove(space: SlotSpace, generation: Generation, entries: readonly StoreEntry[]): Promise<void> {
+    while (space.generation === generation && !space.isDropped && !this.isStopped) {
+      if (space.lastingCount > 0) {
+        // A new pass finds these records when the transaction has ended.
+        this.#passes.delete(space);
+        return;
+      }
+      const tx = this.deps.begin(space, space.nowMs, 0);
+      // These records were read a moment ago, so reading them again does not wait for the disk.
+      tx.readSynchronously();
+      try {
+        for (const { key } of entries) this.#removeAbandoned(tx, key);
+      } catch (thrown) {
+        tx.rollback();
+        if (thrown !== MISS) throw thrown;
+        await tx.loadMissed();
+        continue;
+      }
+      tx.commit();
+      return;
+    }
+  }
+
+  #removeAbandoned(tx: OverlayTransaction, key: Buffer): void {
+    const value = this.#value;
+    const start = recordKeyOffset(key);
+    tx.enterKeyspace(recordKeyspace(key));
+    if (tx.database !== NO_DATABASE || !tx.readRecord(key, start, key.length, value)) return;
+    for (const tree of recordTreeIds(value.buf, value.start, value.end)) tx.discardTree(tree);
+    tx.deleteRecord(key, start, key.length);
+  }
+
+  protected forgetProgress(): void {
+    this.#passes = new WeakMap();
+  }
+}
+
+function isOver({ run, nextKeyspace }: Pass): boolean {
+  return run === undefined && nextKeyspace >= KEYSPACES;
+}
+
+/** Finds the next key spaces in a row that no database has. Key space 0 lies apart from the others, so it is a run of its own. */
+function beginRun(pass: Pass, map: DatabaseMap): void {
+  let first = pass.nextKeyspace;
+  while (map.databaseOf(first) !== NO_DATABASE) first++;
+  const end = first === 0 ? 1 : Math.min(KEYSPACES, ...map.keyspaces.filter((keyspace) => keyspace > first));
+  pass.nextKeyspace = end;
+  if (first < end) pass.run = keyspacesRange(pass.generation, first, end);
+}

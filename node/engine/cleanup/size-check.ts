@@ -1,0 +1,85 @@
+/**
+ * Corrects a slot's `sizeBytes` by counting what the database has of it. Release 0.1.0 never subtracted trimmed pages, and
+ * 0.2.0 missed some dropped trees at a stop. A quota needs the true figure, so each of its replicas is counted once.
+ *
+ * Invariant: the count is of the moment of one stored slot record. Its difference from that record holds for all later states.
+ */
+
+import type { Pace } from "../../base/time/pace.ts";
+import { PAGE_KEY_BYTES } from "../cache/cache-entry.ts";
+import type { DirtyTracker } from "../cache/dirty-tracker.ts";
+import { KEYSPACES, keyspacesRange, recordKeyOffset, treeRange } from "../format/key-codec.ts";
+import type { SlotRecord } from "../format/slot-record.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import type { Store, StoreIterator } from "../store/store.ts";
+
+const SLICE_ENTRIES = 512;
+const SLICE_BYTES = 1024 * 1024;
+
+export interface SizeCheckDeps {
+  readonly store: Store;
+  readonly pace: Pace;
+  readonly dirty: DirtyTracker;
+  /** See Flusher. */
+  readonly runAlone: (work: () => Promise<void>) => Promise<void>;
+}
+
+interface Part {
+  readonly iterator: StoreIterator;
+  readonly keyBytesOf: (key: Buffer) => number;
+}
+
+/** A generation that the database does not have yet was made by this process, so its size needs no count. */
+export function verifyNewSize(space: SlotSpace): void {
+  space.isSizeVerified ||= space.flushed.applied.index === 0 || space.flushed.generation !== space.generation;
+}
+
+/**
+ * Sets `isSizeVerified`, unless the slot has moved on meanwhile.
+ * Rejects as the store does, and with the signal's reason.
+ */
+export async function verifySize(space: SlotSpace, deps: SizeCheckDeps, signal: AbortSignal): Promise<void> {
+  const parts: Part[] = [];
+  try {
+    let record = space.flushed;
+    await deps.runAlone(async () => {
+      record = space.flushed;
+      if (record.generation === space.generation && record.applied.index > 0)
+        await openParts(record, deps.store, parts);
+    });
+    if (record.generation !== space.generation) return;
+    let storedBytes = 0;
+    for (const part of parts) storedBytes += await countPart(part, deps.pace, signal);
+    if (record.generation !== space.generation || space.isDropped) return;
+    space.sizeBytes += storedBytes - record.sizeBytes;
+    space.isSizeVerified = true;
+    if (space.appliedIndex > 0) deps.dirty.enqueue(space);
+  } finally {
+    for (const { iterator } of parts) await iterator.close();
+  }
+}
+
+async function openParts({ generation, nextTreeId }: SlotRecord, store: Store, parts: Part[]): Promise<void> {
+  const snapshot = store.snapshot();
+  try {
+    const keyBytesOf = (key: Buffer) => key.length - recordKeyOffset(key);
+    parts.push({ iterator: store.iterate(keyspacesRange(generation, 0, 1), snapshot), keyBytesOf });
+    parts.push({ iterator: store.iterate(keyspacesRange(generation, 1, KEYSPACES), snapshot), keyBytesOf });
+    // Later trees were written ahead of a flush that has not ended.
+    const pages = { gte: treeRange(generation, 1).gte, lt: treeRange(generation, nextTreeId).gte };
+    if (nextTreeId > 1) parts.push({ iterator: store.iterate(pages, snapshot), keyBytesOf: () => PAGE_KEY_BYTES });
+  } finally {
+    await snapshot.close();
+  }
+}
+
+async function countPart({ iterator, keyBytesOf }: Part, pace: Pace, signal: AbortSignal): Promise<number> {
+  let sizeBytes = 0;
+  for (;;) {
+    signal.throwIfAborted();
+    const entries = await iterator.next(SLICE_ENTRIES, SLICE_BYTES);
+    if (entries.length === 0) return sizeBytes;
+    if (pace.isOver()) await pace.nextSlice();
+    for (const { key, value } of entries) sizeBytes += keyBytesOf(key) + value.length;
+  }
+}

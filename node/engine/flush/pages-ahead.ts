@@ -1,0 +1,122 @@
+/**
+ * Writes the new pages of a large frozen set in small batches ahead of the set's own. LevelDB grows a batch by copying it on
+ * this thread and then holds it several times, so a value of 100 MB must not be one batch.
+ *
+ * Invariants
+ * 1. Only pages that nothing in the database refers to go ahead, so the slot's stored state changes with the last batch alone.
+ * 2. The log durably has the entries that made them. After a crash the replay makes the same pages again; where
+ *    the entries are cut from the log instead, `dropPagesAhead` deletes the new trees.
+ * 3. A generation that no slot record names yet is marked as incoming until the last batch, so that a start drops it.
+ */
+
+import { readU48 } from "../../base/bytes/bytes.ts";
+import { FLAG_ABSENT, FLAG_PAGE } from "../cache/cache-entry.ts";
+import { encodeEntry } from "../cache/entry-encoder.ts";
+import { countersKey, incomingGenerationKey, rawPageKey, slotKey, treeRange } from "../format/key-codec.ts";
+import { decodeSlotRecord } from "../format/slot-record.ts";
+import type { FrozenSet, SlotSpace } from "../slot-space.ts";
+import type { Store, StoreBatch } from "../store/store.ts";
+import { type TreeId, View } from "../transaction.ts";
+import type { FlushJobDeps, FlushPart } from "./flush-job.ts";
+
+const NOTHING = Buffer.alloc(0);
+/** A batch ends when it has this much. With the last group it stays below 4 MiB, which LevelDB copies in a millisecond or two. */
+const BATCH_BYTES = 3 * 1024 * 1024;
+/** Entries of the dirty list that are looked at together. */
+const GROUP_ENTRIES = 128;
+const DELETED_PAGES_A_BATCH = 512;
+const LAST_TREE = 2 ** 48 - 1;
+
+/** Whether the part is larger than a batch, and not by its records alone. */
+export function isLargePart({ frozen }: FlushPart): boolean {
+  return frozen.list.sizeBytes > BATCH_BYTES && frozen.list.hasMorePagesThan(GROUP_ENTRIES);
+}
+
+/** Notes the pages that it wrote in `frozen.writtenAhead` and answers their bytes. Rejects as the store does. */
+export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJobDeps): Promise<number> {
+  const { store, cache, pace } = deps;
+  const { list, record } = frozen;
+  const [value] = await store.getMany([slotKey(space.table, space.slot)]);
+  const stored = value && decodeSlotRecord(value);
+  const isNamed = stored?.generation === record.generation;
+  const firstNewTree = isNamed ? stored.nextTreeId : 0;
+  const written = new Uint8Array(list.count);
+  pace.chargeTo(space.table);
+  let sizeBytes = 0;
+  for (let from = 0; from < list.count && !frozen.isAbandoned; ) {
+    const batch = store.newBatch();
+    for (; from < list.count && batch.sizeBytes < BATCH_BYTES; from += GROUP_ENTRIES) {
+      for (const position of await findNewPages(frozen, { from, firstNewTree }, deps)) {
+        const ref = list.refs[position] as number;
+        if (ref === 0 || frozen.isAbandoned) continue;
+        encodeEntry(cache.slab, ref, { frozen, out: batch });
+        written[position] = 1;
+      }
+      if (pace.isOver()) await pace.nextSlice();
+    }
+    if (!isNamed) {
+      space.markedGenerations = new Set(space.markedGenerations).add(record.generation);
+      batch.put(incomingGenerationKey(record.generation), NOTHING);
+      batch.put(countersKey(), deps.counters());
+    }
+    await store.write(batch, { sync: true });
+    sizeBytes += batch.sizeBytes;
+  }
+  frozen.writtenAhead = written;
+  return sizeBytes;
+}
+
+/** Deletes the pages of trees that the slot's stored record does not know. No flush may be under way. */
+export async function dropPagesAhead(
+  space: SlotSpace,
+  store: Store,
+  write: (batch: StoreBatch) => Promise<void>,
+): Promise<void> {
+  const [value] = await store.getMany([slotKey(space.table, space.slot)]);
+  if (value === undefined) return;
+  const { generation, nextTreeId } = decodeSlotRecord(value);
+  const iterator = store.iterate({
+    gte: treeRange(generation, nextTreeId).gte,
+    lt: treeRange(generation, LAST_TREE).lt,
+  });
+  try {
+    for (;;) {
+      const pages = await iterator.next(DELETED_PAGES_A_BATCH);
+      if (pages.length === 0) return;
+      const batch = store.newBatch();
+      for (const { key } of pages) batch.delete(key);
+      await write(batch);
+    }
+  } finally {
+    await iterator.close();
+  }
+}
+
+/** The positions, within one group of the list, of pages that belong to new trees or that the database lacks. */
+async function findNewPages(
+  frozen: FrozenSet,
+  group: { readonly from: number; readonly firstNewTree: TreeId },
+  { cache, store }: FlushJobDeps,
+): Promise<readonly number[]> {
+  if (frozen.isAbandoned) return [];
+  const found: number[] = [];
+  const unsure: number[] = [];
+  const keys: Buffer[] = [];
+  const key = new View();
+  for (let position = group.from; position < Math.min(frozen.list.count, group.from + GROUP_ENTRIES); position++) {
+    const ref = frozen.list.refs[position] as number;
+    if (ref === 0 || (cache.flagsOf(ref) & (FLAG_PAGE | FLAG_ABSENT)) !== FLAG_PAGE) continue;
+    cache.viewKey(ref, key);
+    const tree = readU48(key.buf, key.start);
+    if (frozen.droppedTrees.has(tree)) continue;
+    if (tree >= group.firstNewTree) found.push(position);
+    else {
+      unsure.push(position);
+      keys.push(Buffer.from(rawPageKey(frozen.record.generation, key)));
+    }
+  }
+  // New pages come in runs. Where the last of a group is stored, the others are not worth a read each.
+  if (keys.length === 0 || (await store.getMany(keys.slice(-1)))[0] !== undefined) return found;
+  const values = await store.getMany(keys);
+  return [...found, ...unsure.filter((_, i) => values[i] === undefined)];
+}

@@ -1,0 +1,171 @@
+/**
+ * The header of a record's value: type, expiry, tree flag. The payload behind it belongs to the datatypes.
+ * Source: docs/formats/keys.md, "Record value".
+ *
+ * Grammar: byte 0 = type (low nibble) | 0x10 has expiry | 0x20 tree form | 0x40 has field expiries; then expire-at u64
+ * (ms since 1970) only with 0x10; then the first and the last field expiry, u48 each, only with 0x40; then the payload.
+ * The last is 0 while any field has no expiry. Example: `SET k hi` → 01 68 69; expiring at 1,700,000,000,000 →
+ * 11 00 00 01 8b cf e5 68 00 68 69.
+ * All functions take the value where it lies, `buf` from `start`, and allocate nothing.
+ */
+
+import { readU48, readU64, writeU48, writeU64 } from "../../base/bytes/bytes.ts";
+
+export const RECORD_STRING = 1;
+export const RECORD_LIST = 2;
+export const RECORD_HASH = 3;
+export const RECORD_SET = 4;
+export const RECORD_ZSET = 5;
+export const RECORD_STREAM = 6;
+
+/** The low nibble of a value's first byte. */
+export type RecordType =
+  | typeof RECORD_STRING
+  | typeof RECORD_LIST
+  | typeof RECORD_HASH
+  | typeof RECORD_SET
+  | typeof RECORD_ZSET
+  | typeof RECORD_STREAM;
+
+const TYPE_MASK = 0x0f;
+const HAS_EXPIRY = 0x10;
+const TREE_FORM = 0x20;
+/** Set for a hash, from feature level 3 on. */
+export const HAS_FIELD_EXPIRIES = 0x40;
+
+const EXPIRY_BYTES = 8;
+/** A field's expiry, wherever it is stored. */
+export const FIELD_EXPIRY_BYTES = 6;
+
+export function recordType(buf: Uint8Array, start: number): RecordType {
+  return ((buf[start] as number) & TYPE_MASK) as RecordType;
+}
+
+/** Type and form: all of the first byte that does not depend on the key's own expiry. */
+export function recordKind(buf: Uint8Array, start: number): number {
+  return (buf[start] as number) & ~HAS_EXPIRY;
+}
+
+export function hasRecordExpiry(buf: Uint8Array, start: number): boolean {
+  return ((buf[start] as number) & HAS_EXPIRY) !== 0;
+}
+
+/** Whether the payload has the descriptors of trees rather than the elements. */
+export function isRecordTree(buf: Uint8Array, start: number): boolean {
+  return ((buf[start] as number) & TREE_FORM) !== 0;
+}
+
+/** The key's own expiry, as TTL shows it. Milliseconds since 1970, or 0 where it has none. */
+export function recordExpireAtMs(buf: Uint8Array, start: number): number {
+  return hasRecordExpiry(buf, start) ? readU64(buf, start + 1) : 0;
+}
+
+export function hasFieldExpiries(buf: Uint8Array, start: number): boolean {
+  return ((buf[start] as number) & HAS_FIELD_EXPIRIES) !== 0;
+}
+
+/** Whether the header is more than its first byte. Most records have no expiry at all, and pay only this test. */
+export function hasAnyExpiry(buf: Uint8Array, start: number): boolean {
+  return ((buf[start] as number) & (HAS_EXPIRY | HAS_FIELD_EXPIRIES)) !== 0;
+}
+
+/** The earliest expiry among the stored fields of a hash, or 0 where none has one. */
+export function firstFieldExpiryMs(buf: Uint8Array, start: number): number {
+  return hasFieldExpiries(buf, start) ? readU48(buf, fieldExpiriesStart(buf, start)) : 0;
+}
+
+/** When the last field of a hash expires, or 0 where any field has no expiry. */
+export function lastFieldExpiryMs(buf: Uint8Array, start: number): number {
+  return hasFieldExpiries(buf, start) ? readU48(buf, fieldExpiriesStart(buf, start) + FIELD_EXPIRY_BYTES) : 0;
+}
+
+/** From when the record counts as absent, because the key or its last field has expired. 0 for never. */
+export function recordEndMs(buf: Uint8Array, start: number): number {
+  const expireAtMs = recordExpireAtMs(buf, start);
+  return hasFieldExpiries(buf, start) ? earlierExpiry(expireAtMs, lastFieldExpiryMs(buf, start)) : expireAtMs;
+}
+
+/** From when there is something to remove: the key or its first field. The time of its entry in the expiry index, or 0. */
+export function recordDueMs(buf: Uint8Array, start: number): number {
+  if (!hasAnyExpiry(buf, start)) return 0;
+  const expireAtMs = recordExpireAtMs(buf, start);
+  return hasFieldExpiries(buf, start) ? earlierExpiry(expireAtMs, firstFieldExpiryMs(buf, start)) : expireAtMs;
+}
+
+/** The earlier of two times, either of which may be 0 for never. */
+export function earlierExpiry(oneMs: number, otherMs: number): number {
+  return oneMs === 0 || (otherMs !== 0 && otherMs < oneMs) ? otherMs : oneMs;
+}
+
+/** Whether the record is to be treated as absent at `nowMs`. */
+export function isRecordExpired(buf: Uint8Array, start: number, nowMs: number): boolean {
+  const endMs = recordEndMs(buf, start);
+  return endMs !== 0 && endMs <= nowMs;
+}
+
+/** Whether the record ends with its last field, before the key's own expiry. */
+export function endsWithLastField(buf: Uint8Array, start: number): boolean {
+  return recordEndMs(buf, start) !== recordExpireAtMs(buf, start);
+}
+
+function fieldExpiriesStart(buf: Uint8Array, start: number): number {
+  return hasRecordExpiry(buf, start) ? start + 1 + EXPIRY_BYTES : start + 1;
+}
+
+/** Where the payload starts, as an offset into `buf`. */
+export function recordPayloadStart(buf: Uint8Array, start: number): number {
+  const at = fieldExpiriesStart(buf, start);
+  return hasFieldExpiries(buf, start) ? at + 2 * FIELD_EXPIRY_BYTES : at;
+}
+
+/** Times are milliseconds since 1970, and 0 or absent for never. */
+export interface RecordHeader {
+  readonly type: RecordType;
+  readonly isTree: boolean;
+  readonly expireAtMs: number;
+  readonly firstFieldExpiryMs?: number;
+  readonly lastFieldExpiryMs?: number;
+}
+
+export function recordHeaderBytes({ expireAtMs, firstFieldExpiryMs: firstMs = 0 }: RecordHeader): number {
+  return 1 + (expireAtMs !== 0 ? EXPIRY_BYTES : 0) + (firstMs !== 0 ? 2 * FIELD_EXPIRY_BYTES : 0);
+}
+
+/**
+ * Writes a header at `out[at…]` and returns the offset behind it.
+ * `out` needs room for `recordHeaderBytes`.
+ */
+export function writeRecordHeader(out: Buffer, at: number, header: RecordHeader): number {
+  const hasExpiry = header.expireAtMs !== 0;
+  const { firstFieldExpiryMs: firstMs = 0, lastFieldExpiryMs: lastMs = 0 } = header;
+  const flags = (hasExpiry ? HAS_EXPIRY : 0) | (firstMs !== 0 ? HAS_FIELD_EXPIRIES : 0);
+  out[at] = header.type | flags | (header.isTree ? TREE_FORM : 0);
+  const end = hasExpiry ? writeU64(out, at + 1, header.expireAtMs) : at + 1;
+  if (firstMs === 0) return end;
+  writeU48(out, end, firstMs);
+  writeU48(out, end + FIELD_EXPIRY_BYTES, lastMs);
+  return end + 2 * FIELD_EXPIRY_BYTES;
+}
+
+/** A tree descriptor's bytes, of which the tree's id is the first six. */
+const TREE_DESCRIPTOR_BYTES = 32;
+const TREE_ID_BYTES = 6;
+
+/** What a stream's payload has before its descriptors. */
+export const STREAM_HEADER_BYTES = 64;
+
+/** Where the descriptors begin in the payload of a tree form. They reach to its end. */
+export function descriptorsOffset(type: number): number {
+  return type === RECORD_STREAM ? STREAM_HEADER_BYTES : 0;
+}
+
+/** The trees of the record value `buf[start, end)`: none in the inline form, two at most. */
+export function recordTreeIds(buf: Buffer, start: number, end: number): number[] {
+  const ids: number[] = [];
+  if (!isRecordTree(buf, start)) return ids;
+  const first = recordPayloadStart(buf, start) + descriptorsOffset(recordType(buf, start));
+  for (let at = first; at + TREE_DESCRIPTOR_BYTES <= end; at += TREE_DESCRIPTOR_BYTES) {
+    ids.push(buf.readUIntBE(at, TREE_ID_BYTES));
+  }
+  return ids;
+}

@@ -1,0 +1,146 @@
+/**
+ * The slot record: where a slot's data lives in the database and up to where the log is applied in it.
+ * Written in the same batch as the slot's dirty records, so that data and position always agree.
+ * Source: docs/formats/keys.md, "Slot record". 80 bytes, big-endian:
+ *
+ * version u8 (1) · flags u8 (1: size verified) · 0 u16 · crc u32 · replica u64 · generation u64 · index u64 · term u64 · nowMs u64 ·
+ * key count u64 · next tree id u64 · bytes u64 · expiring count u64
+ * Version 2 goes on with (term u64 · index u64) for each term end. A record without any is written in version 1.
+ * Version 3 is that of a slot with databases. Before the term ends it has the next key space u32, and for each of 17 databases
+ * key space u32 · key count u64 · expiring count u64.
+ *
+ * Example: replica 2, generation 7, nothing applied, next tree 1 starts with
+ * 01 00 0000 00000000 0000000000000002 0000000000000007 and goes on in zeros but for the next tree id.
+ * Refuses a version or a length that it does not know.
+ */
+
+import { readU32, readU64, writeU32, writeU64 } from "../../base/bytes/bytes.ts";
+import { OperatingError } from "../../base/errors.ts";
+import { haveOwnKeyspaces, INTERNAL_DATABASE, type SlotDatabases } from "../../meta/tables/databases.ts";
+
+const SLOT_RECORD_BYTES = 80;
+const DATABASE_BYTES = 20;
+const DATABASES_BYTES = 4 + (INTERNAL_DATABASE + 1) * DATABASE_BYTES;
+const TERM_END_BYTES = 16;
+const SIZE_VERIFIED = 1;
+/** So many of a slot's last terms are remembered. */
+export const MAX_TERM_ENDS = 16;
+
+/** The last entry that a slot's history has of a term. */
+export interface TermEnd {
+  readonly term: number;
+  readonly index: number;
+}
+
+/** The last log entry that a state contains; {0, 0, 0} before the first. */
+export interface AppliedPosition {
+  readonly index: number;
+  readonly term: number;
+  /** CRC-32 of that entry, which the next entry names. */
+  readonly crc: number;
+}
+
+export interface SlotRecord {
+  readonly replica: number;
+  readonly generation: number;
+  readonly applied: AppliedPosition;
+  /** The slot's time: never goes back. Milliseconds since 1970. */
+  readonly nowMs: number;
+  /** All records of the generation: those of every database, and those that wait for the collector. */
+  readonly keyCount: number;
+  /** The keys that have an expiry. */
+  readonly expiringCount: number;
+  readonly nextTreeId: number;
+  /** Estimated bytes of keys and values of records and pages. */
+  readonly sizeBytes: number;
+  /** `sizeBytes` was checked against the stored entries (size-check.ts). Older releases ignore and clear it. */
+  readonly isSizeVerified?: boolean;
+  /** The ends of the terms before the applied one, the oldest first. Kept from feature level 2 on. */
+  readonly termEnds?: readonly TermEnd[] | undefined;
+  /** Undefined while the generation has used database 0 alone. */
+  readonly databases?: SlotDatabases | undefined;
+}
+
+export function encodeSlotRecord(record: SlotRecord): Buffer {
+  const { termEnds = [], databases } = record;
+  const out = Buffer.alloc(SLOT_RECORD_BYTES + (databases ? DATABASES_BYTES : 0) + termEnds.length * TERM_END_BYTES);
+  out[0] = versionOf(databases !== undefined, termEnds.length);
+  out[1] = record.isSizeVerified ? SIZE_VERIFIED : 0;
+  writeU32(out, 4, record.applied.crc);
+  let at = writeU64(out, 8, record.replica);
+  at = writeU64(out, at, record.generation);
+  at = writeU64(out, at, record.applied.index);
+  at = writeU64(out, at, record.applied.term);
+  at = writeU64(out, at, record.nowMs);
+  at = writeU64(out, at, record.keyCount);
+  at = writeU64(out, at, record.nextTreeId);
+  at = writeU64(out, at, record.sizeBytes);
+  at = writeU64(out, at, record.expiringCount);
+  if (databases !== undefined) at = writeDatabases(out, at, databases);
+  for (const { term, index } of termEnds) at = writeU64(out, writeU64(out, at, term), index);
+  return out;
+}
+
+/** @throws OperatingError StoreCorrupt where the bytes are no slot record of version 1, 2 or 3. */
+export function decodeSlotRecord(buf: Buffer): SlotRecord {
+  const hasDatabases = buf[0] === 3;
+  const termEndsAt = SLOT_RECORD_BYTES + (hasDatabases ? DATABASES_BYTES : 0);
+  const length = (buf.length - termEndsAt) / TERM_END_BYTES;
+  if (length < 0 || !Number.isInteger(length) || buf[0] !== versionOf(hasDatabases, length)) {
+    throw new OperatingError(
+      "StoreCorrupt",
+      `a slot record has version ${buf[0]} and ${buf.length} bytes; this program knows version 1 with ${SLOT_RECORD_BYTES} bytes and versions 2 and 3 with more: the data directory is damaged or was written by a newer version`,
+    );
+  }
+  return {
+    replica: readNumber(buf, 8),
+    generation: readNumber(buf, 16),
+    applied: { index: readNumber(buf, 24), term: readNumber(buf, 32), crc: readU32(buf, 4) },
+    nowMs: readNumber(buf, 40),
+    keyCount: readNumber(buf, 48),
+    nextTreeId: readNumber(buf, 56),
+    sizeBytes: readNumber(buf, 64),
+    expiringCount: readNumber(buf, 72),
+    ...(((buf[1] as number) & SIZE_VERIFIED) !== 0 && { isSizeVerified: true }),
+    ...(length > 0 && {
+      termEnds: Array.from({ length }, (_, i) => readTermEnd(buf, termEndsAt + i * TERM_END_BYTES)),
+    }),
+    ...(hasDatabases && { databases: readDatabases(buf, SLOT_RECORD_BYTES) }),
+  };
+}
+
+/** The oldest version that can hold the record. */
+function versionOf(hasDatabases: boolean, termEndCount: number): number {
+  if (hasDatabases) return 3;
+  return termEndCount === 0 ? 1 : 2;
+}
+
+function writeDatabases(out: Buffer, start: number, { nextKeyspace, states }: SlotDatabases): number {
+  let at = out.writeUInt32BE(nextKeyspace, start);
+  for (const { keyspace, keyCount, expiringCount } of states) {
+    at = writeU64(out, writeU64(out, out.writeUInt32BE(keyspace, at), keyCount), expiringCount);
+  }
+  return at;
+}
+
+function readDatabases(buf: Buffer, start: number): SlotDatabases {
+  const states = Array.from({ length: INTERNAL_DATABASE + 1 }, (_, database) => {
+    const at = start + 4 + database * DATABASE_BYTES;
+    return { keyspace: readU32(buf, at), keyCount: readNumber(buf, at + 4), expiringCount: readNumber(buf, at + 12) };
+  });
+  const databases = { nextKeyspace: readU32(buf, start), states };
+  if (haveOwnKeyspaces(databases)) return databases;
+  throw new OperatingError(
+    "StoreCorrupt",
+    "a slot record gives two databases one key space: the data directory is damaged",
+  );
+}
+
+function readTermEnd(buf: Buffer, at: number): TermEnd {
+  return { term: readNumber(buf, at), index: readNumber(buf, at + 8) };
+}
+
+function readNumber(buf: Buffer, at: number): number {
+  if (readU32(buf, at) < 2 ** 21) return readU64(buf, at);
+  throw new OperatingError("StoreCorrupt", "a slot record has a number beyond 2^53: the data directory is damaged");
+}

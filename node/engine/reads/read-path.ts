@@ -1,0 +1,287 @@
+/**
+ * Reads of what is not cached: on this thread, measured, or on the thread pool, gathered.
+ * Invariant: what the pool read enters the cache only if no flush of the slot ended meanwhile and the slot is still in
+ * the same generation: otherwise the database may have been older than what was evicted since, and the command that
+ * wanted it simply misses again.
+ * Damage that a read on the pool meets is remembered for the next attempt, which fails with it instead of missing again.
+ */
+
+import { crc32 } from "node:zlib";
+import { hash32 } from "../../base/bytes/hash.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { TimeAccount } from "../../base/time/time-account.ts";
+import type { Keyspace } from "../../meta/tables/databases.ts";
+import type { RecordCache } from "../cache/record-cache.ts";
+import { type KeyBytes, recordKey, recordKeyOffset, recordRange } from "../format/key-codec.ts";
+import { saltOf } from "../format/keyspace-salt.ts";
+import { PieceLoader } from "../ordered/piece-loader.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import { isStoreDamage, type RangeRead, type RangeSlice, type Store } from "../store/store.ts";
+import { type LoadedRange, LoadedRanges, type ScanStart } from "./loaded-range.ts";
+import { FIRST_READ_MODE, keysPerPoolRead, nextReadMode, type ReadMode, shouldOverlap } from "./read-mode.ts";
+import { readPrefix } from "./readable-prefix.ts";
+import { RecordPack } from "./record-pack.ts";
+
+/** While reads are asynchronous, every so manieth is made here all the same, to see whether the disk became fast: at 1 ms
+ * a read that costs 8 µs for each miss. */
+const PROBE_EVERY = 128;
+/** So many reads in one event-loop iteration may be those of a single command, which would gain nothing from the pool. */
+const LONE_READS = 4;
+/** Ticks of the flusher during which a slot whose range is read is not frozen, from the last slice on. */
+const SCAN_HOLD_TICKS = 8;
+/** Entries read from an iterator at a time. */
+const RANGE_SLICE = 1024;
+/** The most keys of failed reads that are remembered. */
+const MAX_SUSPECTS = 16 * 1024;
+
+/** A record or page that a command missed. */
+export interface MissedEntry {
+  readonly space: SlotSpace;
+  readonly pageFlag: number;
+  readonly hash: number;
+  /** The key as the cache knows it. */
+  readonly key: Buffer;
+  readonly databaseKey: Buffer;
+}
+
+interface Wanted {
+  readonly entry: MissedEntry;
+  readonly loaded: PromiseWithResolvers<void>;
+}
+
+export class ReadPath {
+  mode: ReadMode = FIRST_READ_MODE;
+  syncReadCount = 0;
+  asyncReadCount = 0;
+  /** See Engine.limitReads. */
+  limit = Number.POSITIVE_INFINITY;
+  /** What `loadRange` has read. */
+  readonly ranges = new LoadedRanges();
+  readonly pieces = new PieceLoader({
+    read: (reads) => this.#readRanges(reads),
+    tick: () => this.#cache.dirty.tick,
+    account: () => this.#account,
+  });
+  readonly #store: Store;
+  readonly #cache: RecordCache;
+  readonly #clock: Clock;
+  readonly #account: TimeAccount;
+  readonly #fatal: (error: unknown) => void;
+  readonly #poolReads: number;
+  #isStopped = false;
+  #missCount = 0;
+  #turnReadCount = 0;
+  #waiting: Wanted[] = [];
+  /** What is waiting or in flight, by its hash. If two keys share one, they may be read twice. */
+  readonly #loads = new Map<number, Wanted>();
+  /** Hashes of the database keys of reads that met damage. One damaged key fails all that are read with it. */
+  readonly #suspects = new Set<number>();
+  #inFlightCount = 0;
+  #isScheduled = false;
+  /** Set while the database is closed for a reopen: only the pool's reads can wait for it. */
+  #paused: { readonly resumed: Promise<void>; readonly resume: () => void } | undefined;
+  #pauseCount = 0;
+
+  /** @param options.poolReads reads that are with the thread pool at once; more wait here, gathered. */
+  constructor(
+    options: { readonly poolReads: number },
+    deps: {
+      readonly store: Store;
+      readonly cache: RecordCache;
+      readonly clock: Clock;
+      readonly account: TimeAccount;
+      /** The database failed: ends the node. */
+      readonly fatal: (error: unknown) => void;
+    },
+  ) {
+    this.#poolReads = options.poolReads;
+    this.#store = deps.store;
+    this.#cache = deps.cache;
+    this.#clock = deps.clock;
+    this.#account = deps.account;
+    this.#fatal = deps.fatal;
+  }
+
+  /** Whether the next read should be thrown as a MISS rather than made here. */
+  shouldMiss(isForcedSync: boolean): boolean {
+    if (this.#paused !== undefined) return true;
+    if (isForcedSync) return false;
+    return (this.mode.isAsynchronous || this.#hasCompany()) && ++this.#missCount % PROBE_EVERY !== 0;
+  }
+
+  /** Whether the key must be read on this thread and alone, because its read on the pool has met damage. */
+  isSuspect(databaseKey: Buffer): boolean {
+    return this.#suspects.size > 0 && this.#suspects.delete(crc32(databaseKey));
+  }
+
+  /** Whether the read could overlap with others. */
+  #hasCompany(): boolean {
+    if (!shouldOverlap(this.mode)) return false;
+    if (this.#loads.size > 0) return true;
+    if (this.#turnReadCount++ === 0) {
+      setImmediate(() => {
+        this.#turnReadCount = 0;
+      });
+    }
+    return this.#turnReadCount > LONE_READS;
+  }
+
+  /** The database is about to be closed and opened again: reads wait. */
+  pause(): void {
+    if (this.#paused !== undefined) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#paused = { resumed: promise, resume: resolve };
+    this.#pauseCount++;
+  }
+
+  resume(): void {
+    this.#paused?.resume();
+    this.#paused = undefined;
+  }
+
+  /** Until reads need not wait any more; undefined where they need not. */
+  get pauseEnd(): Promise<void> | undefined {
+    return this.#paused?.resumed;
+  }
+
+  /** The database is about to be closed for good: reads that fail then mean nothing. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Reads one value here and now. A failure other than damage ends the node. */
+  readSync(key: Buffer): Buffer | undefined {
+    const startMs = this.#clock.monotonicMs();
+    let value: Buffer | undefined;
+    try {
+      value = this.#store.getSync(key);
+    } catch (error) {
+      throw this.#failed(error);
+    }
+    this.mode = nextReadMode(this.mode, (this.#clock.monotonicMs() - startMs) * 1000, this.#inFlightCount > 0);
+    this.syncReadCount++;
+    return value;
+  }
+
+  /** See Engine.readAhead. */
+  readAhead(space: SlotSpace, keyspace: Keyspace, key: KeyBytes): boolean {
+    if (space.isComplete || !shouldOverlap(this.mode)) return false;
+    const { buf, start, end } = key;
+    const { generation } = space;
+    const plainHash = hash32(space.hashKey, buf, start, end) >>> 0;
+    const hash = (plainHash ^ saltOf(keyspace)) >>> 0;
+    if (this.#cache.index.find(generation, hash, buf, start, end) !== 0 || !this.#cache.mayBeStored(space, hash))
+      return false;
+    const databaseKey = recordKey({ generation, keyspace }, plainHash, key);
+    // The command that wants the record meets the same failure.
+    this.load({ space, pageFlag: 0, hash, key: databaseKey.subarray(recordKeyOffset(databaseKey)), databaseKey }).catch(
+      () => undefined,
+    );
+    return true;
+  }
+
+  /** Reads one missed entry on the pool, together with what else is missed in this turn; resolves when it is cached. */
+  load(entry: MissedEntry): Promise<void> {
+    const known = this.#loads.get(entry.hash | 0);
+    if (known?.entry.databaseKey.equals(entry.databaseKey)) return known.loaded.promise;
+    const wanted = { entry, loaded: Promise.withResolvers<void>() };
+    this.#loads.set(entry.hash | 0, wanted);
+    this.#waiting.push(wanted);
+    if (!this.#isScheduled) {
+      this.#isScheduled = true;
+      setImmediate(() => {
+        this.#isScheduled = false;
+        this.#dispatch();
+      });
+    }
+    return wanted.loaded.promise;
+  }
+
+  /** Reads the key space's next `limit` records from `fromHash` on and keeps them for the scan that missed them. */
+  async loadRange({ space, keyspace, fromHash }: ScanStart, limit: number): Promise<void> {
+    while (this.#paused !== undefined) await this.#paused.resumed;
+    const pauseCount = this.#pauseCount;
+    const { generation, settleCount } = space;
+    const place = { space, keyspace, generation, settleCount, fromHash, limit };
+    const salvage = async (error: unknown): Promise<Pick<LoadedRange, "pack" | "damage">> => {
+      if (!isStoreDamage(error)) throw error;
+      const { pack, endHash } = await readPrefix(this.#store, place, limit);
+      return { pack, damage: { error: this.#failed(error), endHash } };
+    };
+    try {
+      this.ranges.add({ ...place, ...(await this.#readRecords(place).catch(salvage)) });
+    } catch (error) {
+      // Closed meanwhile, which ends iterators: the scan misses again.
+      if (pauseCount === this.#pauseCount) throw this.#failed(error);
+    }
+  }
+
+  async #readRecords(place: Omit<LoadedRange, "pack">): Promise<Pick<LoadedRange, "pack">> {
+    const iterator = this.#store.iterate(recordRange(place, place.fromHash, place.limit));
+    const pack = new RecordPack();
+    try {
+      for (;;) {
+        // Again and again: a flush that settles meanwhile makes all of it stale.
+        place.space.holdUntilTick = this.#cache.dirty.tick + SCAN_HOLD_TICKS;
+        const slice = await iterator.next(RANGE_SLICE);
+        if (slice.length === 0) return { pack };
+        for (const entry of slice) pack.add(entry);
+      }
+    } finally {
+      await iterator.close();
+    }
+  }
+
+  async #readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[] | undefined> {
+    while (this.#paused !== undefined) await this.#paused.resumed;
+    const pauseCount = this.#pauseCount;
+    try {
+      return await this.#store.readRanges(reads);
+    } catch (error) {
+      if (pauseCount !== this.#pauseCount) return undefined;
+      throw this.#failed(error);
+    }
+  }
+
+  /** A database that cannot be read may be broken: the node ends, as after a failed sync. */
+  #failed(error: unknown): unknown {
+    if (!this.#isStopped) this.#fatal(error);
+    return error;
+  }
+
+  #dispatch(): void {
+    const limit = Math.min(this.#poolReads, this.limit);
+    while (this.#waiting.length > 0 && this.#inFlightCount < limit) {
+      const share = Math.ceil(this.#waiting.length / (limit - this.#inFlightCount));
+      const batch = this.#waiting.splice(0, Math.max(share, keysPerPoolRead(this.mode)));
+      this.#inFlightCount++;
+      void this.#read(batch);
+    }
+  }
+
+  async #read(batch: readonly Wanted[]): Promise<void> {
+    try {
+      // What is with the pool is read to its end before the database closes.
+      while (this.#paused !== undefined) await this.#paused.resumed;
+      const settleCounts = batch.map(({ entry }) => entry.space.settleCount);
+      const generations = batch.map(({ entry }) => entry.space.generation);
+      const values = await this.#store.getMany(batch.map(({ entry }) => entry.databaseKey));
+      this.asyncReadCount += batch.length;
+      for (const [i, { entry }] of batch.entries()) {
+        const { space, pageFlag, hash, key } = entry;
+        const generation = space.generation;
+        if (settleCounts[i] !== space.settleCount || generations[i] !== generation || space.isDropped) continue;
+        this.#cache.insertRead({ generation, pageFlag, hash, key, value: values[i] });
+      }
+      this.#cache.trim();
+      for (const { loaded } of batch) loaded.resolve();
+    } catch (error) {
+      if (this.#suspects.size > MAX_SUSPECTS) this.#suspects.clear();
+      if (isStoreDamage(error)) for (const { entry } of batch) this.#suspects.add(crc32(entry.databaseKey));
+      for (const { loaded } of batch) loaded.reject(error);
+    }
+    for (const { entry } of batch) this.#loads.delete(entry.hash | 0);
+    this.#inFlightCount--;
+    this.#dispatch();
+  }
+}

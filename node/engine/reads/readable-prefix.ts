@@ -1,0 +1,55 @@
+/** Finds the records that lie before the damage in a range, so that a scan fails only when it needs the damaged part. */
+
+import { keyBehind } from "../background-rounds.ts";
+import type { RecordPlace } from "../format/key-codec.ts";
+import { recordRange } from "../format/key-codec.ts";
+import { ignoreDamage, type Store, type StoreEntry, type StoreRange } from "../store/store.ts";
+import { HASHES } from "./loaded-range.ts";
+import { RecordPack } from "./record-pack.ts";
+
+/** The most entries of one read. */
+const MAX_STEP = 1024;
+
+export interface ReadablePrefix {
+  readonly pack: RecordPack;
+  /** The pack has every record with a lower hash. */
+  readonly endHash: number;
+}
+
+/**
+ * Reads up to `limit` records from `fromHash` on, and halves its step whenever a read fails. It keeps nothing of a failed
+ * read, because LevelDB skips a damaged block and reports that only afterwards.
+ */
+export async function readPrefix(
+  store: Store,
+  start: RecordPlace & { readonly fromHash: number },
+  limit: number,
+): Promise<ReadablePrefix> {
+  const pack = new RecordPack();
+  let { gte, lt } = recordRange(start, start.fromHash);
+  for (let step = Math.min(MAX_STEP, limit); step > 0 && pack.count < limit; ) {
+    const entries = await tryRead(store, { gte, lt, limit: step });
+    if (entries === undefined) {
+      step >>= 1;
+      continue;
+    }
+    for (const entry of entries) pack.add(entry);
+    if (entries.length < step) return { pack, endHash: HASHES };
+    gte = keyBehind((entries.at(-1) as StoreEntry).key);
+  }
+  if (pack.count === 0) return { pack, endHash: start.fromHash };
+  // A damaged record may share the last hash. A scan may pass that hash only if it then fails at the next one.
+  const next = pack.hashAt(pack.count - 1) + 1;
+  const failsNext = next < HASHES && (await tryRead(store, { ...recordRange(start, next), limit: 1 })) === undefined;
+  return { pack, endHash: failsNext ? next : next - 1 };
+}
+
+/** Undefined if the read meets damage. */
+async function tryRead(store: Store, range: Required<StoreRange>): Promise<readonly StoreEntry[] | undefined> {
+  const iterator = store.iterate(range);
+  try {
+    return await iterator.next(range.limit).catch(ignoreDamage);
+  } finally {
+    await iterator.close();
+  }
+}

@@ -1,0 +1,85 @@
+/** A Store in files: what a node needs from its storage engine beside reads and writes, and the errors that both engines share. */
+
+import { OperatingError } from "../../base/errors.ts";
+import { explainLevelError } from "../../base/files/level-database.ts";
+import type { DamagedFile } from "../../base/level-files/checksum.ts";
+import { findDamagedLog } from "../../base/level-files/record-log.ts";
+import type { StoreStatistics } from "./statistics.ts";
+import type { Store, StoreRange } from "./store.ts";
+
+/** What one step of a check has read. */
+export interface CheckStep {
+  /** Where the next step begins. It stays valid across restarts. Undefined after the last step. */
+  readonly next: string | undefined;
+  readonly sizeBytes: number;
+  /** About how much of the database that was, from 0 to 1. */
+  readonly share: number;
+}
+
+/** How both engines report a file that the database needs and that is gone. LevelDB reads past the end of a short one. */
+const LOST_FILE = /(\.(sst|ldb|blob)|MANIFEST-\d+): No such file|\.ldb: Invalid argument/;
+
+export interface DiskStore extends Store {
+  /** A file of data that the last opening found missing or truncated. The rest of the database can be read. */
+  readonly damageAtOpen: OperatingError | undefined;
+  /** About the bytes that the range takes on disk. */
+  approximateSize(range: StoreRange): Promise<number>;
+  /**
+   * Reads a few megabytes and verifies their checksums.
+   * @param from undefined for the first step.
+   * @throws OperatingError StoreCorrupt or StoreUnreadable.
+   */
+  check(from: string | undefined): Promise<CheckStep>;
+  /** Since this object was made, over all its openings. What happened between the last call and a `close` is left out. */
+  statistics(): Promise<StoreStatistics>;
+}
+
+/** Converts whatever a storage library throws. */
+export function storeError(thrown: unknown, doing: string, location: string): OperatingError {
+  if (thrown instanceof OperatingError) return thrown;
+  const { text, code } = explainLevelError(thrown);
+  const options = { cause: thrown, data: { location } };
+  if (/no space left|disk quota exceeded|ENOSPC|EDQUOT/i.test(text + code)) {
+    return new OperatingError(
+      "StoreFull",
+      `the disk of ${location} is full while ${doing} (${text}): free some space; writes then resume automatically`,
+      options,
+    );
+  }
+  if (/corruption/i.test(text + code) || LOST_FILE.test(text)) {
+    return new OperatingError("StoreCorrupt", describeDamage(location, doing, text), options);
+  }
+  if (/input\/output error|\bEIO\b/i.test(text + code)) {
+    return new OperatingError(
+      "StoreUnreadable",
+      `the disk of the database ${location} gives errors, found while ${doing} (${text}): replace the disk, and restore this node from its replicas`,
+      options,
+    );
+  }
+  const isLocked = /LEVEL_LOCKED/.test(code) || /While lock file/.test(text);
+  const advice = isLocked ? "another process has it open" : "check the disk and its mount";
+  return new OperatingError(
+    "StoreFailed",
+    `the database ${location} failed while ${doing} (${text}): ${advice}`,
+    options,
+  );
+}
+
+export function damagedFileError(file: DamagedFile, doing: string, location: string): OperatingError {
+  const text = describeDamage(location, doing, `${file.path}: ${file.reason}`);
+  return new OperatingError("StoreCorrupt", text, { data: { location, ...file } });
+}
+
+/** To be called before the database is opened, because opening it would drop the damaged records without an error. */
+export async function refuseDamagedLog(location: string): Promise<void> {
+  const damaged = await findDamagedLog(location);
+  if (damaged !== undefined) throw damagedFileError(damaged, "checking its logs", location);
+}
+
+export function notOpenError(location: string): OperatingError {
+  return new OperatingError("StoreFailed", `the database ${location} is not open`);
+}
+
+function describeDamage(location: string, doing: string, details: string): string {
+  return `the database ${location} is damaged, found while ${doing} (${details}): restore this node from its replicas`;
+}

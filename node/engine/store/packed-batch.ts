@@ -1,0 +1,105 @@
+/**
+ * Puts and deletes as bytes, in chunks that can move to another thread without being copied.
+ *
+ *   entry   key length u32, value length u32 (0xffffffff: a delete), key, value; integers are little-endian
+ *   01 00 00 00  02 00 00 00  6b  76 76      puts `vv` at `k`
+ */
+
+import { assert } from "../../base/assert.ts";
+import type { StoreBatch } from "./store.ts";
+
+const HEADER_BYTES = 8;
+const DELETE = 0xffff_ffff;
+const FIRST_CHUNK_BYTES = 2 * 1024;
+/** Below the size from which the allocator maps each buffer, and the kernel has to clear its pages. */
+const MAX_CHUNK_BYTES = 30 * 1024;
+
+/** Each has an ArrayBuffer of its own. */
+export type Chunks = readonly Uint8Array<ArrayBuffer>[];
+
+/** Where an entry is in its chunk. A delete has no `valueEnd`. The value begins at `keyEnd`. */
+export type EntryVisitor = (keyStart: number, keyEnd: number, valueEnd: number | undefined) => void;
+
+export class PackedBatch implements StoreBatch {
+  sizeBytes = 0;
+  operationCount = 0;
+  #full: Uint8Array<ArrayBuffer>[] | undefined = [];
+  #chunk = Buffer.alloc(0);
+  #length = 0;
+
+  put(key: Buffer, value: Buffer): void {
+    const at = this.#begin(key, value.length, value.length);
+    this.#chunk.set(value, at);
+  }
+
+  delete(key: Buffer): void {
+    this.#begin(key, 0, DELETE);
+  }
+
+  discard(): void {
+    freeChunks(this.take());
+  }
+
+  /** Ends the batch. */
+  take(): Chunks {
+    const chunks = this.#endChunk();
+    this.#full = undefined;
+    return chunks;
+  }
+
+  /** Writes header and key, and returns where the value goes. */
+  #begin(key: Buffer, valueBytes: number, lengthField: number): number {
+    const entryBytes = HEADER_BYTES + key.length + valueBytes;
+    if (this.#length + entryBytes > this.#chunk.length) {
+      const chunkBytes = Math.min(MAX_CHUNK_BYTES, Math.max(FIRST_CHUNK_BYTES, 4 * this.#chunk.length));
+      this.#endChunk();
+      this.#chunk = Buffer.allocUnsafeSlow(Math.max(chunkBytes, entryBytes));
+    }
+    const at = this.#length;
+    this.#chunk.writeUInt32LE(key.length, at);
+    this.#chunk.writeUInt32LE(lengthField, at + 4);
+    this.#chunk.set(key, at + HEADER_BYTES);
+    this.#length += entryBytes;
+    this.sizeBytes += key.length + valueBytes;
+    this.operationCount++;
+    return at + HEADER_BYTES + key.length;
+  }
+
+  #endChunk(): Chunks {
+    assert(this.#full !== undefined, "a batch is written or discarded once, at its end");
+    if (this.#length > 0) this.#full.push(new Uint8Array(this.#chunk.buffer, 0, this.#length));
+    this.#chunk = Buffer.alloc(0);
+    this.#length = 0;
+    return this.#full;
+  }
+}
+
+export function bufferOf(chunk: Uint8Array): Buffer {
+  return Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
+}
+
+export function forEachEntry(chunk: Buffer, visit: EntryVisitor): void {
+  for (let at = 0; at < chunk.length; ) {
+    const keyEnd = at + HEADER_BYTES + chunk.readUInt32LE(at);
+    const valueBytes = chunk.readUInt32LE(at + 4);
+    const valueEnd = valueBytes === DELETE ? undefined : keyEnd + valueBytes;
+    visit(at + HEADER_BYTES, keyEnd, valueEnd);
+    at = valueEnd ?? keyEnd;
+  }
+}
+
+/** Calls `put` or `delete` for each entry. Keys and values lie in the chunks. */
+export function unpack(chunks: Chunks, into: Pick<StoreBatch, "put" | "delete">): void {
+  for (const chunk of chunks.map(bufferOf)) {
+    forEachEntry(chunk, (keyStart, keyEnd, valueEnd) => {
+      const key = chunk.subarray(keyStart, keyEnd);
+      if (valueEnd === undefined) into.delete(key);
+      else into.put(key, chunk.subarray(keyEnd, valueEnd));
+    });
+  }
+}
+
+/** Frees their memory now. A garbage collection may be far off. */
+export function freeChunks(chunks: Chunks): void {
+  for (const { buffer } of chunks) buffer.transfer(0);
+}

@@ -1,0 +1,54 @@
+/** Brings what an overlay has written into the cache, and into the counts and notes of its slot. */
+
+import { FLAG_DIRTY } from "../cache/cache-entry.ts";
+import type { RecordCache } from "../cache/record-cache.ts";
+import { rawPageKey } from "../format/key-codec.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import { dropStoredExpiry, noteExpiry } from "./expiry-notes.ts";
+import type { Overlay } from "./overlay.ts";
+import { OVERLAY_DELETED, OVERLAY_WRITTEN } from "./overlay-entry.ts";
+import type { PageEdits } from "./page-edits.ts";
+
+export class OverlayCommit {
+  readonly #overlay: Overlay;
+  readonly #cache: RecordCache;
+  readonly #edits: PageEdits;
+
+  constructor(overlay: Overlay, cache: RecordCache, edits: PageEdits) {
+    this.#overlay = overlay;
+    this.#cache = cache;
+    this.#edits = edits;
+  }
+
+  /** The slot must have the transaction's generation and map of databases already. */
+  writeTo(space: SlotSpace): void {
+    const cache = this.#cache;
+    const { count } = this.#overlay;
+    const isAlone = count === 1;
+    const { index } = space;
+    for (let i = 0; i < count; i++) {
+      const entry = this.#overlay.at(i);
+      space.expiringCount += entry.expiringDelta;
+      space.databases?.count(entry.keyspace, entry.countDelta, entry.expiringDelta);
+      if (index !== undefined && entry.pageFlag === 0) {
+        index.noteChange(entry, entry.ref !== 0 && (cache.flagsOf(entry.ref) & FLAG_DIRTY) !== 0);
+      }
+      if (entry.storedDueMs !== 0) dropStoredExpiry(space, entry);
+      if (entry.state === OVERLAY_WRITTEN) {
+        if (entry.pageFlag === 0) noteExpiry(space, entry.dueMs);
+        if (entry.isInPlace) cache.edited(space, entry);
+        else cache.write(space, entry, isAlone);
+        const newBytes = entry.keyEnd - entry.keyStart + entry.head.length + entry.bodyEnd - entry.bodyStart;
+        space.sizeBytes += newBytes - entry.oldBytes;
+      } else if (entry.state === OVERLAY_DELETED && (entry.existed || entry.pageFlag !== 0)) {
+        cache.remove(space, entry, isAlone);
+        if (entry.ref === 0 && !entry.existed) space.unseenPages.add(rawPageKey(space.generation, entry.keyRange));
+        else space.sizeBytes -= entry.oldBytes;
+      } else {
+        // A page of a tree that was discarded later.
+        this.#edits.undo(space, entry);
+      }
+    }
+    if (!isAlone) cache.endCommit();
+  }
+}

@@ -1,0 +1,613 @@
+/**
+ * The Transaction over the record cache: reads go through the overlay, the cache and the database; writes stay in the
+ * overlay until `commit`. One object serves all commands, one at a time: `begin`, the command, `commit` or `rollback`.
+ * Further ones may be open beside it on other slots (side-transactions.ts).
+ *
+ * Invariants
+ * - The cache does not change between `begin` and the end, so that Views into it stay valid; what was read from the
+ *   database is held here meanwhile.
+ * - Whoever writes a record knows whether it existed and whether it had an expiry, so that both counts are exact.
+ * - A command on cached small records makes no garbage: overlay entries are pooled, the last lookup is remembered.
+ *
+ * A lasting transaction is an object of its own that stays open over many event-loop iterations. Between two of its commands
+ * the cache may evict, move and flush entries, and others may read the slot. Nobody may change the slot. So it copies what
+ * it writes, edits no page in place, puts what it reads straight into the cache, and finds its cache entries again at the commit.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
+import { Prng } from "../../base/prng.ts";
+import { INTERNAL_DATABASE, type Keyspace, type ReplacedDatabases } from "../../meta/tables/databases.ts";
+import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE, FLAG_PARITY, PageKey } from "../cache/cache-entry.ts";
+import type { RecordCache } from "../cache/record-cache.ts";
+import type { Ref } from "../cache/slab.ts";
+import { type DeadBytes, visitTrees } from "../cleanup/dead-bytes.ts";
+import { pageKey, recordKey, recordKeyOffset } from "../format/key-codec.ts";
+import type { KeySpan } from "../format/key-span.ts";
+import { isRecordTree } from "../format/record-format.ts";
+import { scanOrdered } from "../ordered/key-scan.ts";
+import { OverlayKeys } from "../ordered/overlay-keys.ts";
+import type { ReadPath } from "../reads/read-path.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import {
+  type KeyVisitor,
+  type PageChange,
+  type PageNumber,
+  type Transaction,
+  type TreeId,
+  View,
+} from "../transaction.ts";
+import { DatabaseOverlay } from "./database-overlay.ts";
+import { lostPage, Misses } from "./misses.ts";
+import { Overlay, type TouchedVisitor } from "./overlay.ts";
+import { OverlayCommit } from "./overlay-commit.ts";
+import {
+  OVERLAY_DELETED,
+  OVERLAY_KNOWN,
+  OVERLAY_LOADED,
+  OVERLAY_VOID,
+  OVERLAY_WRITTEN,
+  type OverlayEntry,
+} from "./overlay-entry.ts";
+import { PageEdits } from "./page-edits.ts";
+import { scanKeyspace } from "./record-scan.ts";
+import { ScanOrder } from "./scan-order.ts";
+import type { SlotChanges, TransactionDeps } from "./transaction-deps.ts";
+
+const EMPTY = Buffer.alloc(0);
+const NO_HASH_KEY: HashKey = { k0: 0, k1: 0 };
+
+export class OverlayTransaction implements Transaction {
+  nowMs = 0;
+  readonly random = new Prng(0);
+  hashKey: HashKey = NO_HASH_KEY;
+  /** Reads that found what they wanted cached (or known to be absent). */
+  hitCount = 0;
+  readonly #cache: RecordCache;
+  readonly #reads: ReadPath;
+  readonly #misses: Misses;
+  readonly #changes: SlotChanges;
+  readonly #isBeside: boolean;
+  readonly #isLasting: boolean;
+  readonly #overlay = new Overlay();
+  readonly #databases = new DatabaseOverlay();
+  readonly #edits: PageEdits;
+  readonly #commit: OverlayCommit;
+  readonly #pageKey = new PageKey();
+  readonly #view = new View();
+  readonly #edited = new View();
+  readonly #discarded: TreeId[] = [];
+  /** Records with trees that were read from the database, in a slot that estimates its dead bytes. */
+  #loadedValues: Buffer[] | undefined;
+  #space: SlotSpace | undefined;
+  #hasWrites = false;
+  /** The slot takes it over with a commit that writes, and only then: a replay finds the trees that the first run made. */
+  #nextTreeId = 1;
+  /** Made by the first scan. */
+  #scanOrder: ScanOrder | undefined;
+  /** Made by the first ordered scan after a write. */
+  #overlayKeys: OverlayKeys | undefined;
+  #countDelta = 0;
+  /** A lasting transaction adds to the cache only what it reads from the database. */
+  #trimmedAtReads = 0;
+  /** The last record that was looked up in the cache, for the write that follows a read. */
+  #lastBuf: Buffer = EMPTY;
+  #lastStart = 0;
+  #lastEnd = -1;
+  #lastHash = 0;
+  #lastSalt = 0;
+  #lastRef: Ref = 0;
+
+  constructor(deps: TransactionDeps) {
+    this.#isBeside = deps.isBeside ?? false;
+    this.#isLasting = deps.isLasting ?? false;
+    this.#cache = deps.cache;
+    this.#edits = new PageEdits(deps.cache);
+    this.#commit = new OverlayCommit(this.#overlay, deps.cache, this.#edits);
+    this.#reads = deps.reads;
+    this.#misses = new Misses(deps.reads, this.#isLasting);
+    this.#changes = deps.changes;
+  }
+
+  /** Reads that did not find what they wanted cached. */
+  get missCount(): number {
+    return this.#misses.count;
+  }
+
+  /** Starts on a slot. `nowMs` as in the port; `seed` of the log entry. The one before must have ended. */
+  begin(space: SlotSpace, nowMs: number, seed: number): void {
+    assert(this.#space === undefined, "a transaction ends before the next begins");
+    this.#space = space;
+    this.#databases.begin(space);
+    this.#nextTreeId = space.nextTreeId;
+    this.nowMs = nowMs;
+    this.hashKey = space.hashKey;
+    this.random.reseed(seed);
+    this.#misses.forget();
+    if (this.#isLasting) space.lastingCount++;
+  }
+
+  /** A lasting transaction calls this after each of its commands. Views into the cache end here. */
+  endCommand(): void {
+    if (this.#trimmedAtReads === this.#reads.syncReadCount) return;
+    this.#trimmedAtReads = this.#reads.syncReadCount;
+    this.#cache.trim();
+  }
+
+  /** From here to the end reads are made on this thread: for recovery, replication, and after many misses. */
+  readSynchronously(): void {
+    this.#misses.isForcedSync = true;
+  }
+
+  get isOpen(): boolean {
+    return this.#space !== undefined;
+  }
+
+  /** Whether a commit would change anything. */
+  get hasWrites(): boolean {
+    return this.#hasWrites;
+  }
+
+  get database(): number {
+    return this.#databases.database;
+  }
+
+  set database(database: number) {
+    if (database !== this.#databases.database) this.#databases.select(database);
+  }
+
+  /** For work in the background. `database` then tells whose key space it is, and is NO_DATABASE for an abandoned one. */
+  enterKeyspace(keyspace: Keyspace): void {
+    this.#databases.enter(keyspace);
+  }
+
+  get replaced(): ReplacedDatabases {
+    return this.#databases;
+  }
+
+  forEachTouched(visit: TouchedVisitor): void {
+    this.#overlay.forEachTouched(visit);
+  }
+
+  /** Makes the overlay's writes the slot's state, as one. Returns whether there were any. */
+  commit(): boolean {
+    try {
+      return this.#keep();
+    } catch (error) {
+      return this.#changes.fail(error);
+    }
+  }
+
+  #keep(): boolean {
+    const space = this.#activeSpace();
+    const hadWrites = this.#hasWrites;
+    if (this.#isLasting) this.#findEntriesAgain(space);
+    else if (this.#overlay.count === 0 && !hadWrites) {
+      this.#space = undefined;
+      this.#scanOrder = undefined;
+      this.#misses.isForcedSync = false;
+      this.#lastEnd = -1;
+      return false;
+    }
+    const abandoned = this.#databases.isEmptied ? this.#changes.switchGeneration(space) : undefined;
+    if (hadWrites) {
+      space.nextTreeId = this.#nextTreeId;
+      space.databases = this.#databases.map;
+      const { deadBytes } = space;
+      if (deadBytes !== undefined && this.#discarded.length > 0) this.#noteDropped(deadBytes);
+      this.#commit.writeTo(space);
+      space.keyCount += this.#countDelta;
+      if (deadBytes !== undefined && this.#databases.flushed !== 0) deadBytes.noteFlushed(space);
+      for (const tree of this.#discarded) space.droppedTrees.push(tree);
+      this.#cache.dirty.enqueue(space);
+    }
+    if (abandoned !== undefined) this.#cache.dropListed(abandoned);
+    this.#end(space);
+    return hadWrites;
+  }
+
+  /** The sizes of the discarded trees are in their records as these were before the transaction. */
+  #noteDropped(deadBytes: DeadBytes): void {
+    const discarded = new Set(this.#discarded);
+    const note = (tree: TreeId, sizeBytes: number) => discarded.has(tree) && deadBytes.noteDropped(tree, sizeBytes);
+    for (const buf of this.#loadedValues ?? []) visitTrees({ buf, start: 0, end: buf.length }, note);
+    for (let i = 0; i < this.#overlay.count; i++) {
+      const { pageFlag, ref } = this.#overlay.at(i);
+      if (pageFlag === 0 && ref !== 0 && this.#cache.view(ref, this.#view)) visitTrees(this.#view, note);
+    }
+  }
+
+  /** Drops the overlay. What was read from the database is kept in the cache. */
+  rollback(): void {
+    const space = this.#activeSpace();
+    try {
+      this.#undoEdits(space);
+      this.#databases.isEmptied = false;
+      this.#end(space);
+    } catch (error) {
+      this.#changes.fail(error);
+    }
+  }
+
+  /**
+   * Resolves when what made the last attempt throw MISS has been read; call it right after `rollback`. Rejects with
+   * the database's OperatingError.
+   */
+  loadMissed(): Promise<void> {
+    return this.#misses.load();
+  }
+
+  readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
+    const { salt } = this.#databases;
+    const hash = (hash32(this.hashKey, buf, start, end) ^ salt) >>> 0;
+    if (this.#overlay.count !== 0) {
+      const entry = this.#overlay.findRecord(hash, buf, start, end);
+      if (entry !== undefined) return entry.viewPresent(out);
+    }
+    if (this.#databases.isEmptied) return false;
+    const space = this.#activeSpace();
+    let ref = this.#cache.index.find(space.generation, hash, buf, start, end);
+    if (ref !== 0 || !this.#cache.mayBeStored(space, hash)) this.hitCount++;
+    else if (this.#isLasting) ref = this.#cacheRecord(hash, buf, start, end);
+    else return this.#loadRecord(hash, buf, start, end).viewPresent(out);
+    this.#lastBuf = buf;
+    this.#lastStart = start;
+    this.#lastEnd = end;
+    this.#lastHash = hash;
+    this.#lastSalt = salt;
+    this.#lastRef = ref;
+    return ref !== 0 && this.#cache.view(ref, out);
+  }
+
+  writeRecord(
+    key: { readonly buf: Buffer; readonly start: number; readonly end: number },
+    head: Buffer,
+    body: Buffer,
+    bodyStart: number,
+    bodyEnd: number,
+  ): void {
+    const entry = this.#recordToChange(key.buf, key.start, key.end);
+    if (!entry.isPresent) this.#countDelta++;
+    entry.database = this.#databases.database;
+    if (entry.database !== 0) this.#databases.requireMap(this.#activeSpace());
+    entry.state = OVERLAY_WRITTEN;
+    if (this.#isLasting) entry.setWhole(Buffer.concat([head, body.subarray(bodyStart, bodyEnd)]));
+    else entry.setValue(head, body, bodyStart, bodyEnd);
+    this.#hasWrites = true;
+  }
+
+  deleteRecord(buf: Buffer, start: number, end: number): void {
+    const entry = this.#recordToChange(buf, start, end);
+    if (entry.isPresent) {
+      this.#countDelta--;
+      this.#hasWrites = true;
+      entry.state = OVERLAY_DELETED;
+      entry.database = this.database;
+    }
+  }
+
+  newTreeId(): TreeId {
+    return this.#nextTreeId++;
+  }
+
+  readPage(tree: TreeId, page: PageNumber, out: View): void {
+    if (this.#overlay.count !== 0) {
+      const entry = this.#overlay.findPage(tree, page);
+      if (entry !== undefined) {
+        if (!entry.viewPresent(out)) throw lostPage(this.#activeSpace(), tree, page);
+        return;
+      }
+    }
+    const ref = this.#findPage(tree, page, out.lookBeforeEnd);
+    out.lookBeforeEnd = 0;
+    if (ref !== 0 && this.#cache.view(ref, out)) {
+      this.hitCount++;
+      return;
+    }
+    if (ref !== 0 || this.#databases.isEmptied || this.#activeSpace().isComplete)
+      throw lostPage(this.#activeSpace(), tree, page);
+    if (this.#isLasting) this.#cache.view(this.#cachePage(tree, page), out);
+    else this.#loadPage(tree, page).viewPresent(out);
+  }
+
+  missAlso(tree: TreeId, page: PageNumber): boolean {
+    if (this.#overlay.findPage(tree, page) !== undefined || this.#findPage(tree, page, 0) !== 0) return false;
+    this.#misses.addPage(this.#activeSpace(), tree, page);
+    return true;
+  }
+
+  writePage(tree: TreeId, page: PageNumber, bytes: Buffer): void {
+    assert(tree > 0 && page > 0, "trees and pages count from 1");
+    const entry = this.#pageToChange(tree, page);
+    entry.state = OVERLAY_WRITTEN;
+    entry.setWhole(bytes);
+    this.#hasWrites = true;
+  }
+
+  editPage(tree: TreeId, page: PageNumber, change: PageChange): View {
+    let entry = this.#overlay.findPage(tree, page);
+    if (entry?.state === OVERLAY_WRITTEN && entry.growTo(change.capacity)) this.#edits.keepMore(entry, change);
+    else entry = this.#startEdit(tree, page, change);
+    const edited = this.#edited;
+    entry.view(edited);
+    return edited;
+  }
+
+  deletePage(tree: TreeId, page: PageNumber): void {
+    const entry = this.#pageToChange(tree, page);
+    entry.state = entry.existed || entry.ref !== 0 || !this.#isNew(tree) ? OVERLAY_DELETED : OVERLAY_VOID;
+    this.#hasWrites = true;
+  }
+
+  discardTree(tree: TreeId): void {
+    this.#overlay.discardTree(tree);
+    this.#discarded.push(tree);
+    this.#hasWrites = true;
+  }
+
+  scanRecords(fromHash: number, visit: (key: View, value: View) => boolean): number {
+    const space = this.#activeSpace();
+    const { keyspace, isEmptied } = this.#databases;
+    const isBlank = isEmptied || (space.databases === undefined && keyspace !== 0);
+    this.#scanOrder ??= new ScanOrder(this.#overlay, this.#cache);
+    const sources = { cache: this.#cache, misses: this.#misses, order: this.#scanOrder };
+    return scanKeyspace({ ...sources, space, keyspace, isBlank }, fromHash, visit);
+  }
+
+  hasKeyIndex(): boolean {
+    return this.#activeSpace().hasKeyIndex;
+  }
+
+  scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined {
+    const space = this.#activeSpace();
+    assert(space.hasKeyIndex, "keys are scanned in order only where the index is complete");
+    const { database, keyspace, isEmptied, map } = this.#databases;
+    assert(database !== INTERNAL_DATABASE, "the internal database has no ordered index");
+    const isBlank = isEmptied || (map?.keyCounts[database] ?? (database === 0 ? space.keyCount : 0)) === 0;
+    if (this.#hasWrites) this.#overlayKeys ??= new OverlayKeys(this.#overlay);
+    const index = isBlank ? undefined : space.index;
+    return scanOrdered({ space, keyspace, index, changed: this.#overlayKeys, misses: this.#misses }, span, visit);
+  }
+
+  recordCount(): number {
+    return this.#databases.countsOf(this.#activeSpace(), this.#overlay, this.database).keyCount;
+  }
+
+  expiringCount(): number {
+    return this.#databases.countsOf(this.#activeSpace(), this.#overlay, this.database).expiringCount;
+  }
+
+  flushDatabase(): void {
+    if (this.#databases.flush(this.#activeSpace(), this.database)) this.#hasWrites = true;
+    else if (this.database === 0) this.flushAll();
+  }
+
+  flushAll(): void {
+    const space = this.#activeSpace();
+    if (this.#databases.flushBesideInternal(space, this.#overlay)) {
+      this.#hasWrites = true;
+      return;
+    }
+    this.#hasWrites ||= space.keyCount > 0 || space.sizeBytes > 0 || space.databases !== undefined;
+    if (this.#hasWrites) this.#databases.empty();
+    this.#undoEdits(space);
+    this.#overlay.clear();
+    this.#scanOrder = undefined;
+    this.#overlayKeys = undefined;
+    this.#discarded.length = 0;
+    this.#loadedValues = undefined;
+    this.#countDelta = 0;
+    this.#lastEnd = -1;
+  }
+
+  swapDatabases(one: number, other: number): void {
+    if (this.#databases.swap(this.#activeSpace(), one, other)) this.#hasWrites = true;
+  }
+
+  #undoEdits(space: SlotSpace): void {
+    for (let i = 0; i < this.#overlay.count; i++) this.#edits.undo(space, this.#overlay.at(i));
+  }
+
+  #end(space: SlotSpace): void {
+    if (this.#overlay.hasLoaded) this.#loadedValues = undefined;
+    if (this.#overlay.hasLoaded && !this.#databases.isEmptied) {
+      for (let i = 0; i < this.#overlay.count; i++) {
+        const entry = this.#overlay.at(i);
+        if (entry.state === OVERLAY_LOADED) this.#cache.insertLoaded(space, entry);
+      }
+    }
+    if (this.#isLasting) space.lastingCount--;
+    this.#overlay.clear();
+    this.#scanOrder = undefined;
+    this.#overlayKeys = undefined;
+    this.#edits.end();
+    if (this.#discarded.length > 0) this.#discarded.length = 0;
+    this.#space = undefined;
+    this.#misses.isForcedSync = false;
+    this.#hasWrites = false;
+    this.#countDelta = 0;
+    this.#lastEnd = -1;
+    this.#lastBuf = EMPTY;
+    if (!this.#isBeside) this.#cache.trim();
+  }
+
+  #activeSpace(): SlotSpace {
+    const space = this.#space;
+    assert(space !== undefined, "a transaction has begun");
+    return space;
+  }
+
+  /** The overlay's entry of a record that is about to be written or deleted; its earlier state is known then. */
+  #recordToChange(buf: Buffer, start: number, end: number): OverlayEntry {
+    const { salt, keyspace } = this.#databases;
+    const isSameKey =
+      buf === this.#lastBuf && start === this.#lastStart && end === this.#lastEnd && salt === this.#lastSalt;
+    const isLast = isSameKey && !this.#isLasting;
+    const hash = isLast ? this.#lastHash : (hash32(this.hashKey, buf, start, end) ^ salt) >>> 0;
+    if (this.#overlay.count !== 0) {
+      const known = this.#overlay.findRecord(hash, buf, start, end);
+      if (known !== undefined) return known;
+    }
+    const space = this.#activeSpace();
+    let ref: Ref = 0;
+    if (!this.#databases.isEmptied) {
+      ref = isLast ? this.#lastRef : this.#cache.index.find(space.generation, hash, buf, start, end);
+      if (ref === 0 && this.#cache.mayBeStored(space, hash)) {
+        if (!this.#isLasting) return this.#loadRecord(hash, buf, start, end);
+        ref = this.#cacheRecord(hash, buf, start, end);
+      }
+    }
+    const entry = this.#isLasting
+      ? this.#overlay.addRecord(hash, Buffer.from(buf.subarray(start, end)), 0, end - start)
+      : this.#overlay.addRecord(hash, buf, start, end);
+    entry.keyspace = keyspace;
+    this.#setPrevious(entry, ref);
+    entry.state = OVERLAY_KNOWN;
+    return entry;
+  }
+
+  #setPrevious(entry: OverlayEntry, ref: Ref): void {
+    const flags = ref === 0 ? FLAG_ABSENT : this.#cache.flagsOf(ref);
+    const existed = (flags & FLAG_ABSENT) === 0;
+    entry.setPrevious(ref, existed, existed ? this.#cache.sizeOf(ref) : 0);
+    if (!existed || entry.pageFlag !== 0) return;
+    const isNew = (flags & FLAG_DIRTY) !== 0 && (flags & FLAG_PARITY) === this.#activeSpace().parity;
+    // Before a lasting transaction commits, a flush may store the record.
+    this.#cache.copyExpiry(ref, entry, !isNew || this.#isLasting);
+  }
+
+  /** The cache may have moved or evicted any entry since a lasting transaction met it. */
+  #findEntriesAgain(space: SlotSpace): void {
+    if (this.#databases.isEmptied) return;
+    const { index, readers } = this.#cache;
+    for (let i = 0; i < this.#overlay.count; i++) {
+      const entry = this.#overlay.at(i);
+      const { tree, page, hash, keyBuf, keyStart, keyEnd } = entry;
+      // A long read may have begun since the page was written.
+      if (entry.pageFlag !== 0) readers.beforeChange(space.generation, tree, page);
+      entry.ref =
+        entry.pageFlag === 0
+          ? index.find(space.generation, hash, keyBuf, keyStart, keyEnd)
+          : this.#findPage(tree, page, 0);
+      if (entry.ref !== 0) this.#setPrevious(entry, entry.ref);
+    }
+  }
+
+  #loadRecord(hash: number, buf: Buffer, start: number, end: number): OverlayEntry {
+    const value = this.#readStored(hash, buf, start, end);
+    const entry = this.#overlay.addRecord(hash, buf, start, end);
+    entry.keyspace = this.#databases.keyspace;
+    this.#setLoaded(entry, value);
+    if (this.#activeSpace().deadBytes !== undefined && value !== undefined && isRecordTree(value, 0)) {
+      this.#loadedValues ??= [];
+      this.#loadedValues.push(value);
+    }
+    return entry;
+  }
+
+  /** Adding an entry evicts and moves nothing, so the command's Views stay valid. */
+  #cacheRecord(hash: number, buf: Buffer, start: number, end: number): Ref {
+    const { generation } = this.#activeSpace();
+    const value = this.#readStored(hash, buf, start, end);
+    this.#cache.insertRead({ generation, pageFlag: 0, hash, key: buf.subarray(start, end), value });
+    return this.#cache.index.find(generation, hash, buf, start, end);
+  }
+
+  #readStored(hash: number, buf: Buffer, start: number, end: number): Buffer | undefined {
+    const space = this.#activeSpace();
+    const { salt, keyspace } = this.#databases;
+    const databaseKey = recordKey({ generation: space.generation, keyspace }, (hash ^ salt) >>> 0, { buf, start, end });
+    if (this.#misses.mustMiss(databaseKey)) {
+      const key = databaseKey.subarray(recordKeyOffset(databaseKey));
+      this.#misses.missEntry({ space, pageFlag: 0, hash, key, databaseKey });
+    }
+    return this.#reads.readSync(databaseKey);
+  }
+
+  #findPage(tree: TreeId, page: PageNumber, lookBeforeEnd: number): Ref {
+    if (this.#databases.isEmptied) return 0;
+    const space = this.#activeSpace();
+    space.completeTree(tree);
+    this.#pageKey.set(tree, page);
+    return this.#cache.index.findPage(space.generation, this.#pageKey, lookBeforeEnd);
+  }
+
+  #loadPage(tree: TreeId, page: PageNumber): OverlayEntry {
+    const value = this.#readStoredPage(tree, page);
+    const entry = this.#overlay.addPage(tree, page);
+    this.#setLoaded(entry, value);
+    return entry;
+  }
+
+  #cachePage(tree: TreeId, page: PageNumber): Ref {
+    const { generation } = this.#activeSpace();
+    const value = this.#readStoredPage(tree, page);
+    this.#pageKey.set(tree, page);
+    const { hash, bytes } = this.#pageKey;
+    this.#cache.insertRead({ generation, pageFlag: FLAG_PAGE, hash, key: bytes, value });
+    return this.#findPage(tree, page, 0);
+  }
+
+  #readStoredPage(tree: TreeId, page: PageNumber): Buffer {
+    const { origin } = this.#activeSpace();
+    const space = origin ?? this.#activeSpace();
+    const cached = origin && this.#cachedPage(origin, tree, page);
+    if (cached !== undefined) return cached;
+    const databaseKey = pageKey(space.generation, tree, page);
+    if (this.#misses.mustMiss(databaseKey)) this.#misses.missPage(space, tree, page);
+    const value = this.#reads.readSync(databaseKey);
+    if (value === undefined) throw lostPage(space, tree, page);
+    return value;
+  }
+
+  #cachedPage(space: SlotSpace, tree: TreeId, page: PageNumber): Buffer | undefined {
+    const view = this.#view;
+    space.completeTree(tree);
+    this.#pageKey.set(tree, page);
+    const ref = this.#cache.index.findPage(space.generation, this.#pageKey, 0);
+    return ref !== 0 && this.#cache.view(ref, view) ? view.buf.subarray(view.start, view.end) : undefined;
+  }
+
+  #setLoaded(entry: OverlayEntry, value: Buffer | undefined): void {
+    this.#overlay.hasLoaded = true;
+    entry.state = OVERLAY_LOADED;
+    entry.setWhole(value ?? EMPTY);
+    entry.setPrevious(0, value !== undefined, value === undefined ? 0 : entry.keyEnd - entry.keyStart + value.length);
+    if (entry.pageFlag === 0 && value !== undefined) entry.setPreviousExpiry(value, 0, true);
+  }
+
+  /** The overlay's entry of a page that is about to be written. Whether the database has it does not matter. */
+  #pageToChange(tree: TreeId, page: PageNumber): OverlayEntry {
+    this.#cache.readers.beforeChange(this.#activeSpace().generation, tree, page);
+    const known = this.#overlay.findPage(tree, page);
+    if (known !== undefined) return known;
+    const entry = this.#overlay.addPage(tree, page);
+    this.#setPrevious(entry, this.#findPage(tree, page, 0));
+    return entry;
+  }
+
+  /** Makes a page editable that is not, or whose memory lacks the room. */
+  #startEdit(tree: TreeId, page: PageNumber, change: PageChange): OverlayEntry {
+    this.#cache.readers.beforeChange(this.#activeSpace().generation, tree, page);
+    const view = this.#view;
+    let entry = this.#overlay.findPage(tree, page);
+    const ref = entry === undefined ? this.#findPage(tree, page, 0) : 0;
+    if (ref !== 0 && this.#cache.view(ref, view)) {
+      entry = this.#overlay.addPage(tree, page);
+      this.#setPrevious(entry, ref);
+      const isInPlace = !this.#isLasting && this.#edits.editInPlace(this.#activeSpace(), entry, change);
+      if (!isInPlace) this.#edits.editCopy(entry, view, change.capacity);
+    } else {
+      this.readPage(tree, page, view);
+      entry = this.#pageToChange(tree, page);
+      this.#edits.editCopy(entry, view, change.capacity);
+    }
+    entry.state = OVERLAY_WRITTEN;
+    this.#hasWrites = true;
+    return entry;
+  }
+
+  #isNew(tree: TreeId): boolean {
+    return this.#databases.isEmptied || tree >= this.#activeSpace().flushed.nextTreeId;
+  }
+}

@@ -1,0 +1,49 @@
+/** What Transactions over a snapshot share: they read records and pages, and refuse all else by assertion. */
+
+import { AssertionError } from "../../base/assert.ts";
+import type { HashKey } from "../../base/bytes/hash.ts";
+import { Prng } from "../../base/prng.ts";
+import type { PageNumber, Transaction, TreeId, View } from "../transaction.ts";
+
+export abstract class ReadOnlyTransaction implements Transaction {
+  readonly nowMs: number;
+  readonly random = new Prng(0);
+  readonly hashKey: HashKey;
+  database = 0;
+  readonly writeRecord = refuse;
+  readonly deleteRecord = refuse;
+  readonly newTreeId = refuse;
+  readonly writePage = refuse;
+  readonly editPage = refuse;
+  readonly deletePage = refuse;
+  readonly discardTree = refuse;
+  readonly scanRecords = refuse;
+  readonly hasKeyIndex = refuse;
+  readonly scanKeys = refuse;
+  readonly recordCount = refuse;
+  readonly expiringCount = refuse;
+  readonly flushDatabase = refuse;
+  readonly flushAll = refuse;
+  readonly swapDatabases = refuse;
+
+  constructor(nowMs: number, hashKey: HashKey) {
+    this.nowMs = nowMs;
+    this.hashKey = hashKey;
+  }
+
+  abstract readRecord(buf: Buffer, start: number, end: number, out: View): boolean;
+  abstract readPage(tree: TreeId, page: PageNumber, out: View): void;
+
+  /** Points `out` at a value. False where there is none. */
+  protected show(value: Buffer | undefined, out: View): boolean {
+    if (value === undefined) return false;
+    out.buf = value;
+    out.start = 0;
+    out.end = value.length;
+    return true;
+  }
+}
+
+function refuse(): never {
+  throw new AssertionError("a snapshot is only read, record by record");
+}

@@ -1,0 +1,187 @@
+/**
+ * A Transaction over the open transactions of several slots, which it only reads. What a command writes stays in here, so
+ * the caller learns the command's reply and the keys that it would change.
+ *
+ * Tree ids are unique only within a slot. So every tree that is met gets an id of this transaction, and records in tree form
+ * are handed out as copies that name these.
+ * Refuses, by assertion, what concerns a slot as a whole.
+ */
+
+import { AssertionError, present } from "../../base/assert.ts";
+import type { HashKey } from "../../base/bytes/hash.ts";
+import type { Prng } from "../../base/prng.ts";
+import { nameOfKey } from "../../meta/tables/databases.ts";
+import { descriptorsOffset, isRecordTree, recordPayloadStart, recordType } from "../format/record-format.ts";
+import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "../transaction.ts";
+import { DESCRIPTOR_BYTES } from "../trees/tree-pages.ts";
+
+const TREE_ID_BYTES = 6;
+/** Where a descriptor has the number of its next new page (docs/formats/keys.md). */
+const NEXT_PAGE_OFFSET = 12;
+
+/** The transactions below, one a slot. */
+export interface SlotTransactions {
+  slotOf(buf: Buffer, start: number, end: number): number;
+  /** Opens it where it is not open yet. */
+  transactionOf(slot: number): Transaction;
+}
+
+export interface TrialTree {
+  /** Absent for a tree that was made here. `pageEnd` is the number that its next new page gets. */
+  readonly origin?: { readonly slot: number; readonly tree: TreeId; readonly pageEnd: PageNumber };
+  readonly written: Map<PageNumber, Buffer>;
+  /** Pages of the origin that the command has deleted. */
+  readonly deleted: PageNumber[];
+  isDiscarded: boolean;
+}
+
+/** A key that the command has written or deleted. */
+export interface TrialChange {
+  readonly database: number;
+  readonly key: Buffer;
+  /** Undefined: deleted. */
+  readonly value: Buffer | undefined;
+}
+
+export class TrialTransaction implements Transaction {
+  readonly nowMs: number;
+  readonly random: Prng;
+  readonly hashKey: HashKey;
+  database = 0;
+  /** The earliest time given to `noteDeadline`. */
+  deadlineMs = Number.POSITIVE_INFINITY;
+  readonly scanRecords = refuse;
+  readonly hasKeyIndex = refuse;
+  readonly scanKeys = refuse;
+  readonly recordCount = refuse;
+  readonly expiringCount = refuse;
+  readonly flushDatabase = refuse;
+  readonly flushAll = refuse;
+  readonly swapDatabases = refuse;
+  readonly #slots: SlotTransactions;
+  /** By `nameOfKey`, in the order of their first change. */
+  readonly #changes = new Map<string, TrialChange>();
+  /** The tree with the id n is at n − 1. */
+  readonly #trees: TrialTree[] = [];
+  readonly #ids = new Map<string, TreeId>();
+  readonly #edited = new View();
+
+  constructor(slots: SlotTransactions, { nowMs, random, hashKey }: Pick<Transaction, "nowMs" | "random" | "hashKey">) {
+    this.#slots = slots;
+    this.nowMs = nowMs;
+    this.random = random;
+    this.hashKey = hashKey;
+  }
+
+  get changes(): readonly TrialChange[] {
+    return [...this.#changes.values()];
+  }
+
+  /** The tree with the id n is at n − 1. */
+  get trees(): readonly TrialTree[] {
+    return this.#trees;
+  }
+
+  readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
+    const change = this.#changes.size === 0 ? undefined : this.#changes.get(nameOfKey(this.database, buf, start, end));
+    if (change !== undefined) return change.value !== undefined && show(change.value, out);
+    const slot = this.#slots.slotOf(buf, start, end);
+    const below = this.#slots.transactionOf(slot);
+    below.database = this.database;
+    if (!below.readRecord(buf, start, end, out)) return false;
+    return !isRecordTree(out.buf, out.start) || show(this.#withOwnIds(slot, out), out);
+  }
+
+  writeRecord(key: Pick<View, "buf" | "start" | "end">, head: Buffer, body: Buffer, start: number, end: number): void {
+    this.#change(key.buf.subarray(key.start, key.end), Buffer.concat([head, body.subarray(start, end)]));
+  }
+
+  deleteRecord(buf: Buffer, start: number, end: number): void {
+    this.#change(buf.subarray(start, end), undefined);
+  }
+
+  newTreeId(): TreeId {
+    return this.#trees.push({ written: new Map(), deleted: [], isDiscarded: false });
+  }
+
+  readPage(tree: TreeId, page: PageNumber, out: View): void {
+    const { origin, written } = this.#treeOf(tree);
+    const bytes = written.get(page);
+    if (bytes !== undefined) show(bytes, out);
+    else {
+      const stored = present(origin, "the origin of a page that was not written");
+      this.#slots.transactionOf(stored.slot).readPage(stored.tree, page, out);
+    }
+  }
+
+  missAlso(tree: TreeId, page: PageNumber): boolean {
+    const { origin, written } = this.#treeOf(tree);
+    if (origin === undefined || written.has(page)) return false;
+    return this.#slots.transactionOf(origin.slot).missAlso?.(origin.tree, page) ?? false;
+  }
+
+  writePage(tree: TreeId, page: PageNumber, bytes: Buffer): void {
+    this.#treeOf(tree).written.set(page, bytes);
+  }
+
+  editPage(tree: TreeId, page: PageNumber, { capacity }: PageChange): View {
+    const edited = this.#edited;
+    const { written } = this.#treeOf(tree);
+    this.readPage(tree, page, edited);
+    if (written.has(page) && edited.end >= capacity) return edited;
+    const copy = Buffer.allocUnsafe(Math.max(capacity, edited.end - edited.start));
+    copy.fill(0, edited.buf.copy(copy, 0, edited.start, edited.end));
+    written.set(page, copy);
+    show(copy, edited);
+    return edited;
+  }
+
+  deletePage(tree: TreeId, page: PageNumber): void {
+    const { origin, written, deleted } = this.#treeOf(tree);
+    written.delete(page);
+    if (page < (origin?.pageEnd ?? 0)) deleted.push(page);
+  }
+
+  discardTree(tree: TreeId): void {
+    this.#treeOf(tree).isDiscarded = true;
+  }
+
+  noteDeadline(atMs: number): void {
+    this.deadlineMs = Math.min(this.deadlineMs, atMs);
+  }
+
+  #change(key: Buffer, value: Buffer | undefined): void {
+    const { database } = this;
+    this.#changes.set(nameOfKey(database, key, 0, key.length), { database, key, value });
+  }
+
+  #treeOf(id: TreeId): TrialTree {
+    return present(this.#trees[id - 1], "a tree that this transaction has named");
+  }
+
+  #withOwnIds(slot: number, record: View): Buffer {
+    const copy = Buffer.from(record.buf.subarray(record.start, record.end));
+    const first = recordPayloadStart(copy, 0) + descriptorsOffset(recordType(copy, 0));
+    for (let at = first; at + DESCRIPTOR_BYTES <= copy.length; at += DESCRIPTOR_BYTES) {
+      const tree = copy.readUIntBE(at, TREE_ID_BYTES);
+      const name = `${slot}/${tree}`;
+      const origin = { slot, tree, pageEnd: copy.readUInt32BE(at + NEXT_PAGE_OFFSET) };
+      const id =
+        this.#ids.get(name) ?? this.#trees.push({ origin, written: new Map(), deleted: [], isDiscarded: false });
+      this.#ids.set(name, id);
+      copy.writeUIntBE(id, at, TREE_ID_BYTES);
+    }
+    return copy;
+  }
+}
+
+function show(bytes: Buffer, out: View): true {
+  out.buf = bytes;
+  out.start = 0;
+  out.end = bytes.length;
+  return true;
+}
+
+function refuse(): never {
+  throw new AssertionError("a trial reads and writes keys by their names");
+}

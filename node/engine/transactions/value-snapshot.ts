@@ -1,0 +1,221 @@
+/**
+ * ValueSnapshot: one key's record and pages as they were at one moment, for a read that takes many turns. Writes go on
+ * meanwhile and never wait for it.
+ *
+ * Invariants
+ * 1. A page that is not in `#kept` has not changed: the cache has it, or else the database, until the value is collected.
+ * 2. Only a page that was dirty at that moment is ever copied. For others the database is pinned before it loses them.
+ * 3. Nothing is read on this thread but a pin's seeks. What was loaded for a step is held here, so a small cache cannot make it miss for ever.
+ */
+
+import { OperatingError } from "../../base/errors.ts";
+import { FLAG_DIRTY, FLAG_PAGE, PageKey } from "../cache/cache-entry.ts";
+import type { PageReader } from "../cache/page-readers.ts";
+import type { RecordCache } from "../cache/record-cache.ts";
+import type { Ref } from "../cache/slab.ts";
+import { type Generation, pageKey } from "../format/key-codec.ts";
+import { recordTreeIds } from "../format/record-format.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import { isStoreDamage, type Store, type StorePin } from "../store/store.ts";
+import { MISS, type PageNumber, type TreeId, View } from "../transaction.ts";
+import { lostPage } from "./misses.ts";
+import { ReadOnlyTransaction } from "./read-only-transaction.ts";
+
+/** Pages read at once: half a MiB, which is copied into the cache in one turn. */
+const MAX_LOADED_PAGES = 128;
+
+export interface ValueSnapshotDeps {
+  readonly cache: RecordCache;
+  readonly store: Store;
+  /** The loads that snapshots of this node have under way, by generation, tree and page. */
+  readonly loads: Map<string, Promise<void>>;
+  readonly fatal: (error: unknown) => void;
+}
+
+/** A record's value in memory of its own, and the time at which it was read. */
+export interface RecordCopy {
+  /** Undefined where the key has no record. */
+  readonly value: Buffer | undefined;
+  readonly nowMs: number;
+}
+
+/** A page's number times two, plus which of the value's trees it is in: a sorted set or a stream has two. */
+type PageName = number;
+
+export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
+  readonly generation: Generation;
+  readonly trees: readonly TreeId[];
+  /** Whether pages could not be read, as after the database was opened anew. The read must begin again. */
+  isLost = false;
+  /** What a load has met. Reading again would not help, so the next missing page throws it. */
+  #damage: unknown;
+  readonly #deps: ValueSnapshotDeps;
+  readonly #space: SlotSpace;
+  readonly #value: Buffer | undefined;
+  /** The database when the value first changed, then after each flush that took pages of the value. Undefined while it was closed. */
+  readonly #stored: (StorePin | undefined)[] = [];
+  #settleCount = 0;
+  #isCollected = false;
+  /** A page's bytes, or the position in `#stored` of the pin that has them. */
+  readonly #kept = new Map<PageName, Buffer | number>();
+  readonly #loaded = new Map<PageName, Buffer>();
+  /** The pages that the current step has asked for, and those of them that it lacks. */
+  readonly #asked = new Set<PageName>();
+  #missed: PageName[] = [];
+  #isClosed = false;
+  readonly #key = new PageKey();
+  readonly #view = new View();
+
+  constructor(space: SlotSpace, record: RecordCopy, deps: ValueSnapshotDeps) {
+    super(record.nowMs, space.hashKey);
+    this.#deps = deps;
+    this.#space = space;
+    this.#value = record.value;
+    this.generation = space.generation;
+    this.trees = record.value ? recordTreeIds(record.value, 0, record.value.length) : [];
+    for (const tree of this.trees) space.completeTree(tree);
+    deps.cache.readers.add(this);
+  }
+
+  beginStep(): void {
+    this.#asked.clear();
+    this.#missed = [];
+  }
+
+  /** Gives the one record that it has, whichever key is asked for. */
+  readRecord(_buf: Buffer, _start: number, _end: number, out: View): boolean {
+    return this.show(this.#value, out);
+  }
+
+  readPage(tree: TreeId, page: PageNumber, out: View): void {
+    if (!this.#find(this.#nameOf(tree, page), out)) throw this.#damage ?? MISS;
+  }
+
+  missAlso(tree: TreeId, page: PageNumber): boolean {
+    return !this.#find(this.#nameOf(tree, page), this.#view);
+  }
+
+  /** Reads what the step has missed, or waits for another snapshot that is reading it into the cache. Never rejects. */
+  load(): Promise<void> {
+    const { loads } = this.#deps;
+    const ids = this.#missed.map((name) => `${this.generation}/${this.#treeOf(name)}/${pageOf(name)}`);
+    const shared = loads.get(ids[0] ?? "");
+    if (shared !== undefined) return shared;
+    for (const name of this.#loaded.keys()) if (!this.#asked.has(name)) this.#loaded.delete(name);
+    const loading = this.#read(this.#missed)
+      .catch((error) => {
+        if (isStoreDamage(error)) {
+          this.#damage = error;
+          this.#deps.fatal(error);
+        } else this.isLost = true;
+      })
+      .finally(() => {
+        for (const id of ids) loads.delete(id);
+      });
+    for (const id of ids) loads.set(id, loading);
+    return loading;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#deps.cache.readers.delete(this);
+    this.#kept.clear();
+    this.#loaded.clear();
+    // A database that was closed has let go of its pins itself.
+    for (const stored of this.#stored.splice(0)) stored?.close().catch(() => undefined);
+  }
+
+  keepPage(tree: TreeId, page: PageNumber): void {
+    const name = this.#nameOf(tree, page);
+    if (this.#kept.has(name)) return;
+    const { cache } = this.#deps;
+    const view = this.#view;
+    const ref = this.#findCached(name);
+    const isDirty = ref !== 0 && (cache.flagsOf(ref) & FLAG_DIRTY) !== 0 && cache.view(ref, view);
+    this.#kept.set(name, isDirty ? Buffer.from(view.buf.subarray(view.start, view.end)) : 0);
+    if (!isDirty && this.#stored.length === 0) this.#pinStore();
+  }
+
+  keepAll(): void {
+    this.#isCollected = true;
+    if (this.#stored.length === 0) this.#pinStore();
+  }
+
+  noteFlushed(tree: TreeId, page: PageNumber): void {
+    const name = this.#nameOf(tree, page);
+    if (this.#kept.has(name) || this.#stored.length === 0) return;
+    if (this.#settleCount !== this.#space.settleCount) this.#pinStore();
+    this.#kept.set(name, this.#stored.length - 1);
+  }
+
+  #pinStore(): void {
+    this.#settleCount = this.#space.settleCount;
+    try {
+      this.#stored.push(this.#deps.store.pin());
+    } catch (error) {
+      if (!(error instanceof OperatingError)) throw error;
+      // The database is closed because the disk is full. What is cached can still be read.
+      this.#stored.push(undefined);
+    }
+  }
+
+  /** Points `out` at a page, or notes it as missed. */
+  #find(name: PageName, out: View): boolean {
+    const isNew = !this.#asked.has(name);
+    this.#asked.add(name);
+    const kept = this.#kept.get(name);
+    if (this.show(typeof kept === "object" ? kept : this.#loaded.get(name), out)) return true;
+    const ref = kept === undefined ? this.#findCached(name) : 0;
+    if (ref !== 0 && this.#deps.cache.view(ref, out)) return true;
+    if (isNew && this.#missed.length < MAX_LOADED_PAGES) this.#missed.push(name);
+    return false;
+  }
+
+  #findCached(name: PageName): Ref {
+    this.#key.set(this.#treeOf(name), pageOf(name));
+    return this.#deps.cache.index.findPage(this.generation, this.#key, 0);
+  }
+
+  async #read(missed: readonly PageName[]): Promise<void> {
+    const { store, cache } = this.#deps;
+    for (const [position, names] of Map.groupBy(missed, (name) => this.#pinOf(name))) {
+      const stored = position === undefined ? store : this.#stored[position];
+      if (stored === undefined)
+        throw new OperatingError("StoreFailed", "the database was closed when the value changed");
+      const keys = names.map((name) => pageKey(this.generation, this.#treeOf(name), pageOf(name)));
+      const values = await stored.getMany(keys);
+      // Once closed it hears of no changes, so it cannot tell whether these pages may enter the cache.
+      if (this.#isClosed) return;
+      // A page that has changed during the read is missed once more.
+      for (const [i, name] of names.entries()) if (this.#pinOf(name) === position) this.#takeIn(name, values[i]);
+      cache.trim();
+    }
+  }
+
+  /** Where a page that is not in memory is: a position in `#stored`, or undefined for the database as it is now. */
+  #pinOf(name: PageName): number | undefined {
+    return (this.#kept.get(name) as number | undefined) ?? (this.#isCollected ? 0 : undefined);
+  }
+
+  #takeIn(name: PageName, value: Buffer | undefined): void {
+    const tree = this.#treeOf(name);
+    if (value === undefined) throw lostPage(this.#space, tree, pageOf(name));
+    this.#loaded.set(name, value);
+    if (this.#kept.has(name)) return;
+    this.#key.set(tree, pageOf(name));
+    const { hash, bytes: key } = this.#key;
+    this.#deps.cache.insertRead({ generation: this.generation, pageFlag: FLAG_PAGE, hash, key, value });
+  }
+
+  #nameOf(tree: TreeId, page: PageNumber): PageName {
+    return 2 * page + this.trees.indexOf(tree);
+  }
+
+  #treeOf(name: PageName): TreeId {
+    return this.trees[name % 2] as TreeId;
+  }
+}
+
+function pageOf(name: PageName): PageNumber {
+  return Math.floor(name / 2);
+}

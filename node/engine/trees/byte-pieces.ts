@@ -1,0 +1,90 @@
+/**
+ * BytePieces: reads a tree of bytes (byte-tree.ts) as the chunks and holes that it consists of. Listing them reads inner
+ * pages only, so a reader can pass over holes and knows how much is stored before it reads any of that.
+ */
+
+import { isPauseDue, type Steps } from "../../base/steps.ts";
+import { MISS, type PageNumber } from "../transaction.ts";
+import { childCount, childPage } from "./inner-page.ts";
+import { BYTES, HEADER_BYTES, HOLE, slotCount } from "./page.ts";
+import { TreePages } from "./tree-pages.ts";
+
+/** The bytes [from, to) of a string, which lie in one chunk or one hole. */
+export interface BytePiece {
+  readonly from: number;
+  readonly to: number;
+  readonly isHole: boolean;
+  readonly page: PageNumber;
+  /** Undefined for a hole, and until the piece is loaded. */
+  buf: Buffer | undefined;
+  /** Where byte `from` lies in `buf`. Until the piece is loaded, where it lies in its chunk. */
+  start: number;
+}
+
+/** The bytes [from, to) of a string, as far as `maxCount` pieces reach. */
+export interface PieceRange {
+  readonly from: number;
+  readonly to: number;
+  readonly maxCount: number;
+}
+
+interface Listing extends PieceRange {
+  readonly pieces: BytePiece[];
+}
+
+export class BytePieces extends TreePages {
+  constructor() {
+    super(BYTES);
+  }
+
+  /** The pieces of a range that is not empty, in order and without gaps. None of them is loaded. */
+  list({ from, to, maxCount }: PieceRange): BytePiece[] {
+    const listing: Listing = { from, to, maxCount, pieces: [] };
+    if (this.height === 0) addPiece(listing, this.root, 0, this.count);
+    else this.#listIn(listing, { number: this.root, level: this.height, position: 0 });
+    return listing.pieces;
+  }
+
+  /** Reads the chunks among the pieces. Where one is missed, those behind it are read together with it. */
+  *load(pieces: readonly BytePiece[]): Steps {
+    const chunks = pieces.filter(({ isHole }) => !isHole);
+    let loadedCount = 0;
+    try {
+      for (const chunk of chunks) {
+        const page = this.read(chunk.page, 0);
+        chunk.buf = page.buf;
+        chunk.start += page.start + HEADER_BYTES;
+        loadedCount++;
+        if (isPauseDue(chunk.to - chunk.from)) yield;
+      }
+    } catch (thrown) {
+      if (thrown === MISS) for (const { page } of chunks.slice(loadedCount + 1)) this.tx.missAlso?.(this.id, page);
+      throw thrown;
+    }
+  }
+
+  #listIn(
+    listing: Listing,
+    { number, level, position }: { number: PageNumber; level: number; position: number },
+  ): void {
+    const page = this.read(number, level);
+    let from = position;
+    for (let index = 0; index < slotCount(page) && from < listing.to; index++) {
+      if (listing.pieces.length >= listing.maxCount) return;
+      const to = from + childCount(page, index);
+      if (to > listing.from) {
+        const child = childPage(page, index);
+        if (level === 1) addPiece(listing, child, from, to);
+        else this.#listIn(listing, { number: child, level: level - 1, position: from });
+      }
+      from = to;
+    }
+  }
+}
+
+/** Adds what the listing wants of the chunk or hole that holds the bytes [from, to). */
+function addPiece(listing: Listing, page: PageNumber, from: number, to: number): void {
+  const first = Math.max(from, listing.from);
+  const end = Math.min(to, listing.to);
+  listing.pieces.push({ from: first, to: end, isHole: page === HOLE, page, buf: undefined, start: first - from });
+}

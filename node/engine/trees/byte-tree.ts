@@ -1,0 +1,257 @@
+/**
+ * ByteTree: a long string in chunks of up to CHUNK_MAX_BYTES (kind 3); `count` is its length in bytes.
+ * Reading or overwriting a part touches that part's chunks only; appending, the last one. See page-tree.ts for the rules.
+ * What `extend` adds beyond a chunk is a hole: it has no pages until it is written to, whatever its length.
+ *
+ *   tree.append(buf, start, end); tree.overwrite(offset, buf, start, end); tree.extend(length); tree.truncate(length)
+ *   tree.visit(from, to, (buf, start, end) => …)
+ */
+
+import { assert } from "../../base/assert.ts";
+import { MISS, type PageNumber, View } from "../transaction.ts";
+import { childCount, childHolding, childPage, countBefore } from "./inner-page.ts";
+import {
+  BYTES,
+  CHUNK_MAX_BYTES,
+  capacityFor,
+  HEADER_BYTES,
+  HOLE,
+  heapEnd,
+  LEAF_MAX_BYTES,
+  makeLeafPage,
+  setHeapEnd,
+  slotCount,
+} from "./page.ts";
+import { PageTree } from "./page-tree.ts";
+
+const ZEROS = Buffer.alloc(CHUNK_MAX_BYTES);
+
+export class ByteTree extends PageTree {
+  /** What is being appended. */
+  #source: Buffer = ZEROS;
+  #sourceStart = 0;
+  #sourceEnd = 0;
+  /** Length of the hole that is being appended; 0: it is the source. */
+  #holeBytes = 0;
+  /** The chunk that `#goTo` went to. */
+  #leafNumber: PageNumber = 0;
+  #leaf = new View();
+
+  constructor() {
+    super(BYTES);
+  }
+
+  /** Puts `buf[start, end)` behind what is there. */
+  append(buf: Buffer, start: number, end: number): void {
+    for (let from = start; from < end; ) from = this.#appendSome(buf, from, end);
+    // A handle is kept for the next command: it must not keep a huge one's input alive.
+    this.#source = ZEROS;
+  }
+
+  /** Makes the string `length` bytes long by zero bytes at its end; a longer one stays as it is. */
+  extend(length: number): void {
+    if (length - this.count > CHUNK_MAX_BYTES) {
+      // Fills the last chunk up, an empty string's too: no tree begins with a hole.
+      this.#appendSome(ZEROS, 0, CHUNK_MAX_BYTES);
+      this.#holeBytes = length - this.count;
+      this.#appendIn(this.root, this.height);
+      this.finish();
+    } else if (length > this.count) this.append(ZEROS, 0, length - this.count);
+  }
+
+  /** Cuts the string off at `length` bytes; a shorter one stays as it is. */
+  truncate(length: number): void {
+    if (length < this.count) this.removeRange(length, this.count);
+  }
+
+  /** Makes the bytes from `offset` on those of `buf[start, end)`; the string gets longer where they go beyond its end. */
+  overwrite(offset: number, buf: Buffer, start: number, end: number): void {
+    assert(offset >= 0 && offset <= this.count, "an overwritten part starts within the string or at its end");
+    let position = offset;
+    let from = start;
+    while (from < end && position < this.count) {
+      const at = this.#goTo(position);
+      const page = this.#leaf;
+      const size = Math.min(end - from, heapEnd(page) - HEADER_BYTES - at);
+      this.editBytes(this.#leafNumber, page, HEADER_BYTES + at, HEADER_BYTES + at + size);
+      buf.copy(page.buf, page.start + HEADER_BYTES + at, from, from + size);
+      from += size;
+      position += size;
+    }
+    this.append(buf, from, end);
+  }
+
+  /** Calls `visit` with the bytes [from, to), in order, in pieces that are valid until the tree is changed. */
+  visit(from: number, to: number, visit: (buf: Buffer, start: number, end: number) => void): void {
+    assert(from >= 0 && from <= to && to <= this.count, "a part that is read lies within the string");
+    if (from >= to) return;
+    try {
+      this.#visitIn(this.root, this.height, { from, to, visit });
+    } catch (thrown) {
+      if (thrown === MISS) this.#missAlso(this.root, this.height, from, to);
+      throw thrown;
+    }
+  }
+
+  protected override removeFromLeaf(number: PageNumber, page: View, from: number, to: number): void {
+    this.deltaCount = from - to;
+    this.deltaSize = from - to;
+    const dataEnd = heapEnd(page) - HEADER_BYTES;
+    if (to - from === dataEnd && this.height > 0) return;
+    // What stays goes into a buffer of its own length.
+    const kept = dataEnd - (to - from);
+    const data = page.start + HEADER_BYTES;
+    const fresh = this.fresh;
+    makeLeafPage(fresh, BYTES, capacityFor(HEADER_BYTES + kept, LEAF_MAX_BYTES));
+    page.buf.copy(fresh.buf, HEADER_BYTES, data, data + from);
+    page.buf.copy(fresh.buf, HEADER_BYTES + from, data + to, data + dataEnd);
+    setHeapEnd(fresh, HEADER_BYTES + kept);
+    this.writePage(number, fresh);
+  }
+
+  /** Appends as much of `buf[from, end)` as goes into one chunk; returns where to go on. */
+  #appendSome(buf: Buffer, from: number, end: number): number {
+    this.#holeBytes = 0;
+    this.#source = buf;
+    this.#sourceStart = from;
+    this.#sourceEnd = end;
+    this.#appendIn(this.root, this.height);
+    const next = from + this.deltaCount;
+    this.finish();
+    return next;
+  }
+
+  #appendIn(number: PageNumber, level: number): void {
+    const page = this.read(number, level);
+    this.noteEdges(level, ByteTree.allEdges);
+    if (level > 0) {
+      const index = slotCount(page) - 1;
+      const last = childPage(page, index);
+      if (last === HOLE) this.#appendBehind(HOLE, childCount(page, index));
+      else this.#appendIn(last, level - 1);
+      this.absorb(level, index);
+      return;
+    }
+    const used = heapEnd(page) - HEADER_BYTES;
+    if (used === CHUNK_MAX_BYTES) {
+      this.#appendBehind(number, used);
+      return;
+    }
+    const size = Math.min(this.#sourceEnd - this.#sourceStart, CHUNK_MAX_BYTES - used);
+    this.deltaCount = size;
+    this.deltaSize = size;
+    this.edit(number, page, size);
+    this.#source.copy(page.buf, page.start + heapEnd(page), this.#sourceStart, this.#sourceStart + size);
+    setHeapEnd(page, heapEnd(page) + size);
+  }
+
+  /** Adds a chunk, or the hole, behind the last child, which takes no more. */
+  #appendBehind(last: PageNumber, lastBytes: number): void {
+    this.#addChild(last, lastBytes);
+    const size = this.#holeBytes || Math.min(this.#sourceEnd - this.#sourceStart, CHUNK_MAX_BYTES);
+    this.deltaCount = size;
+    this.deltaSize = size;
+    if (this.#holeBytes > 0) this.#addChild(HOLE, size);
+    else this.#source.copy(this.#addChunk(size), HEADER_BYTES, this.#sourceStart, this.#sourceStart + size);
+  }
+
+  #addChild(number: PageNumber, sizeBytes: number): View {
+    const part = this.addPart(number);
+    part.count = sizeBytes;
+    part.sizeBytes = sizeBytes;
+    return part.page;
+  }
+
+  /** Adds a new chunk of zeros; answers its page's buffer, to be filled. */
+  #addChunk(sizeBytes: number): Buffer {
+    const number = this.newPageNumber();
+    const page = this.#addChild(number, sizeBytes);
+    makeLeafPage(page, BYTES, capacityFor(HEADER_BYTES + sizeBytes, LEAF_MAX_BYTES));
+    setHeapEnd(page, HEADER_BYTES + sizeBytes);
+    this.writePage(number, page);
+    return page.buf;
+  }
+
+  /** Makes the part of a hole around byte `position` of a page a chunk. */
+  #fillHole(number: PageNumber, level: number, position: number): void {
+    const page = this.read(number, level);
+    this.noteEdges(level, 0);
+    const index = childHolding(page, position);
+    const at = position - countBefore(page, index);
+    const child = childPage(page, index);
+    if (child === HOLE) {
+      const holeBytes = childCount(page, index);
+      const start = at - (at % CHUNK_MAX_BYTES);
+      const end = Math.min(start + CHUNK_MAX_BYTES, holeBytes);
+      this.deltaCount = 0;
+      this.deltaSize = 0;
+      if (start > 0) this.#addChild(HOLE, start);
+      this.#addChunk(end - start);
+      if (end < holeBytes) this.#addChild(HOLE, holeBytes - end);
+    } else this.#fillHole(child, level - 1, at);
+    this.absorb(level, index);
+  }
+
+  /** Goes to the chunk of byte `position`, made where there is a hole: it becomes `#leaf`. Returns the byte's offset in it. */
+  #goTo(position: number): number {
+    let number = this.root;
+    let rest = position;
+    for (let level = this.height; level > 0; level--) {
+      const page = this.read(number, level);
+      const index = childHolding(page, rest);
+      rest -= countBefore(page, index);
+      number = childPage(page, index);
+      if (number === HOLE) {
+        this.#fillHole(this.root, this.height, position);
+        this.finish();
+        // Its totals are the same, but it has given out a page's number.
+        this.isChanged = true;
+        return this.#goTo(position);
+      }
+    }
+    this.#leafNumber = number;
+    this.#leaf = this.read(number, 0);
+    return rest;
+  }
+
+  /** One of the pages that hold [from, to) was missed: has all of them read together, below those that are cached. */
+  #missAlso(number: PageNumber, level: number, from: number, to: number): void {
+    if (number === HOLE || this.tx.missAlso?.(this.id, number) !== false || level === 0) return;
+    const page = this.read(number, level);
+    let position = 0;
+    for (let index = 0; index < slotCount(page) && position < to; index++) {
+      const end = position + childCount(page, index);
+      if (end > from) this.#missAlso(childPage(page, index), level - 1, from - position, to - position);
+      position = end;
+    }
+  }
+
+  #visitIn(number: PageNumber, level: number, range: ByteRange): void {
+    if (number === HOLE) {
+      for (let left = range.to - range.from; left > 0; left -= ZEROS.length) {
+        range.visit(ZEROS, 0, Math.min(left, ZEROS.length));
+      }
+      return;
+    }
+    const page = this.read(number, level);
+    if (level === 0) {
+      const data = page.start + HEADER_BYTES;
+      range.visit(page.buf, data + range.from, data + range.to);
+      return;
+    }
+    let position = 0;
+    for (let index = 0; index < slotCount(page) && position < range.to; index++) {
+      const count = childCount(page, index);
+      const from = Math.max(range.from - position, 0);
+      const to = Math.min(range.to - position, count);
+      if (from < to) this.#visitIn(childPage(page, index), level - 1, { from, to, visit: range.visit });
+      position += count;
+    }
+  }
+}
+
+interface ByteRange {
+  readonly from: number;
+  readonly to: number;
+  readonly visit: (buf: Buffer, start: number, end: number) => void;
+}

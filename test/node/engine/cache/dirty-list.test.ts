@@ -1,0 +1,31 @@
+import { expect, test } from "vitest";
+import { Prng } from "../../../../node/base/prng.ts";
+import { DirtyList, orderByKey, SORTED_TOGETHER } from "../../../../node/engine/cache/dirty-list.ts";
+
+test("a list grows, and is ordered by its sort keys, then by position", () => {
+  const list = new DirtyList();
+  const keys = [7, 2 ** 33 - 1, 0, 7, ...Array.from({ length: 40 }, (_, i) => 100 - i)];
+  expect(keys.map((key, i) => list.add(i + 1, key))).toEqual(keys.map((_, i) => i));
+  const order = [...list.order(0)];
+  expect(order.slice(0, 3)).toEqual([2, 0, 3]);
+  expect(order.at(-1)).toBe(1);
+  expect(order.map((position) => keys[position])).toEqual([...keys].sort((a, b) => a - b));
+});
+
+test("a long list is sorted piece by piece", () => {
+  const list = new DirtyList();
+  const count = SORTED_TOGETHER + 3;
+  for (let i = 0; i < count; i++) list.add(i + 1, count - i);
+  expect([...list.order(0).subarray(0, 2)]).toEqual([SORTED_TOGETHER - 1, SORTED_TOGETHER - 2]);
+  expect([...list.order(SORTED_TOGETHER)]).toEqual([count - 1, count - 2, count - 3]);
+});
+
+test("more entries than can be sorted quickly are sorted all the same", () => {
+  const random = new Prng(1);
+  const keys = Float64Array.from({ length: (1 << 20) + 5 }, () => random.nextUint32());
+  const order = orderByKey(keys, keys.length);
+  expect(new Set(order).size).toBe(keys.length);
+  for (let i = 1; i < order.length; i++) {
+    if ((keys[order[i - 1] as number] as number) > (keys[order[i] as number] as number)) throw new Error(`at ${i}`);
+  }
+});

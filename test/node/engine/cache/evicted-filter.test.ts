@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { expect, test } from "vitest";
+import { Prng } from "../../../../node/base/prng.ts";
+import { EvictedFilter } from "../../../../node/engine/cache/evicted-filter.ts";
+import { readText, writeText } from "../../../contract/transaction.contract.ts";
+import { EngineHarness } from "../../../support/engine-harness.ts";
+
+const KEYS = Array.from({ length: 2000 }, (_, i) => `key ${i}`);
+const textOf = (key: string) => key.padEnd(500);
+
+/** Writes four times the cache, and counts the reads of the database. */
+async function load() {
+  const harness = await EngineHarness.open({ engine: { cacheBytes: 256 * 1024 } });
+  let readCount = 0;
+  harness.store.faults.onReadSync = () => readCount++;
+  for (const [i, key] of KEYS.entries()) {
+    await harness.run((tx) => writeText(tx, key, textOf(key)));
+    if (i % 100 === 99) await harness.engine.flusher.flushAll();
+  }
+  expect(harness.engine.stats.evictions).toBeGreaterThan(1000);
+  return { harness, readCount };
+}
+
+test("with ten bits for each record it has all that were added, and few others", () => {
+  const filter = new EvictedFilter(8192);
+  const random = new Prng(1);
+  const hashes = Array.from({ length: 6000 }, () => random.nextUint32());
+  for (const hash of hashes) filter.add(7, hash | 0);
+  expect(hashes.filter((hash) => !filter.mayHave(7, hash))).toEqual([]);
+  expect(hashes.filter((hash) => filter.mayHave(8, hash)).length).toBeLessThan(180);
+});
+
+test("a bulk load hardly reads the database", async () => {
+  expect((await load()).readCount).toBeLessThan(20);
+});
+
+test.each(["as it is", "after a restart", "after it went back to its last flush"])(
+  "a slot finds every key %s",
+  async (when) => {
+    let { harness } = await load();
+    if (when === "after a restart") harness = await harness.crash();
+    else if (when !== "as it is") {
+      // These leave the cache without being evicted.
+      for (const key of KEYS.slice(-50)) await harness.run((tx) => writeText(tx, key, "undone"));
+      await harness.engine.revert(harness.space);
+    }
+    for (const key of KEYS) assert.equal(await harness.run((tx) => readText(tx, key)), textOf(key));
+    for (const key of KEYS) await harness.run((tx) => writeText(tx, key, "again"));
+    expect(harness.space.keyCount).toBe(KEYS.length);
+  },
+);

@@ -1,0 +1,178 @@
+/** What FLUSHDB leaves beside other databases goes in the background, and nothing else does. */
+
+import { expect, test, vi } from "vitest";
+import { dataCommands } from "../../../../node/commands/registry.ts";
+import { DatabaseMap } from "../../../../node/engine/format/database-map.ts";
+import { generationRange } from "../../../../node/engine/format/key-codec.ts";
+import { INTERNAL_DATABASE } from "../../../../node/meta/tables/databases.ts";
+import { readText, scanAll, writeText } from "../../../contract/transaction.contract.ts";
+import { EngineCommands } from "../../../support/engine-commands.ts";
+import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/engine-harness.ts";
+
+/** Strings with and without an expiry, and trees. */
+async function fill(harness: EngineHarness, database: number, count = 100): Promise<void> {
+  const commands = new EngineCommands(harness, dataCommands);
+  commands.database = database;
+  for (let i = 0; i < count; i++) await commands.call("SET", `key ${i}`, database, ...(i % 2 ? ["EX", 100] : []));
+  await commands.call("SET", "long", "x".repeat(40_000));
+  await commands.call("ZADD", "zset", ...Array.from({ length: 400 }, (_, i) => [i, `member ${i}`]).flat());
+}
+
+function flush(harness: EngineHarness, database: number): Promise<void> {
+  return harness.run((tx) => {
+    tx.database = database;
+    tx.flushDatabase();
+  });
+}
+
+function countOf(harness: EngineHarness, database: number): Promise<number[]> {
+  return harness.run((tx) => {
+    tx.database = database;
+    return [tx.recordCount(), tx.expiringCount(), scanAll(tx).length];
+  });
+}
+
+async function collectAll({ engine }: EngineHarness): Promise<void> {
+  for (const collector of [engine.keyspaces, engine.keyspaces, engine.garbage]) {
+    await engine.flusher.flushAll();
+    while (!(await collector.runRound()));
+  }
+}
+
+async function storedKeys({ store, space }: EngineHarness): Promise<string[]> {
+  const iterator = store.iterate(generationRange(space.generation));
+  const entries = await iterator.next(1_000_000);
+  await iterator.close();
+  return entries.map(({ key }) => key.toString("hex"));
+}
+
+test.each([
+  [0, 1],
+  [1, 0],
+  [1, 2],
+])("database %i keeps all, and database %i leaves no record, page or expiry entry", async (kept, flushed) => {
+  const harness = await EngineHarness.open({ engine: { cacheBytes: TINY_CACHE_BYTES } });
+  await fill(harness, kept);
+  await harness.engine.flusher.flushAll();
+  const before = { keys: await storedKeys(harness), sizeBytes: harness.space.sizeBytes };
+  for (const isStored of [true, false, true]) {
+    await fill(harness, flushed);
+    if (isStored) await harness.engine.flusher.flushAll();
+    const { dirtyBytes } = harness.engine.stats;
+    await flush(harness, flushed);
+    expect(harness.engine.stats.dirtyBytes).toBe(dirtyBytes);
+    await harness.engine.keyspaces.runRound();
+  }
+  await collectAll(harness);
+  expect({ keys: await storedKeys(harness), sizeBytes: harness.space.sizeBytes }).toEqual(before);
+  expect([await countOf(harness, kept), await countOf(harness, flushed)]).toEqual([
+    [102, 50, 102],
+    [0, 0, 0],
+  ]);
+  expect([harness.space.keyCount, harness.space.expiringCount, harness.failures]).toEqual([102, 50, []]);
+});
+
+test("the work goes on after a crash, and a flush that is taken back loses nothing to the collector", async () => {
+  let harness = await EngineHarness.open();
+  await fill(harness, 1);
+  await harness.engine.flusher.flushAll();
+  await flush(harness, 1);
+  await harness.engine.keyspaces.runRound();
+  expect(harness.space.keyCount).toBe(0);
+  await harness.engine.revert(harness.space);
+  await collectAll(harness);
+  expect(await countOf(harness, 1)).toEqual([102, 50, 102]);
+  await flush(harness, 1);
+  await harness.engine.flusher.flushAll();
+  await harness.engine.keyspaces.runRound();
+  harness = await harness.crash();
+  expect(harness.space.abandonedCount).toBe(102);
+  await collectAll(harness);
+  expect(await storedKeys(harness)).toEqual([]);
+});
+
+test("a key space that belongs to a database again while its records are read is left alone", async () => {
+  const harness = await EngineHarness.open();
+  await fill(harness, 1);
+  await harness.engine.flusher.flushAll();
+  await flush(harness, 1);
+  const iterate = harness.store.iterate.bind(harness.store);
+  const spy = vi.spyOn(harness.store, "iterate").mockImplementationOnce((range) => {
+    const iterator = iterate(range);
+    const next = (count: number) => harness.engine.revert(harness.space).then(() => iterator.next(count));
+    return { next, close: () => iterator.close() };
+  });
+  await harness.engine.keyspaces.runRound();
+  expect(spy).toHaveBeenCalled();
+  expect(await countOf(harness, 1)).toEqual([102, 50, 102]);
+});
+
+test("much that was deleted is compacted once the database has the deletions", async () => {
+  const harness = await EngineHarness.open();
+  await harness.run((tx) => {
+    tx.database = 3;
+    for (let i = 0; i < 600; i++) writeText(tx, `key ${i}`, "x".repeat(16_000));
+  });
+  await flush(harness, 3);
+  await harness.engine.flusher.flushAll();
+  const compact = vi.spyOn(harness.store, "compact");
+  await harness.engine.keyspaces.runRound();
+  expect([harness.space.keyCount, compact.mock.calls.length]).toEqual([0, 0]);
+  await collectAll(harness);
+  expect([await storedKeys(harness), compact.mock.calls.length]).toEqual([[], 1]);
+});
+
+test("a scan of a small database reads nothing of a large one", async () => {
+  const first = await EngineHarness.open();
+  for (const database of [0, 2]) await fill(first, database, 300);
+  await fill(first, 1, 3);
+  const harness = await first.restartOnSlowDisk();
+  const iterate = vi.spyOn(harness.store, "iterate");
+  expect(await countOf(harness, 1)).toEqual([5, 1, 5]);
+  expect(iterate).toHaveBeenCalledOnce();
+  expect(await harness.store.iterate(...(iterate.mock.calls[0] as Parameters<typeof iterate>)).next(1000)).toHaveLength(
+    5,
+  );
+});
+
+test("the expirer names the database that a key is in by now, and none that was flushed", async () => {
+  const harness = await EngineHarness.open();
+  const { expirer, flusher } = harness.engine;
+  const told: string[] = [];
+  expirer.listeners.push((_, database, key) => told.push(`${database} ${key}`));
+  for (const database of [0, 1, 2]) await fill(harness, database, 2);
+  await flusher.flushAll();
+  await fill(harness, 3, 2);
+  await harness.run((tx) => tx.swapDatabases(1, 9));
+  await flush(harness, 2);
+  harness.space.advanceTime(harness.nowMs + 100_000);
+  await expirer.runRound();
+  expect([told.sort(), expirer.expiredCount]).toEqual([["0 key 1", "3 key 1", "9 key 1"], 3]);
+  expect([await countOf(harness, 9), harness.space.expiringCount]).toEqual([[3, 0, 3], 0]);
+});
+
+test("FLUSHALL keeps the internal database, and changes the generation where that is empty", async () => {
+  const harness = await EngineHarness.open();
+  await fill(harness, 4);
+  const { generation } = harness.space;
+  await harness.run((tx) => tx.flushAll());
+  expect([harness.space.generation > generation, harness.space.databases]).toEqual([true, undefined]);
+  const commands = new EngineCommands(harness, dataCommands);
+  commands.database = INTERNAL_DATABASE;
+  await commands.call("SET", "library", "x".repeat(50_000));
+  await fill(harness, 0);
+  await harness.run((tx) => tx.flushAll());
+  await collectAll(harness);
+  expect([await commands.call("GET", "library"), harness.space.keyCount]).toEqual(["x".repeat(50_000), 1]);
+  expect(await harness.run((tx) => readText(tx, "library"))).toBeUndefined();
+});
+
+test("numbers of key spaces come round without meeting one that is in use", () => {
+  const first = DatabaseMap.first({ keyCount: 0, expiringCount: 0 }).toRecord();
+  const map = new DatabaseMap({ ...first, nextKeyspace: 2 ** 32 - 1 });
+  const numbers = [0, 1, 2].map(() => {
+    map.flush(5);
+    return map.keyspaces[5];
+  });
+  expect(numbers).toEqual([2 ** 32 - 1, 5, 17]);
+});

@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import { writeText } from "../../../contract/transaction.contract.ts";
+import { EngineHarness } from "../../../support/engine-harness.ts";
+
+const TICK_MS = 100;
+const OPTIONS = { engine: { tickMs: TICK_MS, ageTicks: 5 } };
+
+async function pass(harness: EngineHarness, ticks: number): Promise<void> {
+  for (let i = 0; i < ticks; i++) {
+    harness.clock.advance(TICK_MS);
+    for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
+  }
+}
+
+test("the last save is the time up to which the database has everything", async () => {
+  const harness = await EngineHarness.open(OPTIONS);
+  const { engine, clock, space } = harness;
+  const { saveTime } = engine.flusher;
+  engine.flusher.start();
+  const startMs = clock.wallMs();
+  expect(saveTime.lastMs).toBe(startMs);
+  await pass(harness, 20);
+  expect(saveTime.lastMs).toBe(startMs);
+  const other = engine.openSlot({ table: 1, slot: 1, hashKey: space.hashKey }, 1);
+  await harness.run((tx) => writeText(tx, "a", "1"));
+  await pass(harness, 3);
+  const secondMs = clock.wallMs();
+  await harness.runOn(other, (tx) => writeText(tx, "b", "1"));
+  // The first slot is flushed by its age; the second one's change still waits.
+  await pass(harness, 3);
+  expect([engine.durableIndex(space), engine.durableIndex(other)]).toEqual([1, 0]);
+  expect(saveTime.lastMs).toBe(secondMs);
+  await pass(harness, 10);
+  const allMs = saveTime.lastMs;
+  expect(allMs).toBeGreaterThan(secondMs);
+  await pass(harness, 10);
+  expect(saveTime.lastMs).toBe(allMs);
+  await engine.abandon();
+});
+
+test("a flush of all saves up to its call, though there is nothing to write", async () => {
+  const harness = await EngineHarness.open(OPTIONS);
+  harness.clock.advance(5000);
+  await harness.engine.flusher.flushAll();
+  expect(harness.engine.flusher.saveTime.lastMs).toBe(harness.clock.wallMs());
+  await harness.engine.abandon();
+});
+
+test("what a full disk refused keeps the time back", async () => {
+  const harness = await EngineHarness.open({ ...OPTIONS, deps: { hasRoom: () => false } });
+  const { engine, clock } = harness;
+  engine.flusher.start();
+  const startMs = clock.wallMs();
+  harness.store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
+  await harness.run((tx) => writeText(tx, "a", "1"));
+  await pass(harness, 20);
+  expect(engine.flusher.saveTime.lastMs).toBe(startMs);
+  await engine.abandon();
+});

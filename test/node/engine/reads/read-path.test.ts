@@ -1,0 +1,68 @@
+import { expect, test } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import { TimeAccount } from "../../../../node/base/time/time-account.ts";
+import { DirtyTracker } from "../../../../node/engine/cache/dirty-tracker.ts";
+import { RecordCache } from "../../../../node/engine/cache/record-cache.ts";
+import { Slab } from "../../../../node/engine/cache/slab.ts";
+import { engineOptions } from "../../../../node/engine/engine-options.ts";
+import { ReadPath } from "../../../../node/engine/reads/read-path.ts";
+import { scanAll, writeText } from "../../../contract/transaction.contract.ts";
+import { EngineHarness } from "../../../support/engine-harness.ts";
+
+function readPathOver({ store, clock }: EngineHarness): { reads: ReadPath; dirty: DirtyTracker } {
+  const slab = new Slab(64 * 1024);
+  const dirty = new DirtyTracker(slab);
+  const cache = new RecordCache(engineOptions(1024 * 1024), { slab, dirty, spaces: new Map() });
+  const fatal = (error: unknown) => expect.unreachable(String(error));
+  return {
+    reads: new ReadPath({ poolReads: 1 }, { store, clock, account: new TimeAccount(clock), cache, fatal }),
+    dirty,
+  };
+}
+
+test("the flusher holds a slot back until its records are read for a scan, however long that takes", async () => {
+  const harness = await EngineHarness.open();
+  await harness.run((tx) => writeText(tx, "a", "1"));
+  await harness.engine.flusher.flushAll();
+  const { reads, dirty } = readPathOver(harness);
+  harness.store.faults.delayRead = async () => {
+    dirty.tick += 5;
+  };
+  await reads.loadRange({ space: harness.space, keyspace: 0, fromHash: 0 }, 10);
+  expect(harness.space.holdUntilTick).toBeGreaterThan(dirty.tick);
+});
+
+test("a scan that reads while a full disk's database is closed and opened anew goes on after that", async () => {
+  const before = await EngineHarness.open();
+  await before.run((tx) => writeText(tx, "a", "1"));
+  await before.engine.flusher.flushAll();
+  const harness = await before.crash();
+  const { store, engine, failures } = harness;
+  const gate = Promise.withResolvers<void>();
+  store.faults.delayRead = () => gate.promise;
+  const scan = harness.run((tx) => scanAll(tx).length);
+  await harness.run((tx) => writeText(tx, "b", "2"));
+  store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
+  await expect(engine.flusher.flushAll()).rejects.toMatchObject({ code: "StoreFull" });
+  store.faults.beforeWrite = async () => {};
+  await engine.flusher.flushAll();
+  gate.resolve();
+  expect([await scan, failures]).toEqual([2, []]);
+  await harness.close();
+});
+
+test.each([
+  ["the page cache", 10, { alone: 0, together: 0 }],
+  ["a local SSD", 100, { alone: 0, together: 16 }],
+  ["a cloud disk", 1000, { alone: 20, together: 20 }],
+])("of twenty reads from %s, the pool takes those that gain by it", async (_, latencyUs, expected) => {
+  const harness = await EngineHarness.open();
+  const { reads } = readPathOver(harness);
+  harness.slowReads(latencyUs);
+  for (let i = 0; i < 50; i++) reads.readSync(Buffer.of(i));
+  const counts = { alone: 0, together: 0 };
+  for (let i = 0; i < 20; i++, await nextTurn()) if (reads.shouldMiss(false)) counts.alone++;
+  for (let i = 0; i < 20; i++) if (reads.shouldMiss(false)) counts.together++;
+  expect(counts).toEqual(expected);
+});

@@ -1,0 +1,132 @@
+/** Flipped bits in the files of both engines, and what crashes leave, which must not count as damage. */
+
+import { cpSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, describe, expect, inject, test } from "vitest";
+import { findDamagedLog } from "../../../../node/base/level-files/record-log.ts";
+import { Prng } from "../../../../node/base/prng.ts";
+import { isStoreDamage } from "../../../../node/engine/store/store.ts";
+import { STORAGE_ENGINES, type StorageEngine } from "../../../../node/meta/storage-engine.ts";
+import { ALL_KEYS } from "../../../../node/storage/conversion.ts";
+import { checkStore, createDiskStore, filesIn, flipBit, putAll } from "../../../support/disk-stores.ts";
+import { budget } from "../../../support/random-budget.ts";
+
+const root = mkdtempSync(join(tmpdir(), "pika-damage-"));
+let count = 0;
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+const random = new Prng(inject("seed"));
+/** Some are large enough for blob files, and some are zeros, as an incomplete write is. */
+const ENTRIES = Array.from({ length: 2000 }, (_, i) => {
+  const value = Buffer.from(Array.from({ length: i % 20 === 0 ? 5000 : 400 }, () => random.nextBelow(256)));
+  return [
+    Buffer.from(`key ${String(i).padStart(4, "0")}`),
+    i % 100 === 1 && i < 500 ? Buffer.alloc(2000) : value,
+  ] as const;
+});
+
+/** A copy of an open database, as a crash would leave it: 1,000 entries in ten batches, all in the write-ahead log. */
+async function crashed(engine: StorageEngine) {
+  const [location, copy] = [join(root, `${count++}`), join(root, `${count++}`)];
+  const store = createDiskStore(engine, location);
+  await store.open();
+  for (let i = 0; i < 1000; i += 100) await putAll(store, ENTRIES.slice(i, i + 100));
+  cpSync(location, copy, { recursive: true });
+  await store.close();
+  return { location: copy, log: filesIn(copy, /^\d+\.log$/).at(-1) as string };
+}
+
+async function compacted(engine: StorageEngine) {
+  const location = join(root, `${count++}`);
+  const store = createDiskStore(engine, location);
+  await store.open();
+  await putAll(store, ENTRIES);
+  await store.compact(ALL_KEYS);
+  await store.close();
+  return location;
+}
+
+describe.each(STORAGE_ENGINES)("%s", (engine) => {
+  test("every flipped bit in the write-ahead log or the manifest is found before the database opens", async () => {
+    const { location, log } = await crashed(engine);
+    expect(await findDamagedLog(location)).toBeUndefined();
+    for (const path of [log, ...filesIn(location, /^MANIFEST/)]) {
+      const { size } = statSync(path);
+      const offsets = [0, 4, 5, 6, size - 1, ...Array.from({ length: budget(100) }, () => random.nextBelow(size))];
+      // The last bytes of a block may be padding.
+      for (const offset of offsets.filter((offset) => offset % 32_768 < 32_762)) {
+        const bit = random.nextBelow(8);
+        flipBit(path, offset, bit);
+        expect([offset, (await findDamagedLog(location))?.path]).toEqual([offset, path]);
+        flipBit(path, offset, bit);
+      }
+    }
+    flipBit(log, 100_000);
+    const refusal = { code: "StoreCorrupt", message: expect.stringContaining(`${log}: the record at offset 98304`) };
+    await expect(createDiskStore(engine, location).open()).rejects.toMatchObject(refusal);
+  });
+
+  test("a flipped bit in the length of the last record is not taken for an incomplete write", async () => {
+    const { location, log } = await crashed(engine);
+    const lengthAt = statSync(log).size - (statSync(log).size % 32_768) + 4;
+    for (let bit = 0; bit < 16; bit++) {
+      flipBit(log, lengthAt + (bit >> 3), bit & 7);
+      expect([bit, (await findDamagedLog(location))?.path]).toEqual([bit, log]);
+      flipBit(log, lengthAt + (bit >> 3), bit & 7);
+    }
+  });
+
+  test("a log that ends anywhere, or whose last batch has a hole, is no damage, and opens without that batch", async () => {
+    const { location, log } = await crashed(engine);
+    const whole = readFileSync(log);
+    for (let run = 0; run < budget(100); run++) {
+      writeFileSync(log, whole);
+      truncateSync(log, random.nextBelow(whole.length));
+      expect(await findDamagedLog(location)).toBeUndefined();
+    }
+    const page = whole.length - (whole.length % 4096) - 8192;
+    writeFileSync(log, Buffer.from(whole).fill(0, 4096, 8192));
+    expect(await findDamagedLog(location)).toMatchObject({ path: log });
+    writeFileSync(log, Buffer.from(whole).fill(0, page, page + 4096));
+    const store = createDiskStore(engine, location);
+    await store.open();
+    expect([899, 900].map((i) => store.getSync(ENTRIES[i]?.[0] as Buffer) !== undefined)).toEqual([true, false]);
+    await store.close();
+  });
+
+  test("after a flipped bit in an SST or blob file, the check fails or all values are right", async () => {
+    const outcomes = { found: 0, harmless: 0 };
+    for (let run = 0; run < budget(16); run++) {
+      // RocksDB's block cache outlives a database, so a file that was read before would not be read again.
+      const location = await compacted(engine);
+      const store = createDiskStore(engine, location);
+      const paths = filesIn(location, /\.(sst|ldb|blob)$/);
+      const path = paths[run % paths.length] as string;
+      const { size } = statSync(path);
+      // The index, the filter and the footer are at the end.
+      const offset = run % 4 === 0 ? size - 1 - random.nextBelow(8000) : random.nextBelow(size);
+      flipBit(path, offset, run % 8);
+      try {
+        await store.open();
+        // LevelDB itself does not verify what it reads.
+        if (engine === "LevelDB") await checkStore(store);
+        const values = await store.getMany(ENTRIES.map(([key]) => key));
+        expect(ENTRIES.filter(([, value], i) => !values[i]?.equals(value))).toEqual([]);
+        await checkStore(store);
+        outcomes.harmless++;
+      } catch (error) {
+        if (!isStoreDamage(error)) throw error;
+        await expect(
+          store
+            .close()
+            .then(() => store.open())
+            .then(() => checkStore(store)),
+        ).rejects.toSatisfy(isStoreDamage);
+        outcomes.found++;
+      }
+      await store.close();
+    }
+    expect(outcomes.found).toBeGreaterThan(outcomes.harmless);
+  });
+});

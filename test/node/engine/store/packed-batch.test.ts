@@ -1,0 +1,30 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { PackedBatch, unpack } from "../../../../node/engine/store/packed-batch.ts";
+
+const bytes = fc
+  .tuple(fc.nat(255), fc.oneof(fc.nat(20), fc.nat(70_000)))
+  .map(([fill, length]) => Buffer.alloc(length, fill));
+
+test("puts and deletes of any size come back in their order, also after a move to another thread", () => {
+  fc.assert(
+    fc.property(fc.array(fc.tuple(bytes, fc.option(bytes, { nil: undefined }))), (operations) => {
+      const batch = new PackedBatch();
+      for (const [key, value] of operations) value === undefined ? batch.delete(key) : batch.put(key, value);
+      const chunks = batch.take();
+      const found: string[] = [];
+      const show = (key: Buffer, value?: Buffer) => `${key.toString("latin1")}=${value?.toString("latin1")}`;
+      unpack(structuredClone(chunks, { transfer: chunks.map(({ buffer }) => buffer) }), {
+        put: (key, value) => found.push(show(key, value)),
+        delete: (key) => found.push(show(key)),
+      });
+      expect(found).toEqual(operations.map(([key, value]) => show(key, value)));
+    }),
+  );
+});
+
+test("its bytes are those of the example", () => {
+  const batch = new PackedBatch();
+  batch.put(Buffer.from("k"), Buffer.from("vv"));
+  expect(Buffer.concat(batch.take()).toString("hex")).toBe("01000000020000006b7676");
+});
