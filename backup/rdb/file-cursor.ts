@@ -3,7 +3,7 @@
  * only for bytes that the file has, and only when a caller asks for them. What does not fit is thrown as DamagedFile.
  */
 
-import { RdbReader, RefusedPayload } from "../../node/datatypes/rdb-reader.ts";
+import { RdbReader, RefusedPayload } from "../../node/datatypes/dump/rdb-reader.ts";
 import type { ByteSource } from "./input-file.ts";
 
 /** Its message continues the name of the file, and names an offset. */

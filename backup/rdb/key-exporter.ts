@@ -6,7 +6,7 @@
 
 import { RDB_FOOTER_BYTES, RDB_TYPE, readRdbVersion } from "../../node/base/bytes/rdb-payload.ts";
 import type { Clock } from "../../node/base/clock.ts";
-import { RDB_VERSION } from "../../node/datatypes/rdb-versions.ts";
+import { RDB_VERSION } from "../../node/datatypes/dump/rdb-versions.ts";
 import { FIELD_EXPIRY_RDB_VERSION, MAX_FIELD_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import type { Server } from "../../operator/redis/server.ts";
 import { isAtLeast, type ServerFacts } from "../../operator/redis/survey.ts";

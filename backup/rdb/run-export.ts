@@ -2,7 +2,7 @@
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
-import { RDB_VERSION } from "../../node/datatypes/rdb-versions.ts";
+import { RDB_VERSION } from "../../node/datatypes/dump/rdb-versions.ts";
 import type { ExportOptions } from "../../operator/cli/export-verb.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";

@@ -7,9 +7,9 @@
 import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
 import type { Clock } from "../../node/base/clock.ts";
 import { finishSteps } from "../../node/base/steps.ts";
-import { RAW_ID_BYTES } from "../../node/datatypes/rdb-stream-reader.ts";
-import { writeId, writeRawId, writeStreamNodes } from "../../node/datatypes/rdb-stream-writer.ts";
-import type { StreamId } from "../../node/datatypes/stream-id.ts";
+import { RAW_ID_BYTES } from "../../node/datatypes/dump/rdb-stream-reader.ts";
+import { writeId, writeRawId, writeStreamNodes } from "../../node/datatypes/dump/rdb-stream-writer.ts";
+import type { StreamId } from "../../node/datatypes/stream/id.ts";
 import { fieldsOf } from "../../operator/redis/server.ts";
 import { hasDisputedEntry } from "../import/key-copier.ts";
 import {

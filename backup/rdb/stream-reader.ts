@@ -1,8 +1,8 @@
 /** Reads a stream from an RDB file (docs/formats/dump.md) in bounded memory. Damage is thrown as RefusedPayload or DamagedFile. */
 
-import { refuseUnless } from "../../node/datatypes/rdb-reader.ts";
-import { RAW_ID_BYTES, readStreamNode } from "../../node/datatypes/rdb-stream-reader.ts";
-import { makeId, type StreamId } from "../../node/datatypes/stream-id.ts";
+import { refuseUnless } from "../../node/datatypes/dump/rdb-reader.ts";
+import { RAW_ID_BYTES, readStreamNode } from "../../node/datatypes/dump/rdb-stream-reader.ts";
+import { makeId, type StreamId } from "../../node/datatypes/stream/id.ts";
 import type { Claim, SourceEntry, SourceGroup, SourceStream } from "../writer/stream-builder.ts";
 import { createReader, FileCursor } from "./file-cursor.ts";
 import { TIME_BYTES } from "./value-layouts.ts";

@@ -1,10 +1,10 @@
 /** Reads a string of an RDB file in pieces, also a compressed one, so that a string of any size takes little memory. */
 
-import { refuseUnless } from "../../node/datatypes/rdb-reader.ts";
+import { refuseUnless } from "../../node/datatypes/dump/rdb-reader.ts";
 import type { FileCursor, StringHead } from "./file-cursor.ts";
 
 export const STRING_PIECE_BYTES = 1024 * 1024;
-/** How far back a token of LZF reaches, and how much it gives at most (node/datatypes/lzf.ts has the tokens). */
+/** How far back a token of LZF reaches, and how much it gives at most (node/datatypes/dump/lzf.ts has the tokens). */
 const HISTORY_BYTES = 8192;
 const LONGEST_RUN_BYTES = 264;
 

@@ -5,7 +5,7 @@
 
 import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../../node/base/steps.ts";
-import { RAW_ID_BYTES, STREAM_VERSIONS } from "../../node/datatypes/rdb-stream-reader.ts";
+import { RAW_ID_BYTES, STREAM_VERSIONS } from "../../node/datatypes/dump/rdb-stream-reader.ts";
 import type { ValueType } from "../writer/values.ts";
 import { damageAt, type FileCursor } from "./file-cursor.ts";
 

@@ -5,10 +5,10 @@
 
 import { present } from "../../node/base/assert.ts";
 import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
-import { ByteRange } from "../../node/datatypes/collection.ts";
-import { COLLECTION_ENCODINGS, RdbElement } from "../../node/datatypes/rdb-elements.ts";
-import { Listpack } from "../../node/datatypes/rdb-packs.ts";
-import { refuseUnless } from "../../node/datatypes/rdb-reader.ts";
+import { ByteRange } from "../../node/datatypes/collections/collection.ts";
+import { COLLECTION_ENCODINGS, RdbElement } from "../../node/datatypes/dump/rdb-elements.ts";
+import { Listpack } from "../../node/datatypes/dump/rdb-packs.ts";
+import { refuseUnless } from "../../node/datatypes/dump/rdb-reader.ts";
 import { withExpiries } from "../writer/field-expiries.ts";
 import type { Elements } from "../writer/values.ts";
 import { createReader, FileCursor } from "./file-cursor.ts";

@@ -9,7 +9,7 @@ import {
   type StoredRecord,
   treeBytesOf,
 } from "../../node/commands/keys/stored-key.ts";
-import { Hash } from "../../node/datatypes/hash.ts";
+import { Hash } from "../../node/datatypes/collections/hash.ts";
 import { RECORD_HASH, recordEndMs, recordExpireAtMs, recordType } from "../../node/engine/format/record-format.ts";
 import { decodeLibrary } from "../../node/scripts/catalog.ts";
 import type { PiecewiseValue, WholeValue } from "../writer/key-writer.ts";

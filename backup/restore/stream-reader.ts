@@ -2,10 +2,10 @@
 
 import { present } from "../../node/base/assert.ts";
 import type { DumpedKey } from "../../node/commands/keys/dump-rdb.ts";
-import { Stream } from "../../node/datatypes/stream.ts";
-import { FieldReader } from "../../node/datatypes/stream-entries.ts";
-import type { StreamGroup } from "../../node/datatypes/stream-group.ts";
-import { readId } from "../../node/datatypes/stream-id.ts";
+import type { StreamGroup } from "../../node/datatypes/stream/consumer-group.ts";
+import { FieldReader } from "../../node/datatypes/stream/entries.ts";
+import { readId } from "../../node/datatypes/stream/id.ts";
+import { Stream } from "../../node/datatypes/stream/stream.ts";
 import type { Claim, SourceEntry, SourceGroup, SourceStream } from "../writer/stream-builder.ts";
 
 export function readStoredStream(value: DumpedKey): SourceStream {

@@ -2,12 +2,12 @@
 
 import { assert, present } from "../../node/base/assert.ts";
 import type { OpenValue } from "../../node/commands/keys/stored-key.ts";
-import type { Collection } from "../../node/datatypes/collection.ts";
-import { Hash } from "../../node/datatypes/hash.ts";
-import { List } from "../../node/datatypes/list.ts";
-import { RedisSet } from "../../node/datatypes/set.ts";
-import { copyFromString, stringSize } from "../../node/datatypes/string.ts";
-import { Zset } from "../../node/datatypes/zset.ts";
+import type { Collection } from "../../node/datatypes/collections/collection.ts";
+import { Hash } from "../../node/datatypes/collections/hash.ts";
+import { List } from "../../node/datatypes/collections/list.ts";
+import { RedisSet } from "../../node/datatypes/collections/set.ts";
+import { copyFromString, stringSize } from "../../node/datatypes/string/string.ts";
+import { Zset } from "../../node/datatypes/zset/zset.ts";
 import {
   RECORD_HASH,
   RECORD_LIST,

@@ -7,7 +7,7 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
-import { formatId, MAX_ID, type StreamId } from "../../node/datatypes/stream-id.ts";
+import { formatId, MAX_ID, type StreamId } from "../../node/datatypes/stream/id.ts";
 import { fieldsOf, itemsOf } from "../../operator/redis/server.ts";
 import { isAtLeast } from "../../operator/redis/survey.ts";
 import { lostPieces, type PieceWriter } from "./piece-writer.ts";

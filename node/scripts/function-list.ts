@@ -2,9 +2,9 @@
 
 import type { Argv } from "../base/argv.ts";
 import { RDB_FOOTER_BYTES, RdbWriter, readRdbVersion } from "../base/bytes/rdb-payload.ts";
+import { RdbReader, RefusedPayload } from "../datatypes/dump/rdb-reader.ts";
+import { isKnownRdbVersion, RDB_VERSION } from "../datatypes/dump/rdb-versions.ts";
 import { matchesGlob } from "../datatypes/glob.ts";
-import { RdbReader, RefusedPayload } from "../datatypes/rdb-reader.ts";
-import { isKnownRdbVersion, RDB_VERSION } from "../datatypes/rdb-versions.ts";
 import type { ScriptFlag } from "../lua/script-flags.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";

@@ -10,7 +10,7 @@ import { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { readU48 } from "../base/bytes/bytes.ts";
 import { readVarint } from "../base/bytes/varint.ts";
-import { Hash } from "../datatypes/hash.ts";
+import { Hash } from "../datatypes/collections/hash.ts";
 import type { ExpiredFields } from "../engine/cleanup/expirer.ts";
 import { isRecordTree, recordPayloadStart } from "../engine/format/record-format.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";

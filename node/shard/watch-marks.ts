@@ -13,7 +13,7 @@ import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, KIND_NOOP, readCommand,
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
 import { findKeyPositions } from "../commands/table/keys.ts";
-import { Hash } from "../datatypes/hash.ts";
+import { Hash } from "../datatypes/collections/hash.ts";
 import { hasFieldExpiries, isRecordExpired, recordEndMs } from "../engine/format/record-format.ts";
 import { ignoreDamage } from "../engine/store/store.ts";
 import { MISS } from "../engine/transaction.ts";

@@ -50,7 +50,7 @@ const distances: Normalize = (reply, [, key]) =>
 
 /**
  * Drops the values of a group's `entries-read` and `lag`, which Redis 7.0 counts wrongly once entries were removed.
- * test/node/datatypes/stream-lag.test.ts compares these two with Redis 8.
+ * test/node/datatypes/stream/lag.test.ts compares these two with Redis 8.
  */
 export function withoutLag(reply: string): string {
   return reply.replaceAll(/(?<=\n(?:entries-read|lag)\r\n)(?::-?\d+|\$-1|_)/g, "");

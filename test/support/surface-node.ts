@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Redis } from "ioredis";
 import { silentLogger } from "../../node/base/log.ts";
 import { readOptions } from "../../node/base/options.ts";
-import { encodeDump } from "../../node/datatypes/dump-format.ts";
+import { encodeDump } from "../../node/datatypes/dump/dump-format.ts";
 import { createNode } from "../../node/node.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { describeNode } from "../../node/status/node-info.ts";

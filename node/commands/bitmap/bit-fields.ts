@@ -1,6 +1,7 @@
 /** BITFIELD and BITFIELD_RO. All operations are parsed before the first one runs, so a wrong one changes nothing. */
 
 import type { Argv } from "../../base/argv.ts";
+import { LiveRecord } from "../../datatypes/record.ts";
 import {
   type BitField,
   fieldEndBytes,
@@ -9,10 +10,9 @@ import {
   readField,
   valueOfSetArgument,
   writeField,
-} from "../../datatypes/bit-field.ts";
-import { LiveRecord } from "../../datatypes/record.ts";
-import { stringSize } from "../../datatypes/string.ts";
-import { StringEditor } from "../../datatypes/string-editor.ts";
+} from "../../datatypes/string/bit-field.ts";
+import { StringEditor } from "../../datatypes/string/editor.ts";
+import { stringSize } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
 import { ERRORS } from "../../resp/error-texts.ts";

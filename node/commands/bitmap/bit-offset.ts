@@ -1,7 +1,7 @@
 /** The argument of SETBIT, GETBIT and BITFIELD that names a bit of a string. */
 
 import type { Argv } from "../../base/argv.ts";
-import { MAX_STRING_BYTES } from "../../datatypes/string.ts";
+import { MAX_STRING_BYTES } from "../../datatypes/string/string.ts";
 import { parseInteger, readInteger } from "../argument-reader.ts";
 
 export const BAD_BIT_OFFSET = "ERR bit offset is not an integer or out of range";

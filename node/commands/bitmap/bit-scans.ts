@@ -4,10 +4,10 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { countSetBits, findBit } from "../../datatypes/bit-search.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { stringSize } from "../../datatypes/string.ts";
-import { listPieces, loadPieces } from "../../datatypes/string-pieces.ts";
+import { countSetBits, findBit } from "../../datatypes/string/bit-search.ts";
+import { stringSize } from "../../datatypes/string/string.ts";
+import { listPieces, loadPieces } from "../../datatypes/string/string-pieces.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
 import { ERRORS } from "../../resp/error-texts.ts";

@@ -4,9 +4,9 @@
  */
 
 import type { Steps } from "../../base/steps.ts";
-import { BitCombination } from "../../datatypes/bit-combination.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { copyFromString, MAX_STRING_BYTES, overwriteString, stringSize } from "../../datatypes/string.ts";
+import { BitCombination } from "../../datatypes/string/bit-combination.ts";
+import { copyFromString, MAX_STRING_BYTES, overwriteString, stringSize } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";

@@ -9,8 +9,8 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { List } from "../../datatypes/list.ts";
-import { Zset } from "../../datatypes/zset.ts";
+import { List } from "../../datatypes/collections/list.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord } from "../argument-reader.ts";

@@ -5,9 +5,9 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { ByteRange } from "../../datatypes/collection.ts";
+import type { ByteRange } from "../../datatypes/collections/collection.ts";
+import { Hash } from "../../datatypes/collections/hash.ts";
 import { matchesGlob } from "../../datatypes/glob.ts";
-import { Hash } from "../../datatypes/hash.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";

@@ -9,7 +9,7 @@
 import type { Argv } from "../../base/argv.ts";
 import { compareRanges } from "../../base/bytes/bytes.ts";
 import { matchesAll, matchesGlob } from "../../datatypes/glob.ts";
-import { type Bytes, NO_BYTES, Shortlist } from "../../datatypes/shortlist.ts";
+import { type Bytes, NO_BYTES, Shortlist } from "../../datatypes/zset/shortlist.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";

@@ -1,6 +1,6 @@
 /** The first step of most commands over a list, hash, set or sorted set. */
 
-import type { Collection } from "../../datatypes/collection.ts";
+import type { Collection } from "../../datatypes/collections/collection.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { DataContext } from "../table/command.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import type { ByteRange, Collection } from "../../datatypes/collection.ts";
+import type { ByteRange, Collection } from "../../datatypes/collections/collection.ts";
 import { samplePositions } from "../../datatypes/sampling.ts";
 import { ERRORS, outsideRangeText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";

@@ -3,7 +3,7 @@
  * notifications are derived from that (event-rules.ts), so the commands know nothing of them.
  */
 
-import { streamFacts } from "../../datatypes/stream-facts.ts";
+import { streamFacts } from "../../datatypes/stream/facts.ts";
 import type { KeySpan } from "../../engine/format/key-span.ts";
 import { endsWithLastField, recordEndMs, recordExpireAtMs } from "../../engine/format/record-format.ts";
 import {

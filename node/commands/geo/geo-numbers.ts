@@ -1,8 +1,8 @@
 /** The numbers of the geo commands as texts: coordinates, units and sizes in arguments, and their forms in replies. */
 
 import type { Argv } from "../../base/argv.ts";
-import type { GeoExtent } from "../../datatypes/geo-area.ts";
-import { type GeoPoint, isOnMap } from "../../datatypes/geo-point.ts";
+import type { GeoExtent } from "../../datatypes/geo/area.ts";
+import { type GeoPoint, isOnMap } from "../../datatypes/geo/point.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { formatDouble, type ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readDouble } from "../argument-reader.ts";

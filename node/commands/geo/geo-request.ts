@@ -4,9 +4,9 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { GeoArea, GeoExtent } from "../../datatypes/geo-area.ts";
-import { type GeoPoint, pointOfScore } from "../../datatypes/geo-point.ts";
-import type { Zset } from "../../datatypes/zset.ts";
+import type { GeoArea, GeoExtent } from "../../datatypes/geo/area.ts";
+import { type GeoPoint, pointOfScore } from "../../datatypes/geo/point.ts";
+import type { Zset } from "../../datatypes/zset/zset.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";
 import { OVERWRITE, READ } from "../table/key-access.ts";

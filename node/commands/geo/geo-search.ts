@@ -4,11 +4,11 @@
  */
 
 import { finishSteps, isPauseDue, type Steps } from "../../base/steps.ts";
-import { findCandidates, type GeoArea, metersWithin } from "../../datatypes/geo-area.ts";
-import { metersBetween, pointOfScore } from "../../datatypes/geo-point.ts";
-import { ScoredMembers } from "../../datatypes/scored-members.ts";
-import { NO_BYTES, Shortlist } from "../../datatypes/shortlist.ts";
-import { Zset } from "../../datatypes/zset.ts";
+import { findCandidates, type GeoArea, metersWithin } from "../../datatypes/geo/area.ts";
+import { metersBetween, pointOfScore } from "../../datatypes/geo/point.ts";
+import { ScoredMembers } from "../../datatypes/zset/scored-members.ts";
+import { NO_BYTES, Shortlist } from "../../datatypes/zset/shortlist.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { openCollection } from "../elements/open-collection.ts";

@@ -1,8 +1,8 @@
 /** The geo commands that work on given members of a sorted set. Searches are in geo-search.ts. */
 
 import type { Argv } from "../../base/argv.ts";
-import { type GeoPoint, geohashOf, metersBetween, pointOfScore, scoreOfPoint } from "../../datatypes/geo-point.ts";
-import { Zset } from "../../datatypes/zset.ts";
+import { type GeoPoint, geohashOf, metersBetween, pointOfScore, scoreOfPoint } from "../../datatypes/geo/point.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord } from "../argument-reader.ts";

@@ -5,6 +5,8 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
+import type { Span } from "../../datatypes/collections/field-expiry-tree.ts";
+import { Hash } from "../../datatypes/collections/hash.ts";
 import {
   isPast,
   MILLISECONDS,
@@ -14,8 +16,6 @@ import {
   UNIX_MILLISECONDS,
   UNIX_SECONDS,
 } from "../../datatypes/expiry.ts";
-import type { Span } from "../../datatypes/field-expiry-tree.ts";
-import { Hash } from "../../datatypes/hash.ts";
 import type { FieldChange, Transaction } from "../../engine/transaction.ts";
 import { FIELD_EXPIRY_LEVEL } from "../../meta/field-expiry.ts";
 import { openCollection } from "../elements/open-collection.ts";

@@ -1,6 +1,6 @@
 /** Pika's HSCANX, PKHSCANRANGE and PKHRSCANRANGE: fields of a hash in byte order. Each call reads the whole hash. */
 
-import { Hash } from "../../datatypes/hash.ts";
+import { Hash } from "../../datatypes/collections/hash.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { createPage, isInRange, type RangeSyntax, readNameRange, replyPage } from "../elements/name-range.ts";
 import { openCollection } from "../elements/open-collection.ts";

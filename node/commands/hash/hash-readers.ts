@@ -1,7 +1,7 @@
 /** The hash commands that visit a whole hash or pick from it: HGETALL, HKEYS, HVALS, HRANDFIELD, HSCAN. */
 
 import type { Steps } from "../../base/steps.ts";
-import { Hash } from "../../datatypes/hash.ts";
+import { Hash } from "../../datatypes/collections/hash.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { optionWord } from "../argument-reader.ts";
 import { executeElementScan } from "../elements/element-scan.ts";

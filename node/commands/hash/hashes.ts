@@ -5,7 +5,7 @@
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { Hash } from "../../datatypes/hash.ts";
+import { Hash } from "../../datatypes/collections/hash.ts";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../datatypes/long-double.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { addIntegers, parseInteger, readInteger } from "../argument-reader.ts";

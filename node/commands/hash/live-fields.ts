@@ -5,7 +5,7 @@
 
 import type { Prng } from "../../base/prng.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import type { Hash } from "../../datatypes/hash.ts";
+import type { Hash } from "../../datatypes/collections/hash.ts";
 import { samplePositions } from "../../datatypes/sampling.ts";
 
 /** Drawing until a live field is hit is cheaper than a walk while at most one in so many live fields is wanted. */

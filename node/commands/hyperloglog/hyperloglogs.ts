@@ -4,9 +4,9 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { estimateCount, RankHistogram } from "../../datatypes/hll-estimate.ts";
-import { INDEX_BITS, placeElement, REGISTER_COUNT } from "../../datatypes/hll-hash.ts";
-import { HyperLogLog } from "../../datatypes/hyperloglog.ts";
+import { INDEX_BITS, placeElement, REGISTER_COUNT } from "../../datatypes/hyperloglog/element-hash.ts";
+import { estimateCount, RankHistogram } from "../../datatypes/hyperloglog/estimate.ts";
+import { HyperLogLog } from "../../datatypes/hyperloglog/hyperloglog.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";

@@ -8,22 +8,22 @@ import type { Argv } from "../../base/argv.ts";
 import { assert, present } from "../../base/assert.ts";
 import { RDB_TYPE, RdbWriter } from "../../base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import type { ByteRange, Collection } from "../../datatypes/collection.ts";
-import { DuplicateNames } from "../../datatypes/duplicate-names.ts";
+import type { ByteRange, Collection } from "../../datatypes/collections/collection.ts";
+import { DuplicateNames } from "../../datatypes/collections/duplicate-names.ts";
+import { Hash } from "../../datatypes/collections/hash.ts";
+import { List } from "../../datatypes/collections/list.ts";
+import { RedisSet } from "../../datatypes/collections/set.ts";
+import { COLLECTION_ENCODINGS, type CollectionEncoding, RdbElement } from "../../datatypes/dump/rdb-elements.ts";
+import { type RdbReader, RefusedPayload, refuseUnless } from "../../datatypes/dump/rdb-reader.ts";
+import { readRdbStream, STREAM_VERSIONS } from "../../datatypes/dump/rdb-stream-reader.ts";
+import { writeRdbStream } from "../../datatypes/dump/rdb-stream-writer.ts";
+import { RDB_VERSION } from "../../datatypes/dump/rdb-versions.ts";
 import { isPast } from "../../datatypes/expiry.ts";
-import { Hash } from "../../datatypes/hash.ts";
-import { List } from "../../datatypes/list.ts";
-import { COLLECTION_ENCODINGS, type CollectionEncoding, RdbElement } from "../../datatypes/rdb-elements.ts";
-import { type RdbReader, RefusedPayload, refuseUnless } from "../../datatypes/rdb-reader.ts";
-import { readRdbStream, STREAM_VERSIONS } from "../../datatypes/rdb-stream-reader.ts";
-import { writeRdbStream } from "../../datatypes/rdb-stream-writer.ts";
-import { RDB_VERSION } from "../../datatypes/rdb-versions.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
-import { RedisSet } from "../../datatypes/set.ts";
-import { readStreamContents, withoutActiveTimes, writeStreamContents } from "../../datatypes/stream-contents.ts";
-import { stringSize, visitStringInSteps, writeStringInSteps } from "../../datatypes/string.ts";
-import { Zset } from "../../datatypes/zset.ts";
-import { SCORE_BYTES } from "../../datatypes/zset-score.ts";
+import { readStreamContents, withoutActiveTimes, writeStreamContents } from "../../datatypes/stream/contents.ts";
+import { stringSize, visitStringInSteps, writeStringInSteps } from "../../datatypes/string/string.ts";
+import { SCORE_BYTES } from "../../datatypes/zset/score.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import {
   RECORD_HASH,
   RECORD_LIST,

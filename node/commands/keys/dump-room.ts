@@ -3,7 +3,7 @@
  * more than that: LZF unpacks to 88 times its size, and the entries of a stream share the names of their fields.
  */
 
-import { type AdmitSize, RefusedPayload } from "../../datatypes/rdb-reader.ts";
+import { type AdmitSize, RefusedPayload } from "../../datatypes/dump/rdb-reader.ts";
 import { commandLimit, replyLimit } from "../../resp/limits.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { refuseWork } from "../steps/work-memory.ts";

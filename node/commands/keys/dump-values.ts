@@ -5,15 +5,15 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { ByteWriter } from "../../base/bytes/byte-writer.ts";
-import type { Collection } from "../../datatypes/collection.ts";
-import type { DumpReader } from "../../datatypes/dump-format.ts";
-import { Hash } from "../../datatypes/hash.ts";
-import { List } from "../../datatypes/list.ts";
+import type { Collection } from "../../datatypes/collections/collection.ts";
+import { Hash } from "../../datatypes/collections/hash.ts";
+import { List } from "../../datatypes/collections/list.ts";
+import { RedisSet } from "../../datatypes/collections/set.ts";
+import type { DumpReader } from "../../datatypes/dump/dump-format.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { RedisSet } from "../../datatypes/set.ts";
-import { stringSize, visitString, writeString } from "../../datatypes/string.ts";
-import { Zset } from "../../datatypes/zset.ts";
-import { readScore, SCORE_BYTES, writeScore } from "../../datatypes/zset-score.ts";
+import { stringSize, visitString, writeString } from "../../datatypes/string/string.ts";
+import { readScore, SCORE_BYTES, writeScore } from "../../datatypes/zset/score.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_STRING, RECORD_ZSET } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 

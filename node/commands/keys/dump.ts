@@ -6,12 +6,12 @@
 import type { Argv } from "../../base/argv.ts";
 import { RDB_FOOTER_BYTES, readRdbVersionInSteps } from "../../base/bytes/rdb-payload.ts";
 import { PAUSE_BYTES, type Steps } from "../../base/steps.ts";
-import { DumpReader, encodeDump } from "../../datatypes/dump-format.ts";
+import { DumpReader, encodeDump } from "../../datatypes/dump/dump-format.ts";
+import { RdbReader, RefusedPayload } from "../../datatypes/dump/rdb-reader.ts";
+import { isKnownRdbVersion, readRdbType } from "../../datatypes/dump/rdb-versions.ts";
 import { isPast, MILLISECONDS, toAbsoluteMs, UNIX_MILLISECONDS } from "../../datatypes/expiry.ts";
-import { RdbReader, RefusedPayload } from "../../datatypes/rdb-reader.ts";
-import { isKnownRdbVersion, readRdbType } from "../../datatypes/rdb-versions.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { VISIT_LEVEL } from "../../datatypes/stream-visits.ts";
+import { VISIT_LEVEL } from "../../datatypes/stream/visits.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";

@@ -4,11 +4,11 @@
  */
 
 import { unreachable } from "../../base/assert.ts";
-import { Hash } from "../../datatypes/hash.ts";
-import { List } from "../../datatypes/list.ts";
+import { Hash } from "../../datatypes/collections/hash.ts";
+import { List } from "../../datatypes/collections/list.ts";
+import { RedisSet } from "../../datatypes/collections/set.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
-import { RedisSet } from "../../datatypes/set.ts";
-import { Zset } from "../../datatypes/zset.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import {
   RECORD_HASH,
   RECORD_LIST,

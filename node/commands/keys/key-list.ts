@@ -1,7 +1,7 @@
 /** KeyList: the keys of a reply, collected in steps. It keeps them as RESP bytes, which take a third of the room of strings. */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { type Bytes, NO_BYTES, Shortlist } from "../../datatypes/shortlist.ts";
+import { type Bytes, NO_BYTES, Shortlist } from "../../datatypes/zset/shortlist.ts";
 import { checkReplyRoom, type ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
 import { bytesOf, textOf } from "./key-search.ts";

@@ -6,7 +6,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { NO_BYTES } from "../../datatypes/shortlist.ts";
+import { NO_BYTES } from "../../datatypes/zset/shortlist.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { createPage, isInRange, type NameRange, readNameRange, replyPage } from "../elements/name-range.ts";
 import { replyString } from "../string/string-reply.ts";

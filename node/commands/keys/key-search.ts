@@ -5,7 +5,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { type ByteRange, readLiteralPrefix } from "../../datatypes/glob.ts";
-import type { Bytes } from "../../datatypes/shortlist.ts";
+import type { Bytes } from "../../datatypes/zset/shortlist.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
 import { type SlotLayout, slotOf, slotOfPrefix, slotsBetween } from "../../meta/slot.ts";
 import { endOfPrefix } from "../../meta/tables/key-ranges.ts";

@@ -8,11 +8,11 @@
 
 import { Argv } from "../../base/argv.ts";
 import { copyRange } from "../../base/bytes/bytes.ts";
-import { Hash } from "../../datatypes/hash.ts";
+import { Hash } from "../../datatypes/collections/hash.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { Scratch } from "../../datatypes/scratch.ts";
-import type { Bytes } from "../../datatypes/shortlist.ts";
-import { stringSize, visitString } from "../../datatypes/string.ts";
+import { stringSize, visitString } from "../../datatypes/string/string.ts";
+import type { Bytes } from "../../datatypes/zset/shortlist.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { DataContext } from "../table/command.ts";

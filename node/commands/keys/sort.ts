@@ -8,12 +8,12 @@
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { List } from "../../datatypes/list.ts";
+import { List } from "../../datatypes/collections/list.ts";
+import { RedisSet } from "../../datatypes/collections/set.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { RedisSet } from "../../datatypes/set.ts";
-import { type Bytes, NO_BYTES, Shortlist, type ShortlistRow } from "../../datatypes/shortlist.ts";
-import { Zset } from "../../datatypes/zset.ts";
-import type { PositionRange } from "../../datatypes/zset-bounds.ts";
+import type { PositionRange } from "../../datatypes/zset/bounds.ts";
+import { type Bytes, NO_BYTES, Shortlist, type ShortlistRow } from "../../datatypes/zset/shortlist.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import { RECORD_SET, RECORD_ZSET } from "../../engine/format/record-format.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { parseDouble } from "../argument-reader.ts";

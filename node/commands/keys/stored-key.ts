@@ -4,7 +4,7 @@ import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
 import type { HashKey } from "../../base/bytes/hash.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { stringSize } from "../../datatypes/string.ts";
+import { stringSize } from "../../datatypes/string/string.ts";
 import {
   descriptorsOffset,
   isRecordTree,

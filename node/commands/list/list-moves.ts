@@ -3,7 +3,7 @@
  * same. Both lists are checked before anything changes.
  */
 
-import { List } from "../../datatypes/list.ts";
+import { List } from "../../datatypes/collections/list.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { lineEnd } from "../../resp/reply-scan.ts";
 import { isSameArgument, isWord, optionWord } from "../argument-reader.ts";

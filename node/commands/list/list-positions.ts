@@ -1,7 +1,7 @@
 /** LPOS: where elements of a list are that are equal to a value. */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { List, type Wanted } from "../../datatypes/list.ts";
+import { List, type Wanted } from "../../datatypes/collections/list.ts";
 import { ERRORS, outsideRangeText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";

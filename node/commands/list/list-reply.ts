@@ -1,6 +1,6 @@
 /** What the list commands share: replying with elements and taking them from an end. */
 
-import type { List } from "../../datatypes/list.ts";
+import type { List } from "../../datatypes/collections/list.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 
 /** Replies with the element that `list` stands on. */

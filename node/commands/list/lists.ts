@@ -1,7 +1,7 @@
 /** The list commands over one key. LMOVE and its kin, LMPOP and what blocks: list-moves.ts, list-pops.ts. */
 
 import type { Steps } from "../../base/steps.ts";
-import { List } from "../../datatypes/list.ts";
+import { List } from "../../datatypes/collections/list.ts";
 import { ERRORS, outsideRangeText, wrongArityText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger, readInteger } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { type Bytes, NO_BYTES, type Shortlist } from "../../datatypes/shortlist.ts";
+import { type Bytes, NO_BYTES, type Shortlist } from "../../datatypes/zset/shortlist.ts";
 import { checkReplyRoom, type ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
 import { createPage, isInRange, replyPage } from "../elements/name-range.ts";

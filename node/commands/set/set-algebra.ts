@@ -4,6 +4,7 @@
  */
 
 import type { Steps } from "../../base/steps.ts";
+import { RedisSet } from "../../datatypes/collections/set.ts";
 import {
   DifferenceMerge,
   IntersectionMerge,
@@ -12,9 +13,8 @@ import {
   orderBySize,
   UnionMerge,
   visitMerged,
-} from "../../datatypes/member-merge.ts";
-import { MemberStream } from "../../datatypes/member-stream.ts";
-import { RedisSet } from "../../datatypes/set.ts";
+} from "../../datatypes/zset/member-merge.ts";
+import { MemberStream } from "../../datatypes/zset/member-stream.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { missesSources, storeEvents } from "../events/event-rules.ts";

@@ -4,8 +4,8 @@
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
+import { RedisSet } from "../../datatypes/collections/set.ts";
 import { samplePositions } from "../../datatypes/sampling.ts";
-import { RedisSet } from "../../datatypes/set.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isSameArgument, parseInteger, readClampedInteger } from "../argument-reader.ts";
 import { executeElementScan } from "../elements/element-scan.ts";

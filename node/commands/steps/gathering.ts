@@ -5,8 +5,8 @@
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import type { Shortlist } from "../../datatypes/shortlist.ts";
-import type { PositionRange } from "../../datatypes/zset-bounds.ts";
+import type { PositionRange } from "../../datatypes/zset/bounds.ts";
+import type { Shortlist } from "../../datatypes/zset/shortlist.ts";
 import type { DataContext } from "../table/command.ts";
 import { beginPart, type ReplyPart, WHOLE_REPLY } from "./reply-part.ts";
 

@@ -5,9 +5,9 @@
 
 import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
-import { withPreparedString } from "../../datatypes/long-string.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { appendToString } from "../../datatypes/string.ts";
+import { withPreparedString } from "../../datatypes/string/long-string.ts";
+import { appendToString } from "../../datatypes/string/string.ts";
 import { isRecordTree, recordKind, recordPayloadStart } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { CHUNK_MAX_BYTES } from "../../engine/trees/page.ts";

@@ -1,9 +1,9 @@
 /** What the stream commands read from their arguments alike: ids, intervals, and the key with its group. A text is the error. */
 
 import type { Argv } from "../../base/argv.ts";
-import type { Stream } from "../../datatypes/stream.ts";
-import type { StreamGroup } from "../../datatypes/stream-group.ts";
-import { MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../datatypes/stream-id.ts";
+import type { StreamGroup } from "../../datatypes/stream/consumer-group.ts";
+import { MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../datatypes/stream/id.ts";
+import type { Stream } from "../../datatypes/stream/stream.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { DataContext } from "../table/command.ts";
 

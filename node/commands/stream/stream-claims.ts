@@ -4,10 +4,10 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { Stream } from "../../datatypes/stream.ts";
-import type { Pending, StreamGroup } from "../../datatypes/stream-group.ts";
-import type { StreamId } from "../../datatypes/stream-id.ts";
-import { VISIT_LEVEL } from "../../datatypes/stream-visits.ts";
+import type { Pending, StreamGroup } from "../../datatypes/stream/consumer-group.ts";
+import type { StreamId } from "../../datatypes/stream/id.ts";
+import { Stream } from "../../datatypes/stream/stream.ts";
+import { VISIT_LEVEL } from "../../datatypes/stream/visits.ts";
 import { View } from "../../engine/transaction.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";

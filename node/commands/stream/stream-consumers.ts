@@ -4,8 +4,8 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { Consumer, StreamGroup } from "../../datatypes/stream-group.ts";
-import { noteVisit, type Visit } from "../../datatypes/stream-visits.ts";
+import type { Consumer, StreamGroup } from "../../datatypes/stream/consumer-group.ts";
+import { noteVisit, type Visit } from "../../datatypes/stream/visits.ts";
 import type { DataContext } from "../table/command.ts";
 import { levelOf } from "../table/levels.ts";
 

@@ -1,10 +1,10 @@
 /** XDELEX and XACKDEL of Redis 8.2: deletions of single entries with a policy, which answer for each id. */
 
 import type { Argv } from "../../base/argv.ts";
-import { Stream } from "../../datatypes/stream.ts";
-import type { StreamGroup } from "../../datatypes/stream-group.ts";
-import type { StreamId } from "../../datatypes/stream-id.ts";
-import { StreamReferences } from "../../datatypes/stream-references.ts";
+import type { StreamGroup } from "../../datatypes/stream/consumer-group.ts";
+import type { StreamId } from "../../datatypes/stream/id.ts";
+import { StreamReferences } from "../../datatypes/stream/references.ts";
+import { Stream } from "../../datatypes/stream/stream.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { missesFirstKey } from "../events/event-rules.ts";

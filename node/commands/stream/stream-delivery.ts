@@ -1,9 +1,9 @@
 /** What XREADGROUP gives a consumer of one stream: entries that are new to the group, or its own pending ones again. */
 
-import type { Stream } from "../../datatypes/stream.ts";
-import type { Pending, StreamGroup } from "../../datatypes/stream-group.ts";
-import { readId, type StreamId } from "../../datatypes/stream-id.ts";
-import { advanceGroup, advanceGroupAtLevel2, LAG_LEVEL } from "../../datatypes/stream-lag.ts";
+import type { Pending, StreamGroup } from "../../datatypes/stream/consumer-group.ts";
+import { readId, type StreamId } from "../../datatypes/stream/id.ts";
+import { advanceGroup, advanceGroupAtLevel2, LAG_LEVEL } from "../../datatypes/stream/lag.ts";
+import type { Stream } from "../../datatypes/stream/stream.ts";
 import type { DataContext } from "../table/command.ts";
 import { type Positions, replyEntryAt, replyEntryOf } from "./stream-reply.ts";
 

@@ -1,8 +1,8 @@
 /** XGROUP: makes and removes groups and consumers. Its subcommands have the key in argument 2 and the group in argument 3. */
 
 import type { Argv } from "../../base/argv.ts";
-import { Stream } from "../../datatypes/stream.ts";
-import { type StreamGroup, UNKNOWN_READ } from "../../datatypes/stream-group.ts";
+import { type StreamGroup, UNKNOWN_READ } from "../../datatypes/stream/consumer-group.ts";
+import { Stream } from "../../datatypes/stream/stream.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";

@@ -4,10 +4,10 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { Stream } from "../../datatypes/stream.ts";
-import { NEVER_ACTIVE, type StreamGroup } from "../../datatypes/stream-group.ts";
-import { formatId } from "../../datatypes/stream-id.ts";
-import { progressOf } from "../../datatypes/stream-lag.ts";
+import { NEVER_ACTIVE, type StreamGroup } from "../../datatypes/stream/consumer-group.ts";
+import { formatId } from "../../datatypes/stream/id.ts";
+import { progressOf } from "../../datatypes/stream/lag.ts";
+import { Stream } from "../../datatypes/stream/stream.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";

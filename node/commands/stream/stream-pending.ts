@@ -1,8 +1,8 @@
 /** XPENDING and XACK: the entries that a group's consumers were given and have not acknowledged. */
 
 import type { Argv } from "../../base/argv.ts";
-import { Stream } from "../../datatypes/stream.ts";
-import type { StreamGroup } from "../../datatypes/stream-group.ts";
+import type { StreamGroup } from "../../datatypes/stream/consumer-group.ts";
+import { Stream } from "../../datatypes/stream/stream.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";

@@ -6,10 +6,10 @@
 
 import { Argv } from "../../base/argv.ts";
 import { assert, present } from "../../base/assert.ts";
-import { Stream } from "../../datatypes/stream.ts";
-import type { StreamGroup } from "../../datatypes/stream-group.ts";
-import { formatId, MAX_ID, type StreamId } from "../../datatypes/stream-id.ts";
-import { VISIT_LEVEL } from "../../datatypes/stream-visits.ts";
+import type { StreamGroup } from "../../datatypes/stream/consumer-group.ts";
+import { formatId, MAX_ID, type StreamId } from "../../datatypes/stream/id.ts";
+import { Stream } from "../../datatypes/stream/stream.ts";
+import { VISIT_LEVEL } from "../../datatypes/stream/visits.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { replaceTimeout } from "../blocking/blocking-timeout.ts";

@@ -1,7 +1,7 @@
 /** Ids and entries of streams in replies. An entry is the pair of its id and the array of its fields and values. */
 
-import { FieldReader, type StreamEntries } from "../../datatypes/stream-entries.ts";
-import { formatId, formatStoredId, type StreamId } from "../../datatypes/stream-id.ts";
+import { FieldReader, type StreamEntries } from "../../datatypes/stream/entries.ts";
+import { formatId, formatStoredId, type StreamId } from "../../datatypes/stream/id.ts";
 import { View } from "../../engine/transaction.ts";
 import type { TreeCursor } from "../../engine/trees/cursor.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";

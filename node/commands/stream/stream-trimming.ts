@@ -1,9 +1,9 @@
 /** The options that XADD and XTRIM share, and the trimming that they ask for. */
 
 import type { Argv } from "../../base/argv.ts";
-import { NODE_ENTRIES, type Stream } from "../../datatypes/stream.ts";
-import type { StreamId } from "../../datatypes/stream-id.ts";
-import { StreamReferences } from "../../datatypes/stream-references.ts";
+import type { StreamId } from "../../datatypes/stream/id.ts";
+import { StreamReferences } from "../../datatypes/stream/references.ts";
+import { NODE_ENTRIES, type Stream } from "../../datatypes/stream/stream.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";

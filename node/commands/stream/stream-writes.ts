@@ -1,8 +1,8 @@
 /** The commands that change the entries of a stream: XADD, XDEL, XTRIM, and XSETID for its counters. */
 
 import type { Argv } from "../../base/argv.ts";
-import { Stream } from "../../datatypes/stream.ts";
-import { MAX_ID, makeId, msOfId, parseId, type StreamId } from "../../datatypes/stream-id.ts";
+import { MAX_ID, makeId, msOfId, parseId, type StreamId } from "../../datatypes/stream/id.ts";
+import { Stream } from "../../datatypes/stream/stream.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";

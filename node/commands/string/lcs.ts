@@ -1,9 +1,9 @@
 /** LCS: the longest common subsequence of two strings. It refuses the lengths that Redis refuses, before it reads a page. */
 
 import type { Argv } from "../../base/argv.ts";
-import { commonLength, findMatches, type Match, tableBytes } from "../../datatypes/common-subsequence.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { copyFromString, MAX_STRING_BYTES, stringSize } from "../../datatypes/string.ts";
+import { commonLength, findMatches, type Match, tableBytes } from "../../datatypes/string/common-subsequence.ts";
+import { copyFromString, MAX_STRING_BYTES, stringSize } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";

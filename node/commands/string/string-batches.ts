@@ -4,7 +4,7 @@ import type { Argv } from "../../base/argv.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import { isPast } from "../../datatypes/expiry.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { stringSize, visitStringInSteps, writeString } from "../../datatypes/string.ts";
+import { stringSize, visitStringInSteps, writeString } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";

@@ -7,7 +7,7 @@ import { assert } from "../../base/assert.ts";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../datatypes/long-double.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { Scratch } from "../../datatypes/scratch.ts";
-import { stringSize } from "../../datatypes/string.ts";
+import { stringSize } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { ERRORS } from "../../resp/error-texts.ts";

@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import type { createXXHash3 } from "hash-wasm";
 import type { Steps } from "../../base/steps.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
-import { stringSize, visitString, visitStringInSteps } from "../../datatypes/string.ts";
+import { stringSize, visitString, visitStringInSteps } from "../../datatypes/string/string.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 
 export const DIGEST_LENGTH = 16;

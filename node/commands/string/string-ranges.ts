@@ -1,7 +1,7 @@
 /** The string commands that read or write a part of a value: APPEND, GETRANGE (and its old name SUBSTR), SETRANGE. */
 
 import { LiveRecord } from "../../datatypes/record.ts";
-import { appendToString, MAX_STRING_BYTES, overwriteString, stringSize } from "../../datatypes/string.ts";
+import { appendToString, MAX_STRING_BYTES, overwriteString, stringSize } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";

@@ -1,7 +1,7 @@
 /** Replies with string values: inline ones straight from the record, long ones page by page without a copy between. */
 
 import type { LiveRecord } from "../../datatypes/record.ts";
-import { stringSize, visitString } from "../../datatypes/string.ts";
+import { stringSize, visitString } from "../../datatypes/string/string.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { WHOLE_REPLY } from "../steps/reply-part.ts";

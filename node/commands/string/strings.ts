@@ -5,7 +5,7 @@
 
 import { isPast, MILLISECONDS, SECONDS, type TimeUnit } from "../../datatypes/expiry.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { stringSize, writeString } from "../../datatypes/string.ts";
+import { stringSize, writeString } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";

@@ -2,7 +2,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
-import { stringSize, visitString } from "../../datatypes/string.ts";
+import { stringSize, visitString } from "../../datatypes/string/string.ts";
 import { isWord, optionWord } from "../argument-reader.ts";
 import type { DataContext } from "../table/command.ts";
 import { DIGEST_LENGTH, digestOf } from "./string-digest.ts";

@@ -14,10 +14,10 @@ import {
   orderBySize,
   UnionMerge,
   visitMerged,
-} from "../../datatypes/member-merge.ts";
-import { MemberStream } from "../../datatypes/member-stream.ts";
-import { ScoredMembers } from "../../datatypes/scored-members.ts";
-import { Zset } from "../../datatypes/zset.ts";
+} from "../../datatypes/zset/member-merge.ts";
+import { MemberStream } from "../../datatypes/zset/member-stream.ts";
+import { ScoredMembers } from "../../datatypes/zset/scored-members.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import { ERRORS, noInputKeyText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger, readDouble } from "../argument-reader.ts";
 import { missesSources, storeEvents } from "../events/event-rules.ts";

@@ -4,7 +4,7 @@
  */
 
 import { finishSteps, isPauseDue, type Steps } from "../../base/steps.ts";
-import { Zset } from "../../datatypes/zset.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";

@@ -5,8 +5,6 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { ScoredMembers } from "../../datatypes/scored-members.ts";
-import { Zset } from "../../datatypes/zset.ts";
 import {
   findIndexRange,
   findNameRange,
@@ -16,7 +14,9 @@ import {
   parseNameBound,
   parseScoreBound,
   type ScoreBound,
-} from "../../datatypes/zset-bounds.ts";
+} from "../../datatypes/zset/bounds.ts";
+import { ScoredMembers } from "../../datatypes/zset/scored-members.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, parseDouble, readClampedInteger } from "../argument-reader.ts";
 import { openCollection } from "../elements/open-collection.ts";

@@ -5,7 +5,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { Steps } from "../../base/steps.ts";
-import { Zset } from "../../datatypes/zset.ts";
+import { Zset } from "../../datatypes/zset/zset.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readDouble } from "../argument-reader.ts";

@@ -82,7 +82,7 @@ function readAsTrees({ slot: { hashKey }, type, payload, hasExpiries }: StoredVa
   }
 }
 
-/** The trees of a hash whose values begin with their expiries (datatypes/field-expiry-tree.ts). */
+/** The trees of a hash whose values begin with their expiries (datatypes/collections/field-expiry-tree.ts). */
 function splitExpiries(fields: readonly Element[]): Element[][] {
   if (fields.some(([, value]) => value.length < FIELD_EXPIRY_BYTES)) throw damaged("a field without its expiry");
   const expiries = fields.flatMap(([key, value]): Element[] => {

@@ -10,8 +10,8 @@ import { readStringPieces, STRING_PIECE_BYTES } from "../../../backup/rdb/string
 import { readValuePieces } from "../../../backup/rdb/value-pieces.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { finishSteps } from "../../../node/base/steps.ts";
-import { measureLzf, unpackLzf } from "../../../node/datatypes/lzf.ts";
-import { RefusedPayload } from "../../../node/datatypes/rdb-reader.ts";
+import { measureLzf, unpackLzf } from "../../../node/datatypes/dump/lzf.ts";
+import { RefusedPayload } from "../../../node/datatypes/dump/rdb-reader.ts";
 import { budget, seedOr } from "../../support/random-budget.ts";
 import { EXAMPLES, STREAMS } from "../../support/rdb-examples.ts";
 import { type Bytes, bytesOf, inMemory, key, length, rdbFile, text, time } from "../../support/rdb-files.ts";

@@ -2,9 +2,9 @@ import { expect, test, vi } from "vitest";
 import { hashCommands } from "../../../../node/commands/hash/hashes.ts";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
-import { InlineHash } from "../../../../node/datatypes/hash-inline.ts";
-import { InlineSet } from "../../../../node/datatypes/set-inline.ts";
-import { InlineZset } from "../../../../node/datatypes/zset-inline.ts";
+import { InlineHash } from "../../../../node/datatypes/collections/hash-inline.ts";
+import { InlineSet } from "../../../../node/datatypes/collections/set-inline.ts";
+import { InlineZset } from "../../../../node/datatypes/zset/inline.ts";
 import { CommandRunner } from "../../../support/run-command.ts";
 
 const MEMBERS = Array.from({ length: 100 }, (_, i) => `m${i}`);

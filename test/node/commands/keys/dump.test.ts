@@ -5,7 +5,7 @@ import { listCommands } from "../../../../node/commands/list/lists.ts";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
-import { encodeDump } from "../../../../node/datatypes/dump-format.ts";
+import { encodeDump } from "../../../../node/datatypes/dump/dump-format.ts";
 import { CommandRunner } from "../../../support/run-command.ts";
 
 let run: CommandRunner;

@@ -1,0 +1,60 @@
+/**
+ * Finds out whether a name comes twice among millions, with four bytes of memory for each. Only hashes are kept, and
+ * the few names whose hashes are equal are compared in another pass. The answer does not depend on the hash key.
+ */
+
+import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { ByteRange } from "./collection.ts";
+
+/** So many equal hashes are looked into in one pass, which bounds the names that are kept for it. */
+const SUSPECTS_A_PASS = 65_536;
+
+/** Visits the names that were added once more. */
+type WalkAgain = (visit: (name: ByteRange) => void) => Steps;
+
+export class DuplicateNames {
+  readonly #key: HashKey;
+  #hashes = new Uint32Array(16);
+  #count = 0;
+
+  constructor(key: HashKey) {
+    this.#key = key;
+  }
+
+  add({ buf, start, end }: ByteRange): void {
+    if (this.#count === this.#hashes.length) {
+      const grown = new Uint32Array(2 * this.#count);
+      grown.set(this.#hashes);
+      this.#hashes = grown;
+    }
+    this.#hashes[this.#count++] = hash32(this.#key, buf, start, end);
+  }
+
+  *hasAny(walkAgain: WalkAgain): Steps<boolean> {
+    const hashes = this.#hashes.subarray(0, this.#count).sort();
+    for (let at = 1; at < hashes.length; ) {
+      const suspects = new Set<number>();
+      for (; at < hashes.length && suspects.size < SUSPECTS_A_PASS; at++) {
+        if (hashes[at] === hashes[at - 1]) suspects.add(hashes[at] as number);
+      }
+      if (suspects.size > 0 && (yield* this.#hasAnyAmong(suspects, walkAgain))) return true;
+    }
+    return false;
+  }
+
+  *#hasAnyAmong(suspects: ReadonlySet<number>, walkAgain: WalkAgain): Steps<boolean> {
+    const seen = new Map<number, Buffer[]>();
+    let isFound = false;
+    yield* walkAgain(({ buf, start, end }) => {
+      if (isFound) return;
+      const hash = hash32(this.#key, buf, start, end);
+      if (!suspects.has(hash)) return;
+      const name = buf.subarray(start, end);
+      const earlier = seen.get(hash) ?? [];
+      isFound = earlier.some((other) => other.equals(name));
+      seen.set(hash, [...earlier, name]);
+    });
+    return isFound;
+  }
+}

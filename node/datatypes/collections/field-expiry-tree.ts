@@ -1,0 +1,117 @@
+/**
+ * The expiries of a large hash's fields. They lie in a tree of their own, so the first of them rewrites no other field.
+ * Each expiry is there twice (docs/formats/keys.md):
+ *
+ *   00, time u48, hash u32, field → nothing      by time: the rank of a time is the number of fields that expire before it
+ *   01, hash u32, field           → time u48     by field
+ *
+ * Example: the field `a` with the hash 0x9d3c01f2, expiring at 258 ms → `00 000000000102 9d3c01f2 61` and `01 9d3c01f2 61`.
+ * Fields of one time are in the order of the hash's own tree, so removing many of them changes few pages at a time.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { copyRange, readU48, writeU32, writeU48 } from "../../base/bytes/bytes.ts";
+import { hash32 } from "../../base/bytes/hash.ts";
+import { FIELD_EXPIRY_BYTES } from "../../engine/format/record-format.ts";
+import { type Transaction, View } from "../../engine/transaction.ts";
+import { TreeCursor } from "../../engine/trees/cursor.ts";
+import { KeyedTree } from "../../engine/trees/keyed-tree.ts";
+import { MAX_FIELD_EXPIRY_MS } from "../../meta/field-expiry.ts";
+import { TreeKey } from "./tree-key.ts";
+
+const BY_TIME = 0;
+const BY_FIELD = 1;
+/** Both keys are built in one buffer. They share their end, and the key by field begins at the last byte of the time. */
+const BY_FIELD_START = FIELD_EXPIRY_BYTES;
+const HASH_START = 1 + FIELD_EXPIRY_BYTES;
+const FIELD_START = HASH_START + 4;
+
+/** Bytes that lie in `buf[start, end)`. */
+export type Span = Readonly<Pick<View, "buf" | "start" | "end">>;
+
+export class FieldExpiryTree {
+  readonly #tree = new KeyedTree();
+  readonly #cursor = new TreeCursor();
+  readonly #key = new TreeKey();
+  readonly #found = new View();
+  readonly #time = Buffer.alloc(FIELD_EXPIRY_BYTES);
+
+  create(tx: Transaction): void {
+    this.#tree.create(tx);
+  }
+
+  /** Opens the tree whose descriptor lies at `buf[at]`. */
+  open(tx: Transaction, buf: Buffer, at: number): void {
+    this.#tree.open(tx, buf, at);
+  }
+
+  describe(buf: Buffer, at: number): void {
+    this.#tree.writeDescriptor(buf, at);
+  }
+
+  discard(): void {
+    this.#tree.discard();
+  }
+
+  /** Fields that have an expiry. */
+  count(): number {
+    return this.#tree.count / 2;
+  }
+
+  /** A field's expiry, or 0. */
+  get(field: Span): number {
+    const key = this.#key;
+    const found = this.#found;
+    key.reserve(FIELD_START + field.end - field.start);
+    writeU32(key.buf, HASH_START, hash32(this.#tree.tx.hashKey, field.buf, field.start, field.end));
+    copyRange(field.buf, field.start, field.end, key.buf, FIELD_START);
+    key.buf[BY_FIELD_START] = BY_FIELD;
+    return this.#tree.get(key.buf, BY_FIELD_START, key.end, found) ? readU48(found.buf, found.start) : 0;
+  }
+
+  /** Gives a field an expiry, or none with 0. Returns the one that it had. */
+  set(field: Span, expireAtMs: number): number {
+    const oldMs = this.get(field);
+    if (oldMs === expireAtMs) return oldMs;
+    const tree = this.#tree;
+    const { buf, end } = this.#key;
+    writeU48(this.#time, 0, expireAtMs);
+    if (expireAtMs === 0) tree.delete(buf, BY_FIELD_START, end);
+    else if (oldMs === 0) tree.put(buf, BY_FIELD_START, end, this.#time, 0, FIELD_EXPIRY_BYTES);
+    else tree.replaceFound(this.#time, 0, FIELD_EXPIRY_BYTES);
+    if (oldMs !== 0) assert(tree.delete(this.#keyByTime(oldMs), 0, end), "an expiry is listed by its time");
+    if (expireAtMs !== 0) tree.put(this.#keyByTime(expireAtMs), 0, end, this.#time, 0, 0);
+    return oldMs;
+  }
+
+  /** Fields that expire at or before this time. */
+  countUpTo(timeMs: number): number {
+    return timeMs >= MAX_FIELD_EXPIRY_MS
+      ? this.count()
+      : this.#tree.countBelow(this.#keyByTime(timeMs + 1), 0, HASH_START);
+  }
+
+  /** The expiry of this rank by time, or 0 where there is none. */
+  timeAt(rank: number): number {
+    const { key } = this.#cursor;
+    return rank < this.count() && this.#cursor.seekRank(this.#tree, rank) ? readU48(key.buf, key.start + 1) : 0;
+  }
+
+  /** The names of the fields that expire at or before this time, the earliest first. Each is valid until the next. */
+  *namesUpTo(timeMs: number): Generator<Buffer, void> {
+    const cursor = this.#cursor;
+    const { key } = cursor;
+    for (let isThere = cursor.seekRank(this.#tree, 0); isThere; isThere = cursor.next()) {
+      if (key.buf[key.start] !== BY_TIME || readU48(key.buf, key.start + 1) > timeMs) return;
+      yield key.buf.subarray(key.start + FIELD_START, key.end);
+    }
+  }
+
+  /** Writes the start of a key by time. Hash and field stay those of the last `get`. */
+  #keyByTime(timeMs: number): Buffer {
+    const { buf } = this.#key;
+    buf[0] = BY_TIME;
+    writeU48(buf, 1, timeMs);
+    return buf;
+  }
+}

@@ -1,0 +1,79 @@
+/**
+ * What hashes and sets share: elements that are found by their bytes, inline or in one tree ordered by (hash of the
+ * element, element). The subclasses add how an element is put in, and what `next` shows of it.
+ */
+
+import type { RecordType } from "../../engine/format/record-format.ts";
+import { ByteRange, Collection } from "./collection.ts";
+import { HashedTree } from "./hashed-tree.ts";
+import type { InlineEntries } from "./inline-entries.ts";
+
+interface KeyedEntries extends InlineEntries {
+  /** Stands on the entry of an element; false where there is none. */
+  find(element: Uint8Array, start: number, end: number): boolean;
+  /** Stands on the entry of a position below `count`. */
+  at(index: number): void;
+  /** Removes the entry stood on. */
+  remove(): void;
+}
+
+export abstract class KeyedCollection<Inline extends KeyedEntries> extends Collection {
+  /** The field or member that `next` stands on. It is valid until the next call. */
+  readonly element: ByteRange = new ByteRange();
+  protected readonly inline: Inline;
+  protected readonly tree: HashedTree = new HashedTree();
+
+  constructor(type: RecordType, inline: Inline) {
+    super(type, inline);
+    this.inline = inline;
+  }
+
+  /** Stands on the next element; false at the end. */
+  abstract next(): boolean;
+
+  count(): number {
+    return this.isTree ? this.tree.count() : this.inline.count;
+  }
+
+  /** Removes an element. False where it is not there. */
+  remove(element: Buffer, start: number, end: number): boolean {
+    if (this.isTree) {
+      if (!this.tree.remove(element, start, end)) return false;
+    } else {
+      if (!this.inline.find(element, start, end)) return false;
+      this.inline.remove();
+    }
+    this.isChanged = true;
+    return true;
+  }
+
+  /** Stands before the element of a position. */
+  seek(index: number): void {
+    if (this.isTree) this.tree.seek(index);
+    else if (index === 0) this.inline.rewind();
+    else this.inline.at(index - 1);
+  }
+
+  /** For scans: stands before the first element with at least this hash; before all of an inline one. */
+  seekHash(hash: number): void {
+    if (this.isTree) this.tree.seekHash(hash);
+    else this.inline.rewind();
+  }
+
+  nextByHash(): boolean {
+    return this.next();
+  }
+
+  /** In a tree: the hash of the current element. */
+  hash(): number {
+    return this.tree.hash();
+  }
+
+  protected attachTrees(buf: Buffer, start: number): void {
+    this.tree.open(this.tx, buf, start);
+  }
+
+  protected describeTrees(buf: Buffer, start: number): void {
+    this.tree.describe(buf, start);
+  }
+}

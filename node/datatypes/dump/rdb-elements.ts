@@ -1,0 +1,187 @@
+/**
+ * The elements of a list, set, hash or sorted set in a payload of Redis's DUMP, whichever encoding it has.
+ * docs/formats/dump.md lists the encodings. A walk refuses what is malformed; it does not look for duplicates.
+ */
+
+import { RDB_TYPE } from "../../base/bytes/rdb-payload.ts";
+import { isPauseDue, type Steps } from "../../base/steps.ts";
+import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_ZSET } from "../../engine/format/record-format.ts";
+import { MAX_FIELD_EXPIRY_MS } from "../../meta/field-expiry.ts";
+import { ByteRange } from "../collections/collection.ts";
+import { Intset, Listpack, type Pack, Ziplist, Zipmap } from "./rdb-packs.ts";
+import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
+
+/** What a walk stands on. One object serves the whole walk. */
+export class RdbElement {
+  /** The element of a list, a member, or a field. */
+  readonly name: ByteRange = new ByteRange();
+  /** The value of a hash's field. */
+  readonly value: ByteRange = new ByteRange();
+  /** The score of a sorted set's member; never NaN. */
+  score = 0;
+  /** The expiry of a field, ms since 1970; 0 for never. It may have passed. */
+  expireAtMs = 0;
+
+  get sizeBytes(): number {
+    return this.name.end - this.name.start + this.value.end - this.value.start;
+  }
+}
+
+/** Calls `visit` each time that `element` is the next one. @throws RefusedPayload */
+type Walk = (reader: RdbReader, element: RdbElement, visit: () => void) => Steps;
+
+export interface CollectionEncoding {
+  readonly type: typeof RECORD_LIST | typeof RECORD_SET | typeof RECORD_HASH | typeof RECORD_ZSET;
+  readonly walk: Walk;
+}
+
+const QUICKLIST_PLAIN = 1;
+const QUICKLIST_PACKED = 2;
+const SCORE_IS_INFINITE = 254;
+/** Redis reads no more of a score's text. */
+const MAX_SCORE_BYTES = 255;
+const MAX_TIME_DIGITS = 19;
+const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
+
+function parseScore({ buf, start, end }: ByteRange): number {
+  refuseUnless(end - start <= MAX_SCORE_BYTES);
+  const text = buf.toString("latin1", start, end);
+  if (DECIMAL.test(text)) return Number(text);
+  refuseUnless(/^[+-]?inf(?:inity)?$/i.test(text));
+  return text.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+}
+
+/** The expiry of a field that has one. 1970 has passed, and Valkey allows times so late that they never come. */
+function toExpiry(timeMs: number): number {
+  refuseUnless(timeMs >= 0);
+  return Math.min(Math.max(1, timeMs), MAX_FIELD_EXPIRY_MS);
+}
+
+/** A count, then that many elements. */
+function counted(read: (reader: RdbReader, element: RdbElement) => void): Walk {
+  return function* (reader, element, visit) {
+    for (let left = reader.length(); left > 0; left--) {
+      read(reader, element);
+      visit();
+      if (isPauseDue(element.sizeBytes)) yield;
+    }
+  };
+}
+
+/** One string that is a pack. @param readRest takes what belongs to an element behind its name. */
+function packed(Form: new (range: ByteRange) => Pack, readRest?: (pack: Pack, element: RdbElement) => void): Walk {
+  return function* (reader, element, visit) {
+    const pack = new Form(reader.string());
+    while (pack.next(element.name)) {
+      readRest?.(pack, element);
+      visit();
+      if (isPauseDue(element.sizeBytes)) yield;
+    }
+  };
+}
+
+/** Hashes of Redis 7.4 begin with the time of their first expiry. */
+function behindTime(walkFrom: (firstMs: number) => Walk): Walk {
+  return (reader, element, visit) => walkFrom(Number(reader.signed(8)))(reader, element, visit);
+}
+
+function readPair(reader: RdbReader, { name, value }: RdbElement): void {
+  reader.string(name);
+  reader.string(value);
+}
+
+/** Before each field stands 0, or one more than the distance of its expiry from the first. */
+function walkPairsBehindExpiries(firstMs: number): Walk {
+  return counted((reader, element) => {
+    const distance = reader.length();
+    element.expireAtMs = distance === 0 ? 0 : toExpiry(firstMs + distance - 1);
+    readPair(reader, element);
+  });
+}
+
+function readPairBeforeExpiry(reader: RdbReader, element: RdbElement): void {
+  readPair(reader, element);
+  const timeMs = Number(reader.signed(8));
+  element.expireAtMs = timeMs === -1 ? 0 : toExpiry(timeMs);
+}
+
+function readScoredByText(reader: RdbReader, element: RdbElement): void {
+  reader.string(element.name);
+  const size = reader.u8();
+  if (size >= SCORE_IS_INFINITE) element.score = (size === SCORE_IS_INFINITE ? 1 : -1) * Number.POSITIVE_INFINITY;
+  else {
+    // The size below those of the infinities stands for NaN.
+    refuseUnless(size < SCORE_IS_INFINITE - 1);
+    reader.take(size, element.value);
+    element.score = parseScore(element.value);
+  }
+}
+
+function readScored(reader: RdbReader, element: RdbElement): void {
+  reader.string(element.name);
+  element.score = reader.buf.readDoubleLE(reader.skip(8));
+  refuseUnless(!Number.isNaN(element.score));
+}
+
+function takeValue(pack: Pack, element: RdbElement): void {
+  refuseUnless(pack.next(element.value));
+}
+
+function takeScore(pack: Pack, element: RdbElement): void {
+  takeValue(pack, element);
+  element.score = parseScore(element.value);
+}
+
+function takeValueAndExpiry(pack: Pack, element: RdbElement): void {
+  takeValue(pack, element);
+  const expiry = new ByteRange();
+  refuseUnless(pack.next(expiry));
+  const text = expiry.buf.toString("latin1", expiry.start, Math.min(expiry.end, expiry.start + MAX_TIME_DIGITS + 1));
+  refuseUnless(text.length <= MAX_TIME_DIGITS && /^(?:0|[1-9]\d*)$/.test(text));
+  element.expireAtMs = text === "0" ? 0 : toExpiry(Number(text));
+}
+
+const walkStrings = counted((reader, element) => reader.string(element.name));
+const walkZiplist = packed(Ziplist);
+const walkListpack = packed(Listpack);
+
+function* walkQuicklist1(reader: RdbReader, element: RdbElement, visit: () => void): Steps {
+  for (let left = reader.length(); left > 0; left--) yield* walkZiplist(reader, element, visit);
+}
+
+function* walkQuicklist2(reader: RdbReader, element: RdbElement, visit: () => void): Steps {
+  for (let left = reader.length(); left > 0; left--) {
+    const container = reader.length();
+    if (container === QUICKLIST_PACKED) yield* walkListpack(reader, element, visit);
+    else {
+      const { start, end } = reader.string(element.name);
+      refuseUnless(container === QUICKLIST_PLAIN && end > start);
+      visit();
+      if (isPauseDue(end - start)) yield;
+    }
+  }
+}
+
+export const COLLECTION_ENCODINGS: Readonly<Record<number, CollectionEncoding>> = {
+  [RDB_TYPE.list]: { type: RECORD_LIST, walk: walkStrings },
+  [RDB_TYPE.listZiplist]: { type: RECORD_LIST, walk: walkZiplist },
+  [RDB_TYPE.quicklist1]: { type: RECORD_LIST, walk: walkQuicklist1 },
+  [RDB_TYPE.quicklist2]: { type: RECORD_LIST, walk: walkQuicklist2 },
+  [RDB_TYPE.set]: { type: RECORD_SET, walk: walkStrings },
+  [RDB_TYPE.intset]: { type: RECORD_SET, walk: packed(Intset) },
+  [RDB_TYPE.setListpack]: { type: RECORD_SET, walk: walkListpack },
+  [RDB_TYPE.zsetWithTexts]: { type: RECORD_ZSET, walk: counted(readScoredByText) },
+  [RDB_TYPE.zset]: { type: RECORD_ZSET, walk: counted(readScored) },
+  [RDB_TYPE.zsetZiplist]: { type: RECORD_ZSET, walk: packed(Ziplist, takeScore) },
+  [RDB_TYPE.zsetListpack]: { type: RECORD_ZSET, walk: packed(Listpack, takeScore) },
+  [RDB_TYPE.hash]: { type: RECORD_HASH, walk: counted(readPair) },
+  [RDB_TYPE.hashZipmap]: { type: RECORD_HASH, walk: packed(Zipmap, takeValue) },
+  [RDB_TYPE.hashZiplist]: { type: RECORD_HASH, walk: packed(Ziplist, takeValue) },
+  [RDB_TYPE.hashListpack]: { type: RECORD_HASH, walk: packed(Listpack, takeValue) },
+  [RDB_TYPE.valkeyHashWithExpiries]: { type: RECORD_HASH, walk: counted(readPairBeforeExpiry) },
+  [RDB_TYPE.hashWithExpiries]: { type: RECORD_HASH, walk: behindTime(walkPairsBehindExpiries) },
+  [RDB_TYPE.hashListpackWithExpiries]: {
+    type: RECORD_HASH,
+    walk: behindTime(() => packed(Listpack, takeValueAndExpiry)),
+  },
+};

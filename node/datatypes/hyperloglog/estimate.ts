@@ -1,0 +1,63 @@
+/**
+ * The number of distinct elements that a HyperLogLog's registers stand for, by the improved estimator of Otmar Ertl's
+ * "New cardinality estimation algorithms for HyperLogLog sketches", which Redis uses too. It takes only operations that
+ * IEEE 754 rounds exactly, so every node gives the same number.
+ */
+
+import { MAX_RANK, REGISTER_COUNT } from "./element-hash.ts";
+
+/** 1 / (2 ln 2). */
+const ALPHA = Math.LOG2E / 2;
+/** What Redis answers where the estimate does not fit its integers. Only made-up registers get there. */
+const BEYOND_INTEGERS = -(2n ** 63n);
+
+/** How many registers have each value that six bits can hold. */
+export class RankHistogram {
+  readonly counts = new Int32Array(64);
+
+  clear(): this {
+    this.counts.fill(0);
+    return this;
+  }
+
+  add(rank: number, registerCount: number): void {
+    this.counts[rank] = (this.counts[rank] as number) + registerCount;
+  }
+
+  /** @param ranks one byte for each register. */
+  addAll(ranks: Uint8Array): this {
+    for (let index = 0; index < REGISTER_COUNT; index++) this.add(ranks[index] as number, 1);
+    return this;
+  }
+}
+
+/** The histogram must have all registers. */
+export function estimateCount({ counts }: RankHistogram): number | bigint {
+  let sum = REGISTER_COUNT * tau(1 - (counts[MAX_RANK] as number) / REGISTER_COUNT);
+  for (let rank = MAX_RANK - 1; rank >= 1; rank--) sum = (sum + (counts[rank] as number)) / 2;
+  sum += REGISTER_COUNT * sigma((counts[0] as number) / REGISTER_COUNT);
+  const count = Math.round((ALPHA * REGISTER_COUNT * REGISTER_COUNT) / sum);
+  if (Number.isSafeInteger(count)) return count;
+  return count < -BEYOND_INTEGERS ? BigInt(count) : BEYOND_INTEGERS;
+}
+
+/** The correction for the share x of registers that are 0: x + Σ x^(2^k) 2^(k-1) over k ≥ 1. */
+function sigma(share: number): number {
+  if (share === 1) return Number.POSITIVE_INFINITY;
+  let sum = share;
+  for (let power = share * share, weight = 1; sum + power * weight !== sum; power *= power, weight *= 2) {
+    sum += power * weight;
+  }
+  return sum;
+}
+
+/** The correction for the share x of registers that are not saturated: (1 - x - Σ (1 - x^(2^-k))² 2^-k over k ≥ 1) / 3. */
+function tau(share: number): number {
+  if (share === 0 || share === 1) return 0;
+  let sum = 1 - share;
+  for (let root = Math.sqrt(share), weight = 0.5; ; root = Math.sqrt(root), weight /= 2) {
+    const next = sum - (1 - root) * (1 - root) * weight;
+    if (next === sum) return sum / 3;
+    sum = next;
+  }
+}

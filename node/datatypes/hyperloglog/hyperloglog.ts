@@ -1,0 +1,142 @@
+/**
+ * HyperLogLog: a string in Redis's representation (docs/formats/hyperloglog.md), opened for one command. It is read
+ * where it lies, and copied when a register changes. An object is meant to be kept and opened again and again.
+ *
+ * Invariants
+ * 1. Nothing is stored before `store`, so a command that finds the value corrupt halfway changes nothing.
+ * 2. The cached count is only ever marked stale here. One that is valid came with a value that Redis wrote.
+ */
+
+import type { Transaction } from "../../engine/transaction.ts";
+import type { LiveRecord } from "../record.ts";
+import { Scratch } from "../scratch.ts";
+import { copyFromString, stringSize, writeString } from "../string/string.ts";
+import { countDense, DENSE_BYTES, mergeDense, packDense, readDenseRegister, writeDenseRegister } from "./dense.ts";
+import { REGISTER_COUNT } from "./element-hash.ts";
+import { estimateCount, RankHistogram } from "./estimate.ts";
+import { countSparse, EMPTY_SPARSE, MAX_SPARSE_BYTES, mergeSparse, SparseRuns } from "./sparse.ts";
+
+/** The default of Redis's hll-sparse-max-bytes, header included. Replays depend on it: changing it needs a new feature level. */
+const SPARSE_LIMIT_BYTES = 3000;
+
+const HEADER_BYTES = 16;
+const MAGIC = Buffer.from("HYLL").readUInt32BE();
+const FORM_AT = 4;
+const DENSE = 0;
+const SPARSE = 1;
+const COUNT_AT = 8;
+/** The highest bit of the cached count says that it is stale. */
+const STALE_AT = 15;
+const STALE = 0x80;
+const EMPTY = Buffer.concat([Buffer.from("HYLL\x01".padEnd(HEADER_BYTES, "\0")), EMPTY_SPARSE]);
+
+const scratch = new Scratch();
+const histogram = new RankHistogram();
+
+export class HyperLogLog {
+  isDense = false;
+  /** The value as it was opened. */
+  #buf: Buffer = EMPTY;
+  #start = 0;
+  #size = 0;
+  /** Whether the registers are in `#body` now, to be changed there. */
+  #isCopied = false;
+  readonly #body = Buffer.alloc(MAX_SPARSE_BYTES);
+  readonly #runs = new SparseRuns(this.#body, SPARSE_LIMIT_BYTES - HEADER_BYTES);
+
+  /** Opens a string, or an absent key as an empty HyperLogLog. False where the header or the length is not that of one. */
+  open(tx: Transaction, record: LiveRecord): boolean {
+    this.#isCopied = false;
+    this.#buf = record.exists ? record.buf : EMPTY;
+    this.#start = record.exists ? record.payloadStart : 0;
+    this.#size = record.exists ? stringSize(record) : EMPTY.length;
+    if (record.isTree) {
+      // If a value is too long to be valid, only its header is read.
+      this.#buf = Buffer.allocUnsafe(this.#isOverlong ? HEADER_BYTES : this.#size);
+      this.#start = 0;
+      copyFromString(tx, { record, offset: 0 }, this.#buf);
+    }
+    if (this.#size < HEADER_BYTES || this.#buf.readUInt32BE(this.#start) !== MAGIC) return false;
+    const form = this.#buf[this.#start + FORM_AT];
+    this.isDense = form === DENSE;
+    return this.isDense ? this.#size === HEADER_BYTES + DENSE_BYTES : form === SPARSE;
+  }
+
+  /** The count of the value as it was opened: the cached one, or else an estimate. Undefined where it is corrupt. */
+  count(): number | bigint | undefined {
+    const buf = this.#buf;
+    const start = this.#start;
+    if (((buf[start + STALE_AT] as number) & STALE) === 0) return buf.readBigInt64LE(start + COUNT_AT);
+    if (this.#isOverlong) return undefined;
+    histogram.clear();
+    if (this.isDense) countDense(histogram, buf, start + HEADER_BYTES);
+    else if (!countSparse(histogram, buf, start + HEADER_BYTES, start + this.#size)) return undefined;
+    return estimateCount(histogram);
+  }
+
+  /** Raises `ranks`, one byte for each register, to the registers. False where they are corrupt. */
+  mergeInto(ranks: Uint8Array): boolean {
+    if (this.#isOverlong) return false;
+    const buf = this.#isCopied ? this.#body : this.#buf;
+    const start = this.#isCopied ? 0 : this.#start + HEADER_BYTES;
+    if (!this.isDense) return mergeSparse(ranks, buf, start, start + this.#bodySize);
+    mergeDense(ranks, buf, start);
+    return true;
+  }
+
+  /** Gives a register the rank, unless it has that or a higher one. A sparse value becomes dense where it must. */
+  raise(index: number, rank: number): "kept" | "raised" | "corrupt" {
+    if (!this.isDense) {
+      if (this.#isOverlong) return "corrupt";
+      this.#copy();
+      const outcome = this.#runs.raise(index, rank);
+      if (outcome !== "full") return outcome;
+      const ranks = new Uint8Array(REGISTER_COUNT);
+      if (!this.mergeInto(ranks)) return "corrupt";
+      this.becomeDense(ranks);
+    }
+    const before = this.#isCopied
+      ? readDenseRegister(this.#body, 0, index)
+      : readDenseRegister(this.#buf, this.#start + HEADER_BYTES, index);
+    if (before >= rank) return "kept";
+    this.#copy();
+    writeDenseRegister(this.#body, index, rank);
+    return "raised";
+  }
+
+  /** Makes the registers `ranks`, in the dense form. */
+  becomeDense(ranks: Uint8Array): void {
+    packDense(this.#body, ranks);
+    this.isDense = true;
+    this.#isCopied = true;
+  }
+
+  /** Writes the value to the record that it was opened from, with its expiry and with a stale count. */
+  store(tx: Transaction, record: LiveRecord): void {
+    this.#copy();
+    const start = scratch.take(HEADER_BYTES + this.#bodySize);
+    const out = scratch.buf;
+    this.#buf.copy(out, start, this.#start, this.#start + HEADER_BYTES);
+    out[start + FORM_AT] = this.isDense ? DENSE : SPARSE;
+    out[start + STALE_AT] = (out[start + STALE_AT] as number) | STALE;
+    this.#body.copy(out, start + HEADER_BYTES, 0, this.#bodySize);
+    writeString(tx, record, out, start, start + HEADER_BYTES + this.#bodySize);
+  }
+
+  get #isOverlong(): boolean {
+    return this.#size > HEADER_BYTES + MAX_SPARSE_BYTES;
+  }
+
+  get #bodySize(): number {
+    if (this.isDense) return DENSE_BYTES;
+    return this.#isCopied ? this.#runs.size : this.#size - HEADER_BYTES;
+  }
+
+  #copy(): void {
+    if (this.#isCopied) return;
+    this.#isCopied = true;
+    const start = this.#start + HEADER_BYTES;
+    if (this.isDense) this.#buf.copy(this.#body, 0, start, start + DENSE_BYTES);
+    else this.#runs.load(this.#buf, start, this.#start + this.#size);
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * The sparse form of a HyperLogLog's registers (docs/formats/hyperloglog.md): runs of equal registers.
+ *
+ *   00nnnnnn             n + 1 registers are 0
+ *   01nnnnnn nnnnnnnn    n + 1 registers are 0
+ *   1rrrrrnn             n + 1 registers have the rank r + 1
+ *
+ * Example: register 100 has rank 3 and all others are 0: 40 63, 88, 7f 9a.
+ * The same registers can be written in many ways. Runs are split and joined here exactly where Redis 7.0 does it, so
+ * that the same commands store the same bytes. Any client can SET these bytes, so nothing here trusts them.
+ */
+
+import { REGISTER_COUNT } from "./element-hash.ts";
+import type { RankHistogram } from "./estimate.ts";
+
+/** No valid body is longer: each register in a run of two bytes. */
+export const MAX_SPARSE_BYTES = 2 * REGISTER_COUNT;
+/** All registers are 0. */
+export const EMPTY_SPARSE = Buffer.from([0x7f, 0xff]);
+
+const LONG_ZEROS = 0x40;
+const RANKED = 0x80;
+const MAX_SHORT_ZEROS = 64;
+const MAX_RANKED_LENGTH = 4;
+const MAX_SPARSE_RANK = 32;
+/** After a change, so many runs are looked at for neighbours to join, from the run before the change on. */
+const JOIN_LOOKS = 5;
+
+/** What a run becomes when it is split: at most zeros, one register, and zeros again. */
+const replacement = Buffer.alloc(5);
+
+/** Raises `ranks`, one byte for each register, to the runs in `buf[start, end)`. False: they are not exactly all registers. */
+export function mergeSparse(ranks: Uint8Array, buf: Buffer, start: number, end: number): boolean {
+  let index = 0;
+  for (let at = start; at < end; ) {
+    const code = buf[at] as number;
+    if (at + sizeOfRun(code) > end) return false;
+    const behind = index + lengthOfRun(buf, at);
+    if (behind > REGISTER_COUNT) return false;
+    const rank = rankOfRun(code);
+    if (rank > 0) for (; index < behind; index++) if (rank > (ranks[index] as number)) ranks[index] = rank;
+    index = behind;
+    at += sizeOfRun(code);
+  }
+  return index === REGISTER_COUNT;
+}
+
+/** Adds the runs in `buf[start, end)` to the histogram. False: they are not exactly all registers. */
+export function countSparse(histogram: RankHistogram, buf: Buffer, start: number, end: number): boolean {
+  let total = 0;
+  let at = start;
+  for (; at < end; at += sizeOfRun(buf[at] as number)) {
+    const length = lengthOfRun(buf, at);
+    histogram.add(rankOfRun(buf[at] as number), length);
+    total += length;
+  }
+  return at === end && total === REGISTER_COUNT;
+}
+
+/** `full`: the sparse form cannot take the change, and nothing was changed. `corrupt`: no run holds the register. */
+export type SparseOutcome = "kept" | "raised" | "full" | "corrupt";
+
+/** Runs that are being changed: `body[0, size)`. */
+export class SparseRuns {
+  size = 0;
+  readonly body: Buffer;
+  readonly #maxGrownBytes: number;
+  /** Where the run before the one found last begins, and its first register. No change moves that beginning. */
+  #beforeAt = 0;
+  #beforeIndex = 0;
+  /** The first register of the run found last. */
+  #foundIndex = 0;
+
+  /** @param maxGrownBytes runs are not split beyond this size. */
+  constructor(body: Buffer, maxGrownBytes: number) {
+    this.body = body;
+    this.#maxGrownBytes = maxGrownBytes;
+  }
+
+  /** Begins with a copy of the runs in `buf[start, end)`. */
+  load(buf: Buffer, start: number, end: number): void {
+    this.size = buf.copy(this.body, 0, start, end);
+    this.#beforeAt = 0;
+    this.#beforeIndex = 0;
+  }
+
+  /** Gives a register the rank, unless it has that or a higher one. */
+  raise(index: number, rank: number): SparseOutcome {
+    if (rank > MAX_SPARSE_RANK) return "full";
+    const { body } = this;
+    const at = this.#find(index);
+    if (at < 0) return "corrupt";
+    const oldRank = rankOfRun(body[at] as number);
+    if (oldRank >= rank) return "kept";
+    const oldSize = sizeOfRun(body[at] as number);
+    const countBefore = index - this.#foundIndex;
+    let newSize = putRun(0, oldRank, countBefore);
+    newSize = putRun(newSize, rank, 1);
+    newSize = putRun(newSize, oldRank, lengthOfRun(body, at) - countBefore - 1);
+    if (newSize > oldSize && this.size + newSize - oldSize > this.#maxGrownBytes) return "full";
+    if (newSize !== oldSize) body.copyWithin(at + newSize, at + oldSize, this.size);
+    for (let i = 0; i < newSize; i++) body[at + i] = replacement[i] as number;
+    this.size += newSize - oldSize;
+    this.#joinFrom(this.#beforeAt);
+    return "raised";
+  }
+
+  /** Where the run begins that holds a register, or -1. Registers that ascend are found without a walk from the start. */
+  #find(index: number): number {
+    const { body, size } = this;
+    const isBehindLast = index >= this.#beforeIndex + lengthOfRun(body, this.#beforeAt);
+    let at = isBehindLast ? this.#beforeAt : 0;
+    let first = isBehindLast ? this.#beforeIndex : 0;
+    let beforeAt = at;
+    let beforeIndex = first;
+    while (at < size) {
+      const behind = first + lengthOfRun(body, at);
+      if (index < behind) break;
+      beforeAt = at;
+      beforeIndex = first;
+      first = behind;
+      at += sizeOfRun(body[at] as number);
+    }
+    this.#beforeAt = beforeAt;
+    this.#beforeIndex = beforeIndex;
+    this.#foundIndex = first;
+    return at < size && at + sizeOfRun(body[at] as number) <= size ? at : -1;
+  }
+
+  #joinFrom(start: number): void {
+    const { body } = this;
+    let at = start;
+    for (let looks = 0; looks < JOIN_LOOKS && at + 1 < this.size; looks++) {
+      const code = body[at] as number;
+      const rank = rankOfRun(code);
+      const isSameRank = rank > 0 && rank === rankOfRun(body[at + 1] as number);
+      const length = isSameRank ? lengthOfRun(body, at) + lengthOfRun(body, at + 1) : 0;
+      if (isSameRank && length <= MAX_RANKED_LENGTH) {
+        body[at] = rankedCode(rank, length);
+        body.copyWithin(at + 1, at + 2, this.size--);
+      } else at += sizeOfRun(code);
+    }
+  }
+}
+
+/** Writes a run, unless it is empty, at `replacement[at]`. Answers where the next one goes. */
+function putRun(at: number, rank: number, length: number): number {
+  if (length === 0) return at;
+  if (rank === 0 && length > MAX_SHORT_ZEROS) return replacement.writeUInt16BE((LONG_ZEROS << 8) | (length - 1), at);
+  replacement[at] = rank === 0 ? length - 1 : rankedCode(rank, length);
+  return at + 1;
+}
+
+function rankedCode(rank: number, length: number): number {
+  return RANKED | ((rank - 1) << 2) | (length - 1);
+}
+
+/** In bytes. */
+function sizeOfRun(code: number): number {
+  return (code & (RANKED | LONG_ZEROS)) === LONG_ZEROS ? 2 : 1;
+}
+
+/** In registers. */
+function lengthOfRun(buf: Buffer, at: number): number {
+  const code = buf[at] as number;
+  if (code >= RANKED) return (code & 3) + 1;
+  return code < LONG_ZEROS ? code + 1 : (((code - LONG_ZEROS) << 8) | (buf[at + 1] as number)) + 1;
+}
+
+function rankOfRun(code: number): number {
+  return code >= RANKED ? ((code - RANKED) >>> 2) + 1 : 0;
+}

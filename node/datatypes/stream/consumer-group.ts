@@ -1,0 +1,281 @@
+/**
+ * A consumer group of a stream, as keys and values of the stream's tree of groups. Groups and consumers have numbers, so
+ * that a pending entry is small however long their names are. `g` and `c` are these numbers, as varints.
+ *
+ *   00 name          → g, last delivered id, entries read i64      a group
+ *   g 01 name        → c, seen at u64 [, tried at u64, active at u64]   a consumer
+ *   g 02 c           → name
+ *   g 03 id          → c, delivered at u64, delivery count u64     a pending entry
+ *   g 04 c id        → nothing                                     the same, by its consumer
+ *
+ * A consumer whose three times are equal has only the first, as all consumers of 0.2.0 do. "Active at" is stored plus 1.
+ * Example: the group `g` with number 1 that has read nothing: 00 67 → 01, 16 bytes 00, 8 bytes ff.
+ * Each operation on one consumer or one pending entry takes O(log n).
+ */
+
+import { present } from "../../base/assert.ts";
+import { copyRange, readU64, writeU64 } from "../../base/bytes/bytes.ts";
+import { readVarint, varintSize, writeVarint } from "../../base/bytes/varint.ts";
+import type { View } from "../../engine/transaction.ts";
+import { streamFacts } from "./facts.ts";
+import type { GroupTree } from "./group-tree.ts";
+import { ID_BYTES, readId, type StreamId, writeId } from "./id.ts";
+
+/** A group's `entriesRead` where nobody knows it. */
+export const UNKNOWN_READ = -1n;
+
+const GROUPS = Buffer.from([0]);
+const CONSUMER = 1;
+const CONSUMER_NAME = 2;
+const PENDING = 3;
+const OWNED = 4;
+const NOTHING = Buffer.alloc(0);
+
+/** A consumer's `activeMs` until it has got an entry. */
+export const NEVER_ACTIVE = -1;
+
+/** Milliseconds since 1970. */
+export interface ConsumerTimes {
+  /** When it was created, or last got an entry or its history: the seen time of Redis 7.0. */
+  readonly seenMs: number;
+  /** When it last tried to read or claim: the seen time of Redis 7.2 and later. */
+  readonly triedMs: number;
+  /** When an entry last became pending for it. */
+  readonly activeMs: number;
+}
+
+export interface Consumer extends ConsumerTimes {
+  readonly name: Buffer;
+  readonly number: number;
+}
+
+export interface Pending {
+  readonly id: StreamId;
+  /** The number of its consumer. */
+  readonly owner: number;
+  readonly deliveredMs: number;
+  /** Stored as 64 bits, and read as signed. */
+  readonly deliveryCount: bigint;
+}
+
+export class StreamGroup {
+  readonly name: Buffer;
+  /** Change these two, then call `store`. */
+  lastId: StreamId = 0n;
+  entriesRead = UNKNOWN_READ;
+  readonly #tree: GroupTree;
+  readonly #number: number;
+  readonly #pendingPrefix: Buffer;
+
+  private constructor(tree: GroupTree, name: Buffer, number: number) {
+    this.#tree = tree;
+    this.name = name;
+    this.#number = number;
+    this.#pendingPrefix = this.#prefix(PENDING);
+  }
+
+  /** A group that is not stored yet, in a tree that exists. */
+  static create(tree: GroupTree, name: Buffer): StreamGroup {
+    return new StreamGroup(tree, name, tree.nextNumber++);
+  }
+
+  static find(tree: GroupTree, name: Buffer): StreamGroup | undefined {
+    const value = tree.get(withName(GROUPS, name));
+    return value && StreamGroup.#decode(tree, name, value);
+  }
+
+  static count(tree: GroupTree): number {
+    return tree.countWith(GROUPS);
+  }
+
+  /** In the order of their names, which are valid until the tree changes. */
+  static *all(tree: GroupTree): Generator<StreamGroup> {
+    for (const { key, value } of tree.walk(GROUPS)) yield StreamGroup.#decode(tree, bytesOf(key, GROUPS.length), value);
+  }
+
+  static #decode(tree: GroupTree, name: Buffer, { buf, start, end }: View): StreamGroup {
+    const group = new StreamGroup(tree, name, readVarint(buf, start));
+    group.lastId = readId(buf, end - 8 - ID_BYTES);
+    group.entriesRead = buf.readBigInt64BE(end - 8);
+    return group;
+  }
+
+  store(): void {
+    const value = withNumber(this.#number, ID_BYTES + 8);
+    const at = writeId(value, value.length - 8 - ID_BYTES, this.lastId);
+    value.writeBigInt64BE(BigInt.asIntN(64, this.entriesRead), at);
+    this.#tree.put(withName(GROUPS, this.name), value);
+  }
+
+  /** Removes it with all that it has. */
+  destroy(): void {
+    const tree = this.#tree;
+    if (StreamGroup.count(tree) === 1) {
+      tree.discard();
+      return;
+    }
+    tree.delete(withName(GROUPS, this.name));
+    tree.removeWith(withNumber(this.#number, 0));
+  }
+
+  // ---- consumers
+
+  countConsumers(): number {
+    return this.#tree.countWith(this.#prefix(CONSUMER));
+  }
+
+  findConsumer(name: Buffer): Consumer | undefined {
+    const value = this.#tree.get(withName(this.#prefix(CONSUMER), name));
+    return value && decodeConsumer(name, value);
+  }
+
+  /** In the order of their names, which are valid until the tree changes. */
+  *consumers(): Generator<Consumer> {
+    const prefix = this.#prefix(CONSUMER);
+    for (const { key, value } of this.#tree.walk(prefix)) yield decodeConsumer(bytesOf(key, prefix.length), value);
+  }
+
+  /** The name of a pending entry's owner, valid until the tree changes. */
+  nameOf(owner: number): Buffer {
+    return bytesOf(present(this.#tree.get(this.#prefixOf(CONSUMER_NAME, owner)), "the name of a consumer"), 0);
+  }
+
+  /** Stores a consumer in place of `known`, which is what `findConsumer` gives for its name. Answers its number. */
+  putConsumer(name: Buffer, { seenMs, triedMs, activeMs }: ConsumerTimes, known: Consumer | undefined): number {
+    const tree = this.#tree;
+    if (known?.seenMs === seenMs && known.triedMs === triedMs && known.activeMs === activeMs) return known.number;
+    const number = known?.number ?? tree.nextNumber++;
+    const isShort = triedMs === seenMs && activeMs === seenMs;
+    const value = withNumber(number, isShort ? 8 : 24);
+    const at = writeU64(value, varintSize(number), seenMs);
+    if (!isShort) writeU64(value, writeU64(value, at, triedMs), activeMs + 1);
+    tree.put(withName(this.#prefix(CONSUMER), name), value);
+    if (known !== undefined) return number;
+    tree.put(this.#prefixOf(CONSUMER_NAME, number), name);
+    streamFacts.createdConsumers++;
+    return number;
+  }
+
+  /** Removes it with its pending entries, and answers how many these were. */
+  deleteConsumer({ name, number }: Consumer): number {
+    const tree = this.#tree;
+    const ids = [...this.ownedIds(number, 0n)];
+    for (const id of ids) tree.delete(withId(this.#pendingPrefix, id));
+    tree.removeWith(this.#prefixOf(OWNED, number));
+    tree.delete(this.#prefixOf(CONSUMER_NAME, number));
+    tree.delete(withName(this.#prefix(CONSUMER), name));
+    streamFacts.deletedConsumers++;
+    return ids.length;
+  }
+
+  /** As `putConsumer` with one time for all, which gives the bytes of 0.2.0. */
+  seeConsumer(name: Buffer, seenMs: number): number {
+    return this.putConsumer(name, { seenMs, triedMs: seenMs, activeMs: seenMs }, this.findConsumer(name));
+  }
+
+  // ---- pending entries
+
+  /** Counts the pending entries of one consumer, or all. */
+  countPending(owner?: number): number {
+    return this.#tree.countWith(owner === undefined ? this.#pendingPrefix : this.#prefixOf(OWNED, owner));
+  }
+
+  findPending(id: StreamId): Pending | undefined {
+    const value = this.#tree.get(withId(this.#pendingPrefix, id));
+    return value && decodePending(id, value);
+  }
+
+  /** The largest pending id of a group that has one. */
+  lastPendingId(): StreamId {
+    return idOf(this.#tree.lastWith(this.#pendingPrefix).key);
+  }
+
+  /** By id from `first` on: those of one consumer, or all. The tree must not change meanwhile. */
+  *pending(first: StreamId, owner?: number): Generator<Pending> {
+    if (owner !== undefined) {
+      for (const id of this.ownedIds(owner, first)) yield present(this.findPending(id), "a consumer's pending entry");
+      return;
+    }
+    const prefix = this.#pendingPrefix;
+    for (const { key, value } of this.#tree.walk(prefix, withId(prefix, first))) yield decodePending(idOf(key), value);
+  }
+
+  *ownedIds(owner: number, first: StreamId): Generator<StreamId> {
+    const prefix = this.#prefixOf(OWNED, owner);
+    for (const { key } of this.#tree.walk(prefix, withId(prefix, first))) yield idOf(key);
+  }
+
+  /** Stores a pending entry in place of `before`, which is what `findPending` gives for its id. */
+  putPending({ id, owner, deliveredMs, deliveryCount }: Pending, before: Pending | undefined): void {
+    const tree = this.#tree;
+    const value = withNumber(owner, 16);
+    value.writeBigInt64BE(BigInt.asIntN(64, deliveryCount), writeU64(value, value.length - 16, deliveredMs));
+    tree.put(withId(this.#pendingPrefix, id), value);
+    if (before?.owner === owner) return;
+    if (before !== undefined) tree.delete(withId(this.#prefixOf(OWNED, before.owner), id));
+    tree.put(withId(this.#prefixOf(OWNED, owner), id), NOTHING);
+  }
+
+  deletePending({ id, owner }: Pending): void {
+    this.#tree.delete(withId(this.#pendingPrefix, id));
+    this.#tree.delete(withId(this.#prefixOf(OWNED, owner), id));
+  }
+
+  #prefix(kind: number): Buffer {
+    const prefix = withNumber(this.#number, 1);
+    prefix[prefix.length - 1] = kind;
+    return prefix;
+  }
+
+  #prefixOf(kind: number, consumer: number): Buffer {
+    const prefix = withNumber(this.#number, 1 + varintSize(consumer));
+    const at = varintSize(this.#number);
+    prefix[at] = kind;
+    writeVarint(prefix, at + 1, consumer);
+    return prefix;
+  }
+}
+
+/** A varint with room behind it, which the caller fills. */
+function withNumber(number: number, roomBytes: number): Buffer {
+  const bytes = Buffer.allocUnsafe(varintSize(number) + roomBytes);
+  writeVarint(bytes, 0, number);
+  return bytes;
+}
+
+function withName(prefix: Buffer, name: Buffer): Buffer {
+  const key = Buffer.allocUnsafe(prefix.length + name.length);
+  copyRange(name, 0, name.length, key, copyRange(prefix, 0, prefix.length, key, 0));
+  return key;
+}
+
+function withId(prefix: Buffer, id: StreamId): Buffer {
+  const key = Buffer.allocUnsafe(prefix.length + ID_BYTES);
+  writeId(key, copyRange(prefix, 0, prefix.length, key, 0), id);
+  return key;
+}
+
+function bytesOf({ buf, start, end }: View, skippedBytes: number): Buffer {
+  return buf.subarray(start + skippedBytes, end);
+}
+
+function idOf(key: View): StreamId {
+  return readId(key.buf, key.end - ID_BYTES);
+}
+
+function decodeConsumer(name: Buffer, { buf, start, end }: View): Consumer {
+  const number = readVarint(buf, start);
+  const at = start + varintSize(number);
+  const seenMs = readU64(buf, at);
+  if (at + 8 === end) return { name, number, seenMs, triedMs: seenMs, activeMs: seenMs };
+  return { name, number, seenMs, triedMs: readU64(buf, at + 8), activeMs: readU64(buf, at + 16) - 1 };
+}
+
+function decodePending(id: StreamId, { buf, start, end }: View): Pending {
+  return {
+    id,
+    owner: readVarint(buf, start),
+    deliveredMs: readU64(buf, end - 16),
+    deliveryCount: buf.readBigInt64BE(end - 8),
+  };
+}

@@ -1,0 +1,149 @@
+/**
+ * The entries of a stream: a keyed tree from id to fields.
+ *
+ *   value = node varint, pair count varint, then (length varint, bytes) for each field and each value
+ *
+ * Example: the fields `a 1` in node 3 are 03 01 01 61 01 31.
+ * A node is a run of entries that approximate trimming removes together. Its number never falls from one entry to the next.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { assert } from "../../base/assert.ts";
+import { copyRange } from "../../base/bytes/bytes.ts";
+import { readVarint, varintSize, writeVarint } from "../../base/bytes/varint.ts";
+import { View } from "../../engine/transaction.ts";
+import { TreeCursor } from "../../engine/trees/cursor.ts";
+import { KeyedTree } from "../../engine/trees/keyed-tree.ts";
+import { ID_BYTES, MAX_ID, readId, type StreamId, writeId } from "./id.ts";
+
+/** Trimming copies what stays to a new tree where the old one has so many bytes at least, and so many times as much. */
+const RENEWED_MIN_BYTES = 256 * 1024;
+const RENEWED_MIN_RATIO = 64;
+
+/** The fields and values of a new entry are the arguments of `source` from `first` on. */
+export interface NewFields {
+  readonly source: Argv;
+  readonly first: number;
+}
+
+/** Walks the fields and values of a stored entry. After `next` the View is one of them. */
+export class FieldReader extends View {
+  /** Begins before the first field, and answers how many fields and values there are. */
+  open({ buf, start }: View): number {
+    const at = start + varintSize(readVarint(buf, start));
+    const pairCount = readVarint(buf, at);
+    this.buf = buf;
+    this.end = at + varintSize(pairCount);
+    return 2 * pairCount;
+  }
+
+  next(): void {
+    const size = readVarint(this.buf, this.end);
+    this.start = this.end + varintSize(size);
+    this.end = this.start + size;
+  }
+}
+
+/** The tree copies what it is given, so these serve every small entry. */
+const key = Buffer.alloc(ID_BYTES);
+const smallValue = Buffer.alloc(4096);
+
+export class StreamEntries {
+  tree = new KeyedTree();
+  /** For callers that walk the entries. No method here moves it but `seek`. */
+  readonly cursor = new TreeCursor();
+  readonly #probe = new TreeCursor();
+
+  count(): number {
+    return this.tree.count;
+  }
+
+  sizeBytes(): number {
+    return this.tree.sizeBytes;
+  }
+
+  /** How many entries have a smaller id. `id` may be one above MAX_ID. */
+  countBelow(id: StreamId): number {
+    if (id === 0n) return 0;
+    if (id > MAX_ID) return this.tree.count;
+    return this.tree.countBelow(key, 0, writeId(key, 0, id));
+  }
+
+  /** Moves `cursor` to the entry at a position. False where there is none. */
+  seek(rank: number): boolean {
+    return this.cursor.seekRank(this.tree, rank);
+  }
+
+  /** The id of the entry at a position, or 0 where there is none. */
+  idAt(rank: number): StreamId {
+    const probe = this.#probe;
+    return probe.seekRank(this.tree, rank) ? readId(probe.key.buf, probe.key.start) : 0n;
+  }
+
+  /** Points `out` at the stored value of an entry. False where there is none. */
+  find(id: StreamId, out: View): boolean {
+    return this.tree.get(key, 0, writeId(key, 0, id), out);
+  }
+
+  add(id: StreamId, node: number, { source, first }: NewFields): void {
+    const pairCount = (source.count - first) / 2;
+    let sizeBytes = varintSize(node) + varintSize(pairCount);
+    for (let i = first; i < source.count; i++) {
+      const size = source.lengthOf(i);
+      sizeBytes += varintSize(size) + size;
+    }
+    const value = sizeBytes <= smallValue.length ? smallValue : Buffer.allocUnsafeSlow(sizeBytes);
+    let at = writeVarint(value, writeVarint(value, 0, node), pairCount);
+    for (let i = first; i < source.count; i++) {
+      at = writeVarint(value, at, source.lengthOf(i));
+      at = copyRange(source.buf, source.start(i), source.end(i), value, at);
+    }
+    this.tree.put(key, 0, writeId(key, 0, id), value, 0, sizeBytes);
+  }
+
+  /** False where there is no such entry. */
+  delete(id: StreamId): boolean {
+    return this.tree.delete(key, 0, writeId(key, 0, id));
+  }
+
+  /** The node of the entry at a position within the stream. */
+  nodeAt(rank: number): number {
+    assert(this.#probe.seekRank(this.tree, rank), "an entry whose node is asked for exists");
+    return this.#probedNode();
+  }
+
+  /** The position at which the node of the entry at `rank` begins. The end of the stream counts as such a position. */
+  findNodeStart(rank: number): number {
+    if (rank === 0 || rank === this.tree.count) return rank;
+    const firstNode = this.nodeAt(0);
+    const node = this.nodeAt(rank);
+    if (node === firstNode) return 0;
+    let start = rank;
+    while (this.#probe.previous() && this.#probedNode() === node) start--;
+    return start;
+  }
+
+  removeFirst(count: number): void {
+    const { tree } = this;
+    const isLarge = tree.sizeBytes >= RENEWED_MIN_BYTES;
+    if (isLarge && RENEWED_MIN_RATIO * tree.boundSizeFrom(count) <= tree.sizeBytes) this.#renewFrom(count);
+    else tree.removeRange(0, count);
+  }
+
+  /** Removing takes time for each page that goes. The collector does that in the background for a tree that is given up. */
+  #renewFrom(rank: number): void {
+    const probe = this.#probe;
+    const renewed = new KeyedTree();
+    renewed.create(this.tree.tx);
+    for (let isThere = probe.seekRank(this.tree, rank); isThere; isThere = probe.next()) {
+      const { key: id, value } = probe;
+      renewed.put(id.buf, id.start, id.end, value.buf, value.start, value.end);
+    }
+    this.tree.discard();
+    this.tree = renewed;
+  }
+
+  #probedNode(): number {
+    return readVarint(this.#probe.value.buf, this.#probe.value.start);
+  }
+}

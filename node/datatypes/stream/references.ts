@@ -1,0 +1,106 @@
+/**
+ * What a stream's groups still need of its entries, for the deletion policies of Redis 8.2. A group refers to an entry
+ * that it has not read yet, or that is pending in it. There is no index of references: each group is asked.
+ */
+
+import { View } from "../../engine/transaction.ts";
+import type { Pending, StreamGroup } from "./consumer-group.ts";
+import { MAX_ID, readId, type StreamId } from "./id.ts";
+import type { Stream } from "./stream.ts";
+
+const entry = new View();
+
+/** The entries at the positions [from, to). */
+interface Run {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Valid while no group of the stream is created, moved or destroyed. */
+export class StreamReferences {
+  readonly #stream: Stream;
+  readonly #groups: readonly StreamGroup[];
+  /** All groups have read the entries up to this id. */
+  readonly #readId: StreamId;
+
+  constructor(stream: Stream) {
+    this.#stream = stream;
+    this.#groups = [...stream.groups()];
+    this.#readId = this.#groups.reduce((least, { lastId }) => (lastId < least ? lastId : least), MAX_ID);
+  }
+
+  has(id: StreamId): boolean {
+    return id > this.#readId || this.#groups.some((group) => group.findPending(id) !== undefined);
+  }
+
+  /** Removes the id from the pending entries of all groups. */
+  drop(id: StreamId): void {
+    for (const group of this.#groups) {
+      const pending = group.findPending(id);
+      if (pending !== undefined) group.deletePending(pending);
+    }
+  }
+
+  /** The same for the oldest `count` entries. Pending ids whose entries went earlier stay, as in Redis. */
+  dropOldest(count: number): void {
+    if (count === 0) return;
+    const { entries } = this.#stream;
+    const [first, last] = [entries.idAt(0), entries.idAt(count - 1)];
+    for (const group of this.#groups) {
+      const dropped: Pending[] = [];
+      for (const pending of group.pending(first)) {
+        if (pending.id > last) break;
+        if (entries.find(pending.id, entry)) dropped.push(pending);
+      }
+      for (const pending of dropped) group.deletePending(pending);
+    }
+  }
+
+  /** Removes at most `maxCount` entries without references, oldest first, from the first `amongCount`. Answers how many. */
+  trimFree(maxCount: number, amongCount: number): number {
+    if (maxCount === 0) return 0;
+    const runs = this.#findFreeRuns(maxCount, Math.min(amongCount, this.#stream.countUpTo(this.#readId)));
+    // From the last to the first, so that the positions stay true.
+    for (const { from, to } of runs.toReversed()) this.#stream.trimRange(from, to);
+    return runs.reduce((sum, { from, to }) => sum + to - from, 0);
+  }
+
+  /** Takes time for each pending entry that it passes, and none for the entries of a run. */
+  #findFreeRuns(maxCount: number, end: number): Run[] {
+    const { entries } = this.#stream;
+    const { cursor } = entries;
+    const runs: Run[] = [];
+    const pendingIds = mergePendingIds(this.#groups, entries.idAt(0));
+    let pendingId = pendingIds.next().value;
+    let leftCount = maxCount;
+    entries.seek(0);
+    for (let from = 0; from < end && leftCount > 0; ) {
+      const id = readId(cursor.key.buf, cursor.key.start);
+      while (pendingId !== undefined && pendingId < id) pendingId = pendingIds.next().value;
+      if (pendingId === id) {
+        from++;
+        cursor.next();
+        continue;
+      }
+      const to = Math.min(end, from + leftCount, pendingId === undefined ? end : entries.countBelow(pendingId));
+      runs.push({ from, to });
+      leftCount -= to - from;
+      from = to;
+      entries.seek(to);
+    }
+    return runs;
+  }
+}
+
+/** The pending ids of all groups from `first` on, in ascending order, each once. */
+function* mergePendingIds(groups: readonly StreamGroup[], first: StreamId): Generator<StreamId, undefined> {
+  const walks = groups.map((group) => group.pending(first));
+  const heads: (Pending | undefined)[] = walks.map((walk) => walk.next().value);
+  for (;;) {
+    let least: StreamId | undefined;
+    for (const head of heads) if (head !== undefined && (least === undefined || head.id < least)) least = head.id;
+    if (least === undefined) return;
+    yield least;
+    for (const [i, walk] of walks.entries()) if (heads[i]?.id === least) heads[i] = walk.next().value;
+  }
+}

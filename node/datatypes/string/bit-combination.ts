@@ -1,0 +1,185 @@
+/**
+ * BitCombination: the bitwise AND, OR or XOR of strings, or the NOT of one. A shorter string counts as filled up with zeros.
+ * The result is made in blocks of one chunk, and only in those where holes do not decide it. Blocks of zeros become
+ * holes again, so sparse bitmaps stay sparse.
+ *
+ * `add` and `plan` read none of the sources' chunks, so the caller can refuse the work by its size before `store` does it.
+ */
+
+import { isPauseDue, type Steps } from "../../base/steps.ts";
+import { RECORD_STRING } from "../../engine/format/record-format.ts";
+import type { Transaction } from "../../engine/transaction.ts";
+import type { BytePiece } from "../../engine/trees/byte-pieces.ts";
+import { CHUNK_MAX_BYTES } from "../../engine/trees/page.ts";
+import { type LiveRecord, TREE_FORM } from "../record.ts";
+import { createLongString, INLINE_STRING_MAX_BYTES, overwriteLongString } from "./long-string.ts";
+import { stringSize, writeString } from "./string.ts";
+import { listPieces, loadPiecesInSteps } from "./string-pieces.ts";
+
+export type BitOperator = "and" | "or" | "xor" | "not";
+
+/** A multiple of four, so a block is whole words. */
+const BLOCK_BYTES = CHUNK_MAX_BYTES;
+/** Pieces that are listed between two pauses. */
+const LISTED_PIECES = 256;
+const NO_BYTES = Buffer.alloc(0);
+const NO_SOURCES: readonly Source[] = [];
+
+const resultWords = new Int32Array(BLOCK_BYTES / 4);
+const resultBytes = Buffer.from(resultWords.buffer);
+const operandWords = new Int32Array(BLOCK_BYTES / 4);
+const operandBytes = Buffer.from(operandWords.buffer);
+
+interface Source {
+  readonly record: LiveRecord;
+  /** Its pieces that are no holes. */
+  chunks: BytePiece[];
+  /** The chunks before this one end before the block at hand. */
+  next: number;
+}
+
+export class BitCombination {
+  /** The length of the result, which is that of the longest source. */
+  sizeBytes = 0;
+  /** What the sources store, without their holes. A source counts as often as it was added. */
+  storedBytes = 0;
+  readonly #tx: Transaction;
+  readonly #operator: BitOperator;
+  readonly #sources: Source[] = [];
+  /** The sources that store something in a block, by its number. */
+  readonly #blocks = new Map<number, Source[]>();
+
+  constructor(tx: Transaction, operator: BitOperator) {
+    this.#tx = tx;
+    this.#operator = operator;
+  }
+
+  /** Adds a string or an absent key. The record must not be used for another lookup. */
+  *add(record: LiveRecord): Steps {
+    const size = record.exists ? stringSize(record) : 0;
+    const source: Source = { record, chunks: [], next: 0 };
+    this.#sources.push(source);
+    this.sizeBytes = Math.max(this.sizeBytes, size);
+    for (let position = 0; position < size; ) {
+      if (position > 0) yield;
+      for (const piece of listPieces(this.#tx, record, { from: position, to: size, maxCount: LISTED_PIECES })) {
+        position = piece.to;
+        if (!piece.isHole) this.#addChunk(source, piece);
+      }
+    }
+    if (isPauseDue()) yield;
+  }
+
+  #addChunk(source: Source, chunk: BytePiece): void {
+    source.chunks.push(chunk);
+    this.storedBytes += chunk.to - chunk.from;
+    for (let block = blockOf(chunk.from); block * BLOCK_BYTES < chunk.to; block++) {
+      const sources = this.#blocks.get(block);
+      if (sources === undefined) this.#blocks.set(block, [source]);
+      else if (sources.at(-1) !== source) sources.push(source);
+    }
+  }
+
+  /** Called when all sources are added. Answers the most bytes that `store` then reads and writes. */
+  plan(): number {
+    if (this.#operator === "and") this.#dropWhatHolesDecide();
+    let sizeBytes = this.#operator === "not" ? this.sizeBytes : this.#blocks.size * BLOCK_BYTES;
+    for (const { chunks } of this.#sources) for (const { from, to } of chunks) sizeBytes += to - from;
+    return sizeBytes;
+  }
+
+  /** Makes `target` the result, without an expiry and whatever it held. It may be one of the sources. */
+  *store(target: LiveRecord): Steps {
+    // All is read first, so that a miss throws no computed blocks away.
+    for (const { record, chunks } of this.#sources) yield* loadPiecesInSteps(this.#tx, record, chunks);
+    target.expireAtMs = 0;
+    if (this.sizeBytes <= INLINE_STRING_MAX_BYTES) yield* this.#storeInline(target);
+    else yield* this.#storeLong(target);
+  }
+
+  #dropWhatHolesDecide(): void {
+    const blocks = this.#blocks;
+    for (const [block, sources] of blocks) if (sources.length < this.#sources.length) blocks.delete(block);
+    for (const source of this.#sources) {
+      // Only an inline string is longer than a block, and that has been read with its record.
+      if (!source.record.isTree) continue;
+      source.chunks = source.chunks.filter(({ from, to }) => blocks.has(blockOf(from)) || blocks.has(blockOf(to - 1)));
+    }
+  }
+
+  *#storeInline(target: LiveRecord): Steps {
+    const bytes = Buffer.allocUnsafe(this.sizeBytes).fill(0);
+    yield* this.#visitResult((offset, size) => resultBytes.copy(bytes, offset, 0, size));
+    writeString(this.#tx, target, bytes, 0, bytes.length);
+  }
+
+  *#storeLong(target: LiveRecord): Steps {
+    const tx = this.#tx;
+    let descriptor = createLongString(tx, NO_BYTES, 0, 0);
+    const append = (offset: number, size: number) => {
+      descriptor = overwriteLongString(
+        tx,
+        { buf: descriptor, at: 0 },
+        { offset, buf: resultBytes, start: 0, end: size },
+      );
+    };
+    yield* this.#visitResult(append);
+    append(this.sizeBytes, 0);
+    target.replace(tx, RECORD_STRING | TREE_FORM, descriptor, 0, descriptor.length);
+  }
+
+  /** Calls `visit` for the blocks that may have a set bit, in order, each while it lies in `resultBytes`. */
+  *#visitResult(visit: (offset: number, sizeBytes: number) => void): Steps {
+    const blocks =
+      this.#operator === "not"
+        ? new Uint32Array(Math.ceil(this.sizeBytes / BLOCK_BYTES)).keys()
+        : Uint32Array.from(this.#blocks.keys()).sort();
+    for (const block of blocks) {
+      const offset = block * BLOCK_BYTES;
+      const size = Math.min(BLOCK_BYTES, this.sizeBytes - offset);
+      const wordCount = Math.ceil(size / 4);
+      // NOT is the XOR with ones.
+      resultWords.fill(this.#operator === "and" || this.#operator === "not" ? -1 : 0, 0, wordCount);
+      const sources = this.#blocks.get(block) ?? NO_SOURCES;
+      for (const source of sources) {
+        takeOperand(source, offset, 4 * wordCount);
+        combine(this.#operator, wordCount);
+      }
+      if (hasSetBit(wordCount)) visit(offset, size);
+      if (isPauseDue((1 + sources.length) * size)) yield;
+    }
+  }
+}
+
+function blockOf(position: number): number {
+  return Math.floor(position / BLOCK_BYTES);
+}
+
+/** Makes the operand `sizeBytes` of a source from `offset` on. Offsets must ascend from call to call. */
+function takeOperand(source: Source, offset: number, sizeBytes: number): void {
+  const end = offset + sizeBytes;
+  operandBytes.fill(0, 0, sizeBytes);
+  for (let index = source.next; index < source.chunks.length; index++) {
+    const { from, to, buf, start } = source.chunks[index] as BytePiece;
+    if (from >= end) return;
+    if (to <= end) source.next = index + 1;
+    const first = Math.max(from, offset);
+    if (first < to)
+      (buf as Buffer).copy(operandBytes, first - offset, start + first - from, start + Math.min(to, end) - from);
+  }
+}
+
+function combine(operator: BitOperator, wordCount: number): void {
+  const result = resultWords;
+  const operand = operandWords;
+  if (operator === "and")
+    for (let i = 0; i < wordCount; i++) result[i] = (result[i] as number) & (operand[i] as number);
+  else if (operator === "or")
+    for (let i = 0; i < wordCount; i++) result[i] = (result[i] as number) | (operand[i] as number);
+  else for (let i = 0; i < wordCount; i++) result[i] = (result[i] as number) ^ (operand[i] as number);
+}
+
+function hasSetBit(wordCount: number): boolean {
+  for (let i = 0; i < wordCount; i++) if (resultWords[i] !== 0) return true;
+  return false;
+}

@@ -1,0 +1,84 @@
+/**
+ * Integers of 1 to 64 bits at any bit offset of a string, most significant bit first, and what becomes of values that
+ * do not fit them. Source: redis.io/docs/latest/commands/bitfield.
+ */
+
+import type { StringEditor } from "./editor.ts";
+
+export interface BitField {
+  readonly isSigned: boolean;
+  /** In bits. */
+  readonly width: number;
+  /** In bits. */
+  readonly offset: number;
+}
+
+export type Overflow = "wrap" | "sat" | "fail";
+
+/** Room for the bytes that a field touches, by their number: 64 bits that begin within a byte touch nine. */
+const SPANS = Array.from({ length: 10 }, (_, sizeBytes) => Buffer.alloc(sizeBytes));
+const MAX_INT64 = 2n ** 63n - 1n;
+
+/** The length that a string needs to hold the field. */
+export function fieldEndBytes({ offset, width }: BitField): number {
+  return Math.ceil((offset + width) / 8);
+}
+
+/** Bits behind the string's end are 0. */
+export function readField(string: StringEditor, field: BitField): bigint {
+  return wrap(field, readSpan(string, field) >> bitsBehind(field));
+}
+
+/** The string must be long enough, and the value must fit the field. */
+export function writeField(string: StringEditor, field: BitField, value: bigint): void {
+  const shift = bitsBehind(field);
+  const others = readSpan(string, field) & ~(BigInt.asUintN(field.width, -1n) << shift);
+  let bits = others | (BigInt.asUintN(field.width, value) << shift);
+  const span = spanOf(field);
+  for (let at = span.length - 1; at >= 0; at--, bits >>= 8n) span[at] = Number(bits & 0xffn);
+  string.write(Math.floor(field.offset / 8), span);
+}
+
+/** What the field holds when `value` is to be stored in it; undefined where that fails. */
+export function fitToField(field: BitField, value: bigint, overflow: Overflow): bigint | undefined {
+  const wrapped = wrap(field, value);
+  if (wrapped === value || overflow === "wrap") return wrapped;
+  if (overflow === "fail") return undefined;
+  if (value > 0n) return maxOf(field);
+  return field.isSigned ? -maxOf(field) - 1n : 0n;
+}
+
+/**
+ * The value that SET's 64-bit argument stands for. Redis takes it as unsigned for an unsigned field. For a signed one
+ * it measures the distance to the maximum in 64 bits, so that the very lowest arguments count as too high.
+ */
+export function valueOfSetArgument(field: BitField, argument: bigint): bigint {
+  const isTakenAsUnsigned = !field.isSigned || (field.width < 64 && maxOf(field) - argument > MAX_INT64);
+  return isTakenAsUnsigned ? BigInt.asUintN(64, argument) : argument;
+}
+
+function maxOf({ isSigned, width }: BitField): bigint {
+  return BigInt.asUintN(isSigned ? width - 1 : width, -1n);
+}
+
+function wrap({ isSigned, width }: BitField, value: bigint): bigint {
+  return isSigned ? BigInt.asIntN(width, value) : BigInt.asUintN(width, value);
+}
+
+function spanOf(field: BitField): Buffer {
+  return SPANS[fieldEndBytes(field) - Math.floor(field.offset / 8)] as Buffer;
+}
+
+/** All bytes that the field touches, as one number. */
+function readSpan(string: StringEditor, field: BitField): bigint {
+  const span = spanOf(field);
+  string.read(Math.floor(field.offset / 8), span);
+  let bits = 0n;
+  for (let at = 0; at < span.length; at++) bits = (bits << 8n) | BigInt(span[at] as number);
+  return bits;
+}
+
+/** How many bits of its last byte are not the field's. */
+function bitsBehind(field: BitField): bigint {
+  return BigInt(8 * fieldEndBytes(field) - field.offset - field.width);
+}

@@ -1,0 +1,169 @@
+/**
+ * Shortlist: of any number of rows that are offered, the first `limit` by (score, name). Rows are copied and packed, without
+ * an object for each. It holds at most twice the limit, so the best ten of a million rows take the memory of a few dozen.
+ */
+
+import { compareRanges, copyRange } from "../../base/bytes/bytes.ts";
+import { finishSteps, isPauseDue, type Steps, sortIndexes } from "../../base/steps.ts";
+import { ByteRange } from "../collections/collection.ts";
+
+/** Bytes `buf[start, end)`. */
+export interface Bytes {
+  readonly buf: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+export const NO_BYTES: Bytes = { buf: Buffer.alloc(0), start: 0, end: 0 };
+
+export interface ShortlistRow {
+  readonly score: number;
+  readonly name: Bytes;
+  /** The caller's, as is the note. */
+  readonly payload: Bytes;
+  readonly note: number;
+}
+
+export interface ShortlistOptions {
+  /** From 1 on, or Infinity. */
+  readonly limit: number;
+  readonly isDescending: boolean;
+  /** Whether payloads decide between rows that are otherwise equal. Else those keep the order in which they were offered. */
+  readonly ordersPayloads?: boolean;
+  /** Is told how much memory the list is about to take, and may throw. */
+  readonly checkRoom: (sizeBytes: number) => void;
+}
+
+/** The numbers of a row. Its name begins where the row before it ends, and its payload where its name ends. */
+const SCORE = 0;
+const NOTE = 1;
+const NAME_END = 2;
+const PAYLOAD_END = 3;
+const WIDTH = 4;
+/** A short list is not sorted after every other row. */
+const MIN_ROWS = 16;
+
+export class Shortlist implements ShortlistRow {
+  /** The row that `stand` stands on. */
+  score = 0;
+  note = 0;
+  readonly name: ByteRange = new ByteRange();
+  readonly payload: ByteRange = new ByteRange();
+  readonly #options: ShortlistOptions;
+  #buf: Buffer = Buffer.allocUnsafe(1024);
+  #numbers = new Float64Array(MIN_ROWS * WIDTH);
+  #rowCount = 0;
+  /** Whether rows were dropped. Then row `limit - 1` is the one that a new row has to beat. */
+  #isCut = false;
+
+  constructor(options: ShortlistOptions) {
+    this.#options = options;
+  }
+
+  /** How many rows `order` gives. */
+  get count(): number {
+    return Math.min(this.#rowCount, this.#options.limit);
+  }
+
+  offer(row: ShortlistRow): void {
+    if (this.add(row)) finishSteps(this.cut());
+  }
+
+  /** The first half of `offer`. True: the list is full, and `cut` must follow. */
+  add(row: ShortlistRow): boolean {
+    const { limit } = this.#options;
+    if (this.#isCut && this.#compareWith(limit - 1, row) < 0) return false;
+    this.#append(row);
+    return this.#rowCount >= Math.max(MIN_ROWS, 2 * limit);
+  }
+
+  /** The numbers of the rows that have made the list, the first one first. They are valid until the next offer. */
+  order(): Uint32Array {
+    return finishSteps(this.orderInSteps());
+  }
+
+  *orderInSteps(): Steps<Uint32Array> {
+    const indexes = yield* sortIndexes(this.#rowCount, (a, b) => this.#compareRows(a, b) || a - b);
+    return indexes.subarray(0, this.count);
+  }
+
+  stand(index: number): void {
+    this.score = this.#number(index, SCORE);
+    this.note = this.#number(index, NOTE);
+    this.name.set(this.#buf, this.#startOf(index), this.#number(index, NAME_END));
+    this.payload.set(this.#buf, this.name.end, this.#number(index, PAYLOAD_END));
+  }
+
+  #append({ score, note, name, payload }: ShortlistRow): void {
+    const start = this.#startOf(this.#rowCount);
+    this.#reserve(start + name.end - name.start + payload.end - payload.start);
+    const at = WIDTH * this.#rowCount++;
+    const nameEnd = copyRange(name.buf, name.start, name.end, this.#buf, start);
+    this.#numbers[at + SCORE] = score;
+    this.#numbers[at + NOTE] = note;
+    this.#numbers[at + NAME_END] = nameEnd;
+    this.#numbers[at + PAYLOAD_END] = copyRange(payload.buf, payload.start, payload.end, this.#buf, nameEnd);
+  }
+
+  /** Drops the rows beyond the limit. */
+  *cut(): Steps {
+    const kept = new Shortlist(this.#options);
+    for (const index of yield* this.orderInSteps()) {
+      this.stand(index);
+      kept.#append(this);
+      if (isPauseDue(this.payload.end - this.name.start)) yield;
+    }
+    this.#buf = kept.#buf;
+    this.#numbers = kept.#numbers;
+    this.#rowCount = kept.#rowCount;
+    this.#isCut = true;
+  }
+
+  #compareRows(one: number, other: number): number {
+    const score = this.#number(one, SCORE);
+    const otherScore = this.#number(other, SCORE);
+    const { isDescending, ordersPayloads } = this.#options;
+    if (score !== otherScore) return score < otherScore === isDescending ? 1 : -1;
+    const buf = this.#buf;
+    const end = this.#number(one, NAME_END);
+    const otherEnd = this.#number(other, NAME_END);
+    let order = compareRanges(buf, this.#startOf(one), end, buf, this.#startOf(other), otherEnd);
+    if (order === 0 && ordersPayloads) {
+      order = compareRanges(buf, end, this.#startOf(one + 1), buf, otherEnd, this.#startOf(other + 1));
+    }
+    return isDescending ? -order : order;
+  }
+
+  /** Negative where row `index` comes before the new row, whatever their payloads are. */
+  #compareWith(index: number, { score, name }: ShortlistRow): number {
+    const own = this.#number(index, SCORE);
+    const end = this.#number(index, NAME_END);
+    const order =
+      own === score ? compareRanges(this.#buf, this.#startOf(index), end, name.buf, name.start, name.end) : own - score;
+    return this.#options.isDescending ? -order : order;
+  }
+
+  #number(index: number, field: number): number {
+    return this.#numbers[WIDTH * index + field] as number;
+  }
+
+  #startOf(index: number): number {
+    return index === 0 ? 0 : this.#number(index - 1, PAYLOAD_END);
+  }
+
+  #reserve(sizeBytes: number): void {
+    const { checkRoom } = this.#options;
+    if (sizeBytes > this.#buf.length) {
+      checkRoom(sizeBytes + this.#numbers.byteLength);
+      const grown = Buffer.allocUnsafe(Math.max(sizeBytes, 2 * this.#buf.length));
+      this.#buf.copy(grown, 0, 0, this.#startOf(this.#rowCount));
+      this.#buf = grown;
+    }
+    if (WIDTH * this.#rowCount === this.#numbers.length) {
+      checkRoom(sizeBytes + 2 * this.#numbers.byteLength);
+      const grown = new Float64Array(2 * this.#numbers.length);
+      grown.set(this.#numbers);
+      this.#numbers = grown;
+    }
+  }
+}

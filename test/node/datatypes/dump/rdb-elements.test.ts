@@ -1,0 +1,47 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { finishSteps } from "../../../../node/base/steps.ts";
+import { COLLECTION_ENCODINGS, RdbElement } from "../../../../node/datatypes/dump/rdb-elements.ts";
+import { RdbReader, RefusedPayload } from "../../../../node/datatypes/dump/rdb-reader.ts";
+import { readRdbType } from "../../../../node/datatypes/dump/rdb-versions.ts";
+import { budget } from "../../../support/random-budget.ts";
+import { EXAMPLES } from "../../../support/rdb-examples.ts";
+
+/** All that a walk of `body` gives, or its refusal, with `filler` in the bytes around it. */
+function walkWithin(body: Buffer, version: number, filler: number): string[] {
+  const around = Buffer.alloc(16, filler);
+  const range = { buf: Buffer.concat([around, body, around]), start: 16, end: 16 + body.length };
+  const reader = new RdbReader(range, (sizeBytes) => expect(sizeBytes).toBeLessThanOrEqual(88 * body.length));
+  const element = new RdbElement();
+  const seen: string[] = [];
+  const note = () => {
+    for (const { buf, start, end } of [element.name, element.value]) seen.push(buf.toString("hex", start, end));
+    seen.push(String(element.score));
+  };
+  try {
+    const encoding = COLLECTION_ENCODINGS[readRdbType(reader, version)];
+    if (encoding === undefined) reader.string(element.name);
+    else finishSteps(encoding.walk(reader, element, note));
+    note();
+    return seen;
+  } catch (thrown) {
+    if (!(thrown instanceof RefusedPayload)) throw thrown;
+    return [thrown.message];
+  }
+}
+
+test("whatever the bytes, a walk ends or refuses, and looks at nothing outside them", () => {
+  const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 });
+  const cut = fc.oneof(fc.constant(0), fc.nat(12));
+  fc.assert(
+    fc.property(fc.constantFrom(...EXAMPLES), changes, cut, ([, version, hex], edits, cutBytes) => {
+      const whole = Buffer.from(hex.replaceAll(" ", ""), "hex");
+      for (const [at, byte] of edits) whole[at % whole.length] = byte;
+      const body = whole.subarray(0, Math.max(0, whole.length - cutBytes));
+      const seen = walkWithin(body, version, 0);
+      expect(seen).not.toContain("NaN");
+      expect(walkWithin(body, version, 0xff)).toEqual(seen);
+    }),
+    { numRuns: budget(3000) },
+  );
+});

@@ -1,0 +1,36 @@
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { Prng } from "../../../../node/base/prng.ts";
+import { arcsine, cosine, sine } from "../../../../node/datatypes/geo/portable-trigonometry.ts";
+import { budget, seedOr } from "../../../support/random-budget.ts";
+
+/** From 0 to 1: anywhere, close to either end, and close to the middle. */
+function fractions(seed: number, count: number): number[] {
+  const random = new Prng(seed);
+  const draw = () => random.nextFloat() * (1 - random.nextFloat() / 1e9);
+  const small = () => draw() / (1 << random.nextBelow(30)) / 2;
+  return Array.from({ length: count }, () => [draw(), small(), 1 - small(), 0.5 - small(), 0.5 + small()]).flat();
+}
+
+const FUNCTIONS = [
+  { name: "sine", ours: sine, engines: Math.sin, scale: -Math.PI },
+  { name: "cosine", ours: cosine, engines: Math.cos, scale: Math.PI },
+  { name: "arcsine", ours: arcsine, engines: Math.asin, scale: 1 },
+];
+
+test.each(FUNCTIONS)("$name is within the last digit of the engine's", ({ ours, engines, scale }) => {
+  const inputs = [0, 0.5, 1, ...fractions(seedOr(1), budget(4000))].map((fraction) => fraction * scale);
+  const isFar = (x: number) => !(Math.abs(ours(x) - engines(x)) <= Math.abs(engines(x)) * Number.EPSILON);
+  expect(inputs.filter(isFar)).toEqual([]);
+});
+
+test("the results are the bits that logs were written with", () => {
+  const results = FUNCTIONS.flatMap(({ ours, scale }) => fractions(7, 1000).map((fraction) => ours(fraction * scale)));
+  expect(createHash("sha256").update(results.join()).digest("hex").slice(0, 16)).toBe("a0911501492c75d7");
+});
+
+test.each(["portable-trigonometry", "point", "area"])("%s uses nothing that engines approximate", (name) => {
+  const source = readFileSync(new URL(`../../../../node/datatypes/geo/${name}.ts`, import.meta.url), "utf8");
+  expect(source.match(/Math\.(?!(abs|floor|trunc|min|max|sqrt|PI)\b)\w+\(| \*\* /g)).toBeNull();
+});

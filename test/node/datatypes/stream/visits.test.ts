@@ -1,0 +1,75 @@
+import { expect, it } from "vitest";
+import { StreamRunner } from "../../../support/stream-runner.ts";
+
+const EMPTY_ATTEMPTS = ["XREADGROUP GROUP g a STREAMS s >", "XCLAIM s g b 0 9", "XAUTOCLAIM s g c 0 -"];
+
+function withGroup(): StreamRunner {
+  const runner = new StreamRunner();
+  runner.run("XGROUP CREATE s g 0 MKSTREAM");
+  return runner;
+}
+
+/** Each consumer as its name, `idle` and, where that is shown, `inactive`. */
+function ages(runner: StreamRunner, key = "s"): string[] {
+  return (runner.run(`XINFO CONSUMERS ${key} g`) as unknown[][]).map((row) =>
+    [row[1], row[5], row[7]].join(" ").trim(),
+  );
+}
+
+/** `a` got an entry 30 ms ago and tried again 20 ms ago. `b` never got one. */
+function withTwoConsumers(): StreamRunner {
+  const runner = withGroup();
+  runner.isRedis74 = true;
+  runner.run("XADD s 1 f v");
+  for (const consumer of ["a", "a", "b"]) {
+    runner.run(`XREADGROUP GROUP g ${consumer} STREAMS s >`);
+    runner.nowMs += 10;
+  }
+  return runner;
+}
+
+it("an attempt that gets nothing creates its consumer from level 3 on", () => {
+  const runner = withGroup();
+  for (const [level, expected] of [
+    [2, []],
+    [3, ["a 0", "b 0", "c 0"]],
+  ] as const) {
+    runner.level = level;
+    for (const line of EMPTY_ATTEMPTS) runner.run(line);
+    expect(ages(runner)).toEqual(expected);
+  }
+});
+
+it("idle counts from the last attempt in a table of 7.4, and from the last success in others", () => {
+  const runner = withTwoConsumers();
+  expect(ages(runner)).toEqual(["a 20 30", "b 10 -1"]);
+  runner.isRedis74 = false;
+  expect(ages(runner)).toEqual(["a 30", "b 10"]);
+});
+
+it("a consumer that 0.2.0 stored was last active when it was last seen", () => {
+  const runner = withGroup();
+  runner.level = 2;
+  for (const line of ["XADD s 1 f v", "XREADGROUP GROUP g a STREAMS s >"]) runner.run(line);
+  Object.assign(runner, { level: 3, isRedis74: true, nowMs: runner.nowMs + 5 });
+  expect(ages(runner)).toEqual(["a 5 5"]);
+  runner.run(EMPTY_ATTEMPTS[0] as string);
+  expect(ages(runner)).toEqual(["a 0 5"]);
+});
+
+it("DUMP and RESTORE keep both times, but an entry of level 2 stores only the first", () => {
+  const runner = withTwoConsumers();
+  const payload = runner.call("dump", "s") as string;
+  runner.call("restore", "new", 0, payload);
+  runner.level = 2;
+  runner.call("restore", "old", 0, payload);
+  expect(ages(runner, "new")).toEqual(["a 20 30", "b 10 -1"]);
+  expect(ages(runner, "old")).toEqual(["a 20 20", "b 10 10"]);
+});
+
+it("XREAD + gives the last entry that is left", () => {
+  const runner = withGroup();
+  expect(runner.run("XREAD STREAMS s +")).toBeNull();
+  for (const line of ["XADD s 0-1 f a", "XADD s 2 f b", "XDEL s 2"]) runner.run(line);
+  expect(runner.run("XREAD STREAMS s +")).toEqual([["s", [["0-1", ["f", "a"]]]]]);
+});
