@@ -41,7 +41,7 @@ import type { NodeOptions } from "./options/node-options.ts";
 import { Quotas } from "./quota/quotas.ts";
 import { type FollowerProgressSource, type WaitTarget, waitForFollowers } from "./replication/follower-waits.ts";
 import { waitForSyncs } from "./replication/sync-waits.ts";
-import { openWithReserve } from "./shard/disk-reserve.ts";
+import { openWithReserve } from "./shard/disk/reserve.ts";
 import {
   leadAll,
   makeClusterId,

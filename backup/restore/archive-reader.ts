@@ -3,7 +3,7 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { IDLE_SEAL_MS } from "../../node/meta/api/backup-api.ts";
-import type { LogPosition, SnapshotEntry } from "../../node/shard/replica-log.ts";
+import type { LogPosition, SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { type MomentPlace, walkChains } from "../archive/chains.ts";
 import { damagedObject } from "../archive/container.ts";

@@ -2,7 +2,7 @@
 
 import { nextTurn } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import type { SnapshotEntry } from "../../node/shard/replica-log.ts";
+import type { SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import type { RoutedServer } from "../../operator/redis/routed-server.ts";

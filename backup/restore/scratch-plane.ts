@@ -19,7 +19,7 @@ import type { Store } from "../../node/engine/store/store.ts";
 import { type ClusterId, type NodeId, replicaId, type TableId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { StoredSlot } from "../../node/shard/hash/stored-slot.ts";
-import type { SnapshotEntry, SnapshotState } from "../../node/shard/replica-log.ts";
+import type { SnapshotEntry, SnapshotState } from "../../node/shard/replica/replica-log.ts";
 import { commandRegistry } from "./core/touched-keys.ts";
 import { isDiskFull, removeScratch, scratchError } from "./scratch-directory.ts";
 

@@ -13,7 +13,7 @@ import { isRecordExpired, isRecordTree, recordEndMs } from "../../node/engine/fo
 import type { Store, StoreIterator } from "../../node/engine/store/store.ts";
 import type { TableId } from "../../node/meta/ids.ts";
 import { INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
-import type { SnapshotEntry } from "../../node/shard/replica-log.ts";
+import type { SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import type { ArchivedTable, BaseCopy } from "../archive/objects.ts";
 import type { WholeValue } from "../writer/key-writer.ts";
 import { isBatchFull } from "../writer/piece-writer.ts";

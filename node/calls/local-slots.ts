@@ -11,7 +11,7 @@ import { OUTPUT_LIMIT_TEXT, type ReplyWriter } from "../resp/reply.ts";
 import type { ScriptNeed } from "../scripts/attendance.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
 import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
-import type { KeyLock } from "../shard/key-locks.ts";
+import type { KeyLock } from "../shard/long-runs/key-locks.ts";
 import type { Backlog } from "./backlog.ts";
 import type { BlockedCalls } from "./blocked.ts";
 import type { CallOrigin } from "./call-origin.ts";

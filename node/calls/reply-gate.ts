@@ -1,11 +1,11 @@
 /**
  * Decides at the end of a turn what each reply must wait for. In an asynchronous table that is the node's lease
- * (held-replies.ts). In a consistent table it is the commit of all that its group has executed (shard/leaderships.ts).
+ * (held-replies.ts). In a consistent table it is the commit of all that its group has executed (shard/replica/leaderships.ts).
  */
 
 import type { TableId } from "../meta/ids.ts";
 import type { Executors } from "../shard/executor.ts";
-import type { Leadership } from "../shard/leaderships.ts";
+import type { Leadership } from "../shard/replica/leaderships.ts";
 import { type Claim, NO_CLAIM, readClaim } from "./claims.ts";
 import type { HeldReplies } from "./held-replies.ts";
 import { UNCOMMITTED_READ, UNCOMMITTED_WRITE } from "./refusals.ts";

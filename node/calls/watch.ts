@@ -1,7 +1,7 @@
 /**
  * Watched keys (WATCH … EXEC). The leader that was asked knows them by their version numbers: this node, or a
  * peer that keeps them for this node. The versions are lost with that leadership, and with the link to the peer. Then the
- * present leader looks into its log from the mark of each WATCH on (shard/watch-marks.ts).
+ * present leader looks into its log from the mark of each WATCH on (shard/changes/watch-marks.ts).
  *
  * A watch counts as touched, so that EXEC answers nil, where its versions are lost and
  * - a WATCH has no mark, as with keys of several slots, or the present leader speaks a protocol without marks;

@@ -8,7 +8,7 @@ import type { Logger } from "../base/log.ts";
 import type { Calls } from "../calls/calls.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import type { UserStore } from "../meta/tables/user-store.ts";
-import type { NodeTime } from "../shard/node-time.ts";
+import type { NodeTime } from "../shard/time/node-time.ts";
 import { ClientList } from "./admin/client-list.ts";
 import { createClusterView } from "./admin/cluster-view.ts";
 import { Config, type Parameter } from "./admin/config.ts";

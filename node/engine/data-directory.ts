@@ -6,7 +6,7 @@
  *   lock            the process that uses the directory: its pid and start time
  *   crash-check     how far its files were read since a process on it was killed (crash-check.ts)
  *   protected       the mark of data that a node without managers began, to which protected mode applies (standalone-access.ts)
- *   reserve         room for when the disk is full (shard/disk-reserve.ts)
+ *   reserve         room for when the disk is full (shard/disk/reserve.ts)
  *   data-check.json how far the background check is (storage/data-check.ts)
  *   database.next/  the copy that a conversion makes; identity.json has "isSwitching": true while it replaces database/
  *   database/  binlog/  lost-writes/  topology.json  notifications.json

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
-import { RESERVE_NAME } from "../shard/disk-reserve.ts";
+import { RESERVE_NAME } from "../shard/disk/reserve.ts";
 
 /** Ten gigabytes are some five thousand files: a fraction of a second of the thread pool's time, twice a minute. */
 const MEASURE_EVERY_MS = 30_000;

@@ -5,8 +5,8 @@
 
 import { type Clock, delay } from "../base/clock.ts";
 import type { ReplicaId } from "../meta/ids.ts";
-import type { SlotHost } from "../shard/slot-host.ts";
-import type { SlotReplica } from "../shard/slot-replica.ts";
+import type { SlotHost } from "../shard/replica/slot-host.ts";
+import type { SlotReplica } from "../shard/replica/slot-replica.ts";
 import type { Peering } from "./peering.ts";
 
 const LOOK_EVERY_MS = 100;

@@ -2,7 +2,7 @@
 
 import type { HeartbeatRequest } from "../meta/api/manager-api.ts";
 import type { ReplicaId } from "../meta/ids.ts";
-import type { SlotReplica } from "../shard/slot-replica.ts";
+import type { SlotReplica } from "../shard/replica/slot-replica.ts";
 
 const PERIOD_MS = 5000;
 

@@ -1,5 +1,5 @@
 /**
- * `pika lost-writes FILE...`: says what files of set-aside entries hold (shard/lost-writes.ts, docs/formats/binlog.md).
+ * `pika lost-writes FILE...`: says what files of set-aside entries hold (shard/replica/lost-writes.ts, docs/formats/binlog.md).
  * One line an entry: text for people, with long arguments cut, or one JSON object with whole arguments.
  * Invariants: one record is held at a time; what lies before a fault is told before the fault is.
  * Refuses, with an OperatingError that names file and offset: a torn tail, a damaged record, a file that is no such file.

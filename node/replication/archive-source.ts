@@ -11,7 +11,7 @@
 import { assert } from "../base/assert.ts";
 import { codeOf } from "../base/errors.ts";
 import type { Topology } from "../meta/topology/topology.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import { protocolError } from "../wire/protocol-error.ts";
 import type { ArchiveCopy, ArchiveFetch, ArchiveKeep, ArchiveTable, SlotAnswer } from "../wire/replication/archive.ts";
 import type { LogPosition } from "../wire/replication/binlog-sync.ts";

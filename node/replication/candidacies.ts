@@ -15,7 +15,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import type { UsedTerm } from "../meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../meta/ids.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import type { AskedSlot, Standing } from "../wire/replication/positions.ts";
 import { slotKey } from "./channel.ts";
 import { decideCandidacy, highestTermOf } from "./core/candidacy.ts";

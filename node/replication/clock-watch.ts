@@ -12,7 +12,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { type ClockReport, MAX_CLOCK_OFFSET_MS } from "../meta/reports/clock-report.ts";
-import type { NodeTime } from "../shard/node-time.ts";
+import type { NodeTime } from "../shard/time/node-time.ts";
 import type { PeerClock } from "../wire/heartbeat.ts";
 import { findMedian, refineSkew } from "./core/clock-median.ts";
 

@@ -20,7 +20,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { isGrouped } from "../binlog/group-link.ts";
 import type { PreparedCommands } from "../binlog/prepared-commands.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import type {
   BinlogSync,
   BinlogSyncProbe,

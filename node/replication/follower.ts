@@ -11,7 +11,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { CopyReport } from "../meta/api/moves-api.ts";
 import type { NodeId, ReplicaId, TableId } from "../meta/ids.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, StreamAck } from "../wire/replication/binlog-sync.ts";
 import type { Commits } from "../wire/replication/consensus.ts";
 import type {

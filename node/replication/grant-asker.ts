@@ -13,7 +13,7 @@ import type { NodeId } from "../meta/ids.ts";
 import { GRANT_MS, mayHoldLease, RENEW_MS } from "../meta/lease-rules.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { Topology } from "../meta/topology/topology.ts";
-import type { Lease } from "../shard/lease.ts";
+import type { Lease } from "../shard/replica/lease.ts";
 import type { HeartbeatReply } from "../wire/heartbeat.ts";
 import type { Channel } from "./channel.ts";
 import type { ClockWatch } from "./clock-watch.ts";

@@ -14,7 +14,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { GroupLink } from "../binlog/group-link.ts";
 import type { TableId } from "../meta/ids.ts";
 import { REDIS_SLOT_COUNT } from "../meta/slot.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import { slotKey } from "./channel.ts";
 import type { HeldEntries, HeldHead } from "./held-entries.ts";
 

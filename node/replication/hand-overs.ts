@@ -14,7 +14,7 @@ import { type Clock, delay, nextTurn } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { type HandedSlot, MAX_HANDED_SLOTS } from "../meta/api/leadership-api.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import type { ApplyCalls } from "./apply-calls.ts";
 import type { WantedReplica } from "./core/replica-roles.ts";
 import type { ReplicationFollower } from "./follower.ts";

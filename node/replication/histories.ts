@@ -1,10 +1,10 @@
 /**
- * Asks leaders for the histories of their slots, and answers for the slots that are led here (shard/term-history.ts).
+ * Asks leaders for the histories of their slots, and answers for the slots that are led here (shard/replica/term-history.ts).
  * Invariants: every question is settled, at the latest when its link closes. Only a leader answers with a history.
  */
 
 import { type NodeId, tableId } from "../meta/ids.ts";
-import type { TermHistory } from "../shard/term-history.ts";
+import type { TermHistory } from "../shard/replica/term-history.ts";
 import { protocolError } from "../wire/protocol-error.ts";
 import { HISTORY_VERSION } from "../wire/protocol-version.ts";
 import type { HistoryAnswer, HistoryAsk } from "../wire/replication/history.ts";

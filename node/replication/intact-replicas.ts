@@ -14,8 +14,8 @@ import type { SyncMark } from "../binlog/sync-mark.ts";
 import type { NodeId, ReplicaId, TableId } from "../meta/ids.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { Topology, TopologyTable } from "../meta/topology/topology.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaHost } from "../shard/replica/replica-host.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import type { ReplicationFollower } from "./follower.ts";
 
 const POLL_MS = 50;

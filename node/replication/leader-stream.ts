@@ -6,7 +6,7 @@
 
 import { assert } from "../base/assert.ts";
 import { codeOf } from "../base/errors.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import type {
   BinlogSyncOpen,
   BinlogSyncProbeAsk,

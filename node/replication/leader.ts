@@ -15,7 +15,7 @@ import type { Logger } from "../base/log.ts";
 import { type NodeId, type ReplicaId, type TableId, tableId } from "../meta/ids.ts";
 import { uncountedOf } from "../meta/topology/slot-moves.ts";
 import type { Topology } from "../meta/topology/topology.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import { protocolError } from "../wire/protocol-error.ts";
 import type {
   BinlogSyncAck,

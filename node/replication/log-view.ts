@@ -1,6 +1,6 @@
 /** A replica's log as the pure comparisons see it. */
 
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import type { LogView } from "./core/log-comparison.ts";
 
 /** Where an entry's body carries the CRC of the entry before it (docs/formats/binlog.md). */

@@ -15,7 +15,7 @@ import type { Logger } from "../base/log.ts";
 import { type NodeId, type ReplicaId, type TableId, tableId } from "../meta/ids.ts";
 import { isBarred } from "../meta/lease-rules.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import { SUSPECT_VERSION } from "../wire/protocol-version.ts";
 import type { AskedSlot, PositionsAsk, SlotStanding, StandingKind } from "../wire/replication/positions.ts";
 import type { Channel } from "./channel.ts";

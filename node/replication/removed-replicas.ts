@@ -17,8 +17,8 @@ import type { NodeId } from "../meta/ids.ts";
 import { displacedIds } from "../meta/topology/displaced-tables.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { SlotAssignment } from "../meta/topology/topology.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
-import type { TermHistory } from "../shard/term-history.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
+import type { TermHistory } from "../shard/replica/term-history.ts";
 import { Gate } from "./gate.ts";
 import type { AskedHistory, Histories } from "./histories.ts";
 

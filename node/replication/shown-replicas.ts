@@ -7,8 +7,8 @@ import type { TableId } from "../meta/ids.ts";
 import { displacedIds } from "../meta/topology/displaced-tables.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { Topology } from "../meta/topology/topology.ts";
-import type { ReplicaHost } from "../shard/replica-host.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaHost } from "../shard/replica/replica-host.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 
 /** What those need who answer peers. */
 export type ReplicaFinder = Pick<ReplicaHost, "find">;

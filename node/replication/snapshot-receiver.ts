@@ -7,8 +7,8 @@
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
-import { sizeOfEntries } from "../shard/copy-ranges.ts";
-import type { RangeComparison, ReplicaLog, SnapshotSink } from "../shard/replica-log.ts";
+import { sizeOfEntries } from "../shard/copies/copy-ranges.ts";
+import type { RangeComparison, ReplicaLog, SnapshotSink } from "../shard/replica/replica-log.ts";
 import type {
   SnapshotBegin,
   SnapshotChunk,

@@ -7,8 +7,8 @@
 
 import { assert } from "../base/assert.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
-import { cutIntoRanges, describeRange, sizeOfEntries } from "../shard/copy-ranges.ts";
-import type { ReplicaLog, SnapshotSource } from "../shard/replica-log.ts";
+import { cutIntoRanges, describeRange, sizeOfEntries } from "../shard/copies/copy-ranges.ts";
+import type { ReplicaLog, SnapshotSource } from "../shard/replica/replica-log.ts";
 import type { SnapshotCause, SnapshotEntry, SnapshotWants } from "../wire/replication/snapshot.ts";
 import type { Channel } from "./channel.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";

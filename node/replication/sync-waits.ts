@@ -6,7 +6,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { TableId } from "../meta/ids.ts";
-import type { ReplicaLog } from "../shard/replica-log.ts";
+import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import { type FollowerProgressSource, type WaitOptions, type WaitTarget, waitForProgress } from "./follower-waits.ts";
 
 interface SyncWaitDeps {

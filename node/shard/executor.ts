@@ -15,11 +15,11 @@ import type { TableId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import type { Announcer } from "./announcer.ts";
+import type { Announcer } from "./changes/announcer.ts";
+import type { KeyChanges } from "./changes/key-changes.ts";
 import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
-import type { KeyChanges } from "./key-changes.ts";
-import type { Leadership, Leaderships } from "./leaderships.ts";
-import type { ScriptRuns } from "./script-runs.ts";
+import type { Leadership, Leaderships } from "./replica/leaderships.ts";
+import type { ScriptRuns } from "./transactions/script-runs.ts";
 
 /**
  * `done`: the reply is written. `block`: a blocking command found nothing, no reply was written.

@@ -18,7 +18,7 @@ import { MISS } from "../engine/transaction.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
 import { ReplyWriter } from "../resp/reply.ts";
-import type { PreparedWrite } from "./long-run.ts";
+import type { PreparedWrite } from "./long-runs/long-run.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
 import type { SlotShard } from "./slot-shard.ts";

@@ -18,16 +18,16 @@ import { lookups } from "../datatypes/record.ts";
 import type { Transaction } from "../engine/transaction.ts";
 import type { TableId } from "../meta/ids.ts";
 import { ReplyWriter } from "../resp/reply.ts";
-import type { Announcer } from "./announcer.ts";
-import { KeyChanges } from "./key-changes.ts";
+import type { Announcer } from "./changes/announcer.ts";
+import { KeyChanges } from "./changes/key-changes.ts";
+import { KeyspaceEvents } from "./changes/keyspace-events.ts";
 import { KeyspaceCounts } from "./keyspace-counts.ts";
-import { KeyspaceEvents } from "./keyspace-events.ts";
-import { Leaderships } from "./leaderships.ts";
-import { Lease } from "./lease.ts";
 import { NamedQueues } from "./named-queues.ts";
-import { NodeTime } from "./node-time.ts";
-import type { RunSlot } from "./run-slot.ts";
+import { Leaderships } from "./replica/leaderships.ts";
+import { Lease } from "./replica/lease.ts";
 import { KeySampler } from "./sampling/key-sampler.ts";
+import { NodeTime } from "./time/node-time.ts";
+import type { RunSlot } from "./transactions/run-slot.ts";
 
 /** A DataContext that is filled again for each command. */
 export interface MutableContext extends DataContext {

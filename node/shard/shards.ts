@@ -6,14 +6,14 @@
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { TableId } from "../meta/ids.ts";
-import type { Announcer } from "./announcer.ts";
+import type { Announcer } from "./changes/announcer.ts";
 import type { Executors } from "./executor.ts";
 import { type FollowerOutcome, type FollowerRead, readOnFollower } from "./follower-read.ts";
-import { HeldTables } from "./held-tables.ts";
 import type { KeyspaceCounts } from "./keyspace-counts.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { SlotQuota } from "./slot-quota.ts";
 import type { SlotShard } from "./slot-shard.ts";
+import { HeldTables } from "./transactions/held-tables.ts";
 
 export class Shards implements Executors {
   readonly scriptRuns: HeldTables;

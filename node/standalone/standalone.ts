@@ -13,7 +13,7 @@ import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import { isSlotCount } from "../meta/slot.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../meta/topology/topology.ts";
-import type { SlotHost } from "../shard/slot-host.ts";
+import type { SlotHost } from "../shard/replica/slot-host.ts";
 
 const TABLE = tableId(1);
 

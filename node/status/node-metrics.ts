@@ -8,7 +8,7 @@ import type { DataPlane } from "../data-plane.ts";
 import { countExecuted } from "../member/command-rate.ts";
 import type { Peering } from "../member/peering.ts";
 import type { DiskState } from "../meta/reports/disk-report.ts";
-import type { DiskHealth } from "../shard/disk-health.ts";
+import type { DiskHealth } from "../shard/disk/health.ts";
 import type { NodeStorage } from "../storage/node-storage.ts";
 import type { NodeFigures } from "./node-figures.ts";
 import { type ObservedResources, observeResources } from "./resource-metrics.ts";

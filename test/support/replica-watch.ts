@@ -4,8 +4,8 @@
  */
 
 import { codeOf, messageOf } from "../../node/base/errors.ts";
-import type { SlotHost } from "../../node/shard/slot-host.ts";
-import { SlotReplica } from "../../node/shard/slot-replica.ts";
+import type { SlotHost } from "../../node/shard/replica/slot-host.ts";
+import { SlotReplica } from "../../node/shard/replica/slot-replica.ts";
 
 const real = SlotReplica.prototype;
 

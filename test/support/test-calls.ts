@@ -10,7 +10,7 @@ import { TableView } from "../../node/calls/tables.ts";
 import { commandNamed } from "../../node/commands/registry.ts";
 import { tableId } from "../../node/meta/ids.ts";
 import { hashLayout } from "../../node/meta/slot.ts";
-import { KeyChanges } from "../../node/shard/key-changes.ts";
+import { KeyChanges } from "../../node/shard/changes/key-changes.ts";
 import { nodeIdOf } from "./topology-arbitrary.ts";
 
 /** Without `deps` it has no slots and knows no topology, so it refuses all that peers ask. */

@@ -8,7 +8,7 @@ import { MemoryStore } from "../../node/engine/store/memory-store.ts";
 import type { ReplicaId } from "../../node/meta/ids.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import type { Outcome } from "../../node/shard/executor.ts";
-import type { SlotReplica } from "../../node/shard/slot-replica.ts";
+import type { SlotReplica } from "../../node/shard/replica/slot-replica.ts";
 import { MemoryFileSystem } from "./memory-file-system.ts";
 import { LOG_IDENTITY, TABLE } from "./test-log.ts";
 import { TestRun } from "./test-run.ts";

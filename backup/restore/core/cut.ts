@@ -11,7 +11,7 @@
 import { crc32 } from "../../../node/base/bytes/crc32.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, readHeader, viewOf } from "../../../node/binlog/entry.ts";
 import { GROUP_LINK_BYTES, type GroupLink, isGrouped, readGroupLink } from "../../../node/binlog/group-link.ts";
-import type { LogPosition } from "../../../node/shard/replica-log.ts";
+import type { LogPosition } from "../../../node/shard/replica/replica-log.ts";
 
 /** A slot's archived log runs from the position of its base copy to `last`. */
 export interface SlotSpan {

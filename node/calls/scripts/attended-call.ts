@@ -15,7 +15,7 @@ import { Attendance, type PreparedScript, type ScriptNeed } from "../../scripts/
 import { refusal } from "../../scripts/limits.ts";
 import type { ScriptRunner } from "../../scripts/script-runner.ts";
 import type { Executors } from "../../shard/executor.ts";
-import { NOT_SERVED } from "../../shard/table-run.ts";
+import { NOT_SERVED } from "../../shard/transactions/table-run.ts";
 import type { Backlog } from "../backlog.ts";
 import type { CallOrigin } from "../call-origin.ts";
 import type { Attempt, Pace } from "../local-slots.ts";

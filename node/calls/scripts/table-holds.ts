@@ -4,7 +4,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import { Pace } from "../../base/time/pace.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
 import type { TableId } from "../../meta/ids.ts";
-import type { HeldTable, ScriptRuns } from "../../shard/script-runs.ts";
+import type { HeldTable, ScriptRuns } from "../../shard/transactions/script-runs.ts";
 import type { SlotCall } from "../slot-call.ts";
 import type { LongScript } from "./long-script.ts";
 import { busyText, type RunningScript, type RunningScripts } from "./running-scripts.ts";

@@ -12,7 +12,7 @@ import { commandNamed } from "../../commands/registry.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
-import type { NodeTime } from "../../shard/node-time.ts";
+import type { NodeTime } from "../../shard/time/node-time.ts";
 import { replicaLines } from "../commands/cluster-role.ts";
 import type { NodeControl } from "../commands/session.ts";
 import { readdressFollowers } from "../commands/told-addresses.ts";

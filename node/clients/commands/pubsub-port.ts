@@ -2,7 +2,7 @@
 
 import type { LaterReply } from "../../commands/table/command.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import type { Publication } from "../../shard/announcer.ts";
+import type { Publication } from "../../shard/changes/announcer.ts";
 import type { SubscriptionKind } from "../../wire/bus/pubsub.ts";
 
 export interface SessionPubSub {

@@ -17,7 +17,7 @@ import {
   NOT_ALLOWED,
   type NodeCommand,
 } from "../../scripts/script-context.ts";
-import type { Announcer } from "../../shard/announcer.ts";
+import type { Announcer } from "../../shard/changes/announcer.ts";
 import { createClusterView } from "../admin/cluster-view.ts";
 import type { InfoText } from "../admin/info.ts";
 import type { ScriptDenials } from "../auth/script-denials.ts";

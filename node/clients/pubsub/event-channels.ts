@@ -6,7 +6,7 @@
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import { hasClass } from "../../meta/event-classes.ts";
 import type { TableId } from "../../meta/ids.ts";
-import type { Publication } from "../../shard/announcer.ts";
+import type { Publication } from "../../shard/changes/announcer.ts";
 import type { SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import { prefixOf } from "./table-channels.ts";
 

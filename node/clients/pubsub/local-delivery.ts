@@ -4,7 +4,7 @@
  */
 
 import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
-import type { Publication } from "../../shard/announcer.ts";
+import type { Publication } from "../../shard/changes/announcer.ts";
 import type { Audience } from "./audience.ts";
 
 const WORDS = {

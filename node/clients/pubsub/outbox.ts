@@ -9,7 +9,7 @@ import { NO_CLAIM } from "../../calls/claims.ts";
 import type { Turn } from "../../calls/turn.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
-import type { Publication } from "../../shard/announcer.ts";
+import type { Publication } from "../../shard/changes/announcer.ts";
 
 /** Steps of matching and delivering after which others get their turn: a few milliseconds. */
 const SLICE_STEPS = 1_000_000;

@@ -12,7 +12,7 @@ import type { Bus } from "../../calls/bus.ts";
 import type { Turn } from "../../calls/turn.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
-import type { Publication } from "../../shard/announcer.ts";
+import type { Publication } from "../../shard/changes/announcer.ts";
 import { MAX_NAME_BYTES, type SentPublication } from "../../wire/bus/pubsub.ts";
 import type { Audience } from "./audience.ts";
 import { publicationsOf, visitorsOf } from "./event-channels.ts";

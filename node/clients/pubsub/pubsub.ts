@@ -6,7 +6,7 @@ import type { TimeAccount } from "../../base/time/time-account.ts";
 import type { Calls } from "../../calls/calls.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
-import type { Announcer, Publication } from "../../shard/announcer.ts";
+import type { Announcer, Publication } from "../../shard/changes/announcer.ts";
 import { EventSettings } from "./event-settings.ts";
 import { Interests } from "./interests.ts";
 import { Publisher } from "./publisher.ts";

@@ -4,7 +4,7 @@ import type { Bus, Topic } from "../../calls/bus.ts";
 import { NO_CLAIM } from "../../calls/claims.ts";
 import type { Turn } from "../../calls/turn.ts";
 import type { NodeId } from "../../meta/ids.ts";
-import type { Publication } from "../../shard/announcer.ts";
+import type { Publication } from "../../shard/changes/announcer.ts";
 import { publicationsCodec, type SentPublication } from "../../wire/bus/pubsub.ts";
 import type { Audience } from "./audience.ts";
 

@@ -12,7 +12,7 @@ import type { TableView } from "../../calls/tables.ts";
 import type { LaterReply } from "../../commands/table/command.ts";
 import { matchesGlob } from "../../datatypes/glob.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
-import type { Publication } from "../../shard/announcer.ts";
+import type { Publication } from "../../shard/changes/announcer.ts";
 import { MAX_NAME_BYTES, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import type { SessionPubSub } from "../commands/pubsub-port.ts";
 import { TOO_MANY_VISITS, type Visitor, type Wish } from "../state/visits.ts";

@@ -15,7 +15,7 @@ import type { Calls } from "../../calls/calls.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import { slotOf } from "../../meta/slot.ts";
-import type { KeyListener } from "../../shard/key-changes.ts";
+import type { KeyListener } from "../../shard/changes/key-changes.ts";
 import { FIRST_TRACKED_LANE, type TrackingMessage, trackingCodec } from "../../wire/bus/tracking.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import { type Notice, Notices } from "./notices.ts";

@@ -1,6 +1,6 @@
 /**
  * Commands whose work grows with their data are written as generators (base/steps.ts). The same code then runs in one go, or over
- * many event-loop iterations (shard/stepped-run.ts), with the same reply and effect.
+ * many event-loop iterations (shard/long-runs/stepped-run.ts), with the same reply and effect.
  *
  * Such a command keeps nothing in a module's variables across a `yield`, because other commands run there. It gets its
  * collections and records as `tools`: one shared set while it runs in one go, and a set of its own in steps.

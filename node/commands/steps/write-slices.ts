@@ -1,6 +1,6 @@
 /**
  * How a large write to one key is cut into small ones that make the same value: RPUSH of many elements into several
- * RPUSH, SET of a long string into appends. A command's row says so with `slicing`; shard/drafted-write.ts runs the slices.
+ * RPUSH, SET of a long string into appends. A command's row says so with `slicing`; shard/long-runs/drafted-write.ts runs the slices.
  */
 
 import { Argv } from "../../base/argv.ts";

@@ -9,7 +9,7 @@ import {
   verifyPollReplySchema,
   verifyResultReplySchema,
 } from "../../meta/api/verify-api.ts";
-import type { SlotHost } from "../../shard/slot-host.ts";
+import type { SlotHost } from "../../shard/replica/slot-host.ts";
 import type { ManagerAgent } from "../manager-agent.ts";
 import { VerifyJobs } from "./verify-jobs.ts";
 

@@ -11,8 +11,8 @@ import type { VerifyPosition, VerifyState } from "../../meta/api/verify-api.ts";
 import type { Throttle } from "../../shard/hash/hash-writer.ts";
 import { hashSlot } from "../../shard/hash/slot-hash.ts";
 import type { StoredSlot } from "../../shard/hash/stored-slot.ts";
-import type { ReplayPause } from "../../shard/replay-pause.ts";
-import type { SlotReplica } from "../../shard/slot-replica.ts";
+import type { ReplayPause } from "../../shard/replay/pause.ts";
+import type { SlotReplica } from "../../shard/replica/slot-replica.ts";
 
 /** How long a paused follower waits to be told the index. */
 const PAUSE_LIMIT_MS = 5000;

@@ -2,7 +2,7 @@
 
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { VerifyState, VerifyStep } from "../../meta/api/verify-api.ts";
-import type { SlotHost } from "../../shard/slot-host.ts";
+import type { SlotHost } from "../../shard/replica/slot-host.ts";
 import { VerifyJob } from "./verify-job.ts";
 
 const MAX_RUNNING_JOBS = 2;

@@ -8,7 +8,7 @@ import { type ClockReport, isOutvoted } from "./clock-report.ts";
 import type { DiskReport } from "./disk-report.ts";
 
 export const FIT = 0;
-/** The node takes writes, and normally corrects its time (shard/node-time.ts). */
+/** The node takes writes, and normally corrects its time (shard/time/node-time.ts). */
 const WRONG_CLOCK = 1;
 /** The node refuses its clients' writes, but can still follow and vote. */
 const DISK_FULL = 2;

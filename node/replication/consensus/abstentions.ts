@@ -7,7 +7,7 @@ import type { Logger } from "../../base/log.ts";
 import type { NodeId, ReplicaId } from "../../meta/ids.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
 import { votersOf } from "../../meta/topology/voters.ts";
-import type { LogHistory } from "../../shard/log-history.ts";
+import type { LogHistory } from "../../shard/replica/log-history.ts";
 
 type RestoreMark = Pick<LogHistory, "isRestored" | "setRestored">;
 

@@ -5,7 +5,7 @@
 
 import { assert } from "../../base/assert.ts";
 import type { NodeId, ReplicaId } from "../../meta/ids.ts";
-import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { VoteAnswer, VoterLog } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
 import { findBestLogs, isWon, needsSnapshot, type Votes } from "./core/ballot.ts";

@@ -1,7 +1,7 @@
 /** Tells followers what is committed, so that they may execute it. No reply waits for this, so a link's notices go together. */
 
 import type { Clock, Timer } from "../../base/clock.ts";
-import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { Channel } from "../channel.ts";
 import type { ReplicationLeader } from "../leader.ts";
 import type { LeaderStream } from "../leader-stream.ts";

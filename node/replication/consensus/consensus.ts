@@ -14,9 +14,9 @@ import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
 import { BOUND_MS, DEFAULT_DETECTION_MS, RENEW_MS } from "../../meta/lease-rules.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
 import type { SlotAssignment, Topology } from "../../meta/topology/topology.ts";
-import type { Leadership } from "../../shard/leaderships.ts";
-import type { ReplicaHost } from "../../shard/replica-host.ts";
-import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { Leadership } from "../../shard/replica/leaderships.ts";
+import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type {
   GroupTerm,
   Leading,

@@ -4,7 +4,7 @@
  */
 
 import type { NodeId } from "../../meta/ids.ts";
-import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { FollowingStatus } from "../follower.ts";
 
 export class FormerStreams {

@@ -5,7 +5,7 @@ import type { DurationHistogram } from "../../base/durations.ts";
 import type { Logger } from "../../base/log.ts";
 import type { SyncMark } from "../../binlog/sync-mark.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
-import type { ReplicaHost } from "../../shard/replica-host.ts";
+import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
 import type { ReplicationFollower } from "../follower.ts";
 import type { ReplicationLeader } from "../leader.ts";
 import type { ManagerPort } from "../manager-port.ts";

@@ -13,7 +13,7 @@ import { AssertionError, assert } from "../../base/assert.ts";
 import { nextTurn, type Timer } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { NodeId, ReplicaId } from "../../meta/ids.ts";
-import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { VoteAsk } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";

@@ -5,7 +5,7 @@ import { delay, nextTurn } from "../../base/clock.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { EntryHeader, readHeader, viewOf } from "../../binlog/entry.ts";
 import { isGrouped, readGroupLink } from "../../binlog/group-link.ts";
-import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { BestLog } from "./core/ballot.ts";
 import { findLastWhole, type UncommittedTail } from "./core/broken-links.ts";
 import type { GroupWorld } from "./group-world.ts";

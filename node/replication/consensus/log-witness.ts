@@ -5,7 +5,7 @@
 
 import { isBehind } from "../../binlog/local-record.ts";
 import type { NodeId } from "../../meta/ids.ts";
-import type { LogHistory } from "../../shard/log-history.ts";
+import type { LogHistory } from "../../shard/replica/log-history.ts";
 import type { LogMark } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
 

@@ -10,7 +10,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import { BOUND_MS, GRANT_MS, RENEW_MS } from "../../meta/lease-rules.ts";
-import type { Lease } from "../../shard/lease.ts";
+import type { Lease } from "../../shard/replica/lease.ts";
 import type { StreamGrant } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
 import type { Links } from "./links.ts";

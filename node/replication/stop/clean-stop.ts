@@ -17,7 +17,7 @@ import { MAX_POSITIONS, type StopRecordReport } from "../../meta/api/manager-api
 import type { NodeId } from "../../meta/ids.ts";
 import { STOP_RECORD_LEVEL } from "../../meta/protocol-version.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
-import type { ReplicaHost } from "../../shard/replica-host.ts";
+import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
 import { STOP_NOTICE_VERSION } from "../../wire/protocol-version.ts";
 import {

@@ -20,7 +20,7 @@ import type { FileSystem } from "../../binlog/file-system.ts";
 import type { StopRecordReport } from "../../meta/api/manager-api.ts";
 import { type NodeId, parseNodeId, type ReplicaId } from "../../meta/ids.ts";
 import { countSchema, replicaIdSchema, startIdSchema, tableIdSchema } from "../../meta/schemas.ts";
-import type { ReplicaLog } from "../../shard/replica-log.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { FinalPosition } from "../../wire/replication/stop-notice.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
 

@@ -2,7 +2,7 @@
 
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
-import { SteppedRun } from "../../../node/shard/stepped-run.ts";
+import { SteppedRun } from "../../../node/shard/long-runs/stepped-run.ts";
 import { command, Harness } from "../../support/server-harness.ts";
 import { elements } from "../../support/test-run.ts";
 import { waitFor } from "../../support/wait-for.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { HeldReplicas } from "../../../node/member/held-replicas.ts";
-import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
+import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 /** Replicas and peers as the parts of a node would tell of them. */

@@ -5,7 +5,7 @@ import { RENEW_MS } from "../../../node/meta/lease-rules.ts";
 import { isOutvoted } from "../../../node/meta/reports/clock-report.ts";
 import { ClockWatch } from "../../../node/replication/clock-watch.ts";
 import { refineSkew } from "../../../node/replication/core/clock-median.ts";
-import { NodeTime } from "../../../node/shard/node-time.ts";
+import { NodeTime } from "../../../node/shard/time/node-time.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 

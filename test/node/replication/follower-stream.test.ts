@@ -6,7 +6,7 @@ import { silentLogger } from "../../../node/base/log.ts";
 import { CopyTotals } from "../../../node/replication/core/copy-progress.ts";
 import { FollowerStream } from "../../../node/replication/follower-stream.ts";
 import { GroupGate } from "../../../node/replication/group-gate.ts";
-import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
+import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
 import { makeEntries, ReplicaMachine } from "../../support/replica-machine.ts";
 import { appendSet, TestLog } from "../../support/test-log.ts";

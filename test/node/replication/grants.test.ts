@@ -8,7 +8,7 @@ import { ClockWatch } from "../../../node/replication/clock-watch.ts";
 import { grantedByPeersUntilMs } from "../../../node/replication/core/lease.ts";
 import { GrantAsker } from "../../../node/replication/grant-asker.ts";
 import { Granter } from "../../../node/replication/granter.ts";
-import { Lease } from "../../../node/shard/lease.ts";
+import { Lease } from "../../../node/shard/replica/lease.ts";
 import { nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 

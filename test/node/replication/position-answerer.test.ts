@@ -4,7 +4,7 @@ import { type ReplicaId, replicaId, tableId } from "../../../node/meta/ids.ts";
 import type { Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { ReplicationFollower } from "../../../node/replication/follower.ts";
 import { PositionAnswerer } from "../../../node/replication/position-answerer.ts";
-import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
+import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
 import type { AskedSlot, PositionsAnswer } from "../../../node/wire/replication/positions.ts";
 import { topologyOf } from "../../support/peer-node.ts";

@@ -3,7 +3,7 @@ import { tableId } from "../../../node/meta/ids.ts";
 import { keepDisplaced } from "../../../node/meta/topology/displaced-tables.ts";
 import type { Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { ShownReplicas } from "../../../node/replication/shown-replicas.ts";
-import type { ReplicaLog } from "../../../node/shard/replica-log.ts";
+import type { ReplicaLog } from "../../../node/shard/replica/replica-log.ts";
 import { CLUSTER, nodeIdOf } from "../../support/topology-arbitrary.ts";
 
 const SELF = nodeIdOf(1);

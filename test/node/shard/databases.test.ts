@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
-import { cutIntoRanges, describeRange } from "../../../node/shard/copy-ranges.ts";
+import { cutIntoRanges, describeRange } from "../../../node/shard/copies/copy-ranges.ts";
 import { writeText } from "../../contract/transaction.contract.ts";
 import { seeds } from "../../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";

@@ -4,7 +4,7 @@ import { present } from "../../../node/base/assert.ts";
 import { every, type Timer } from "../../../node/base/clock.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
-import type { SlotReplica } from "../../../node/shard/slot-replica.ts";
+import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
 import { tableSpec } from "../../support/cluster-states.ts";
 import { Clients, type Command, hasSucceeded } from "./clients.ts";

@@ -175,7 +175,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "consistent/cut",
   },
   "omit-expiry-noop": {
-    file: "node/shard/leaderships.ts",
+    file: "node/shard/replica/leaderships.ts",
     edits: [["if (expiredMs > 0) {", "if (false) {"]],
     foundBy: /^revived key/,
     story: "consistent/expiry",
@@ -190,7 +190,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "consistent/deathAtPromise",
   },
   "promise-before-sync": {
-    file: "node/shard/slot-replica.ts",
+    file: "node/shard/replica/slot-replica.ts",
     edits: [["if (shards.failedTurnCount === failedTurnCount) await node.log.syncer.sync();", ""]],
     foundBy: /^forgotten promise/,
     story: "consistent/deathAtPromise",

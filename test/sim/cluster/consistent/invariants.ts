@@ -10,8 +10,8 @@
 
 import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
 import { votersOf } from "../../../../node/meta/topology/voters.ts";
-import type { Promised } from "../../../../node/shard/replica-log.ts";
-import type { SlotReplica } from "../../../../node/shard/slot-replica.ts";
+import type { Promised } from "../../../../node/shard/replica/replica-log.ts";
+import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
 import { TERM_LEAP } from "../../../../operator/manager/core/majorities.ts";
 import { History } from "../../../support/simulated-managers.ts";
 import type { TestDisk } from "../../../support/test-data-plane.ts";

@@ -1,0 +1,93 @@
+/**
+ * Runs commands of clients so that their keyspace events are known. Only a leader does; a replay has no events.
+ * While no table has notifications switched on, a command pays one test of `isOn`.
+ */
+
+import { findEvents } from "../../commands/events/event-rules.ts";
+import type { EventSource, FinishedCommand, KeyEvent } from "../../commands/events/key-events.ts";
+import { KeyJournal } from "../../commands/events/key-journal.ts";
+import { BLOCK, type DataCommand, type DataContext } from "../../commands/table/command.ts";
+import type { Transaction } from "../../engine/transaction.ts";
+import { hasClass } from "../../meta/event-classes.ts";
+import type { TableId } from "../../meta/ids.ts";
+import type { DatabaseKey } from "../../meta/tables/databases.ts";
+import type { Announcer } from "./announcer.ts";
+
+/** Enough of a reply for its kind, and for an integer. */
+export const REPLY_HEAD_BYTES = 24;
+const NOTHING = (): void => {};
+
+export class KeyspaceEvents {
+  /** Announces the events of the command that was run last. To be called after its commit, and not if there is none. */
+  announceLast = NOTHING;
+  /** How many these are. */
+  lastCount = 0;
+  readonly #node: { readonly announcer: Announcer | undefined };
+
+  constructor(node: { readonly announcer: Announcer | undefined }) {
+    this.#node = node;
+  }
+
+  get isOn(): boolean {
+    return this.#node.announcer?.hasEventClasses === true;
+  }
+
+  /** In place of `command.execute(context)`. */
+  run(table: TableId, command: EventSource & Pick<DataCommand, "execute">, context: DataContext): typeof BLOCK | void {
+    const classes = this.#classesFor(table, command);
+    this.announceLast = NOTHING;
+    this.lastCount = 0;
+    if (classes === 0) return command.execute(context);
+    const { argv, reply } = context;
+    const mark = reply.mark();
+    const journal = new KeyJournal(context.tx);
+    if (command.execute({ ...context, tx: journal }) === BLOCK) return BLOCK;
+    const head = reply.buf.subarray(mark, Math.min(reply.length, mark + REPLY_HEAD_BYTES));
+    const events = findEvents({ command, argv, journal, reply: head }, classes);
+    this.lastCount = events.length;
+    if (events.length > 0) this.announceLast = () => this.#announce(table, events);
+  }
+
+  /**
+   * As `run`, for a command that runs in steps: it is to use the returned `tx`. `finish` takes the beginning of its reply, and
+   * returns what announces its events. Undefined where nobody wants them.
+   */
+  follow(
+    table: TableId,
+    { command, argv }: Pick<FinishedCommand, "command" | "argv">,
+    tx: Transaction,
+  ): { readonly tx: Transaction; finish(reply: Buffer): () => void } | undefined {
+    const classes = this.#classesFor(table, command);
+    if (classes === 0) return undefined;
+    const journal = new KeyJournal(tx);
+    const finish = (reply: Buffer) => {
+      const events = findEvents({ command, argv, journal, reply }, classes);
+      return () => this.#announce(table, events);
+    };
+    return { tx: journal, finish };
+  }
+
+  /** The expirer has removed a key of a slot that is led here. */
+  noteExpired(table: TableId, database: number, key: Buffer): void {
+    if (!hasClass(this.#node.announcer?.heardClassesOf(table) ?? 0, "x")) return;
+    this.#announce(table, [{ event: "expired", database, key: key.toString("latin1") }]);
+  }
+
+  /** The expirer has removed a hash whose last field had expired, in a slot that is led here. */
+  noteEmptied(table: TableId, { database, key }: DatabaseKey): void {
+    const classes = this.#node.announcer?.heardClassesOf(table) ?? 0;
+    const name = { database, key: key.toString("latin1") };
+    if (hasClass(classes, "h")) this.#announce(table, [{ event: "hexpired", ...name }]);
+    if (hasClass(classes, "g")) this.#announce(table, [{ event: "del", ...name }]);
+  }
+
+  /** The classes of events that are wanted, or 0 where the command can have none of them. */
+  #classesFor(table: TableId, command: Pick<DataCommand, "flags">): number {
+    const classes = this.#node.announcer?.heardClassesOf(table) ?? 0;
+    return command.flags.includes("write") || hasClass(classes, "m") ? classes : 0;
+  }
+
+  #announce(table: TableId, events: readonly KeyEvent[]): void {
+    for (const event of events) this.#node.announcer?.announce(table, event);
+  }
+}

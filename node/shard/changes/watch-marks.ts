@@ -1,0 +1,209 @@
+/**
+ * Lets any leader of a slot tell whether watched keys have changed. A WATCH marks the position of the log and the
+ * expiries of its keys. A later leader reads its own log from that position on.
+ *
+ * Invariant: whatever cannot be told counts as a change. That is so where the log has another entry at the position,
+ * does not reach back to it, or has more behind it than one turn may read.
+ * The log cannot show writes that a failover has lost, so the caller must rule those out.
+ */
+
+import { Argv } from "../../base/argv.ts";
+import { codeOf } from "../../base/errors.ts";
+import {
+  ENTRY_HEADER_BYTES,
+  EntryHeader,
+  KIND_COMMANDS,
+  KIND_NOOP,
+  readCommand,
+  readHeader,
+} from "../../binlog/entry.ts";
+import type { SlotLog } from "../../binlog/log-index.ts";
+import type { EntryBytes } from "../../binlog/reader.ts";
+import { findKeyPositions } from "../../commands/table/keys.ts";
+import { Hash } from "../../datatypes/collections/hash.ts";
+import { hasFieldExpiries, isRecordExpired, recordEndMs } from "../../engine/format/record-format.ts";
+import { ignoreDamage } from "../../engine/store/store.ts";
+import { MISS } from "../../engine/transaction.ts";
+import { type DatabaseKey, nameOf, nameOfKey } from "../../meta/tables/databases.ts";
+import type { MarkedKeys, WatchMark } from "../../meta/watch-mark.ts";
+import type { ShardNode } from "../shard-node.ts";
+import { peekRecord, type SlotData } from "../slot-data.ts";
+import type { KeyExpiry } from "./key-watchers.ts";
+
+/** The weight of the entries that one check reads: some 600 small writes, in a millisecond or two. */
+export const MAX_SCAN_BYTES = 1024 * 1024;
+/** An argument, or an entry without any, costs about as much work as so many bytes do. */
+const ARGUMENT_BYTES = 512;
+/** The former leader's clock may be ahead by so much, and may have shown a client that a key has expired. */
+export const CLOCK_SKEW_MS = 1000;
+
+/** A replica that serves, so its data is at the end of its log. */
+interface WatchedSlot {
+  readonly log: SlotLog;
+  readonly data: SlotData;
+  nowMs(): number;
+}
+
+const hash = new Hash();
+
+/**
+ * Undefined where the key has no record. A damaged key counts as one without an expiry: its writes are still noticed, and the
+ * commands that need its value get the error.
+ * @throws MISS while the database is closed.
+ */
+export function readExpiry(slot: WatchedSlot, key: DatabaseKey): KeyExpiry | undefined {
+  try {
+    return readIntactExpiry(slot, key);
+  } catch (thrown) {
+    return ignoreDamage(thrown) ?? { endMs: 0 };
+  }
+}
+
+function readIntactExpiry(slot: WatchedSlot, key: DatabaseKey): KeyExpiry | undefined {
+  const { data } = slot;
+  const nowMs = slot.nowMs();
+  const value = peekRecord(data, key, nowMs);
+  if (value === MISS) throw MISS;
+  if (value === undefined) return undefined;
+  const endMs = recordEndMs(value, 0);
+  if (!hasFieldExpiries(value, 0)) return { endMs };
+  data.begin({ nowMs, seed: 0, level: 1, mayMiss: false });
+  try {
+    data.tx.database = key.database;
+    hash.open(data.tx, Argv.of(key.key), 0);
+    return { endMs, nextFieldMs: hash.nextExpiryMs(), lastFieldMs: hash.lastPassedExpiryMs() };
+  } finally {
+    data.rollback();
+  }
+}
+
+/** False also where that cannot be read now. */
+export function isAbsent(slot: WatchedSlot, key: DatabaseKey): boolean {
+  try {
+    const value = peekRecord(slot.data, key, slot.nowMs());
+    return value === undefined || (value !== MISS && isRecordExpired(value, 0, slot.nowMs()));
+  } catch (thrown) {
+    return ignoreDamage(thrown) ?? false;
+  }
+}
+
+/** Undefined while the database is closed. */
+export function markKeys(slot: WatchedSlot, keys: readonly DatabaseKey[]): WatchMark | undefined {
+  const { term, index, crc } = slot.log;
+  const nowMs = slot.nowMs();
+  let lastExpiredMs = 0;
+  let nextExpiryMs = 0;
+  try {
+    for (const key of keys) {
+      const { endMs = 0, nextFieldMs = 0, lastFieldMs = 0 } = readExpiry(slot, key) ?? {};
+      for (const expireAtMs of [endMs, nextFieldMs, lastFieldMs]) {
+        if (expireAtMs <= nowMs) lastExpiredMs = Math.max(lastExpiredMs, expireAtMs);
+        else nextExpiryMs = Math.min(nextExpiryMs || expireAtMs, expireAtMs, Number.MAX_SAFE_INTEGER);
+      }
+    }
+  } catch (thrown) {
+    if (thrown !== MISS) throw thrown;
+    return undefined;
+  }
+  return { position: { term, index, crc }, lastExpiredMs, nextExpiryMs };
+}
+
+/** Whether no key has changed since its mark. `watched` is in the order in which the marks were made. */
+export function areUnchanged(node: ShardNode, slot: WatchedSlot, watched: readonly MarkedKeys[]): boolean {
+  const { log } = slot;
+  const nowMs = slot.nowMs();
+  const first = watched[0];
+  if (first === undefined || !watched.every(({ mark }) => hasSameExpiries(mark, nowMs))) return false;
+  const scan = new LogScan(node, watched);
+  // With `onLoading` the reader stops at a large entry instead of reading it in this turn.
+  const span = { from: first.mark.position.index + 1, to: log.index, onLoading: () => {} };
+  try {
+    node.log.reader.read(log, span, (entry) => scan.passes(entry));
+  } catch (thrown) {
+    // A large entry of the present turn is not in its file yet, which the reader takes for damage.
+    if (codeOf(thrown) !== "BinlogCorrupt") throw thrown;
+    return false;
+  }
+  return scan.endsAt(log);
+}
+
+/** Whether the keys that had expired at the mark, and no others, have expired by this leader's clock. */
+function hasSameExpiries({ lastExpiredMs, nextExpiryMs }: WatchMark, nowMs: number): boolean {
+  return lastExpiredMs <= nowMs && (nextExpiryMs === 0 || nowMs + CLOCK_SKEW_MS < nextExpiryMs);
+}
+
+/** Goes through the entries behind the first mark. The keys of each mark are looked for from its position on. */
+class LogScan {
+  readonly #node: ShardNode;
+  readonly #watched: readonly MarkedKeys[];
+  /** The keys of the marks that were reached, by `nameOf`, and their databases. */
+  readonly #names = new Set<string>();
+  readonly #databases = new Set<number>();
+  readonly #header = new EntryHeader();
+  readonly #argv = new Argv();
+  #reachedCount = 0;
+  #passedIndex: number | undefined;
+  #weightBytes = 0;
+
+  constructor(node: ShardNode, watched: readonly MarkedKeys[]) {
+    this.#node = node;
+    this.#watched = watched;
+    this.#passedIndex = watched[0]?.mark.position.index;
+  }
+
+  /** Whether the entry is known to leave the keys alone. */
+  passes(entry: EntryBytes): boolean {
+    const header = this.#header;
+    readHeader(entry.view, entry.start, header);
+    // An entry's crc covers its term and the crc before it, so it stands for the whole history.
+    this.#reach(header.index - 1, header.previousCrc);
+    if (!this.#spend(entry.end - entry.start)) return false;
+    const isHarmless =
+      header.kind === KIND_COMMANDS
+        ? this.#passesCommands(entry)
+        : header.kind === KIND_NOOP && this.#spend(ARGUMENT_BYTES);
+    if (isHarmless) this.#passedIndex = header.index;
+    return isHarmless;
+  }
+
+  /** Whether all entries up to the end of the log have passed, and the position of each mark was among them. */
+  endsAt({ index, crc }: SlotLog): boolean {
+    this.#reach(index, crc);
+    return this.#passedIndex === index && this.#reachedCount === this.#watched.length;
+  }
+
+  #reach(index: number, crc: number): void {
+    for (; ; this.#reachedCount++) {
+      const next = this.#watched[this.#reachedCount];
+      if (next?.mark.position.index !== index || next.mark.position.crc !== crc) return;
+      for (const key of next.keys) {
+        this.#names.add(nameOf(key));
+        this.#databases.add(key.database);
+      }
+    }
+  }
+
+  #passesCommands(entry: EntryBytes): boolean {
+    const argv = this.#argv;
+    let at = entry.start + ENTRY_HEADER_BYTES;
+    for (let i = 0; i < this.#header.count; i++) {
+      at = readCommand(entry, { at, end: entry.end }, argv);
+      if (at < 0 || !this.#spend(argv.count * ARGUMENT_BYTES)) return false;
+      const command = this.#node.deps.resolve(argv);
+      if (typeof command === "string") return false;
+      const positions = findKeyPositions(command.keys, argv);
+      // A write without keys, such as FLUSHDB, may change any.
+      if (positions === undefined || positions.length === 0) return false;
+      for (const database of command.traits.includes("acrossDatabases") ? this.#databases : [argv.database]) {
+        const isWatched = (at: number) => this.#names.has(nameOfKey(database, argv.buf, argv.start(at), argv.end(at)));
+        if (positions.some(isWatched)) return false;
+      }
+    }
+    return true;
+  }
+
+  #spend(weightBytes: number): boolean {
+    this.#weightBytes += weightBytes;
+    return this.#weightBytes <= MAX_SCAN_BYTES;
+  }
+}

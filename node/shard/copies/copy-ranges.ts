@@ -1,0 +1,54 @@
+/**
+ * The ranges by which a resumed copy is compared with a new snapshot (docs/formats/peer-wire.md). They are small because
+ * keys lie in the order of their hashes: writes since the last snapshot would touch every large range.
+ */
+
+import { hash } from "node:crypto";
+import { ByteWriter } from "../../base/bytes/byte-writer.ts";
+import type { SnapshotEntry, SnapshotRange } from "../replica/replica-log.ts";
+
+const RANGE_ENTRIES = 16;
+const RANGE_BYTES = 4096;
+const RANGE_DIGEST_BYTES = 16;
+/** Longer values are hashed where they lie, and their hash stands in for them. */
+const COPIED_VALUE_BYTES = 1024;
+
+const scratch = new ByteWriter();
+
+export function sizeOfEntries(entries: Iterable<SnapshotEntry>): number {
+  let sizeBytes = 0;
+  for (const { key, value } of entries) sizeBytes += key.length + value.length;
+  return sizeBytes;
+}
+
+/** Whether a range ends with so many entries, whose values have so many bytes. */
+export function isRangeFull(count: number, valueBytes: number): boolean {
+  return count >= RANGE_ENTRIES || valueBytes >= RANGE_BYTES;
+}
+
+export function cutIntoRanges(entries: readonly SnapshotEntry[]): (readonly SnapshotEntry[])[] {
+  const ranges: SnapshotEntry[][] = [];
+  let from = 0;
+  let valueBytes = 0;
+  for (const [at, { value }] of entries.entries()) {
+    valueBytes += value.length;
+    if (at + 1 < entries.length && !isRangeFull(at + 1 - from, valueBytes)) continue;
+    ranges.push(entries.slice(from, at + 1));
+    from = at + 1;
+    valueBytes = 0;
+  }
+  return ranges;
+}
+
+/** @param entries at least one. */
+export function describeRange(entries: readonly SnapshotEntry[]): SnapshotRange {
+  scratch.length = 0;
+  for (const { key, value } of entries) {
+    const content = value.length > COPIED_VALUE_BYTES ? hash("sha256", value, "buffer") : value;
+    scratch.bytes(key, 0, key.length);
+    scratch.varint(value.length);
+    scratch.raw(content, 0, content.length);
+  }
+  const digest = hash("sha256", scratch.written(), "buffer").subarray(0, RANGE_DIGEST_BYTES);
+  return { lastKey: (entries.at(-1) as SnapshotEntry).key, digest };
+}

@@ -1,0 +1,175 @@
+/**
+ * Makes an incoming generation hold exactly the entries of a snapshot, whatever an earlier copy has left in it.
+ *
+ * Invariants
+ * 1. What was left is read once, in the order of its keys. Each entry is in a range that matches the snapshot's, or is deleted.
+ * 2. An entry is written only after all that was left up to its key has been read, and behind the deletions from that.
+ * 3. One batch is written while the next one is made. If it fails, so does the next call, and nothing more is written.
+ */
+
+import { writeU64 } from "../../base/bytes/bytes.ts";
+import { ScratchBuffer } from "../../base/bytes/scratch-buffer.ts";
+import type { Pace } from "../../base/time/pace.ts";
+import { type Generation, generationRange, KIND_DROPPED_TREE, KIND_PAGE } from "../../engine/format/key-codec.ts";
+import type { Store, StoreIterator } from "../../engine/store/store.ts";
+import type { RangeComparison, SnapshotEntry, SnapshotRange } from "../replica/replica-log.ts";
+import { describeRange, isRangeFull, sizeOfEntries } from "./copy-ranges.ts";
+
+const GENERATION_BYTES = 8;
+const USUAL_KEY_BYTES = 512;
+/** What is read from the database, or put into a batch, in one turn: less than a millisecond. */
+const SLICE_ENTRIES = 1024;
+const SLICE_BYTES = 256 * 1024;
+/** Deletions wait for the next write, up to so many. */
+const MAX_STALE_KEYS = 1024;
+
+export interface IncomingCopyDeps {
+  readonly store: Store;
+  readonly write: Store["write"];
+  readonly pace: Pace;
+  /** Ends the reading of what was left, of which there may be gigabytes between two keys of the snapshot. */
+  readonly signal: AbortSignal | undefined;
+}
+
+/** The next entries of a generation as a snapshot has them; none at the end. */
+export async function readSlice(iterator: StoreIterator | undefined, maxBytes = SLICE_BYTES): Promise<SnapshotEntry[]> {
+  const entries = (await iterator?.next(SLICE_ENTRIES, maxBytes)) ?? [];
+  return entries.map(({ key, value }) => ({ key: key.subarray(GENERATION_BYTES), value }));
+}
+
+export class IncomingCopy {
+  readonly generation: Generation;
+  /** Above the id of every tree that was written or kept. */
+  nextTreeId = 1;
+  readonly #deps: IncomingCopyDeps;
+  readonly #key = new ScratchBuffer(USUAL_KEY_BYTES);
+  #written: Promise<void> = Promise.resolve();
+  #isAllRead: boolean;
+  #iterator: StoreIterator | undefined;
+  /** Read and not looked at yet, the highest key first. */
+  #ahead: SnapshotEntry[] = [];
+  #staleKeys: Buffer[] = [];
+
+  constructor(generation: Generation, isResumed: boolean, deps: IncomingCopyDeps) {
+    this.generation = generation;
+    this.#isAllRead = !isResumed;
+    this.#deps = deps;
+  }
+
+  async compare(ranges: readonly SnapshotRange[]): Promise<RangeComparison> {
+    const isWanted: boolean[] = [];
+    let keptCount = 0;
+    let keptBytes = 0;
+    for (const { lastKey, digest } of ranges) {
+      const left = await this.#takeThrough(lastKey);
+      const isSame = left.length > 0 && describeRange(left).digest.equals(digest);
+      isWanted.push(!isSame);
+      if (isSame) {
+        for (const { key } of left) this.#noteTree(key);
+        keptCount += left.length;
+        keptBytes += sizeOfEntries(left);
+      } else this.#markStale(left);
+    }
+    return { isWanted, hasMore: !this.#isAllRead, keptCount, keptBytes };
+  }
+
+  /** Durable once `finish` has resolved. It walks `entries` once. */
+  async write(entries: Iterable<SnapshotEntry>): Promise<void> {
+    if (this.#isAllRead) return await this.#writeBatch(entries);
+    const all = [...entries];
+    const last = all.at(-1);
+    if (last !== undefined) this.#markStale(await this.#takeThrough(last.key));
+    await this.#writeBatch(all);
+  }
+
+  /** Deletes what was left behind the snapshot's last key. */
+  async finish(): Promise<void> {
+    this.#markStale(await this.#takeThrough(undefined));
+    if (this.#staleKeys.length > 0) await this.#writeBatch([]);
+    await this.#written;
+  }
+
+  /** Resolves with whether all that it was given is written. */
+  async close(): Promise<boolean> {
+    await this.#closeIterator();
+    return await this.#written.then(
+      () => true,
+      () => false,
+    );
+  }
+
+  async #closeIterator(): Promise<void> {
+    await this.#iterator?.close();
+    this.#iterator = undefined;
+  }
+
+  /** Takes what was left up to a key, or all. It returns as much as a range can hold, and the rest is stale. */
+  async #takeThrough(lastKey: Buffer | undefined): Promise<readonly SnapshotEntry[]> {
+    const taken: SnapshotEntry[] = [];
+    for (let valueBytes = 0; !this.#isAllRead; ) {
+      const entry = this.#ahead.at(-1);
+      if (entry === undefined) await this.#readAhead();
+      else if (lastKey !== undefined && entry.key.compare(lastKey) > 0) break;
+      else {
+        this.#ahead.pop();
+        if (isRangeFull(taken.length, valueBytes)) this.#staleKeys.push(entry.key);
+        else taken.push(entry);
+        valueBytes += entry.value.length;
+      }
+    }
+    return taken;
+  }
+
+  async #readAhead(): Promise<void> {
+    const { store, pace, signal } = this.#deps;
+    signal?.throwIfAborted();
+    if (this.#staleKeys.length >= MAX_STALE_KEYS) await this.#writeBatch([]);
+    this.#iterator ??= store.iterate(generationRange(this.generation));
+    this.#ahead = (await readSlice(this.#iterator)).reverse();
+    this.#isAllRead = this.#ahead.length === 0;
+    if (this.#isAllRead) await this.#closeIterator();
+    else if (pace.isOver()) await pace.nextSlice();
+  }
+
+  #markStale(entries: readonly SnapshotEntry[]): void {
+    for (const { key } of entries) this.#staleKeys.push(key);
+  }
+
+  async #writeBatch(entries: Iterable<SnapshotEntry>): Promise<void> {
+    const { store, pace } = this.#deps;
+    if (pace.isOver()) await pace.nextSlice();
+    const batch = store.newBatch();
+    // A resumed copy compares whatever it finds, so half a batch does no harm. A stale key may be put again, though.
+    const mayBeSplit = this.#staleKeys.length === 0;
+    for (const key of this.#staleKeys.splice(0)) batch.delete(this.#storeKey(key));
+    let sliceEndBytes = SLICE_BYTES;
+    for (const { key, value } of entries) {
+      this.#noteTree(key);
+      batch.put(this.#storeKey(key), value);
+      if (batch.operationCount % SLICE_ENTRIES > 0 && batch.sizeBytes < sliceEndBytes) continue;
+      sliceEndBytes = batch.sizeBytes + SLICE_BYTES;
+      await pace.nextSlice();
+    }
+    await this.#written.catch((error: unknown) => {
+      batch.discard();
+      throw error;
+    });
+    // LevelDB's later synced batches do not cover it (docs/decisions/0010): it must be durable before the switch.
+    this.#written = this.#deps.write(batch, { sync: true, mayBeSplit });
+    this.#written.catch(() => undefined);
+  }
+
+  /** Valid until the next call. */
+  #storeKey(key: Buffer): Buffer {
+    const whole = this.#key.first(GENERATION_BYTES + key.length);
+    writeU64(whole, 0, this.generation);
+    whole.set(key, GENERATION_BYTES);
+    return whole;
+  }
+
+  /** A tree that waits for the collector does so here, too: its id must not be given to another one. */
+  #noteTree(key: Buffer): void {
+    const isOfTree = key[0] === KIND_PAGE || key[0] === KIND_DROPPED_TREE;
+    if (isOfTree) this.nextTreeId = Math.max(this.nextTreeId, key.readUIntBE(1, 6) + 1);
+  }
+}

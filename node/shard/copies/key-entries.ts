@@ -1,0 +1,95 @@
+/**
+ * The live keys of a stored slot as log entries, each with the one SET or RESTORE that creates its key.
+ * Refuses a value that is larger than an entry or than the free memory.
+ */
+
+import { Argv } from "../../base/argv.ts";
+import { OperatingError } from "../../base/errors.ts";
+import type { Pace } from "../../base/time/pace.ts";
+import {
+  commandSizeBytes,
+  ENTRY_HEADER_BYTES,
+  EntryHeader,
+  viewOf,
+  writeCommand,
+  writeHeader,
+} from "../../binlog/entry.ts";
+import { dumpAsRdb } from "../../commands/keys/dump-rdb.ts";
+import {
+  inlineStringOf,
+  openStoredKey,
+  type PageSource,
+  restoreCommandOf,
+  type StoredRecord,
+  setCommandOf,
+  treeBytesOf,
+} from "../../commands/keys/stored-key.ts";
+import { pageKey, recordKeyOffset } from "../../engine/format/key-codec.ts";
+import { isRecordExpired } from "../../engine/format/record-format.ts";
+import type { Store } from "../../engine/store/store.ts";
+import { replyLimit } from "../../resp/limits.ts";
+import type { StoredSlot } from "../hash/stored-slot.ts";
+import { MAX_ENTRY_BYTES } from "../slot-data.ts";
+
+const READ_RECORDS = 256;
+const READ_BYTES = 256 * 1024;
+/** A value is in memory as a payload, as a command and as an entry. */
+const COPY_COUNT = 3;
+
+export interface KeySource {
+  readonly table: number;
+  readonly slot: number;
+  readonly generation: number;
+  /** Pages are read from here, so nothing may be written to the slot meanwhile. */
+  readonly store: Pick<Store, "getSync">;
+  readonly pace: Pace;
+}
+
+/** All entries have the slot's term, index and time. Closes `stored`. @throws OperatingError ValueTooLarge */
+export async function* readKeyEntries(stored: StoredSlot, source: KeySource): AsyncGenerator<Buffer> {
+  const { table, slot, generation, store, pace } = source;
+  const { position, nowMs, hashKey } = stored;
+  const { term, index } = position;
+  const header = Object.assign(new EntryHeader(), { table, slot, term, index, nowMs, level: 1, count: 1 });
+  const pages: PageSource = { hashKey, readPage: (tree, page) => store.getSync(pageKey(generation, tree, page)) };
+  try {
+    for (const [database, records] of stored.databases.entries()) {
+      const read = () => records.next(READ_RECORDS, READ_BYTES);
+      for (let entries = await read(); entries.length > 0; entries = await read()) {
+        for (const { key, value } of entries) {
+          if (pace.isOver()) await pace.nextSlice();
+          if (isRecordExpired(value, 0, nowMs)) continue;
+          const record = { key: key.subarray(recordKeyOffset(key)), value };
+          const text = inlineStringOf(value);
+          const command = text ? setCommandOf(record, text) : restoreCommandOf(record, await dump(record, pages, pace));
+          yield encode(header, Object.assign(Argv.of(...command), { database }));
+        }
+      }
+    }
+  } finally {
+    await stored.close();
+  }
+}
+
+async function dump(record: StoredRecord, pages: PageSource, pace: Pace): Promise<Buffer> {
+  const opened = openStoredKey(record, pages);
+  const sizeBytes = treeBytesOf(opened.record);
+  if (sizeBytes > MAX_ENTRY_BYTES || (sizeBytes > READ_BYTES && !replyLimit.hasRoom(COPY_COUNT * sizeBytes))) {
+    throw new OperatingError(
+      "ValueTooLarge",
+      `a value of ${sizeBytes} bytes cannot be saved in lost-writes: it must be below 1 GiB, and needs three times its size in memory; give the node more memory, or copy its data directory and then remove it`,
+    );
+  }
+  for (const steps = dumpAsRdb(opened); ; ) {
+    const step = steps.next();
+    if (step.done) return step.value;
+    if (pace.isOver()) await pace.nextSlice();
+  }
+}
+
+function encode(header: EntryHeader, argv: Argv): Buffer {
+  const buf = Buffer.alloc(ENTRY_HEADER_BYTES + commandSizeBytes(argv));
+  const view = viewOf(buf);
+  writeCommand({ buf, view }, writeHeader(view, 0, header), argv);
+  return buf;
+}

@@ -1,0 +1,247 @@
+/**
+ * Copies of a slot as a whole, over the engine: snapshots to send and to take in, and to hash when replicas are
+ * compared.
+ *
+ * Invariants
+ * 1. A snapshot is the state at the applied index that the slot record read in it says; writes go on meanwhile.
+ * 2. What is taken in lies under a generation of its own until `commit`, which the log knows of before the database.
+ *    A commit that the log refuses has not happened; one that the database refuses behind the log ends the node.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { nextTurn } from "../../base/clock.ts";
+import { OperatingError } from "../../base/errors.ts";
+import { Pace } from "../../base/time/pace.ts";
+import type { Engine } from "../../engine/engine.ts";
+import { generationDataRange, generationRange, slotKey } from "../../engine/format/key-codec.ts";
+import { decodeSlotRecord, type SlotRecord } from "../../engine/format/slot-record.ts";
+import type { SlotSpace } from "../../engine/slot-space.ts";
+import type { Store, StoreSnapshot } from "../../engine/store/store.ts";
+import { FAILOVER_LEVEL } from "../../meta/protocol-version.ts";
+import type { DiskRoom } from "../disk/room.ts";
+import { StoredSlot } from "../hash/stored-slot.ts";
+import type {
+  RangeComparison,
+  SnapshotEntry,
+  SnapshotRange,
+  SnapshotSink,
+  SnapshotSource,
+  SnapshotState,
+} from "../replica/replica-log.ts";
+import type { SlotCopies } from "../replica/slot-replica.ts";
+import type { ShardNode } from "../shard-node.ts";
+import type { Shards } from "../shards.ts";
+import type { SlotShard } from "../slot-shard.ts";
+import { IncomingCopy } from "./incoming-copy.ts";
+import { readKeyEntries } from "./key-entries.ts";
+import { OutgoingCopy } from "./outgoing-copy.ts";
+
+export interface SlotCopiesDeps {
+  readonly engine: Engine;
+  readonly store: Store;
+  readonly node: ShardNode;
+  readonly shards: Shards;
+  readonly room: DiskRoom;
+}
+
+export class EngineSlotCopies implements SlotCopies {
+  readonly #deps: SlotCopiesDeps;
+
+  constructor(deps: SlotCopiesDeps) {
+    this.#deps = deps;
+  }
+
+  refuse(sizeBytes: number): string | undefined {
+    return this.#deps.room.refuseCopy(sizeBytes);
+  }
+
+  /** @throws OperatingError StoreFull, when what is dirty cannot be flushed, and SourceDiskShort (source-room.ts). */
+  async open(shard: SlotShard, receiverIndex: number, skipsIndex: boolean): Promise<SnapshotSource> {
+    const { engine, store, room } = this.#deps;
+    const space = spaceOf(engine, shard);
+    if (!shard.isConsistent || engine.durableIndex(space) <= receiverIndex) await engine.flusher.flush(space);
+    // LevelDB reports a damaged block only at the end of a range, so a copy must read its range to the end.
+    const rangeOf = skipsIndex ? generationDataRange : generationRange;
+    return await this.#freeze(shard, (snapshot, record) => {
+      const iterator = record && room.sources.guard(() => store.iterate(rangeOf(record.generation), snapshot));
+      return new OutgoingCopy(iterator, record, this.#paceOf(shard));
+    });
+  }
+
+  async install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
+    const { engine, store } = this.#deps;
+    const isResumable = this.#canResume();
+    const kept = engine.incoming.take(shard);
+    const generation = kept ?? (await engine.incoming.create(isResumable ? shard : undefined));
+    const write = engine.flusher.write.bind(engine.flusher);
+    const copy = new IncomingCopy(generation, kept !== undefined, { store, write, pace: this.#paceOf(shard), signal });
+    return new EngineSnapshotSink(this.#deps, { shard, state, copy, isResumable });
+  }
+
+  hasPartial(shard: SlotShard): boolean {
+    return this.#canResume() && this.#deps.engine.incoming.has(shard);
+  }
+
+  dropPartial(shard: SlotShard): void {
+    // What the database refuses now is discarded before the next copy.
+    this.#deps.engine.incoming.discardKept(shard).catch(() => undefined);
+  }
+
+  /** Below this level a source may not know how. */
+  #canResume(): boolean {
+    return this.#deps.node.deps.level() >= FAILOVER_LEVEL;
+  }
+
+  /** @throws OperatingError StoreFull, as `open`. */
+  async openStored(shard: SlotShard): Promise<StoredSlot> {
+    const { engine, store } = this.#deps;
+    const space = spaceOf(engine, shard);
+    const { hashKey } = space;
+    await engine.flusher.flush(space);
+    const discardIndex = space.hasKeyIndex ? () => engine.indexes.discard(space) : undefined;
+    return await this.#freeze(shard, (snapshot, record) =>
+      StoredSlot.open(store, { snapshot, record, hashKey, discardIndex }),
+    );
+  }
+
+  async *readKeys(shard: SlotShard): AsyncIterable<Buffer> {
+    const { engine, store } = this.#deps;
+    const { generation } = spaceOf(engine, shard);
+    const source = { table: shard.table, slot: shard.slot, generation, store, pace: this.#paceOf(shard) };
+    yield* readKeyEntries(await this.openStored(shard), source);
+  }
+
+  #paceOf({ table }: SlotShard): Pace {
+    return new Pace(this.#deps.engine.account, "copy", table);
+  }
+
+  /** Lets `open` use a snapshot briefly. The record is undefined where the slot has never had data. */
+  async #freeze<T>(
+    shard: SlotShard,
+    open: (snapshot: StoreSnapshot, record: SlotRecord | undefined) => T | Promise<T>,
+  ): Promise<T> {
+    const { store } = this.#deps;
+    const snapshot = store.snapshot();
+    try {
+      const pin = store.pin(snapshot);
+      const [value] = await pin.getMany([slotKey(shard.table, shard.slot)]).finally(() => pin.close());
+      return await open(snapshot, value && decodeSlotRecord(value));
+    } finally {
+      await snapshot.close();
+    }
+  }
+}
+
+class EngineSnapshotSink implements SnapshotSink {
+  readonly #deps: SlotCopiesDeps;
+  readonly #shard: SlotShard;
+  readonly #state: SnapshotState;
+  readonly #copy: IncomingCopy;
+  readonly #isResumable: boolean;
+  #isEnded = false;
+
+  constructor(
+    deps: SlotCopiesDeps,
+    target: {
+      readonly shard: SlotShard;
+      readonly state: SnapshotState;
+      readonly copy: IncomingCopy;
+      readonly isResumable: boolean;
+    },
+  ) {
+    this.#deps = deps;
+    this.#shard = target.shard;
+    this.#state = target.state;
+    this.#copy = target.copy;
+    this.#isResumable = target.isResumable;
+  }
+
+  compare(ranges: readonly SnapshotRange[]): Promise<RangeComparison> {
+    return this.#copy.compare(ranges);
+  }
+
+  async write(entries: Iterable<SnapshotEntry>): Promise<void> {
+    assert(!this.#isEnded, "a snapshot that has ended takes no more");
+    await this.#copy.write(entries);
+  }
+
+  async commit(): Promise<void> {
+    assert(!this.#isEnded, "a snapshot is committed once");
+    await this.#copy.finish();
+    this.#isEnded = true;
+    const shard = this.#shard;
+    const { position, nowMs, keyCount, expiringCount, sizeBytes, termEnds, databases } = this.#state;
+    const { engine, node } = this.#deps;
+    const record = {
+      replica: shard.log.replica,
+      generation: this.#copy.generation,
+      applied: position,
+      nowMs,
+      keyCount,
+      expiringCount,
+      nextTreeId: this.#copy.nextTreeId,
+      sizeBytes,
+      termEnds,
+      databases,
+    };
+    await shard.whileIdle(async () => {
+      let isLogged = false;
+      try {
+        await engine.adopt(spaceOf(engine, shard), record, async () => {
+          await this.#recordPosition();
+          isLogged = true;
+        });
+      } catch (error) {
+        // The log is at the snapshot's position, the data are not: a recovery knows what to do with that, nothing else.
+        if (isLogged) node.deps.fatal(error);
+        // The log stands where it stood: nothing has happened but for the generation.
+        else await engine.incoming.discard(record.generation);
+        throw error;
+      }
+      shard.resetState({ ...position, nowMs });
+    });
+  }
+
+  async abort(): Promise<void> {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    await this.#copy.close();
+    await this.#deps.engine.incoming.discard(this.#copy.generation);
+  }
+
+  async suspend(): Promise<void> {
+    if (this.#isEnded || !this.#isResumable) return await this.abort();
+    this.#isEnded = true;
+    const { incoming } = this.#deps.engine;
+    if (await this.#copy.close()) await incoming.keep(this.#shard, this.#copy.generation);
+    else await incoming.discard(this.#copy.generation);
+  }
+
+  /** The log knows of the switch, durably, before the database. */
+  async #recordPosition(): Promise<void> {
+    const { engine, node, shards } = this.#deps;
+    const { log } = this.#shard;
+    const { writer, syncer } = node.log;
+    while (writer.hasUnwritten) await endTurn(shards);
+    // From here on: a turn of others that failed before says nothing of this one.
+    const { failedTurnCount } = shards;
+    const replacedCrc = spaceOf(engine, this.#shard).flushed.applied.crc;
+    writer.appendPosition(log, log.replica, { ...this.#state.position, replacedCrc });
+    while (writer.hasUnwritten) await endTurn(shards);
+    if (shards.failedTurnCount !== failedTurnCount) {
+      throw new OperatingError("SnapshotRefused", "cannot write the snapshot's position to the binlog; retrying");
+    }
+    await syncer.sync();
+  }
+}
+
+function endTurn(shards: Shards): Promise<void> {
+  shards.requestEnd();
+  return nextTurn();
+}
+
+function spaceOf(engine: Engine, shard: SlotShard): SlotSpace {
+  const space = engine.slot(shard.table, shard.slot);
+  assert(space !== undefined, "a replica's slot is open");
+  return space;
+}

@@ -1,0 +1,96 @@
+/** What long reads and long writes share: when they are refused, and that they let go of all they hold when they end. */
+
+import type { Argv } from "../../base/argv.ts";
+import { assert } from "../../base/assert.ts";
+import type { SlotLog } from "../../binlog/log-index.ts";
+import type { DataCommand, DataContext } from "../../commands/table/command.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import type { LongRun, SlotExecutor, StepOutcome } from "../executor.ts";
+import type { KeyspaceCounts } from "../keyspace-counts.ts";
+import type { ShardNode } from "../shard-node.ts";
+import type { SlotData } from "../slot-data.ts";
+
+/** The last step of a long write, which is one transaction of the slot. */
+export interface PreparedWrite {
+  readonly command: DataCommand;
+  execute(context: Omit<DataContext, "argv">): void;
+  /** Called where `execute` changed something: makes the log entry, and the commit follows. */
+  append(): void;
+}
+
+/** What a run needs of its SlotShard. */
+export interface RunHost extends Pick<SlotExecutor, "onTouched"> {
+  readonly data: SlotData;
+  readonly log: SlotLog;
+  readonly keyspace: KeyspaceCounts;
+  /** Grows whenever the data may change other than by a command of this leader. */
+  readonly interruptionCount: number;
+  readonly isConsistent: boolean;
+  nowMs(): number;
+  /** See `Leaderships.noteUse`. */
+  noteUse(): void;
+  /** Whether the command may run now. If not, the refusal is set. */
+  admits(command: DataCommand): boolean;
+  /** Refuses a run that must begin again. */
+  refuseForNow(): "refused";
+  refuseFault(thrown: unknown): "refused";
+  executePrepared(write: PreparedWrite, reply: ReplyWriter): Exclude<StepOutcome, "more">;
+}
+
+export abstract class SlotRun implements LongRun {
+  protected readonly host: RunHost;
+  protected readonly node: ShardNode;
+  protected readonly command: DataCommand;
+  protected readonly argv: Argv;
+  #loading: Promise<void> = Promise.resolve();
+  #interruptionCount: number | undefined;
+  #isEnded = false;
+
+  constructor(host: RunHost, node: ShardNode, call: { readonly command: DataCommand; readonly argv: Argv }) {
+    this.host = host;
+    this.node = node;
+    this.command = call.command;
+    this.argv = call.argv;
+  }
+
+  step(reply: ReplyWriter): StepOutcome {
+    assert(!this.#isEnded, "a run that has ended makes no more steps");
+    const { node } = this;
+    node.activity.enter(this.host.log.table, this.command.activityCode);
+    const outcome = this.#attempt(reply);
+    node.activity.leave();
+    if (outcome === "done") node.executedCount++;
+    if (outcome === "done" || outcome === "refused") this.cancel();
+    return outcome;
+  }
+
+  loaded(): Promise<void> {
+    return this.#loading;
+  }
+
+  cancel(): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.release();
+  }
+
+  protected abstract advance(reply: ReplyWriter): StepOutcome;
+  protected abstract release(): void;
+
+  protected waitFor(loading: Promise<void>): "miss" {
+    this.#loading = loading;
+    return "miss";
+  }
+
+  #attempt(reply: ReplyWriter): StepOutcome {
+    const { host } = this;
+    if (!host.admits(this.command)) return "refused";
+    this.#interruptionCount ??= host.interruptionCount;
+    if (this.#interruptionCount !== host.interruptionCount) return host.refuseForNow();
+    try {
+      return this.advance(reply);
+    } catch (thrown) {
+      return host.refuseFault(thrown);
+    }
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * LongWrite: a large write whose value and log entry are prepared in steps. Nothing of it can be seen before the last step,
+ * which commits it. Long writes that change the same collection run one after another. If another command changes that
+ * collection meanwhile, the draft is of no use, and the last step executes the whole command.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { LARGE_ENTRY_BYTES } from "../../binlog/entry.ts";
+import { sliceWrite } from "../../commands/steps/write-slices.ts";
+import type { DataCommand } from "../../commands/table/command.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import type { StepOutcome } from "../executor.ts";
+import { DraftedWrite } from "./drafted-write.ts";
+import { type PreparedWrite, SlotRun } from "./long-run.ts";
+
+/** Whether a write gains by running in steps: for its value, or at least for its log entry. */
+export function isLongWrite(command: DataCommand, argv: Argv): boolean {
+  if (command.flags.includes("blocking") || command.flags.includes("random")) return false;
+  return argv.sizeBytes() >= LARGE_ENTRY_BYTES || sliceWrite(command, argv) !== undefined;
+}
+
+export class LongWrite extends SlotRun {
+  readonly #slices = sliceWrite(this.command, this.argv);
+  readonly #payload =
+    this.argv.sizeBytes() >= LARGE_ENTRY_BYTES ? this.node.log.writer.prepare([this.argv]) : undefined;
+  #drafted: DraftedWrite | undefined;
+  #hasWaited = false;
+  #leaveQueue: (() => void) | undefined;
+  #announce: (() => void) | undefined;
+  #forgetKey: (() => void) | undefined;
+
+  protected advance(reply: ReplyWriter): StepOutcome {
+    const { host } = this;
+    const waiting = this.#hasWaited ? undefined : this.#queueUp();
+    if (waiting !== undefined) return this.waitFor(waiting);
+    if (this.#payload?.step() === false) return "more";
+    this.#drafted ??= this.#beginDraft();
+    if (this.#drafted !== undefined) {
+      const outcome = this.#drafted.step(host.nowMs());
+      if (outcome !== "ready") return outcome === "miss" ? this.waitFor(this.#drafted.loading) : outcome;
+    }
+    const outcome = host.executePrepared(this.#prepared(), reply);
+    if (outcome === "done") this.#announce?.();
+    return outcome === "miss" ? this.waitFor(host.data.loaded()) : outcome;
+  }
+
+  protected release(): void {
+    this.#payload?.discard();
+    this.#forgetKey?.();
+    this.#drafted?.close();
+    this.#leaveQueue?.();
+  }
+
+  /** What it waits for before it takes memory: earlier long writes of its collection, and a database that is behind. */
+  #queueUp(): Promise<void> | undefined {
+    const { data, log } = this.host;
+    this.#hasWaited = true;
+    if (!this.#slices?.needsOldValue) return data.relief();
+    const { before, leave } = this.node.draftQueues.enter(
+      `${log.table}/${log.slot}/${this.argv.database}/${this.argv.text(1)}`,
+    );
+    this.#leaveQueue = leave;
+    return before?.then(() => data.relief()) ?? data.relief();
+  }
+
+  #beginDraft(): DraftedWrite | undefined {
+    const { command, argv, host } = this;
+    const slices = this.#slices;
+    if (slices === undefined) return undefined;
+    const drafted = new DraftedWrite({ command, argv, slices }, host.data, this.node.deps.clock);
+    const key = { database: argv.database, key: argv.view(1) };
+    if (slices.needsOldValue) this.#forgetKey = host.onTouched(key, () => drafted.close());
+    return drafted;
+  }
+
+  #prepared(): PreparedWrite {
+    const { command, argv, node, host } = this;
+    return {
+      command,
+      execute: (context) => {
+        context.tx.database = argv.database;
+        const execute: DataCommand["execute"] = (whole) => (this.#drafted ?? command).execute(whole);
+        node.events.run(host.log.table, { ...command, execute }, { argv, ...context });
+        this.#announce = node.events.announceLast;
+      },
+      append: () => {
+        if (this.#payload === undefined) node.log.writer.append(host.log, node.stamp, argv);
+        else node.log.writer.appendPrepared(host.log, node.stamp, this.#payload);
+        this.#drafted?.beforeCommit();
+      },
+    };
+  }
+}

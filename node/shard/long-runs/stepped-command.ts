@@ -1,0 +1,260 @@
+/**
+ * SteppedCommand: executes a command in steps, without a transaction that stays open. It reads copies of the slots' records and
+ * pages, and writes into memory of its own (engine/transactions/trial-transaction.ts). Its pages then go to a draft, so the transaction that
+ * commits it only writes the records. A leader and a replay use it alike.
+ *
+ * Invariants
+ * 1. Its owner makes sure that no key which it has read changes, and gives it up from `validUntilMs` on.
+ * 2. Then `apply` has the effect that the command would have in that transaction, down to the ids of new trees.
+ */
+
+import { present } from "../../base/assert.ts";
+import { readU48, writeU48 } from "../../base/bytes/bytes.ts";
+import type { HashKey } from "../../base/bytes/hash.ts";
+import type { Clock } from "../../base/clock.ts";
+import { Prng } from "../../base/prng.ts";
+import type { Steps } from "../../base/steps.ts";
+import { type AtCommit, steppingOf } from "../../commands/steps/in-steps.ts";
+import { WHOLE_REPLY } from "../../commands/steps/reply-part.ts";
+import {
+  descriptorsOffset,
+  isRecordTree,
+  recordEndMs,
+  recordPayloadStart,
+  recordTreeIds,
+  recordType,
+} from "../../engine/format/record-format.ts";
+import { type PageNumber, type Transaction, type TreeId, View } from "../../engine/transaction.ts";
+import { ReadOnlyTransaction } from "../../engine/transactions/read-only-transaction.ts";
+import { TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
+import { FIRST_DRAFT_TREE, type ValueDraft } from "../../engine/transactions/value-draft.ts";
+import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import type { BatchStep } from "../executor.ts";
+import type { SlotData, TransactionStamp } from "../slot-data.ts";
+
+/** A step ends after this time or this many pauses, whichever comes first. */
+const STEP_MS = 2;
+const STEP_PAUSES = 32;
+/** Pages that go to the draft in one transaction. */
+const DRAFT_PAGES = 32;
+/** Copies of pages that are kept for the lookups in a tree: 4 MiB. */
+const MAX_KEPT_PAGES = 1024;
+const NO_BYTES = Buffer.alloc(0);
+const view = new View();
+
+/** Works for about 2 ms, or until `isEnough`. True when all the work is done. */
+export function takeStep(steps: Steps, clock: Clock, isEnough = (): boolean => false): boolean {
+  const untilMs = clock.monotonicMs() + STEP_MS;
+  for (let count = 0; count < STEP_PAUSES; count++) {
+    if (steps.next().done) return true;
+    if (isEnough() || clock.monotonicMs() >= untilMs) break;
+  }
+  return false;
+}
+
+/** The slots that a command may read. */
+export interface StepSlots {
+  /** The slot that `apply` writes to. */
+  readonly home: number;
+  slotOf(buf: Buffer, start: number, end: number): number;
+  dataOf(slot: number): SlotData;
+}
+
+export function oneSlot(data: SlotData): StepSlots {
+  return { home: 0, slotOf: () => 0, dataOf: () => data };
+}
+
+export type StepStamp = Omit<TransactionStamp, "mayMiss">;
+
+export class SteppedCommand {
+  readonly trial: TrialTransaction;
+  readonly #stamp: StepStamp;
+  readonly #data: SlotData;
+  readonly #readers = new Map<number, SlotReader>();
+  #atCommit: AtCommit | void = undefined;
+  #draft: ValueDraft | undefined;
+  /** By the trial's ids: a tree's id in the slot, or in the draft if it is new. */
+  #treeIds: readonly TreeId[] = [];
+  #changesOldTrees = false;
+
+  constructor(slots: StepSlots, stamp: StepStamp) {
+    const data = slots.dataOf(slots.home);
+    const reading = { ...stamp, mayMiss: false };
+    data.begin(reading);
+    const { hashKey } = data.tx;
+    data.rollback();
+    const transactionOf = (slot: number) => {
+      const reader = this.#readers.get(slot) ?? new SlotReader(slots.dataOf(slot), reading, hashKey);
+      this.#readers.set(slot, reader);
+      return reader;
+    };
+    this.#stamp = stamp;
+    this.#data = data;
+    this.trial = new TrialTransaction(
+      { slotOf: slots.slotOf, transactionOf },
+      { nowMs: stamp.nowMs, random: new Prng(stamp.seed), hashKey },
+    );
+  }
+
+  /** When the first of the keys expires that it has read or written, in ms since 1970. */
+  get validUntilMs(): number {
+    const written = this.trial.changes.map(({ value }) => (value && recordEndMs(value, 0)) || Infinity);
+    return Math.min(...written, ...Array.from(this.#readers.values(), (reader) => reader.firstExpiryMs));
+  }
+
+  /** Executes the command. @param tx the trial, or a wrapper of it. @throws MISS only while the database is closed. */
+  *execute({ command, argv }: BatchStep, reply: ReplyWriter, tx: Transaction = this.trial): Steps {
+    const context = { argv, reply, tx, part: WHOLE_REPLY, stamp: this.#stamp };
+    const stepping = steppingOf(command);
+    tx.database = argv.database;
+    if (stepping === undefined) command.execute(context);
+    else this.#atCommit = yield* stepping.begin(context);
+  }
+
+  /** After `execute` of a command whose keys all lie in the home slot: moves its pages to a draft. */
+  *prepareCommit(): Steps {
+    let newCount = 0;
+    this.#treeIds = this.trial.trees.map(({ origin }) => origin?.tree ?? FIRST_DRAFT_TREE + newCount++);
+    const pages = this.#takePages();
+    for (let next = pages.next(); !next.done; yield) {
+      const isFirst = this.#draft === undefined;
+      this.#draft ??= this.#data.openDraft();
+      const tx = this.#draft.begin(this.#stamp.nowMs);
+      tx.readSynchronously();
+      try {
+        for (let i = 0; isFirst && i < newCount; i++) tx.newTreeId();
+        for (let i = 0; i < DRAFT_PAGES && !next.done; i++, next = pages.next()) putPage(tx, next.value);
+      } catch (thrown) {
+        tx.rollback();
+        throw thrown;
+      }
+      tx.commit();
+    }
+  }
+
+  /** Runs in the home slot's transaction in place of the command. After a MISS it can be called again. */
+  apply(tx: Transaction): void {
+    const { database } = tx;
+    const { changes, trees } = this.trial;
+    this.#draft?.claimTrees(tx, NO_BYTES);
+    const owned = new Set<TreeId>();
+    for (const { database, key, value } of changes) {
+      tx.database = database;
+      const isStored = tx.readRecord(key, 0, key.length, view);
+      for (const tree of isStored ? recordTreeIds(view.buf, view.start, view.end) : []) owned.add(tree);
+      if (value === undefined) tx.deleteRecord(key, 0, key.length);
+      else this.#writeRecord(tx, key, value);
+    }
+    for (const [i, { origin, isDiscarded }] of trees.entries()) {
+      // The expirer may have removed an expired record meanwhile, and its trees with it.
+      if (isDiscarded && (origin === undefined || owned.has(origin.tree))) tx.discardTree(this.#inSlot(i + 1));
+    }
+    tx.database = database;
+    this.#atCommit?.(tx);
+  }
+
+  /** The transaction of `apply` is about to commit. */
+  beforeCommit(): void {
+    this.#draft?.moveToSlot(!this.#changesOldTrees);
+  }
+
+  /** Frees the draft, unless the slot has taken it. Not within a transaction. */
+  close(): void {
+    this.#draft?.close();
+    this.#draft = undefined;
+  }
+
+  /** Each page leaves the trial as it is taken, so that a large value is in memory once. */
+  *#takePages(): Generator<PageWrite, void> {
+    for (const [i, { origin, written, deleted, isDiscarded }] of this.trial.trees.entries()) {
+      if (origin !== undefined && isDiscarded) continue;
+      const tree = this.#treeIds[i] as TreeId;
+      this.#changesOldTrees ||= origin !== undefined && written.size + deleted.length > 0;
+      for (const page of deleted) yield { tree, page, bytes: undefined, isOld: true };
+      for (const [page, bytes] of written) {
+        written.delete(page);
+        yield { tree, page, bytes, isOld: page < (origin?.pageEnd ?? 0) };
+      }
+    }
+  }
+
+  #writeRecord(tx: Transaction, key: Buffer, value: Buffer): void {
+    const copy = Buffer.from(value);
+    const start = recordPayloadStart(copy, 0);
+    if (isRecordTree(copy, 0)) {
+      const first = start + descriptorsOffset(recordType(copy, 0));
+      for (let at = first; at + DESCRIPTOR_BYTES <= copy.length; at += DESCRIPTOR_BYTES) {
+        writeU48(copy, at, this.#inSlot(readU48(copy, at)));
+      }
+    }
+    tx.writeRecord({ buf: key, start: 0, end: key.length }, copy.subarray(0, start), copy, start, copy.length);
+  }
+
+  #inSlot(trialId: TreeId): TreeId {
+    const tree = present(this.#treeIds[trialId - 1], "a tree of the trial");
+    return this.#draft?.inSlot(tree) ?? tree;
+  }
+}
+
+interface PageWrite {
+  readonly tree: TreeId;
+  readonly page: PageNumber;
+  /** Undefined: the page is deleted. */
+  readonly bytes: Buffer | undefined;
+  /** The slot has a page of this number. */
+  readonly isOld: boolean;
+}
+
+function putPage(tx: Transaction, { tree, page, bytes, isOld }: PageWrite): void {
+  // The slot's size stays right only if the transaction knows the size of what it replaces.
+  if (isOld) tx.readPage(tree, page, view);
+  if (bytes === undefined) tx.deletePage(tree, page);
+  else tx.writePage(tree, page, bytes);
+}
+
+/** Reads a slot with one short transaction for each record and page, on this thread. Its copies stay valid for ever. */
+class SlotReader extends ReadOnlyTransaction {
+  /** The earliest expiry among the live records that were read. */
+  firstExpiryMs = Number.POSITIVE_INFINITY;
+  readonly #data: SlotData;
+  readonly #stamp: TransactionStamp;
+  readonly #pages = new Map<TreeId, Map<PageNumber, Buffer>>();
+  #pageCount = 0;
+
+  constructor(data: SlotData, stamp: TransactionStamp, hashKey: HashKey) {
+    super(stamp.nowMs, hashKey);
+    this.#data = data;
+    this.#stamp = stamp;
+  }
+
+  readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
+    const value = this.#copy((tx) => tx.readRecord(buf, start, end, view));
+    const expireAtMs = value === undefined ? 0 : recordEndMs(value, 0);
+    if (expireAtMs > this.nowMs) this.firstExpiryMs = Math.min(this.firstExpiryMs, expireAtMs);
+    return this.show(value, out);
+  }
+
+  readPage(tree: TreeId, page: PageNumber, out: View): void {
+    if (this.show(this.#pages.get(tree)?.get(page), out)) return;
+    const bytes = this.#copy((tx) => {
+      tx.readPage(tree, page, view);
+      return true;
+    }) as Buffer;
+    if (this.#pageCount++ % MAX_KEPT_PAGES === 0) this.#pages.clear();
+    this.#pages.set(tree, (this.#pages.get(tree) ?? new Map<PageNumber, Buffer>()).set(page, bytes));
+    this.show(bytes, out);
+  }
+
+  /** A copy of what `read` points `view` at. */
+  #copy(read: (tx: Transaction) => boolean): Buffer | undefined {
+    const data = this.#data;
+    data.begin(this.#stamp);
+    try {
+      data.tx.database = this.database;
+      return read(data.tx) ? Buffer.from(view.buf.subarray(view.start, view.end)) : undefined;
+    } finally {
+      data.rollback();
+    }
+  }
+}

@@ -1,0 +1,289 @@
+/**
+ * SteppedRun: a command whose work grows with its data, run in steps on the leader. It locks its keys (key-locks.ts), executes the
+ * command beside the slots (stepped-command.ts), passes the reply on in parts, and commits in its last step.
+ * A command over several slots is logged as its effects, as in table-run.ts. They are prepared in steps, too.
+ *
+ * Invariants
+ * 1. Its reply and its effect are those that the command would have in one go, at the time of the last step.
+ * 2. If one of its keys changes or expires meanwhile, it is refused without a trace, and its caller begins it again.
+ *    After MAX_RESTARTS it does all its work in one step, so it always ends.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { assert } from "../../base/assert.ts";
+import { OperatingError } from "../../base/errors.ts";
+import { finishSteps, type Steps } from "../../base/steps.ts";
+import { LARGE_ENTRY_BYTES } from "../../binlog/entry.ts";
+import { appendGroup } from "../../binlog/group-writer.ts";
+import type { PreparedCommands } from "../../binlog/prepared-commands.ts";
+import { replaceValues } from "../../commands/multi-slot/slot-effects.ts";
+import { steppingOf } from "../../commands/steps/in-steps.ts";
+import { slotOfKeys } from "../../commands/table/key-slots.ts";
+import { lookups } from "../../datatypes/record.ts";
+import { MISS } from "../../engine/transaction.ts";
+import { type SlotLayout, slotOf } from "../../meta/slot.ts";
+import { replyLimit } from "../../resp/limits.ts";
+import { ReplyWriter } from "../../resp/reply.ts";
+import { isErrorReply } from "../../resp/reply-scan.ts";
+import { REPLY_HEAD_BYTES } from "../changes/keyspace-events.ts";
+import type { BatchStep, StepOutcome } from "../executor.ts";
+import type { ShardNode } from "../shard-node.ts";
+import { MAX_ENTRY_BYTES, TOO_LARGE } from "../slot-data.ts";
+import type { RunSlot } from "../transactions/run-slot.ts";
+import { NOT_SERVED } from "../transactions/table-run.ts";
+import type { KeyLock } from "./key-locks.ts";
+import { type RunHost, SlotRun } from "./long-run.ts";
+import { oneSlot, SteppedCommand, type StepSlots, type StepStamp, takeStep } from "./stepped-command.ts";
+
+const MAX_RESTARTS = 2;
+/** A step passes on at most this much of the reply. */
+const REPLY_STEP_BYTES = 512 * 1024;
+/** With less free memory only the oldest run goes on. The others begin again when the earlier ones have ended. */
+const SPARE_BYTES = 8 * 1024 * 1024;
+
+/** What a call keeps from one run to the next. */
+interface History {
+  restartCount: number;
+  mustRunAlone: boolean;
+}
+
+const histories = new WeakMap<Argv, History>();
+
+/** One command of a log entry, ready to be committed. */
+interface PreparedWrite {
+  readonly slot: RunSlot;
+  readonly argv: Argv;
+  readonly stepped: SteppedCommand;
+}
+
+/** Without `expiredMs`: putting an old one back would lose what other commands have noted since. */
+function countedLookups(): { found: number; absent: number } {
+  return { found: lookups.found, absent: lookups.absent };
+}
+
+export class SteppedRun extends SlotRun {
+  writtenSlots: readonly number[] = [];
+  /** The table's layout, where the keys may lie in several slots. */
+  readonly #layout: SlotLayout | undefined;
+  readonly #history = histories.get(this.argv) ?? { restartCount: 0, mustRunAlone: false };
+  /** The slots that it has met, each with its count of interruptions at that time. */
+  readonly #slots = new Map<RunSlot, number>();
+  readonly #commands: SteppedCommand[] = [];
+  readonly #writes: PreparedWrite[] = [];
+  readonly #reply = new ReplyWriter();
+  /** What the step before has passed on of `#reply`. */
+  #passedBytes = 0;
+  #replyHead: Buffer | undefined;
+  #isReplyFinal = steppingOf(this.command)?.keepsReply !== true;
+  #lookups = { found: 0, absent: 0 };
+  #lock: KeyLock | undefined;
+  #work: { readonly stamp: StepStamp; readonly steps: Steps } | undefined;
+  #payload: PreparedCommands | undefined;
+  #announce: (() => void) | undefined;
+
+  constructor(host: RunHost, node: ShardNode, call: BatchStep & { readonly layout: SlotLayout | undefined }) {
+    super(host, node, call);
+    this.#layout = call.layout;
+    histories.set(this.argv, this.#history);
+  }
+
+  protected advance(reply: ReplyWriter): StepOutcome {
+    if (this.#lock === undefined) {
+      this.#lock = this.node.changes.locks.enter(this.host.log.table, { command: this.command, argv: this.argv });
+      const waiting = this.#queueUp(this.#lock);
+      if (waiting !== undefined) return this.waitFor(waiting);
+    }
+    try {
+      return this.#advanceLocked(this.#lock, reply);
+    } catch (thrown) {
+      if (thrown === MISS || thrown === NOT_SERVED) return this.host.refuseForNow();
+      throw thrown;
+    }
+  }
+
+  protected release(): void {
+    this.#payload?.discard();
+    for (const stepped of this.#commands) stepped.close();
+    this.#lock?.release();
+  }
+
+  /** What it waits for before it takes memory: earlier runs on its keys, and a database that is behind. */
+  #queueUp(lock: KeyLock): Promise<void> | undefined {
+    const earlier = this.node.changes.locks.before(lock, this.#history.mustRunAlone ? "all" : "overlapping");
+    const relief = () => (this.command.isWrite ? this.host.data.relief() : undefined);
+    return earlier.length === 0 ? relief() : Promise.all(earlier.map(({ released }) => released)).then(relief);
+  }
+
+  #advanceLocked(lock: KeyLock, reply: ReplyWriter): StepOutcome {
+    const { host, node } = this;
+    // A long script has uncommitted writes that rest on the table as it is.
+    if (node.heldTables.has(host.log.table)) return "more";
+    const awaited = lock.isHeld ? undefined : node.changes.locks.findAwaited(host.log.table);
+    if (awaited !== undefined) return this.waitFor(awaited.released);
+    lock.isHeld = true;
+    this.#work ??= this.#begin(reply);
+    const { stamp, steps } = this.#work;
+    if (lock.isBroken || this.#nowMs() >= this.#validUntilMs() || stamp.level !== node.deps.level()) {
+      this.#history.restartCount++;
+      return host.refuseForNow();
+    }
+    if (node.changes.locks.before(lock, "all").length > 0 && !replyLimit.hasRoom(SPARE_BYTES)) {
+      this.#history.mustRunAlone = true;
+      return host.refuseForNow();
+    }
+    const isWhole = this.#history.restartCount >= MAX_RESTARTS;
+    Object.assign(lookups, this.#lookups);
+    if (isWhole) finishSteps(steps);
+    const isEnough = () => this.#isReplyFinal && this.#reply.length >= REPLY_STEP_BYTES;
+    const isDone = !isEnough() && takeStep(steps, node.deps.clock, isEnough);
+    this.#lookups = countedLookups();
+    this.#passReply(reply, isWhole ? Number.POSITIVE_INFINITY : REPLY_STEP_BYTES);
+    if (!isWhole && (!isDone || this.#reply.length > 0)) return "more";
+    // This step may have read a key that was live at the first step, and is not any more.
+    const nowMs = this.#nowMs();
+    if (!isWhole && nowMs >= this.#validUntilMs()) return "more";
+    this.#commit({ ...stamp, nowMs });
+    return "done";
+  }
+
+  #begin({ protocol, isRedis74, outputLimitBytes }: ReplyWriter): { stamp: StepStamp; steps: Steps } {
+    const { node, host, command, argv } = this;
+    const layout = this.#layout;
+    const home = this.#enter(host.log.slot);
+    let slots = oneSlot(home.data);
+    if (layout !== undefined) {
+      const dataOf = (slot: number) => this.#enter(slot).data;
+      slots = { home: host.log.slot, slotOf: (buf, start, end) => slotOf(buf, start, end, layout), dataOf };
+      // All slots see one time, which is not before that of any of them.
+      for (let slot = 0; slot < layout.slots; slot++)
+        if (node.findSlot(host.log.table, slot)?.isServing) this.#enter(slot);
+    }
+    const seed = command.isRandom ? node.deps.seeds.nextUint32() : 0;
+    const stamp = { nowMs: this.#nowMs(), seed, level: node.deps.level() };
+    Object.assign(this.#reply, { protocol, isRedis74, outputLimitBytes });
+    return { stamp, steps: this.#prepare({ command, argv }, slots, stamp) };
+  }
+
+  *#prepare(step: BatchStep, slots: StepSlots, stamp: StepStamp): Steps {
+    const { node, host } = this;
+    const main = this.#newCommand(slots, stamp);
+    const events = node.events.follow(host.log.table, step, main.trial);
+    yield* main.execute(step, this.#reply, events?.tx);
+    this.#isReplyFinal = true;
+    this.#announce = events?.finish(this.#keepReplyHead());
+    const counted = countedLookups();
+    if (main.trial.changes.length > 0 && this.#layout !== undefined) yield* this.#prepareEffects(main, stamp);
+    else if (main.trial.changes.length > 0) {
+      const argv = steppingOf(step.command)?.pinTime?.(step.argv, stamp.nowMs) ?? step.argv;
+      this.#writes.push({ slot: this.#enter(host.log.slot), argv, stepped: main });
+      yield* main.prepareCommit();
+    }
+    const sizeBytes = this.#writes.reduce((sum, { argv }) => sum + argv.sizeBytes() + 4 * argv.count + 4, 0);
+    if (sizeBytes > MAX_ENTRY_BYTES) throw new OperatingError("ReplyTooLong", TOO_LARGE);
+    if (this.#writes.length === 1 && sizeBytes >= LARGE_ENTRY_BYTES) {
+      this.#payload = node.log.writer.prepare(this.#writes.map(({ argv }) => argv));
+      while (!this.#payload.step()) yield;
+    }
+    Object.assign(lookups, counted);
+  }
+
+  *#prepareEffects({ trial }: SteppedCommand, stamp: StepStamp): Steps {
+    const effects = yield* replaceValues({ command: this.command, argv: this.argv, tx: trial, reply: this.#reply });
+    for (const { written } of trial.trees) written.clear();
+    for (const argv of effects) {
+      const command = this.node.deps.resolve(argv);
+      assert(typeof command !== "string" && command.scope === "data", "an effect is a command over data");
+      const slot = this.#enter(slotOfKeys(command.keys, argv, this.#layout as SlotLayout));
+      const stepped = this.#newCommand(oneSlot(slot.data), stamp);
+      const reply = new ReplyWriter({ isLimited: false });
+      this.#writes.push({ slot, argv, stepped });
+      yield* stepped.execute({ command, argv }, reply);
+      assert(!isErrorReply(reply.buf), "an effect does what its trial did");
+      yield* stepped.prepareCommit();
+    }
+  }
+
+  #commit(stamp: StepStamp): void {
+    const { node } = this;
+    const bySlot = Map.groupBy(this.#writes, ({ slot }) => slot);
+    const counted = countedLookups();
+    const open: RunSlot[] = [];
+    Object.assign(node.stamp, stamp, { mayMiss: false });
+    try {
+      for (const [slot, writes] of bySlot) {
+        slot.data.begin(node.stamp, open.length > 0);
+        open.push(slot);
+        for (const { argv, stepped } of writes) {
+          slot.data.tx.database = argv.database;
+          stepped.apply(slot.data.tx);
+        }
+      }
+      const members = [...bySlot].flatMap(([{ log, data }, commands]) =>
+        data.hasChanges() ? [{ log, commands }] : [],
+      );
+      if (this.#payload && members[0]) node.log.writer.appendPrepared(members[0].log, node.stamp, this.#payload);
+      else appendGroup(node.log.writer, node.stamp, members);
+      this.writtenSlots = members.map(({ log }) => log.slot);
+    } catch (thrown) {
+      for (const slot of open.reverse()) slot.data.rollback();
+      throw thrown;
+    }
+    for (const { stepped } of this.#writes) stepped.beforeCommit();
+    // The first transaction ends last, because its end may evict what the others point to.
+    for (const slot of open.reverse()) {
+      if (slot.data.hasChanges()) slot.keepChanges();
+      else slot.data.rollback();
+    }
+    Object.assign(lookups, counted);
+    if (this.command.countsLookups) node.countLookups(this.host.keyspace);
+    this.#enter(this.host.log.slot).commandCount++;
+    for (const slot of open) slot.notifyWatchers();
+    this.#announce?.();
+  }
+
+  #passReply(to: ReplyWriter, maxBytes: number): void {
+    const from = this.#reply;
+    if (!this.#isReplyFinal || from.length === 0) return;
+    this.#keepReplyHead();
+    const end = Math.min(from.length, this.#passedBytes + maxBytes);
+    to.raw(from.buf, this.#passedBytes, end);
+    this.#passedBytes = end < from.length ? end : 0;
+    if (end === from.length) from.rewind(0);
+  }
+
+  #keepReplyHead(): Buffer {
+    this.#replyHead ??= Buffer.from(this.#reply.buf.subarray(0, Math.min(this.#reply.length, REPLY_HEAD_BYTES)));
+    return this.#replyHead;
+  }
+
+  #newCommand(slots: StepSlots, stamp: StepStamp): SteppedCommand {
+    const stepped = new SteppedCommand(slots, stamp);
+    this.#commands.push(stepped);
+    return stepped;
+  }
+
+  #validUntilMs(): number {
+    // A field that expires changes no page, so a read may show it. A write must replay alike at the time of its entry.
+    const mayWrite = this.command.flags.includes("write");
+    const deadlines = mayWrite ? this.#commands.map(({ trial }) => trial.deadlineMs) : [];
+    return Math.min(...deadlines, ...this.#commands.map(({ validUntilMs }) => validUntilMs));
+  }
+
+  /** @throws NOT_SERVED */
+  #enter(number: number): RunSlot {
+    const slot = this.node.findSlot(this.host.log.table, number);
+    if (!slot?.isServing) throw NOT_SERVED;
+    if (!this.#slots.has(slot)) this.#slots.set(slot, slot.interruptionCount);
+    return slot;
+  }
+
+  /** The latest time of its slots. @throws NOT_SERVED where one of them has stopped serving since it was met. */
+  #nowMs(): number {
+    let nowMs = 0;
+    for (const [slot, interruptionCount] of this.#slots) {
+      if (!slot.isServing || slot.interruptionCount !== interruptionCount) throw NOT_SERVED;
+      nowMs = Math.max(nowMs, slot.nowMs());
+    }
+    return nowMs;
+  }
+}

@@ -1,0 +1,267 @@
+/**
+ * Executes a log entry on a slot's data: the same code for recovery, followers and the undo of a failed turn.
+ * What the entry holds was executed before with the same result; its replies go nowhere.
+ * Refuses an entry that this program cannot execute (OperatingError LogEntryUnknown): it was made by a newer version.
+ */
+
+import { REPLAY_CODE } from "../../base/activity.ts";
+import { Argv } from "../../base/argv.ts";
+import { OperatingError } from "../../base/errors.ts";
+import {
+  ENTRY_HEADER_BYTES,
+  EntryHeader,
+  KIND_COMMANDS,
+  LARGE_ENTRY_BYTES,
+  readCommand,
+  readHeader,
+  viewOf,
+} from "../../binlog/entry.ts";
+import type { EntryBytes } from "../../binlog/reader.ts";
+import { beginShortTry, endShortTry } from "../../commands/steps/in-steps.ts";
+import { LONG, WHOLE_REPLY } from "../../commands/steps/reply-part.ts";
+import { LONG_WRITE_ARGUMENTS, sliceWrite, type WriteSlices } from "../../commands/steps/write-slices.ts";
+import type { DataCommand } from "../../commands/table/command.ts";
+import { MISS } from "../../engine/transaction.ts";
+import { MAX_FEATURE_LEVEL } from "../../meta/protocol-version.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import type { BatchStep } from "../executor.ts";
+import type { DraftedWrite } from "../long-runs/drafted-write.ts";
+import type { ShardNode } from "../shard-node.ts";
+import type { SlotData, SlotState, TransactionStamp } from "../slot-data.ts";
+
+/** No smaller entry is long: each argument takes four bytes for its length. */
+const LEAST_LONG_BYTES = 4 * LONG_WRITE_ARGUMENTS;
+/** An entry of more commands is replayed in slices. A long script leaves such entries in many slots at once. */
+const MAX_SHORT_COMMANDS = 256;
+
+/** The position behind the last entry executed. One object of a slot, changed in place. */
+export interface MutableState extends SlotState {
+  index: number;
+  term: number;
+  crc: number;
+  nowMs: number;
+}
+
+interface ReplayTarget {
+  readonly data: SlotData;
+  readonly state: MutableState;
+  readonly mayMiss: boolean;
+  /** The entry may throw LONG. Nothing has happened then, and `readSteppedEntry` gives what is to be executed in steps. */
+  readonly mayBeLong?: boolean;
+}
+
+/** An entry of one large write, in memory that stays valid. */
+export interface LongEntry extends BatchStep {
+  /** Undefined for a command that has steps of its own (commands/steps/in-steps.ts). */
+  readonly slices: WriteSlices | undefined;
+  readonly header: EntryHeader;
+  readonly crc: number;
+}
+
+/** An entry of several commands that are too much work for one go, in memory that stays valid. */
+export interface LongBatch {
+  readonly header: EntryHeader;
+  readonly bytes: EntryBytes;
+}
+
+/** Executes `entry` and moves `state` behind it. False: something must be read first (`data.loaded()`), nothing happened. */
+export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryBytes): boolean {
+  const { header } = node;
+  readHeader(entry.view, entry.start, header);
+  node.activity.enter(header.table, REPLAY_CODE);
+  try {
+    begin(node, target, header);
+    if (header.kind === KIND_COMMANDS && !executeCommands(node, target, entry)) return false;
+    commit(target, header, entry.crc);
+    return true;
+  } finally {
+    node.activity.leave();
+  }
+}
+
+/** The entry's write where that can be executed in slices. Undefined for all others, which `replayEntry` executes or refuses. */
+export function readLongEntry(node: ShardNode, entry: EntryBytes): LongEntry | undefined {
+  const only = entry.end - entry.start < LEAST_LONG_BYTES ? undefined : readOnlyCommand(node, entry);
+  if (only === undefined || !sliceWrite(only.command, only.argv)) return undefined;
+  const kept = keep(only, entry);
+  return { ...kept, slices: sliceWrite(kept.command, kept.argv) };
+}
+
+/** The entry for which `replayEntry` has thrown LONG. */
+export function readSteppedEntry(node: ShardNode, entry: EntryBytes): LongEntry | LongBatch {
+  const only = readOnlyCommand(node, entry);
+  if (only !== undefined) return keep(only, entry);
+  const header = new EntryHeader();
+  readHeader(entry.view, entry.start, header);
+  const body = entry.buf.subarray(entry.start, entry.end);
+  const buf = body.length >= LARGE_ENTRY_BYTES ? body : Buffer.from(body);
+  return { header, bytes: { ...entry, buf, view: viewOf(buf), start: 0, end: buf.length } };
+}
+
+/**
+ * Executes a long batch in a lasting transaction, and yields before each command. Nothing changes unless it runs to its end.
+ * Returns as `replayEntry` does.
+ */
+export function* replayLongBatch(node: ShardNode, target: ReplayTarget, batch: LongBatch): Generator<void, boolean> {
+  const { data } = target;
+  const { header, bytes } = batch;
+  const lasting = data.beginLasting(stampOf(node, target, header));
+  let isOpen = true;
+  try {
+    for (let position = 0, at = ENTRY_HEADER_BYTES; position < header.count; position++) {
+      yield;
+      lasting.resume();
+      stampOf(node, target, header);
+      at = executeNext(node, data, { header, bytes, at, position });
+      lasting.endCommand();
+    }
+    isOpen = false;
+    commit(target, header, bytes.crc);
+    return true;
+  } catch (thrown) {
+    if (!isOpen) throw thrown;
+    isOpen = false;
+    return abort(data, thrown);
+  } finally {
+    if (isOpen) {
+      lasting.resume();
+      data.rollback();
+    }
+  }
+}
+
+function readOnlyCommand(node: ShardNode, entry: EntryBytes): LongEntry | undefined {
+  const header = new EntryHeader();
+  const argv = new Argv(entry.buf);
+  readHeader(entry.view, entry.start, header);
+  if (header.kind !== KIND_COMMANDS || header.count !== 1) return undefined;
+  if (readCommand(entry, { at: entry.start + ENTRY_HEADER_BYTES, end: entry.end }, argv) < 0) return undefined;
+  const command = node.deps.resolve(argv);
+  if (typeof command === "string" || command.scope !== "data") return undefined;
+  return { command, argv, slices: undefined, header, crc: entry.crc };
+}
+
+/** Only a large entry lies in memory of its own. */
+function keep(read: LongEntry, entry: EntryBytes): LongEntry {
+  return entry.end - entry.start >= LARGE_ENTRY_BYTES ? read : { ...read, argv: read.argv.own() };
+}
+
+/** As `replayEntry`, for a long entry whose draft is ready. */
+export function commitLongEntry(
+  node: ShardNode,
+  target: ReplayTarget,
+  { argv, header, crc, drafted }: LongEntry & { readonly drafted: Pick<DraftedWrite, "execute" | "beforeCommit"> },
+): boolean {
+  begin(node, target, header);
+  try {
+    target.data.tx.database = argv.database;
+    drafted.execute({ argv, reply: node.replayReply, tx: target.data.tx, part: WHOLE_REPLY, stamp: node.stamp });
+  } catch (thrown) {
+    return abort(target.data, thrown);
+  } finally {
+    node.replayReply.clear();
+  }
+  drafted.beforeCommit();
+  commit(target, header, crc);
+  return true;
+}
+
+function begin(node: ShardNode, target: ReplayTarget, header: EntryHeader): void {
+  target.data.begin(stampOf(node, target, header));
+}
+
+/** Makes the node's stamp that of the entry. */
+function stampOf({ stamp }: ShardNode, { mayMiss }: ReplayTarget, header: EntryHeader): TransactionStamp {
+  if (header.level > MAX_FEATURE_LEVEL) throw unknownEntry(`feature level ${header.level}`, header);
+  stamp.nowMs = header.nowMs;
+  stamp.seed = header.seed;
+  stamp.level = header.level;
+  stamp.mayMiss = mayMiss;
+  return stamp;
+}
+
+function commit({ data, state }: ReplayTarget, header: EntryHeader, crc: number): void {
+  state.index = header.index;
+  state.term = header.term;
+  state.crc = crc;
+  state.nowMs = Math.max(state.nowMs, header.nowMs);
+  data.commit(state);
+}
+
+/** Ends the transaction. Answers false after a MISS, and throws all else again. */
+function abort(data: SlotData, thrown: unknown): false {
+  if (thrown === MISS) {
+    data.rollbackMiss();
+    return false;
+  }
+  data.rollback();
+  throw thrown;
+}
+
+function executeCommands(node: ShardNode, { data, mayBeLong }: ReplayTarget, bytes: EntryBytes): boolean {
+  const { header } = node;
+  if (mayBeLong) beginShortTry();
+  try {
+    if (mayBeLong && header.count > MAX_SHORT_COMMANDS) throw LONG;
+    for (let position = 0, at = bytes.start + ENTRY_HEADER_BYTES; position < header.count; position++)
+      at = executeNext(node, data, { header, bytes, at, position });
+    return true;
+  } catch (thrown) {
+    return abort(data, thrown);
+  } finally {
+    endShortTry();
+  }
+}
+
+/** Executes the entry's command that lies `at` and has that `position` among them. Returns where the next one lies. */
+function executeNext(
+  { context, replayArgv, replayReply, activity, deps }: ShardNode,
+  { tx }: SlotData,
+  { header, bytes, at, position }: LongBatch & { readonly at: number; readonly position: number },
+): number {
+  const next = readCommand(bytes, { at, end: bytes.end }, replayArgv);
+  if (next < 0) throw unknownEntry(`a damaged command in an entry with crc ${bytes.crc}`, header);
+  const command = deps.resolve(replayArgv);
+  if (typeof command === "string" || command.scope !== "data") {
+    throw unknownEntry(`the command '${replayArgv.text(0)}'`, header);
+  }
+  context.argv = replayArgv;
+  context.reply = replayReply;
+  context.tx = tx;
+  replayReply.rewind(0);
+  tx.random.reseed(seedInBatch(header.seed, position));
+  tx.database = replayArgv.database;
+  const outerCode = activity.swapInner(command.activityCode);
+  try {
+    command.execute(context);
+  } finally {
+    activity.swapInner(outerCode);
+  }
+  return next;
+}
+
+/**
+ * The seed of the `position`-th writing command of an entry. Commands that only read are not logged, so what they draw
+ * must not move the numbers of those behind them.
+ */
+export function seedInBatch(seed: number, position: number): number {
+  return (seed + Math.imul(position, 0x9e3779b1)) >>> 0;
+}
+
+/** The reply of a command that would block where it may not: that of its time-out, but a move answers as LMOVE does. */
+export function writeTimeout(command: DataCommand, reply: ReplyWriter): void {
+  if (command.overKey === undefined && command.group === "list") reply.nil();
+  else if (command.replyTimeout) command.replyTimeout(reply);
+  else reply.nilArray();
+}
+
+function unknownEntry(
+  what: string,
+  header: { readonly table: number; readonly slot: number; readonly index: number },
+): OperatingError {
+  return new OperatingError(
+    "LogEntryUnknown",
+    `the log's entry ${header.index} of slot ${header.slot}, table ${header.table}, holds ${what}, which this program does not know; start it with the version that wrote it`,
+    { data: { table: header.table, slot: header.slot, index: header.index } },
+  );
+}

@@ -1,0 +1,186 @@
+/**
+ * Executes a slot's log behind its state, in slices of the node's time account: small entries in batches, a large write
+ * in steps. A node replays one large write at a time, whatever the number of its slots, and one more for slots
+ * that it is to lead, since clients wait for those.
+ */
+
+import { REPLAY_CODE } from "../../base/activity.ts";
+import { assert } from "../../base/assert.ts";
+import { Pace } from "../../base/time/pace.ts";
+import type { SlotLog } from "../../binlog/log-index.ts";
+import type { EntryBytes } from "../../binlog/reader.ts";
+import { LONG } from "../../commands/steps/reply-part.ts";
+import { DraftedWrite } from "../long-runs/drafted-write.ts";
+import type { QueuePlace } from "../named-queues.ts";
+import type { ReplicaRole } from "../replica/replica-log.ts";
+import type { ShardNode } from "../shard-node.ts";
+import { MAX_MISSES, type SlotData } from "../slot-data.ts";
+import {
+  commitLongEntry,
+  type LongBatch,
+  type LongEntry,
+  type MutableState,
+  readLongEntry,
+  readSteppedEntry,
+  replayLongBatch,
+} from "./entry-replay.ts";
+import { SteppedReplay } from "./stepped-replay.ts";
+
+/** Entries, and bytes of them, that are replayed in one go before others get their turn: about a millisecond. */
+const SLICE_ENTRIES = 200;
+const SLICE_BYTES = 256 * 1024;
+/** An entry of this size may have hundreds of elements, so the clock is read after it. */
+const TIMED_ENTRY_BYTES = 1024;
+
+export interface ReplayedSlot {
+  readonly log: SlotLog;
+  readonly data: SlotData;
+  readonly state: MutableState;
+  readonly isClosed: boolean;
+  readonly role: ReplicaRole;
+  replay(entry: EntryBytes, mayMiss: boolean, mayBeLong: boolean): boolean;
+  /** The data is about to change by an entry of the log. */
+  touchAll(): void;
+}
+
+/** Why a slice ended before its time: at an entry that is long or is being loaded, or by a miss. */
+interface SliceEnd {
+  long?: LongEntry | LongBatch | undefined;
+  loading?: Promise<void>;
+  /** How often the next entry has missed. */
+  missCount: number;
+}
+
+/** Executes what is written in the log, up to the index that `limit` gives before each slice. */
+export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () => number): Promise<void> {
+  const { state, data } = slot;
+  const pace = new Pace(node.account, "replay", slot.log.table);
+  const findEnd = () => Math.min(limit(), node.log.writer.writtenIndex(slot.log));
+  let place: QueuePlace | undefined;
+  try {
+    for (let missCount = 0, isJustLoaded = false; !slot.isClosed && state.index < findEnd(); ) {
+      // Only a weak reference keeps a body that was just loaded, so it is used at once.
+      if (pace.isOver() && !isJustLoaded) await pace.nextSlice();
+      const to = findEnd();
+      if (slot.isClosed || state.index >= to) return;
+      const end = replaySlice(node, slot, { to, missCount, pace });
+      if (end.long === undefined) pace.end();
+      missCount = end.missCount;
+      isJustLoaded = end.loading !== undefined && place !== undefined;
+      if ((end.long || end.loading) && place === undefined) {
+        // The entry is read again when its turn has come, so that slots that wait hold no memory.
+        end.long = undefined;
+        place = node.draftQueues.enter(slot.role === "leader" ? "replay to lead" : "replay");
+        await place.before;
+      } else if (end.loading) await end.loading;
+      else {
+        if (end.long)
+          await ("bytes" in end.long
+            ? replayBatch(node, slot, { batch: end.long, pace })
+            : replayLong(node, slot, { entry: end.long, pace }));
+        end.long = undefined;
+        const pause = missCount > 0 ? data.loaded() : data.relief();
+        if (pause !== undefined) await pause;
+        else if (state.index < to || place !== undefined) await pace.nextSlice();
+        place?.leave();
+        place = undefined;
+      }
+    }
+  } finally {
+    place?.leave();
+  }
+}
+
+function replaySlice(
+  node: ShardNode,
+  slot: ReplayedSlot,
+  { to, missCount, pace }: { readonly to: number; readonly missCount: number; readonly pace: Pace },
+): SliceEnd {
+  const { log } = node.deps;
+  const end: SliceEnd = { missCount };
+  let count = 0;
+  let sizeBytes = 0;
+  const onLoading = (loaded: Promise<void>) => {
+    end.loading = loaded;
+  };
+  const isHeld = log.reader.read(slot.log, { from: slot.state.index + 1, to, onLoading }, (entry) => {
+    const isTimed = entry.end - entry.start > TIMED_ENTRY_BYTES;
+    if (isTimed) {
+      end.long = readLongEntry(node, entry);
+      if (end.long !== undefined) return false;
+    }
+    try {
+      end.missCount = slot.replay(entry, end.missCount < MAX_MISSES, true) ? 0 : end.missCount + 1;
+    } catch (thrown) {
+      if (thrown !== LONG) throw thrown;
+      end.long = readSteppedEntry(node, entry);
+      end.missCount = 0;
+      return false;
+    }
+    sizeBytes += entry.end - entry.start;
+    if (end.missCount > 0 || (isTimed && pace.isOver())) return false;
+    return ++count < SLICE_ENTRIES && sizeBytes < SLICE_BYTES;
+  });
+  assert(isHeld, "the log holds what the database lacks");
+  return end;
+}
+
+async function replayBatch(
+  node: ShardNode,
+  slot: ReplayedSlot,
+  { batch, pace }: { readonly batch: LongBatch; readonly pace: Pace },
+): Promise<void> {
+  const { data, state } = slot;
+  const commands = replayLongBatch(node, { data, state, mayMiss: false }, batch);
+  const advance = () => showReplay(node, batch, () => commands.next());
+  try {
+    for (; !slot.isClosed; await pace.nextSlice()) {
+      slot.touchAll();
+      let next = advance();
+      while (!next.done && !pace.isOver()) next = advance();
+      if (next.done) return next.value ? undefined : await data.loaded();
+    }
+  } finally {
+    commands.return(false);
+  }
+}
+
+async function replayLong(
+  node: ShardNode,
+  slot: ReplayedSlot,
+  { entry, pace }: { readonly entry: LongEntry; readonly pace: Pace },
+): Promise<void> {
+  const { data, state } = slot;
+  const { slices } = entry;
+  const { clock } = node.deps;
+  const drafted = slices ? new DraftedWrite({ ...entry, slices }, data, clock) : new SteppedReplay(entry, data, clock);
+  try {
+    for (let misses = 0; !slot.isClosed; ) {
+      const fromMs = clock.monotonicMs();
+      const outcome = showReplay(node, entry, () => drafted.step(entry.header.nowMs));
+      node.account.rests.noteStep(fromMs);
+      if (outcome === "ready") {
+        slot.touchAll();
+        const target = { data, state, mayMiss: misses++ < MAX_MISSES };
+        if (showReplay(node, entry, () => commitLongEntry(node, target, { ...entry, drafted }))) return;
+        await data.loaded();
+      } else if (outcome === "miss") await drafted.loading;
+      else if (slot.role === "follower") await new Promise<void>((resolve) => node.account.rests.after(resolve));
+      if (outcome === "more" || pace.isOver()) await pace.nextSlice();
+    }
+  } finally {
+    drafted.close();
+  }
+}
+
+/** Runs one step of a large entry, and names it for the liveness probe meanwhile. */
+function showReplay<Result>({ activity }: ShardNode, entry: LongEntry | LongBatch, step: () => Result): Result {
+  activity.enter(entry.header.table, REPLAY_CODE);
+  const outerCode = activity.swapInner("command" in entry ? entry.command.activityCode : 0);
+  try {
+    return step();
+  } finally {
+    activity.swapInner(outerCode);
+    activity.leave();
+  }
+}

@@ -1,0 +1,62 @@
+/** Replays one command in steps (stepped-command.ts). Nothing else changes the slot meanwhile, so it needs no lock. */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { DataContext } from "../../commands/table/command.ts";
+import { MISS } from "../../engine/transaction.ts";
+import { ReplyWriter } from "../../resp/reply.ts";
+import type { BatchStep } from "../executor.ts";
+import { oneSlot, SteppedCommand, type StepStamp, takeStep } from "../long-runs/stepped-command.ts";
+import type { SlotData } from "../slot-data.ts";
+
+/** It is driven as a DraftedWrite is. */
+export class SteppedReplay {
+  /** It reads on this thread, so it never waits for a load. */
+  readonly loading: Promise<void> = Promise.resolve();
+  readonly #step: BatchStep;
+  readonly #clock: Clock;
+  readonly #reply = new ReplyWriter({ isLimited: false });
+  readonly #steps: Steps;
+  #stepped: SteppedCommand | undefined;
+
+  constructor(entry: BatchStep & { readonly header: StepStamp }, data: SlotData, clock: Clock) {
+    const { nowMs, seed, level } = entry.header;
+    this.#step = entry;
+    this.#clock = clock;
+    this.#stepped = new SteppedCommand(oneSlot(data), { nowMs, seed, level });
+    this.#steps = this.#prepare(this.#stepped);
+  }
+
+  /** `ready`: `execute` may follow. */
+  step(): "more" | "ready" {
+    try {
+      return takeStep(this.#steps, this.#clock) ? "ready" : "more";
+    } catch (thrown) {
+      if (thrown !== MISS) throw thrown;
+      // The database is closed. The command then runs in one go, which can wait for it.
+      this.close();
+      return "ready";
+    }
+  }
+
+  /** Runs in the slot's transaction in place of the command. */
+  execute(context: DataContext): void {
+    if (this.#stepped === undefined) this.#step.command.execute(context);
+    else this.#stepped.apply(context.tx);
+  }
+
+  beforeCommit(): void {
+    this.#stepped?.beforeCommit();
+  }
+
+  close(): void {
+    this.#stepped?.close();
+    this.#stepped = undefined;
+  }
+
+  *#prepare(stepped: SteppedCommand): Steps {
+    // Nobody reads the reply, which may be as large as the value.
+    for (const _ of stepped.execute(this.#step, this.#reply)) yield this.#reply.rewind(0);
+    yield* stepped.prepareCommit();
+  }
+}

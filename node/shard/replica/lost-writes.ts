@@ -1,0 +1,54 @@
+/** The files of `lost-writes/` (docs/formats/binlog.md). `pika lost-writes` prints them, and the node never reads them. */
+
+import type { FileSystem } from "../../binlog/file-system.ts";
+import { frameRecord } from "../../binlog/segment.ts";
+
+export interface LostWrites {
+  readonly table: number;
+  readonly slot: number;
+  readonly firstIndex: number;
+  readonly term: number;
+  readonly bodies: readonly Buffer[];
+  /** Set if the bodies are keys (key-entries.ts): the number of this file among those of the copy, from 1. */
+  readonly keysPart?: number;
+}
+
+/**
+ * Writes the file durably; answers its path. Nothing is overwritten: another tail gets a new name; the same one, which
+ * a process that died before it cut its log comes by again, keeps its file.
+ */
+export function writeLostWrites(files: FileSystem, directory: string, lost: LostWrites): string {
+  files.makeDirectory(directory);
+  const records = Buffer.concat(lost.bodies.map((body) => frameRecord(body)));
+  const stem = `${lost.table}-${lost.slot}-${lost.term}-${lost.firstIndex}${lost.keysPart ? `-keys-${lost.keysPart}` : ""}`;
+  const taken = new Set(files.list(directory));
+  let path = `${directory}/${stem}.log`;
+  for (let i = 2; taken.has(path.slice(directory.length + 1)) && !holds(files, path, records); i++) {
+    path = `${directory}/${stem}-${i}.log`;
+  }
+  const isThere = taken.has(path.slice(directory.length + 1));
+  const file = files.open(path, isThere ? "write" : "create");
+  try {
+    if (!isThere) file.write(records, { start: 0, end: records.length }, 0);
+    file.syncNow();
+  } catch (error) {
+    // Each retry on a full disk would leave another torn file.
+    if (!isThere) files.remove(path);
+    throw error;
+  } finally {
+    file.close();
+  }
+  files.syncDirectory(directory);
+  return path;
+}
+
+function holds(files: FileSystem, path: string, bytes: Buffer): boolean {
+  const file = files.open(path, "read");
+  try {
+    if (file.sizeBytes() !== bytes.length) return false;
+    const found = Buffer.alloc(bytes.length);
+    return file.read(found, 0) === bytes.length && found.equals(bytes);
+  } finally {
+    file.close();
+  }
+}

@@ -1,0 +1,242 @@
+/**
+ * Makes, opens, finds and drops the replicas of this node (the port ReplicaHost).
+ * Invariants: the log names a replica, durably, before the database knows it, and says that it is gone before its
+ * data are dropped; so after a crash the log decides which replicas there are.
+ */
+
+import { assert } from "../../base/assert.ts";
+import type { HashKey } from "../../base/bytes/hash.ts";
+import { nextTurn } from "../../base/clock.ts";
+import { OperatingError } from "../../base/errors.ts";
+import type { SlotPositionRecord } from "../../binlog/local-record.ts";
+import type { SlotLog } from "../../binlog/log-index.ts";
+import type { RetentionSlot } from "../../binlog/retention.ts";
+import type { Engine } from "../../engine/engine.ts";
+import type { SlotSpace } from "../../engine/slot-space.ts";
+import type { ReplicaId, TableId } from "../../meta/ids.ts";
+import { EngineSlotData } from "../engine-slot-data.ts";
+import type { ShardNode } from "../shard-node.ts";
+import type { Shards } from "../shards.ts";
+import { SlotShard } from "../slot-shard.ts";
+import type { Leaderships } from "./leaderships.ts";
+import type { Lease } from "./lease.ts";
+import type { LogHistory } from "./log-history.ts";
+import type { IndexedTables, ReplicaHost, ReplicaPlacement } from "./replica-host.ts";
+import { SlotReplica, type SlotReplicaDeps } from "./slot-replica.ts";
+
+const START = { term: 0, index: 0, crc: 0 };
+const NO_REPLICA = 0 as ReplicaId;
+
+export interface SlotHostDeps extends SlotReplicaDeps {
+  readonly engine: Engine;
+  readonly history: LogHistory;
+  readonly node: ShardNode;
+  readonly shards: Shards;
+  /** The hash key of a table; undefined where the node does not know the table. */
+  readonly hashKeyOf: (table: TableId) => HashKey | undefined;
+  /** See DataPlaneOptions. */
+  readonly hasOrderedKeys?: ((table: TableId) => boolean) | undefined;
+}
+
+export class SlotHost implements ReplicaHost {
+  readonly #deps: SlotHostDeps;
+  readonly #replicas = new Map<SlotShard, SlotReplica>();
+  /** Recovered logs of slots whose table is not known: kept as they are until it is. */
+  #closed: readonly SlotLog[] = [];
+  #indexedTables: IndexedTables | undefined;
+
+  constructor(deps: SlotHostDeps) {
+    this.#deps = deps;
+  }
+
+  get lease(): Lease {
+    return this.#deps.node.lease;
+  }
+
+  get leaderships(): Leaderships {
+    return this.#deps.node.leaderships;
+  }
+
+  get history(): LogHistory {
+    return this.#deps.history;
+  }
+
+  find(table: TableId, slot: number): SlotReplica | undefined {
+    const shard = this.#deps.shards.find(table, slot);
+    return shard && this.#replicas.get(shard);
+  }
+
+  all(): Iterable<SlotReplica> {
+    return this.#replicas.values();
+  }
+
+  /** Slots that wait for their table to be known. */
+  get closedCount(): number {
+    return this.#closed.length;
+  }
+
+  /** Opens what recovery found. Their roles are not known yet. */
+  openRecovered(): void {
+    this.#closed = [...this.#deps.node.log.index.slots()];
+    this.openKnown();
+  }
+
+  openKnown(): void {
+    this.#closed = this.#closed.filter((log) => {
+      const hashKey = this.#deps.hashKeyOf(log.table);
+      if (hashKey !== undefined) this.#open(log, hashKey);
+      return hashKey === undefined;
+    });
+  }
+
+  switchIndexes(tables: IndexedTables): void {
+    this.#indexedTables = tables;
+    const { engine } = this.#deps;
+    for (const { table, slot } of this.#replicas.keys()) {
+      const space = engine.slot(table, slot);
+      if (space !== undefined) this.#switchIndex(table, space);
+    }
+  }
+
+  /** The topology that a node starts with may be old, so it removes no index. */
+  #switchIndex(id: TableId, space: SlotSpace): void {
+    const { engine, hasOrderedKeys } = this.#deps;
+    const table = this.#indexedTables?.get(id);
+    if (table !== undefined) engine.indexes.set(space, table.orderedKeys === true);
+    else if (hasOrderedKeys?.(id)) engine.indexes.set(space, true);
+  }
+
+  /** Drops data that the log says have no replica any more: a drop that a crash interrupted. */
+  async dropLeftovers(): Promise<void> {
+    const { engine, node } = this.#deps;
+    for (const { table, slot } of [...engine.storedSlots(), ...engine.incoming.owners()]) {
+      if (node.log.index.find(table, slot) === undefined) await engine.dropSlot(table, slot);
+    }
+  }
+
+  async create(placements: readonly ReplicaPlacement[]): Promise<void> {
+    const { node, shards } = this.#deps;
+    const { failedTurnCount } = shards;
+    const created: SlotReplica[] = [];
+    for (const { table, slot, replica } of placements) {
+      assert(node.log.index.find(table, slot) === undefined, "a slot has at most one replica on a node");
+      const hashKey = this.#deps.hashKeyOf(table);
+      assert(hashKey !== undefined, "a replica is made of a table that the node knows");
+      const log = node.log.slot(table, slot, replica);
+      node.log.writer.appendPosition(log, replica, START);
+      const made = this.#open(log, hashKey);
+      made.becomeFollower(0);
+      created.push(made);
+    }
+    shards.requestEnd();
+    await this.#written();
+    if (shards.failedTurnCount !== failedTurnCount) {
+      for (const { shard } of created) this.#forget(shard);
+      throw new OperatingError("ReplicaNotMade", "cannot record the new replicas in the binlog; retrying");
+    }
+    await node.log.syncer.sync();
+  }
+
+  async drop(placements: readonly ReplicaPlacement[]): Promise<void> {
+    const { engine, shards } = this.#deps;
+    const dropped = placements.filter(({ table, slot, replica }) => this.find(table, slot)?.replica === replica);
+    const closed = dropped.map(({ table, slot }) => {
+      const shard = shards.find(table, slot) as SlotShard;
+      shard.close();
+      return shard.log;
+    });
+    await this.#logDropped(closed);
+    for (const { table, slot } of dropped) {
+      const shard = shards.find(table, slot);
+      if (shard === undefined) continue;
+      // Where that fails the replica is still found here, and dropped again.
+      await engine.dropSlot(table, slot);
+      this.#forget(shard);
+    }
+  }
+
+  async dropUnknown(isDeleted: (table: TableId) => boolean): Promise<number> {
+    const { engine, node } = this.#deps;
+    const gone = this.#closed.filter(({ table }) => isDeleted(table));
+    if (gone.length === 0) return 0;
+    await this.#logDropped(gone);
+    for (const log of gone) {
+      // Where that fails they are dropped again.
+      await engine.dropSlot(log.table, log.slot);
+      node.log.index.remove(log);
+      this.#closed = this.#closed.filter((other) => other !== log);
+    }
+    return gone.length;
+  }
+
+  /** Logs, durably, that these replicas are dropped. */
+  async #logDropped(logs: readonly SlotLog[]): Promise<void> {
+    const { node, shards } = this.#deps;
+    const { failedTurnCount } = shards;
+    for (const log of logs) {
+      node.log.writer.appendPosition(log, NO_REPLICA, START);
+      node.log.raftStates.remove(log.table, log.slot);
+    }
+    shards.requestEnd();
+    await this.#written();
+    if (shards.failedTurnCount !== failedTurnCount) {
+      throw new OperatingError("ReplicaNotDropped", "cannot record the dropped replicas in the binlog; retrying");
+    }
+    await node.log.syncer.sync();
+  }
+
+  /** See WriterDeps.unstoredPositions. */
+  *unstoredPositions(): Iterable<SlotPositionRecord> {
+    const { engine, shards } = this.#deps;
+    for (const { log } of shards.all()) {
+      const space = engine.slot(log.table, log.slot);
+      if (space === undefined || log.replica === NO_REPLICA || engine.durableIndex(space) > 0) continue;
+      const { table, slot, replica, term, index, crc } = log;
+      yield { table, slot, replica, term, index, crc };
+    }
+    for (const { table, slot, replica, term, index, crc } of this.#closed) {
+      yield { table, slot, replica, term, index, crc };
+    }
+  }
+
+  /** What each slot needs of the log. */
+  *retention(isArchived?: (table: TableId) => boolean): Iterable<RetentionSlot> {
+    const { engine, shards } = this.#deps;
+    for (const shard of shards.all()) {
+      const space = engine.slot(shard.table, shard.slot);
+      const durableIndex = space ? engine.durableIndex(space) : 0;
+      const { log, followersNeedFrom, copiesNeedFrom } = shard;
+      const archiveNeedsFrom = isArchived?.(shard.table) ? shard.archiveNeedsFrom : undefined;
+      yield { log, durableIndex, followersNeedFrom, copiesNeedFrom, archiveNeedsFrom };
+    }
+    const none = { followersNeedFrom: Number.POSITIVE_INFINITY, copiesNeedFrom: Number.POSITIVE_INFINITY };
+    for (const log of this.#closed) yield { log, durableIndex: 0, ...none };
+  }
+
+  #open(log: SlotLog, hashKey: HashKey): SlotReplica {
+    const { engine, node, shards } = this.#deps;
+    const space = engine.openSlot({ table: log.table, slot: log.slot, hashKey }, log.replica);
+    this.#switchIndex(log.table, space);
+    const data = new EngineSlotData(engine, space);
+    const shard = new SlotShard(node, log, { data, state: data.state });
+    const replica = new SlotReplica(shard, this.#deps);
+    this.#replicas.set(shard, replica);
+    shards.add(shard);
+    return replica;
+  }
+
+  #forget(shard: SlotShard): void {
+    const { shards, node, engine } = this.#deps;
+    shard.close();
+    shards.remove(shard);
+    this.#replicas.delete(shard);
+    node.log.index.remove(shard.log);
+    engine.closeSlot(shard.table, shard.slot);
+  }
+
+  /** Resolves when the current turn has ended. */
+  async #written(): Promise<void> {
+    const { log } = this.#deps.node;
+    while (log.writer.hasUnwritten) await nextTurn();
+  }
+}

@@ -1,0 +1,451 @@
+/**
+ * A slot's replica as replication sees it: the protocol of roles, the log's exchange with a leader or followers, and
+ * snapshots, around a SlotShard. See replica-log.ts for the port and its invariants.
+ * Refuses by assertion what the protocol forbids: a term that was seen before, entries for a leader.
+ */
+
+import { Argv } from "../../base/argv.ts";
+import { assert } from "../../base/assert.ts";
+import { crc32 } from "../../base/bytes/crc32.ts";
+import { nextTurn } from "../../base/clock.ts";
+import { OperatingError } from "../../base/errors.ts";
+import { Pace } from "../../base/time/pace.ts";
+import type { WorkKind } from "../../base/time/work-kinds.ts";
+import {
+  EntryHeader,
+  isWellFormedEntry,
+  KIND_RAFT_STATE,
+  LARGE_ENTRY_BYTES,
+  readHeader,
+  viewOf,
+} from "../../binlog/entry.ts";
+import type { GroupLink } from "../../binlog/group-link.ts";
+import { appendAsOne } from "../../binlog/group-writer.ts";
+import type { PreparedCommands } from "../../binlog/prepared-commands.ts";
+import type { ReplicaId, TableId } from "../../meta/ids.ts";
+import { hashSlot } from "../hash/slot-hash.ts";
+import type { StoredSlot } from "../hash/stored-slot.ts";
+import type { ShardNode } from "../shard-node.ts";
+import type { Shards } from "../shards.ts";
+import type { SlotShard } from "../slot-shard.ts";
+import { DurableIndex } from "./durable-index.ts";
+import type { Leadership } from "./leaderships.ts";
+import { LostTail, type LostTailDeps } from "./lost-tail.ts";
+import type {
+  AppendResult,
+  CutResult,
+  FollowerProgress,
+  LogPosition,
+  Promised,
+  ReplicaLog,
+  ReplicaRole,
+  SnapshotSink,
+  SnapshotSource,
+  SnapshotState,
+} from "./replica-log.ts";
+import { findFirstLost, readHistory, type TermHistory } from "./term-history.ts";
+
+/** Reads and replaces the data of a slot as a whole. */
+export interface SlotCopies {
+  refuse(sizeBytes: number): string | undefined;
+  open(shard: SlotShard, receiverIndex: number, skipsIndex: boolean): Promise<SnapshotSource>;
+  install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink>;
+  hasPartial(shard: SlotShard): boolean;
+  dropPartial(shard: SlotShard): void;
+  openStored(shard: SlotShard): Promise<StoredSlot>;
+  /** See key-entries.ts. */
+  readKeys(shard: SlotShard): AsyncIterable<Buffer>;
+}
+
+export interface SlotReplicaDeps extends LostTailDeps {
+  readonly node: ShardNode;
+  readonly shards: Shards;
+  readonly copies: SlotCopies;
+}
+
+/** What the form of entries is checked with: one for all, used within a call. */
+const scratch = { header: new EntryHeader(), argv: new Argv() };
+
+const START: LogPosition = { term: 0, index: 0, crc: 0 };
+
+export class SlotReplica implements ReplicaLog {
+  readonly shard: SlotShard;
+  readonly #deps: SlotReplicaDeps;
+  #durable: DurableIndex;
+  #term = 0;
+  /** Promised to itself since the start, and not led in yet. */
+  #ownTerm = 0;
+  #isListening = false;
+  #isExecuting = false;
+  readonly #lostTail: LostTail;
+
+  constructor(shard: SlotShard, deps: SlotReplicaDeps) {
+    this.shard = shard;
+    this.#deps = deps;
+    this.#durable = new DurableIndex(shard.log.index);
+    this.#lostTail = new LostTail(this, () => deps.copies.readKeys(shard), deps);
+  }
+
+  get table(): TableId {
+    return this.shard.table;
+  }
+
+  get slot(): number {
+    return this.shard.slot;
+  }
+
+  get replica(): ReplicaId {
+    return this.shard.log.replica;
+  }
+
+  get role(): ReplicaRole {
+    return this.shard.role;
+  }
+
+  get term(): number {
+    const promised = this.#deps.node.log.raftStates.find(this.table, this.slot)?.term ?? 0;
+    return Math.max(this.#term, this.shard.log.term, promised);
+  }
+
+  get last(): LogPosition {
+    const { log } = this.shard;
+    const written = this.#deps.node.log.writer.writtenIndex(log);
+    if (written === log.index) return { term: log.term, index: log.index, crc: log.crc };
+    return { term: log.savedTerm, index: log.savedIndex, crc: log.savedCrc };
+  }
+
+  get applied(): LogPosition {
+    const { term, index, crc } = this.shard.state;
+    return { term, index, crc };
+  }
+
+  get firstIndex(): number {
+    return this.shard.log.firstIndex();
+  }
+
+  get appendedBytes(): number {
+    return this.shard.log.appendedBytes;
+  }
+
+  get durableIndex(): number {
+    return this.#durable.at(this.#deps.node.log.syncer.durable);
+  }
+
+  get isServing(): boolean {
+    return this.shard.isServing;
+  }
+
+  get nowMs(): number {
+    return Math.max(this.#deps.node.turnWallMs(), this.shard.state.nowMs);
+  }
+
+  get promised(): Promised | undefined {
+    const state = this.#deps.node.log.raftStates.find(this.table, this.slot);
+    return state && { term: state.term, vote: state.vote as ReplicaId };
+  }
+
+  get isConsistent(): boolean {
+    return this.shard.isConsistent;
+  }
+
+  get commitIndex(): number {
+    return this.shard.commitIndex;
+  }
+
+  async becomeConsistent(): Promise<void> {
+    const { shard } = this;
+    if (shard.isConsistent) return;
+    this.#deps.node.leaderships.replicaCount++;
+    shard.commitIndex = shard.state.index;
+    // A large entry may be half replayed.
+    await shard.idle();
+    shard.commitIndex = shard.state.index;
+  }
+
+  becomeAsynchronous(): void {
+    if (this.shard.isConsistent) this.#deps.node.leaderships.replicaCount--;
+    this.shard.commitIndex = Number.POSITIVE_INFINITY;
+  }
+
+  commit(index: number): void {
+    this.shard.commitIndex = Math.max(this.shard.commitIndex, index);
+    if (this.shard.hasRestToReplay) this.#execute();
+  }
+
+  leadUnder(leadership: Leadership | undefined): void {
+    this.shard.leadership = leadership;
+    this.shard.log.findDependency = leadership && (() => leadership.findDependency(this.slot));
+  }
+
+  openTerm(link: GroupLink | undefined): void {
+    this.shard.appendNoop(link);
+    this.#deps.shards.requestEnd();
+  }
+
+  async forgetUncommitted(): Promise<void> {
+    await this.#settle();
+    const isRewound = await this.shard.rewind(this.commitIndex);
+    assert(isRewound, "the database holds only committed entries");
+  }
+
+  async becomeLeader(term: number): Promise<void> {
+    const isOwn = term === this.#ownTerm && term === this.term;
+    assert(term > this.term || isOwn, "a replica leads only in a term that it has not seen");
+    this.#ownTerm = 0;
+    this.#term = term;
+    this.shard.setRole("leader");
+    this.dropPartialCopy();
+    await this.applyAll();
+    if (this.#term !== term || this.shard.role !== "leader") return;
+    this.shard.log.leadTerm = term;
+    this.shard.becomeReady();
+  }
+
+  begin(): void {
+    if (this.shard.log.index === 0 && this.shard.advanceTime()) this.#deps.shards.requestEnd();
+  }
+
+  becomeFollower(term: number): void {
+    assert(term >= this.term, "a replica follows in a term at least as high as any it has seen");
+    this.#term = term;
+    if (this.shard.role !== "follower") this.shard.setRole("follower");
+    this.#listen();
+  }
+
+  async promise(term: number, vote: ReplicaId): Promise<void> {
+    assert(term >= this.term, "a promise is for a term at least as high as any seen");
+    const { node, shards } = this.#deps;
+    const { failedTurnCount } = shards;
+    node.log.writer.appendRaftState({ table: this.table, slot: this.slot, term, vote, commit: 0 });
+    this.#term = term;
+    shards.requestEnd();
+    await nextTurn();
+    if (shards.failedTurnCount === failedTurnCount) await node.log.syncer.sync();
+    if (shards.failedTurnCount !== failedTurnCount) {
+      throw new OperatingError(
+        "PromiseNotKept",
+        "cannot write a term promise to the binlog; the request will be retried",
+      );
+    }
+    if (vote === this.replica && this.term === term) this.#ownTerm = term;
+  }
+
+  setFenced(isFenced: boolean): void {
+    this.shard.setFenced(isFenced);
+  }
+
+  async applyAll(): Promise<void> {
+    await this.#settle();
+    this.shard.resumeReplay();
+    await this.shard.replayRest();
+  }
+
+  setFollowerProgress(progress: FollowerProgress): void {
+    this.shard.followersNeedFrom = progress.needFrom;
+    this.shard.copiesNeedFrom = progress.copiesNeedFrom;
+    this.shard.followersAcknowledged = progress.acknowledged;
+  }
+
+  keepForArchive(fromIndex: number): void {
+    this.shard.archiveNeedsFrom = fromIndex;
+  }
+
+  entriesFrom(
+    index: number,
+    maxBytes: number,
+    onLoading?: (loaded: Promise<void>) => void,
+  ): readonly Buffer[] | undefined {
+    const bodies: Buffer[] = [];
+    let sizeBytes = 0;
+    const span = { from: index, to: this.last.index, onLoading };
+    const isHeld = this.#deps.node.log.reader.read(this.shard.log, span, (entry) => {
+      const body = entry.buf.subarray(entry.start, entry.end);
+      bodies.push(body.length < LARGE_ENTRY_BYTES ? Buffer.from(body) : body);
+      sizeBytes += entry.end - entry.start;
+      return sizeBytes < maxBytes;
+    });
+    return isHeld ? bodies : undefined;
+  }
+
+  positionAt(index: number): LogPosition | undefined {
+    const { last } = this;
+    if (index > last.index) return undefined;
+    if (index === last.index) return last;
+    if (index === 0) return START;
+    return this.#deps.node.log.reader.positionAt(this.shard.log, index);
+  }
+
+  createPace(kind: WorkKind): Pace {
+    return new Pace(this.#deps.node.account, kind, this.table);
+  }
+
+  prepareAppend(body: Buffer): PreparedCommands {
+    return this.#deps.node.log.writer.prepare(body);
+  }
+
+  appendFromLeader(bodies: readonly Buffer[], last?: PreparedCommands): AppendResult {
+    assert(this.role !== "leader", "a leader takes no entries of others");
+    const { log } = this.shard;
+    const { header } = scratch;
+    let isAppended = false;
+    for (const body of bodies) {
+      if (!isWellFormedEntry(body, scratch)) return { kind: "malformed" };
+      readHeader(viewOf(body), 0, header);
+      const { index, previousCrc } = header;
+      if (header.kind === KIND_RAFT_STATE || header.table !== this.table || header.slot !== this.slot) {
+        return { kind: "malformed" };
+      }
+      if (index > log.index + 1) return isAppended ? { kind: "malformed" } : { kind: "gap", last: this.last };
+      if (index <= log.index) {
+        const ours = this.#ours(index);
+        if (ours !== undefined && ours.crc === this.#crcOf(body)) continue;
+        return { kind: "conflict", ours: ours ?? this.last };
+      }
+      if (previousCrc !== log.crc)
+        return { kind: "conflict", ours: { term: log.term, index: log.index, crc: log.crc } };
+      this.#deps.node.log.writer.appendBody(log, body, body === bodies[bodies.length - 1] ? last : undefined);
+      isAppended = true;
+    }
+    if (isAppended) this.#deps.shards.requestEnd();
+    else this.#execute();
+    return { kind: "appended", last: { term: log.term, index: log.index, crc: log.crc } };
+  }
+
+  appendAsOne(append: () => void): void {
+    appendAsOne(this.#deps.node.log.writer, append);
+    this.#deps.shards.requestEnd();
+  }
+
+  async cutBehind(position: Pick<LogPosition, "index">): Promise<CutResult> {
+    assert(this.role !== "leader", "a leader's log is never cut");
+    await this.#settle();
+    const { index } = position;
+    const lostCount = this.last.index - index;
+    if (lostCount <= 0) return { kind: "cut", lostCount: 0, path: undefined };
+    if (index + 1 < this.firstIndex) return { kind: "needsSnapshot" };
+    const path = await this.#lostTail.save(index + 1);
+    const isCut = await this.shard.rewind(index, async () => {
+      await this.shard.data.dropPagesAhead?.();
+      // An entry that the log no longer holds is in the database, so the rewound data stand exactly at it.
+      this.#deps.node.log.writer.cutBehind(this.shard.log, this.positionAt(index) ?? this.applied);
+      this.#durable.reset(index);
+      if (this.isConsistent) this.shard.commitIndex = Math.min(this.commitIndex, index);
+      this.#lostTail.forget();
+      // `last` says the cut only from the next turn on, and nobody else may have a reason to end this one.
+      this.#deps.shards.requestEnd();
+      await this.#settle();
+    });
+    return isCut ? { kind: "cut", lostCount, path } : { kind: "needsSnapshot" };
+  }
+
+  readHistory(): TermHistory {
+    return readHistory(this.shard.data.termEnds ?? [], this);
+  }
+
+  async saveLostWrites(theirs: TermHistory, signal?: AbortSignal): Promise<void> {
+    assert(this.role !== "leader", "a leader has lost no writes");
+    if (this.shard.log.index === 0) return;
+    await this.applyAll();
+    await this.#lostTail.save(findFirstLost(this.readHistory(), theirs), signal);
+  }
+
+  onWritten(listener: () => void): () => void {
+    this.#listen();
+    return this.#deps.shards.onWritten(this.shard, listener);
+  }
+
+  async whenDurable(): Promise<void> {
+    await this.#settle();
+    await this.#deps.node.log.syncer.sync();
+  }
+
+  get sizeBytes(): number {
+    return Math.max(0, this.shard.data.sizeBytes);
+  }
+
+  refuseCopy(sizeBytes: number): string | undefined {
+    return this.#deps.copies.refuse(sizeBytes);
+  }
+
+  openSnapshot(receiverIndex = Number.POSITIVE_INFINITY, skipsIndex = false): Promise<SnapshotSource> {
+    return this.#deps.copies.open(this.shard, receiverIndex, skipsIndex);
+  }
+
+  get hasPartialCopy(): boolean {
+    return this.#deps.copies.hasPartial(this.shard);
+  }
+
+  dropPartialCopy(): void {
+    this.#deps.copies.dropPartial(this.shard);
+  }
+
+  async installSnapshot(state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
+    assert(this.role !== "leader", "a leader installs no snapshot");
+    // Feature level 1 keeps no term ends, and neither does an empty slot.
+    if (state.termEnds !== undefined || state.position.index === 0) {
+      await this.saveLostWrites([...(state.termEnds ?? []), state.position], signal);
+    }
+    const sink = await this.#deps.copies.install(this.shard, state, signal);
+    return {
+      write: (entries) => sink.write(entries),
+      compare: (ranges) => sink.compare(ranges),
+      suspend: () => sink.suspend(),
+      abort: () => sink.abort(),
+      commit: async () => {
+        await sink.commit();
+        this.#durable = new DurableIndex(state.position.index);
+      },
+    };
+  }
+
+  /** Flushes the slot, and opens its data at the applied index or a later one. */
+  openStored(): Promise<StoredSlot> {
+    return this.#deps.copies.openStored(this.shard);
+  }
+
+  async digest(): Promise<string> {
+    return (await hashSlot(await this.openStored(), { pause: () => undefined })).hash;
+  }
+
+  /** From the first time that someone replicates this slot on. */
+  #listen(): void {
+    if (this.#isListening) return;
+    this.#isListening = true;
+    this.#durable.written(this.#deps.node.log.syncer.written, this.last.index);
+    this.#deps.shards.onWritten(this.shard, () => this.#afterWrite());
+  }
+
+  /** After each turn that wrote entries of this slot. */
+  #afterWrite(): void {
+    this.#durable.written(this.#deps.node.log.syncer.written, this.shard.log.index);
+    this.#execute();
+  }
+
+  /** A follower executes what it has taken, in the background: all of it, also what comes meanwhile. */
+  #execute(): void {
+    if (this.shard.role !== "follower" || this.#isExecuting) return;
+    this.#isExecuting = true;
+    const end = (): void => {
+      this.#isExecuting = false;
+      // A turn may have ended since the replay last looked at the log.
+      if (this.shard.hasRestToReplay) this.#execute();
+    };
+    this.shard.replayRest().then(end, this.#deps.node.deps.fatal);
+  }
+
+  /** Waits until nothing of this slot is in a turn that is being made. */
+  async #settle(): Promise<void> {
+    const { log } = this.shard;
+    while (this.#deps.node.log.writer.writtenIndex(log) !== log.index) await nextTurn();
+  }
+
+  #ours(index: number): LogPosition | undefined {
+    const { log } = this.shard;
+    if (index === log.index) return { term: log.term, index, crc: log.crc };
+    return this.positionAt(index);
+  }
+
+  #crcOf(body: Buffer): number {
+    return crc32(body, 0, body.length);
+  }
+}

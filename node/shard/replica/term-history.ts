@@ -1,0 +1,50 @@
+/**
+ * Where two replicas of a slot have parted, judged by their histories. Pure.
+ * A history lists the last index of each term that a replica remembers, oldest first, and ends with its last entry.
+ */
+
+import { MAX_TERM_ENDS, type TermEnd } from "../../engine/format/slot-record.ts";
+
+export type TermHistory = readonly TermEnd[];
+
+interface TermLog {
+  readonly applied: TermEnd;
+  readonly last: TermEnd;
+  /** Must know every index after `applied`. */
+  positionAt(index: number): TermEnd | undefined;
+}
+
+/** @param appliedEnds the ends of the terms before that of `log.applied`. */
+export function readHistory(appliedEnds: TermHistory, log: TermLog): TermEnd[] {
+  const history = [...appliedEnds];
+  const { last } = log;
+  let { term, index } = log.applied;
+  while (index < last.index && term !== last.term) {
+    // Terms never go back within a log.
+    let next = last;
+    while (next.index > index + 1) {
+      const middle = log.positionAt(Math.floor((index + next.index) / 2)) as TermEnd;
+      if (middle.term === term) index = middle.index;
+      else next = middle;
+    }
+    history.push({ term, index });
+    ({ term, index } = next);
+  }
+  return [...history, { term, index: Math.max(index, last.index) }];
+}
+
+/**
+ * The first index of ours that they lack, which is after our last one if they have everything.
+ * One leader made all entries of a term, so two histories that both have a term agree as far as both have it.
+ * @returns `unknown` if they may lack any of our entries.
+ */
+export function findFirstLost(ours: TermHistory, theirs: TermHistory): number | "unknown" {
+  for (const { term, index } of ours.toReversed()) {
+    const other = theirs.find((end) => end.term === term);
+    if (other !== undefined) return Math.min(index, other.index) + 1;
+  }
+  const last = ours.at(-1) as TermEnd;
+  // Feature level 1 keeps no term ends. A short history that begins after ours says nothing about a loss.
+  const isFromLevelOne = theirs.length <= MAX_TERM_ENDS && (theirs[0]?.term ?? 0) > last.term;
+  return isFromLevelOne ? last.index + 1 : "unknown";
+}

@@ -1,0 +1,41 @@
+/** Finds the slots that this node leads and whose time is ahead of its clock. A leader whose clock was ahead leaves them so. */
+
+import type { Clock } from "../../base/clock.ts";
+import type { TableId } from "../../meta/ids.ts";
+import { MAX_CLOCK_OFFSET_MS } from "../../meta/reports/clock-report.ts";
+import type { SlotShard } from "../slot-shard.ts";
+import type { NodeTime } from "./node-time.ts";
+
+export interface SlotAhead {
+  readonly table: TableId;
+  readonly slot: number;
+  readonly aheadMs: number;
+}
+
+export class SlotsAheadFinder {
+  readonly #clock: Clock;
+  readonly #time: NodeTime;
+  #known = new Set<SlotShard>();
+
+  constructor(clock: Clock, time: NodeTime) {
+    this.#clock = clock;
+    this.#time = time;
+  }
+
+  find(shards: Iterable<SlotShard>): SlotAhead[] {
+    const [wallMs, monotonicMs] = [this.#clock.wallMs(), this.#clock.monotonicMs()];
+    const clockMs = this.#time.correct(wallMs, monotonicMs);
+    const limitMs = clockMs + MAX_CLOCK_OFFSET_MS;
+    const nodeMs = this.#time.advance(wallMs, monotonicMs);
+    const found = new Map<SlotShard, SlotAhead>();
+    for (const shard of shards) {
+      if (shard.role !== "leader") continue;
+      // Asking a slot for its time counts as a use of it. Only a slot whose last entry was ahead has a time of its own.
+      const slotMs = shard.state.nowMs > limitMs || this.#known.has(shard) ? shard.nowMs() : nodeMs;
+      const { table, slot } = shard;
+      if (slotMs > limitMs) found.set(shard, { table, slot, aheadMs: Math.round(slotMs - clockMs) });
+    }
+    this.#known = new Set(found.keys());
+    return [...found.values()];
+  }
+}

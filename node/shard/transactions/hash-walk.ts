@@ -1,0 +1,95 @@
+/** Walks the records of a table in hash order within a transaction, as SCAN does outside one (commands/multi-slot/scan-join.ts). */
+
+import { scanSlot } from "../../commands/keys/scan.ts";
+import type { ScanOptions } from "../../commands/keys/scan-options.ts";
+import { HASHES } from "../../engine/reads/loaded-range.ts";
+import { ignoreDamage } from "../../engine/store/store.ts";
+import { MISS, type Transaction } from "../../engine/transaction.ts";
+import { enterSlot, type TableSlots, type TableWalk, untilRead } from "./table-walk.ts";
+
+/** Records that one scan of a slot looks at. It is less than the engine reads at a time. */
+const PIECE_RECORDS = 512;
+/** Records that a step looks at: one or two milliseconds. */
+const STEP_RECORDS = 8192;
+/** Opening a slot costs about as much as looking at this many records. */
+const SLOT_RECORDS = 4;
+/** When a slot must be read from disk, the next slots are read with it, up to this many records and slots. */
+const READ_AHEAD = { leastRecords: 1024, mostRecords: 16_384, slots: 256 };
+
+export interface HashWalkOptions extends ScanOptions {
+  readonly database: number;
+  /** No other slot is opened. Undefined for all. */
+  readonly slots?: ReadonlySet<number> | undefined;
+  /** Takes the keys that are wanted. It may go on in steps. */
+  readonly keep: (keys: readonly Buffer[]) => TableWalk<void> | undefined;
+}
+
+export class HashWalk {
+  readonly #run: TableSlots;
+  readonly #options: HashWalkOptions;
+  #keyCount = 0;
+  #stepRecords = 0;
+
+  constructor(run: TableSlots, options: HashWalkOptions) {
+    this.#run = run;
+    this.#options = options;
+  }
+
+  /** Returns the cursor to go on from, which is 0 at the end of the table. */
+  *walk(cursor = 0): TableWalk<number> {
+    let hash = cursor % HASHES;
+    for (let slot = Math.floor(cursor / HASHES); slot < this.#run.reach.slots; slot++, hash = 0) {
+      if (this.#options.slots?.has(slot) === false) continue;
+      if (this.#keyCount >= this.#options.count) return slot * HASHES;
+      hash = yield* this.#walkSlot(slot, hash);
+      if (hash >= 0) return slot * HASHES + hash;
+    }
+    return 0;
+  }
+
+  /** Returns the hash to go on from, or -1 at the end of the slot. */
+  *#walkSlot(slot: number, fromHash: number): TableWalk<number> {
+    this.#stepRecords += SLOT_RECORDS;
+    if (fromHash === 0 && this.#enter(slot).recordCount() === 0) return -1;
+    let hash = fromHash;
+    for (let left = this.#options.count - this.#keyCount; left > 0 && hash >= 0; ) {
+      if (this.#stepRecords >= STEP_RECORDS) {
+        this.#stepRecords = 0;
+        yield;
+      }
+      const options = { ...this.#options, count: Math.min(left, PIECE_RECORDS) };
+      const read = () => scanSlot(this.#enter(slot), hash, options);
+      const { next, keys, seenCount } = yield* untilRead(this.#run, read, () => hash === 0 && this.#readAhead(slot));
+      if (keys.length > 0) yield* this.#options.keep(keys) ?? [];
+      this.#keyCount += keys.length;
+      this.#stepRecords += seenCount;
+      left -= seenCount;
+      hash = next;
+    }
+    return hash;
+  }
+
+  /** A table of many small slots would otherwise wait for the disk once for each of them. */
+  #readAhead(missed: number): void {
+    const { leastRecords, mostRecords, slots } = READ_AHEAD;
+    const end = Math.min(this.#run.reach.slots, missed + slots);
+    let left = Math.min(mostRecords, Math.max(leastRecords, this.#options.count));
+    for (let slot = missed; slot < end && left > 0; slot++) {
+      if (this.#options.slots?.has(slot) === false) continue;
+      const tx = this.#enter(slot);
+      const count = tx.recordCount();
+      left -= count;
+      try {
+        if (count > 0 && slot > missed) tx.scanRecords(0, () => false);
+      } catch (thrown) {
+        // The walk may end before it needs a damaged slot.
+        if (thrown === MISS) this.#run.noteMiss();
+        else ignoreDamage(thrown);
+      }
+    }
+  }
+
+  #enter(slot: number): Transaction {
+    return enterSlot(this.#run, slot, this.#options.database);
+  }
+}

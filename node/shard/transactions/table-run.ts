@@ -1,0 +1,454 @@
+/**
+ * Commands that run as one: an EXEC, a script, or one command over keys of several slots. It opens a transaction on each
+ * slot that it meets, and makes one entry for each slot that it has changed.
+ *
+ * Invariants
+ * 1. An entry names only keys of its slot, and holds exactly the writes that were executed there, in their order.
+ * 2. All slots see one time, which is not before that of any of them.
+ * 3. It ends by `commit` or by `rollback` before anything else runs. After a throw only `rollback` is left. A lasting run
+ *    (script-runs.ts) lets other work run between its commands instead.
+ * 4. Entries of several slots are a group, which the log and the followers keep whole (binlog/group-link.ts).
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { assert, present } from "../../base/assert.ts";
+import { nextTurn } from "../../base/clock.ts";
+import { OperatingError } from "../../base/errors.ts";
+import { Prng } from "../../base/prng.ts";
+import { drawByWeight } from "../../base/weighted-draw.ts";
+import { appendGroup } from "../../binlog/group-writer.ts";
+import { slotInTransaction } from "../../commands/keys/key-search.ts";
+import type { ScanCursors } from "../../commands/keys/scan-cursors.ts";
+import { findEffects } from "../../commands/multi-slot/slot-effects.ts";
+import { LONG } from "../../commands/steps/reply-part.ts";
+import { BLOCK, type DataCommand, type ScriptHost, UNFINISHED } from "../../commands/table/command.ts";
+import {
+  ALL_SLOTS,
+  LONG_KEY,
+  mayRunTogether,
+  SEVERAL_SLOTS,
+  slotOfCommand,
+  slotOfKeys,
+  type TableReach,
+} from "../../commands/table/key-slots.ts";
+import { unlogged } from "../../commands/table/unlogged.ts";
+import { lookups } from "../../datatypes/record.ts";
+import type { Transaction } from "../../engine/transaction.ts";
+import { type SlotTransactions, TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
+import { levelTooLowText } from "../../meta/protocol-version.ts";
+import { slotOf } from "../../meta/slot.ts";
+import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import type { ReplyWriter } from "../../resp/reply.ts";
+import { isErrorReply } from "../../resp/reply-scan.ts";
+import type { BatchStep } from "../executor.ts";
+import { seedInBatch, writeTimeout } from "../replay/entry-replay.ts";
+import { LARGE_COMMAND_BYTES } from "../sampling/key-sampler.ts";
+import type { MutableStamp, ShardNode } from "../shard-node.ts";
+import { type LastingTransaction, MAX_ENTRY_BYTES, type SlotData, TOO_LARGE } from "../slot-data.ts";
+import type { RunSlot } from "./run-slot.ts";
+import type { LastingRun } from "./script-runs.ts";
+import type { TableSlots, TableWalk } from "./table-walk.ts";
+import { walkTable } from "./whole-table.ts";
+
+/** Thrown where a slot that the run needs is not served here now. */
+export const NOT_SERVED: unique symbol = Symbol("not served");
+/** Thrown where a slot's time is ahead of the run's. It must begin again, at `laterMs`. */
+export const TOO_EARLY: unique symbol = Symbol("too early");
+/** What `execute` answers for keys of slots that the table does not let one transaction have. */
+const OUT_OF_REACH: unique symbol = Symbol("out of reach");
+
+/** An EXEC that takes longer begins again as a lasting run. */
+const SHORT_BATCH_MS = 30;
+/** Reading the clock costs a tenth of a fast command, so it is read only after this many of those. */
+const UNTIMED_COMMANDS = 32;
+/** Keyspace events that a run keeps until its commit. Later ones are dropped, as they would be while they wait to be sent. */
+const MAX_EVENTS = 262_144;
+
+export interface RunRequest {
+  readonly batch: readonly BatchStep[];
+  readonly reach: TableReach;
+  /** False in an EXEC, where a command that would block replies as at a time-out. */
+  readonly mayBlock: boolean;
+}
+
+interface RunShape {
+  readonly reach: TableReach;
+  readonly lastingStamp?: MutableStamp;
+}
+
+/** What a run has in one slot. */
+interface Share {
+  readonly slot: RunSlot;
+  readonly log: RunSlot["log"];
+  readonly commands: { readonly argv: Argv }[];
+  readonly lasting: LastingTransaction | undefined;
+  hasMissed: boolean;
+}
+
+export class TableRun implements LastingRun, SlotTransactions, TableSlots {
+  readonly reach: TableReach;
+  /** See TOO_EARLY. */
+  laterMs = 0;
+  readonly #node: ShardNode;
+  /** The stamp of a lasting run. Others use the node's stamp between its commands. */
+  readonly #lastingStamp: MutableStamp | undefined;
+  /** The command over the whole table that has thrown UNFINISHED. */
+  #walk: TableWalk | undefined;
+  #stepIndex = 0;
+  #missed: Share[] = [];
+  /** The share of the slot that the call was routed by. It is the first of all. */
+  readonly #home: Share;
+  readonly #shares: Share[];
+  #others: Map<number, Share> | undefined;
+  /** The share that was read last. */
+  #current: Share;
+  #readCount = 0;
+  #executedCount = 0;
+  /** The effects of a trial are being executed. Its events are those of the command that was tried. */
+  #isInEffects = false;
+  #eventCount = 0;
+  #afterCommit: (() => void)[] | undefined;
+  /** The running script is refused a command that grows a full table. */
+  #isScriptLimited = false;
+  #scriptCallCount = 0;
+
+  /** Without a stamp of its own, the transaction of `home` has begun with the node's. With one, it is a lasting run. */
+  constructor(node: ShardNode, home: RunSlot, { reach, lastingStamp }: RunShape) {
+    this.reach = reach;
+    this.#node = node;
+    this.#lastingStamp = lastingStamp;
+    this.#home = shareOf(home, lastingStamp && home.data.beginLasting(lastingStamp));
+    this.#shares = [this.#home];
+    this.#current = this.#home;
+  }
+
+  get table(): number {
+    return this.#home.log.table;
+  }
+
+  get nowMs(): number {
+    return (this.#lastingStamp ?? this.#node.stamp).nowMs;
+  }
+
+  get seed(): number {
+    return (this.#lastingStamp ?? this.#node.stamp).seed;
+  }
+
+  get scripts(): ScriptHost {
+    return present(this.#node.scripts, "the node's scripts");
+  }
+
+  get cursors(): ScanCursors | undefined {
+    return this.#node.cursors;
+  }
+
+  get hasWrites(): boolean {
+    return this.#shares.some((share) => dataOf(share).hasChanges());
+  }
+
+  /**
+   * Writes the replies one after the other.
+   * @throws `ReplyTooLong` with a CROSSSLOT where a command is out of reach, and LONG where the commands need a lasting run.
+   */
+  executeAll({ batch, mayBlock }: RunRequest, reply: ReplyWriter): "done" | "block" {
+    const { deps } = this.#node;
+    const endMs = batch.length > 1 ? deps.clock.monotonicMs() + SHORT_BATCH_MS : 0;
+    for (let index = 0; index < batch.length; index++) {
+      const { command } = batch[index] as BatchStep;
+      if (this.#executeAt(batch, index, reply) === BLOCK) {
+        if (mayBlock) return "block";
+        this.#timeOut(command, reply);
+      }
+      const isTimed = !command.flags.includes("fast") || index % UNTIMED_COMMANDS === UNTIMED_COMMANDS - 1;
+      if (isTimed && index < batch.length - 1 && deps.clock.monotonicMs() > endMs) throw LONG;
+    }
+    return "done";
+  }
+
+  executeStep(batch: readonly BatchStep[], index: number, reply: ReplyWriter): void {
+    // A script may have been killed in the middle of a walk.
+    if (index !== this.#stepIndex) this.#walk = undefined;
+    this.#stepIndex = index;
+    if (this.#executeAt(batch, index, reply) === BLOCK) this.#timeOut((batch[index] as BatchStep).command, reply);
+  }
+
+  #executeAt(batch: readonly BatchStep[], index: number, reply: ReplyWriter): typeof BLOCK | void {
+    const { command, argv } = batch[index] as BatchStep;
+    const result = this.execute(command, argv, reply);
+    if (result === OUT_OF_REACH) throw new OperatingError("ReplyTooLong", ERRORS.crossSlot);
+    return result;
+  }
+
+  /** Runs a command, which may be a program. BLOCK: it has found nothing, and has written no reply. */
+  execute(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | typeof OUT_OF_REACH | void {
+    const { activity } = this.#node;
+    const outerCode = activity.swapInner(command.activityCode);
+    try {
+      const result = this.#route(command, argv, reply);
+      this.#executedCount++;
+      return result;
+    } finally {
+      activity.swapInner(outerCode);
+    }
+  }
+
+  #route(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | typeof OUT_OF_REACH | void {
+    const slot = slotOfCommand(command, argv, this.reach);
+    const reached = slot === ALL_SLOTS ? slotInTransaction(command, argv, this.reach) : slot;
+    if (!mayRunTogether(this.reach, this.#home.log.slot, reached)) return OUT_OF_REACH;
+    if (slot === LONG_KEY) return reply.error(ERRORS.keyTooLong);
+    // As in Redis, trackers hear of a flush also where it finds nothing to remove.
+    const { listener } = this.#node.changes;
+    if (listener && command.traits.includes("flush")) this.afterCommit(() => listener.onFlushed(this.#home.log.table));
+    if (command.program !== undefined) return command.program(this, argv, reply);
+    if (this.#lastingStamp !== undefined) this.#resume(this.#lastingStamp);
+    this.#home.slot.quota?.noteUse(command, argv);
+    const { found, absent } = lookups;
+    let result: typeof BLOCK | void;
+    if (slot === ALL_SLOTS) result = this.#walkOn({ command, argv }, reply);
+    else if (slot === SEVERAL_SLOTS) result = this.#runAcross(command, argv, reply);
+    else result = this.runIn(slot >= 0 ? slot : this.#home.log.slot, { command, argv }, reply);
+    this.#sample(command, argv);
+    if (!command.countsLookups || argv.database === INTERNAL_DATABASE) {
+      lookups.found = found;
+      lookups.absent = absent;
+    }
+    if (this.#home.lasting !== undefined) {
+      this.#node.countLookups(this.#home.slot.keyspace);
+      this.#home.lasting.endCommand();
+    }
+    return result;
+  }
+
+  #sample(command: DataCommand, argv: Argv): void {
+    const { sampler } = this.#node;
+    const { slot } = this.#home;
+    if (--sampler.countdown <= 0) sampler.sample(slot, { command, argv, layout: this.reach });
+    const sentBytes = command.isWrite ? argv.end(argv.count - 1) - argv.start(0) : 0;
+    if (sentBytes >= LARGE_COMMAND_BYTES) sampler.noteLarge(slot, { command, argv, layout: this.reach }, sentBytes);
+  }
+
+  beginScript(flags: readonly string[] | undefined): string | undefined {
+    this.#isScriptLimited = flags === undefined;
+    return flags === undefined || flags.includes("allow-oom") ? undefined : this.#home.slot.quota?.refuseGrowth();
+  }
+
+  call(command: DataCommand, argv: Argv, reply: ReplyWriter): boolean {
+    // A follower of an older release could not replay it.
+    if (command.level > (this.#lastingStamp ?? this.#node.stamp).level) {
+      reply.error(levelTooLowText(command.name, command.level));
+      return true;
+    }
+    const { quota } = this.#home.slot;
+    if (quota !== undefined && argv.database !== INTERNAL_DATABASE) {
+      const error = this.#isScriptLimited && command.isLimited ? quota.refuseGrowth() : undefined;
+      if (error !== undefined) {
+        reply.error(error);
+        return true;
+      }
+      if (command.isWrite) this.#isScriptLimited = false;
+      this.#scriptCallCount++;
+    }
+    // As in Redis, a script that has begun to write may end its work.
+    const refusal = command.isLimited ? this.#node.deps.refuseForRoom() : undefined;
+    const result = refusal === undefined || this.hasWrites ? this.execute(command, argv, reply) : reply.error(refusal);
+    if (result === BLOCK) this.#timeOut(command, reply);
+    return result !== OUT_OF_REACH;
+  }
+
+  /** Ends a command that has just answered BLOCK, and may not wait. */
+  #timeOut(command: DataCommand, reply: ReplyWriter): void {
+    const { deps, replayReply } = this.#node;
+    for (const note of command.reading?.takeNotes?.() ?? []) {
+      replayReply.clear();
+      this.execute(deps.resolve(note) as DataCommand, note, replayReply);
+    }
+    writeTimeout(command, reply);
+  }
+
+  afterCommit(run: () => void): void {
+    this.#afterCommit ??= [];
+    this.#afterCommit.push(run);
+  }
+
+  slotOf(buf: Buffer, start: number, end: number): number {
+    return slotOf(buf, start, end, this.reach);
+  }
+
+  transactionOf(slot: number): Transaction {
+    return this.#enter(slot).slot.data.tx;
+  }
+
+  runIn(slot: number, step: BatchStep, reply: ReplyWriter): typeof BLOCK | void {
+    const share = this.#enter(slot);
+    const { context, stamp } = this.#node;
+    context.argv = step.argv;
+    context.reply = reply;
+    context.table = share.log.table;
+    context.tx = share.slot.data.tx;
+    context.tx.database = step.argv.database;
+    const { isWrite } = step.command;
+    // A write draws by its place in the entry, as its replay will. Two reads in a row must not draw the same.
+    context.tx.random.reseed(seedInBatch(stamp.seed, isWrite ? share.commands.length : -1 - this.#readCount));
+    share.slot.commandCount++;
+    const unloggedCount = unlogged.count;
+    const result = this.#isInEffects ? step.command.execute(context) : this.#executeWithEvents(step.command);
+    // Only now, since a read that has missed must draw the same again.
+    if (!isWrite) this.#readCount++;
+    else if (result !== BLOCK && unlogged.count === unloggedCount) share.commands.push(step);
+    return result;
+  }
+
+  /** Ranges differ in size, so one is drawn in proportion to its keys. */
+  drawSlot(database: number): number {
+    const random = new Prng(seedInBatch(this.seed, -++this.#readCount));
+    const { slots, ranges } = this.reach;
+    if (ranges === undefined) return random.nextBelow(slots);
+    const keyCounts = Array.from({ length: slots }, (_, slot) => {
+      const tx = this.transactionOf(slot);
+      tx.database = database;
+      return tx.recordCount();
+    });
+    return drawByWeight(keyCounts, random.nextFloat()) ?? 0;
+  }
+
+  noteMiss(): void {
+    if (!this.#current.hasMissed) this.#missed.push(this.#current);
+    this.#current.hasMissed = true;
+  }
+
+  async loaded(): Promise<void> {
+    const missed = this.#missed;
+    this.#missed = [];
+    for (const share of missed) share.hasMissed = false;
+    // A read that failed is made again with the command. If the database is damaged, that has ended the node.
+    await Promise.all(missed.map(({ lasting }) => lasting?.loadMissed().catch(nextTurn)));
+  }
+
+  /** Makes the entries and keeps the changes. Answers the slots that were changed. @throws `ReplyTooLong` before it does. */
+  commit(): readonly number[] {
+    const { log, stamp } = this.#node;
+    const shares = this.#shares;
+    if (this.#lastingStamp !== undefined) this.#resume(this.#lastingStamp);
+    const changed = shares.filter((share) => dataOf(share).hasChanges());
+    if (sizeOf(changed) > MAX_ENTRY_BYTES) throw new OperatingError("ReplyTooLong", TOO_LARGE);
+    appendGroup(log.writer, stamp, changed);
+    // The first transaction ends last, because its end may evict what the others point to.
+    for (let i = shares.length - 1; i >= 0; i--) {
+      const share = shares[i] as Share;
+      if (dataOf(share).hasChanges()) share.slot.keepChanges();
+      else share.slot.data.rollback();
+    }
+    shares.length = 0;
+    this.#node.executedCount += this.#executedCount;
+    for (const { slot } of changed) slot.notifyWatchers();
+    for (const run of this.#afterCommit ?? []) run();
+    if (this.#scriptCallCount > 0) this.#home.slot.quota?.noteScriptCalls(this.#scriptCallCount);
+    return changed.map((share) => share.log.slot);
+  }
+
+  /** Leaves no trace. Resolves when all that was noted as missed has been read. */
+  rollback(): Promise<void> {
+    const loads: Promise<void>[] = [];
+    for (const share of this.#shares.splice(0).reverse()) {
+      const data = dataOf(share);
+      if (share.hasMissed) {
+        data.rollbackMiss();
+        loads.push(data.loaded());
+      } else data.rollback();
+    }
+    return Promise.all(loads).then(() => undefined);
+  }
+
+  #enter(slot: number): Share {
+    this.#current = slot === this.#home.log.slot ? this.#home : (this.#others?.get(slot) ?? this.#open(slot));
+    this.#current.lasting?.resume();
+    this.#current.slot.noteUse();
+    return this.#current;
+  }
+
+  /** Other commands have run since this run's last one. */
+  #resume(stamp: MutableStamp): void {
+    Object.assign(this.#node.stamp, stamp);
+    lookups.found = 0;
+    lookups.absent = 0;
+  }
+
+  /** Goes on with the walk that the same command began before, if there is one. */
+  #walkOn(step: BatchStep, reply: ReplyWriter): void {
+    this.#walk ??= walkTable(this, step, reply.protocol);
+    const { done, value: answer } = this.#walk.next();
+    if (!done) throw this.#lastingStamp === undefined ? LONG : UNFINISHED;
+    this.#walk = undefined;
+    answer(reply);
+  }
+
+  #open(number: number): Share {
+    const { stamp } = this.#node;
+    const slot = this.#node.findSlot(this.#home.log.table, number);
+    const lastingStamp = this.#lastingStamp;
+    if (slot === undefined || !(lastingStamp ? slot.isLeading : slot.isServing)) throw NOT_SERVED;
+    if (lastingStamp === undefined) {
+      this.laterMs = slot.nowMs();
+      if (this.laterMs > stamp.nowMs) throw TOO_EARLY;
+      slot.data.begin(stamp, true);
+    }
+    const share = shareOf(slot, lastingStamp && slot.data.beginLasting(lastingStamp));
+    this.#shares.push(share);
+    this.#others ??= new Map();
+    this.#others.set(number, share);
+    return share;
+  }
+
+  #executeWithEvents(command: DataCommand): typeof BLOCK | void {
+    const { context, events } = this.#node;
+    if (!events.isOn) return command.execute(context);
+    const result = events.run(this.#home.log.table, command, context);
+    if (events.lastCount > 0 && this.#eventCount < MAX_EVENTS) this.afterCommit(events.announceLast);
+    this.#eventCount += events.lastCount;
+    return result;
+  }
+
+  #runAcross(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | void {
+    const { context, replayReply, deps } = this.#node;
+    const tx = new TrialTransaction(this, dataOf(this.#home).tx);
+    tx.database = argv.database;
+    const mark = reply.mark();
+    context.argv = argv;
+    context.reply = reply;
+    context.tx = tx;
+    if (this.#executeWithEvents(command) === BLOCK) return BLOCK;
+    if (tx.changes.length === 0) return;
+    const { found, absent } = lookups;
+    this.#isInEffects = true;
+    for (const effect of findEffects({ command, argv, tx, reply, mark })) {
+      const resolved = deps.resolve(effect);
+      assert(typeof resolved !== "string" && resolved.scope === "data", "an effect is a command over data");
+      replayReply.clear();
+      const slot = slotOfKeys(resolved.keys, effect, this.reach);
+      const result = this.runIn(slot, { command: resolved, argv: effect }, replayReply);
+      assert(result !== BLOCK && !isErrorReply(replayReply.buf), "an effect does what its trial did");
+    }
+    this.#isInEffects = false;
+    lookups.found = found;
+    lookups.absent = absent;
+  }
+}
+
+function shareOf(slot: RunSlot, lasting: LastingTransaction | undefined): Share {
+  return { slot, log: slot.log, commands: [], lasting, hasMissed: false };
+}
+
+/** The slot's data, with the run's transaction as its open one. */
+function dataOf({ slot, lasting }: Share): SlotData {
+  lasting?.resume();
+  return slot.data;
+}
+
+function sizeOf(shares: readonly Share[]): number {
+  let sizeBytes = 0;
+  for (const { commands } of shares)
+    for (const { argv } of commands) sizeBytes += argv.sizeBytes() + 4 * argv.count + 4;
+  return sizeBytes;
+}

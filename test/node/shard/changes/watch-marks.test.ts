@@ -1,0 +1,156 @@
+/** What a follower that has become the leader tells of watched keys from its own log. */
+
+import { expect, test } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { LARGE_ENTRY_BYTES } from "../../../../node/binlog/entry.ts";
+import type { MarkedKeys, WatchMark } from "../../../../node/meta/watch-mark.ts";
+import { CLOCK_SKEW_MS, MAX_SCAN_BYTES } from "../../../../node/shard/changes/watch-marks.ts";
+import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
+import { REPLICA } from "../../../support/test-log.ts";
+import { TestShards } from "../../../support/test-shards.ts";
+
+async function lead(...lines: readonly string[]): Promise<TestShards> {
+  const node = await new TestShards().leadAll();
+  for (const line of lines) write(node, line);
+  return node;
+}
+
+/** Commands that are joined by "; " are one EXEC. */
+function write(node: TestShards, line: string): void {
+  const commands = line.split("; ").map((one) => one.split(" "));
+  expect(node.runAll(0, ...commands).outcome).toBe("done");
+}
+
+function watch(node: TestShards, ...names: readonly string[]): MarkedKeys {
+  const keys = names.map((name) => ({ database: 0, key: Buffer.from(name) }));
+  return { keys, mark: node.shard(0).markWatch(keys) as WatchMark };
+}
+
+/** Another node, which has taken the leader's log up to `lastIndex` and leads now. */
+async function successorOf(leader: TestShards, lastIndex?: number): Promise<TestShards> {
+  await leader.endTurn();
+  const next = new TestShards();
+  const replica = next.replicas[0] as SlotReplica;
+  replica.becomeFollower(1);
+  replica.appendFromLeader(leader.replicas[0]?.entriesFrom(1, Number.POSITIVE_INFINITY)?.slice(0, lastIndex) ?? []);
+  await next.endTurn();
+  await replica.becomeLeader(2);
+  return next;
+}
+
+test.each([
+  ["SET other k", true],
+  ["MSET other k more absent", true],
+  ["SET other 1; DEL other; SET more 1", true],
+  ["SET k 1", false],
+  ["SET absent 1; DEL absent; SET other 1", false],
+  ["MSET other 1 absent 1", false],
+  ["SET other 1; RENAME other absent", false],
+  ["ZADD other 1 a; ZUNIONSTORE absent 1 other", false],
+  ["EXPIRE k 1000", false],
+  ["DEL other k", false],
+  ["FLUSHDB", false],
+  ["SET other 1; LMPOP 0 other LEFT", false],
+])("after %s the keys are unchanged: %s", async (line, isUnchanged) => {
+  const leader = await lead("SET k 1");
+  const watched = watch(leader, "k", "absent");
+  write(leader, line);
+  leader.shard(0).advanceTime();
+  expect((await successorOf(leader)).shard(0).areUnchanged([watched])).toBe(isUnchanged);
+});
+
+test.each([
+  ["SET k 2", true],
+  ["MOVE k 3", false],
+  ["COPY other k DB 3", false],
+  ["SWAPDB 0 3", false],
+])("after %s in database 0 a key of database 3 is unchanged: %s", async (line, isUnchanged) => {
+  const leader = await lead("MSET k 1 other 1");
+  const keys = [{ database: 3, key: Buffer.from("k") }];
+  const mark = leader.shard(0).markWatch(keys) as WatchMark;
+  // With this every line makes an entry, whatever the feature level lets it do.
+  write(leader, `SET more 1; ${line}`);
+  expect((await successorOf(leader)).shard(0).areUnchanged([{ keys, mark }])).toBe(isUnchanged);
+});
+
+test("the keys of each WATCH count from its own mark on", async () => {
+  const leader = await lead();
+  const first = watch(leader, "a");
+  write(leader, "SET b 1");
+  const watched = [first, watch(leader, "b"), watch(leader, "c")];
+  const next = await successorOf(leader);
+  expect(next.shard(0).areUnchanged(watched)).toBe(true);
+  write(next, "SET c 1");
+  expect(next.shard(0).areUnchanged(watched)).toBe(false);
+});
+
+test.each([0, 1, 2])(
+  "a successor that lacks an entry from before a WATCH is in doubt after %i writes",
+  async (count) => {
+    const leader = await lead("SET a 1");
+    const first = watch(leader, "k");
+    write(leader, "SET a 2");
+    const second = watch(leader, "l");
+    const next = await successorOf(leader, 1);
+    for (let i = 0; i < count; i++) write(next, "SET a 2");
+    const verdicts = [[first], [second], [first, second]].map((watched) => next.shard(0).areUnchanged(watched));
+    expect(verdicts).toEqual([true, false, false]);
+  },
+);
+
+test("a log that begins with a snapshot tells only of marks from that snapshot on", async () => {
+  const node = await lead("SET a 1");
+  const before = watch(node, "k");
+  write(node, "SET a 2");
+  const atSnapshot = watch(node, "k");
+  await node.endTurn();
+  node.log.writer.appendPosition(node.shard(0).log, REPLICA, atSnapshot.mark.position);
+  write(node, "SET a 3");
+  expect([before, atSnapshot].map((watched) => node.shard(0).areUnchanged([watched]))).toEqual([false, true]);
+});
+
+test("a key counts as changed when the former leader's clock may have passed its expiry", async () => {
+  const leader = await lead("SET k 1 PX 5000", "SET late 1 PX 9000", "SET never 1");
+  const watched = watch(leader, "late", "k", "never");
+  const next = await successorOf(leader);
+  next.machine.clock.advance(5000 - CLOCK_SKEW_MS - 1);
+  await next.endTurn();
+  expect(next.shard(0).areUnchanged([watched])).toBe(true);
+  next.machine.clock.advance(1);
+  await next.endTurn();
+  expect(next.shard(0).areUnchanged([watched])).toBe(false);
+});
+
+test("a key that had expired counts as changed while the successor's clock would bring it back", async () => {
+  const leader = await lead("SET k 1 PX 5000");
+  leader.machine.clock.advance(5000);
+  await leader.endTurn();
+  const watched = watch(leader, "k");
+  const next = await successorOf(leader);
+  expect(next.shard(0).areUnchanged([watched])).toBe(false);
+  next.machine.clock.advance(5000);
+  await next.endTurn();
+  expect(next.shard(0).areUnchanged([watched])).toBe(true);
+});
+
+test.each([
+  [600, 1],
+  [8, MAX_SCAN_BYTES / 10],
+])("%i writes of %i bytes are read, and twice as many are not", async (count, sizeBytes) => {
+  const node = await lead();
+  const watched = watch(node, "k");
+  for (const isRead of [true, false]) {
+    for (let i = 0; i < count; i++) node.run(0, "SET", "other", "v".repeat(sizeBytes));
+    await node.endTurn();
+    expect(node.shard(0).areUnchanged([watched])).toBe(isRead);
+  }
+});
+
+test("a large entry that is not in its file yet leaves the keys in doubt", async () => {
+  const node = await lead();
+  const watched = watch(node, "k");
+  const { writer } = node.log;
+  const prepared = writer.prepare([Argv.of("SET", "other", Buffer.alloc(LARGE_ENTRY_BYTES))]);
+  writer.appendPrepared(node.shard(0).log, node.node.stamp, prepared);
+  expect(node.shard(0).areUnchanged([watched])).toBe(false);
+});

@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { Pace } from "../../../../node/base/time/pace.ts";
+import { TimeAccount } from "../../../../node/base/time/time-account.ts";
+import { generationRange, pageKey } from "../../../../node/engine/format/key-codec.ts";
+import { MemoryStore } from "../../../../node/engine/store/memory-store.ts";
+import { cutIntoRanges, describeRange } from "../../../../node/shard/copies/copy-ranges.ts";
+import { IncomingCopy } from "../../../../node/shard/copies/incoming-copy.ts";
+import type { SnapshotEntry } from "../../../../node/wire/replication/snapshot.ts";
+import { budget } from "../../../support/random-budget.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+const GENERATION = 5;
+
+function pageOf(tree: number, value: Buffer): SnapshotEntry {
+  return { key: pageKey(GENERATION, tree, 1).subarray(8), value };
+}
+
+const pace = new Pace(new TimeAccount(new VirtualClock()), "copy");
+
+async function resume(left: readonly SnapshotEntry[], signal?: AbortSignal) {
+  const store = new MemoryStore();
+  await store.open();
+  const deps = { store, write: store.write.bind(store), pace, signal };
+  const first = new IncomingCopy(GENERATION, false, deps);
+  await first.write(left);
+  await first.close();
+  return { store, copy: new IncomingCopy(GENERATION, true, deps) };
+}
+
+const anyRun = fc.record({
+  fate: fc.constantFrom("same", "changed", "added", "deleted"),
+  count: fc.constantFrom(1, 1, 2, 15, 16, 17, 40, 600),
+  sizeBytes: fc.constantFrom(0, 1, 300, 1025, 4096),
+});
+
+test("whatever was left and however much of it is compared, the generation ends as the snapshot", async () => {
+  const property = fc.asyncProperty(fc.array(anyRun), fc.nat(300), async (runs, offeredCount) => {
+    const left: SnapshotEntry[] = [];
+    const snapshot: SnapshotEntry[] = [];
+    let tree = 0;
+    for (const { fate, count, sizeBytes } of runs) {
+      const [old, value] = [Buffer.alloc(sizeBytes, fate === "changed" ? 1 : 0), Buffer.alloc(sizeBytes)];
+      for (let i = 0; i < count; i++) {
+        tree++;
+        if (fate !== "added") left.push(pageOf(tree, old));
+        if (fate !== "deleted") snapshot.push(pageOf(tree, value));
+      }
+    }
+    const { store, copy } = await resume(left);
+    const ranges = cutIntoRanges(snapshot);
+    const { isWanted, keptCount } = await copy.compare(ranges.slice(0, offeredCount).map(describeRange));
+    const sent = ranges.filter((_, at) => isWanted[at] !== false).flat();
+    await copy.write(sent);
+    await copy.finish();
+    const stored = await store.iterate(generationRange(GENERATION)).next(tree + 1);
+    assert.deepEqual(
+      stored.map(({ key, value }) => ({ key: key.subarray(8), value })),
+      snapshot,
+    );
+    assert.equal(keptCount + sent.length, snapshot.length);
+    assert.equal(copy.nextTreeId, (snapshot.at(-1)?.key.readUIntBE(1, 6) ?? 0) + 1);
+  });
+  await fc.assert(property, { numRuns: budget(50) });
+});
+
+test("where one small entry in a hundred has changed, most are kept", async () => {
+  const left = Array.from({ length: 1600 }, (_, i) => pageOf(i + 1, Buffer.alloc(100)));
+  const snapshot = left.map((entry, i) => (i % 100 === 0 ? { ...entry, value: Buffer.alloc(100, 1) } : entry));
+  const { copy } = await resume(left);
+  expect(await copy.compare(cutIntoRanges(snapshot).map(describeRange))).toMatchObject({
+    keptCount: 1344,
+    hasMore: false,
+  });
+});
+
+test("a copy that is cancelled does not go on deleting", async () => {
+  const { copy } = await resume([pageOf(1, Buffer.alloc(1))], AbortSignal.abort());
+  await expect(copy.finish()).rejects.toMatchObject({ name: "AbortError" });
+});
+
+test("a batch that fails after its call has returned fails the copy, and nothing follows it", async () => {
+  const { store } = await resume([]);
+  let writeCount = 0;
+  const write = () => Promise.reject(new Error(`write ${++writeCount} failed`));
+  const copy = new IncomingCopy(GENERATION, false, { store, write, pace, signal: undefined });
+  await copy.write([pageOf(1, Buffer.alloc(1))]);
+  await expect(copy.write([pageOf(2, Buffer.alloc(1))])).rejects.toThrow("write 1 failed");
+  await expect(copy.finish()).rejects.toThrow("write 1 failed");
+  expect([await copy.close(), writeCount]).toEqual([false, 1]);
+});

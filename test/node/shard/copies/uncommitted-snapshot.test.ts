@@ -1,0 +1,19 @@
+/** The snapshot of a consistent slot whose last entry only the receiver can commit. */
+
+import { expect, test } from "vitest";
+import { ReplicaMachine } from "../../../support/replica-machine.ts";
+
+test("a snapshot waits for no commit where the database has more than its receiver", async () => {
+  const machine = await ReplicaMachine.withReplicas(1);
+  const replica = machine.replica(0);
+  await replica.becomeLeader(1);
+  machine.write(0, 3);
+  await machine.plane.save();
+  const committed = replica.applied;
+  machine.write(0, 1);
+  replica.shard.commitIndex = committed.index;
+  const source = await replica.openSnapshot(0);
+  expect(source.position).toEqual(committed);
+  expect(replica.applied.index).toBeGreaterThan(committed.index);
+  await source.close();
+});

@@ -1,0 +1,75 @@
+import { expect, test } from "vitest";
+import { DiskRoom } from "../../../../node/shard/disk/room.ts";
+import { MemoryFileSystem } from "../../../support/memory-file-system.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+const GB = 1e9;
+
+/** A volume of 11 GB with a watermark of 1 GB, which only the node fills. */
+function startDisk() {
+  const files = new MemoryFileSystem();
+  files.makeDirectory("/data");
+  let dataBytes = 0;
+  files.room = () => ({ sizeBytes: 11 * GB, availableBytes: 11 * GB - dataBytes });
+  const clock = new VirtualClock();
+  const lines: string[] = [];
+  const line = (level: string) => (_: unknown, message: string) => lines.push(`${level} ${message.split(":")[0]}`);
+  const logger = { info: line("info"), warn: line("warn"), error: line("error") };
+  const room = new DiskRoom({ directory: "/data", watermarkBytes: GB, reserveLimitBytes: 0 }, { files, clock, logger });
+  room.health.dataBytes = () => dataBytes;
+  room.start();
+  const hold = (gigabytes: number, seconds = 1): string => {
+    dataBytes = gigabytes * GB;
+    clock.advance(seconds * 1000);
+    return room.health.state;
+  };
+  return { files, room, lines, hold };
+}
+
+test("warns at 80 % of the usable space, reports a full disk at once, and recovers when the volume has room", () => {
+  const { hold, lines, room } = startDisk();
+  expect([hold(7.9), hold(8.1), hold(10.1)]).toEqual(["Ok", "Low", "Full"]);
+  expect(room.health.report).toEqual({ state: "Full", sizeBytes: 11 * GB, availableBytes: 0.9 * GB });
+  expect(hold(5)).toBe("Full");
+  expect(room.refuse()).toBeUndefined();
+  expect(hold(5, 4)).toBe("Ok");
+  expect(lines).toEqual(["warn disk space is low", "error the disk is full", "info the disk accepts writes again"]);
+});
+
+test("does not flap while the use moves around a threshold", () => {
+  const { hold, lines } = startDisk();
+  for (let round = 0; round < 10; round++) expect([hold(8.1), hold(7.5, 100)]).toEqual(["Low", "Low"]);
+  for (let round = 0; round < 10; round++) expect([hold(10.1), hold(9.5, 50)]).toEqual(["Full", "Full"]);
+  expect([hold(9.5, 10), hold(7, 5)]).toEqual(["Low", "Ok"]);
+  expect(lines).toHaveLength(5);
+});
+
+test.each([
+  ["EROFS", "WriteFailed"],
+  ["EDQUOT", "Full"],
+])("%s with free space lasts until the disk takes a write again, also on an idle node", (errorCode, state) => {
+  const { files, room, hold } = startDisk();
+  files.failWriteWith = errorCode;
+  room.noteFailedWrite(errorCode);
+  hold(1, 600);
+  expect(room.health.report).toMatchObject({ state, errorCode });
+  files.failWriteWith = undefined;
+  expect([hold(1, 59), hold(1, 1)]).toEqual([state, "Ok"]);
+  expect(room.health.report.errorCode).toBeUndefined();
+  expect(files.list("/data")).toEqual([]);
+});
+
+test("a database that keeps finding the disk full although space is free is reported", () => {
+  const { room, hold } = startDisk();
+  room.makeRoom();
+  expect(hold(1)).toBe("Ok");
+  room.makeRoom();
+  expect(hold(1)).toBe("Full");
+});
+
+test("a write that failed just before the volume grew does not delay the recovery", () => {
+  const { room, hold } = startDisk();
+  hold(11);
+  room.noteFailedWrite("ENOSPC");
+  expect(hold(5, 5)).toBe("Ok");
+});

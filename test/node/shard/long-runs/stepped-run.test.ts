@@ -1,0 +1,308 @@
+/** Commands in steps do what they do in one go, on the leader and in a replay, whatever runs between their steps. */
+
+import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { lookups } from "../../../../node/datatypes/record.ts";
+import { parseEventClasses } from "../../../../node/meta/event-classes.ts";
+import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
+import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { SteppedReplay } from "../../../../node/shard/replay/stepped-replay.ts";
+import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { TABLE } from "../../../support/test-log.ts";
+import { callOf, elements, longText, outcomeOf, type Parts, TestRun } from "../../../support/test-run.ts";
+
+const MIB = 1024 * 1024;
+const COUNT = 4500;
+const SLOTS = [0, 1];
+const REACH = { ...hashLayout(2), hasOrderedKeys: false, isTogether: true };
+const slotOfKey = (key: string) => slotOf(Buffer.from(key), 0, key.length, REACH);
+/** `A:` and `B:` in a command stand for hash tags of the slots 0 and 1. */
+const TAGS = SLOTS.map((slot) => [..."abcdefgh"].map((tag) => `{${tag}}`).find((tag) => slotOfKey(tag) === slot));
+const parse = (line: string) => line.replaceAll("A:", `${TAGS[0]}`).replaceAll("B:", `${TAGS[1]}`).split(" ");
+
+const FILL: Record<string, () => Parts[]> = {
+  zset: () => [["ZADD", ...elements(COUNT, (i) => [(i * 7919) % 1000, `m${i}`])]],
+  set: () => [["SADD", ...elements(COUNT, (i) => [`m${2 * i}`])]],
+  hash: () => [["HSET", ...elements(COUNT, (i) => [`f${i}`, i]), "wide", longText(20_000)]],
+  list: () => [["RPUSH", ...elements(5 * COUNT, (i) => [i % 5])]],
+  stream: () => [...Array.from({ length: COUNT }, (_, i) => ["XADD", `${i + 1}-0`, "f", i])],
+  text: () => [["SET", longText(3 * MIB), "PX", 100_000]],
+  old: () => [["SADD", ...elements(600, (i) => [`old${i}`])]],
+};
+
+async function start(cacheBytes = 32 * MIB, disk = new TestDisk()): Promise<TestDataPlane> {
+  return await new TestDataPlane(disk, { cacheBytes, segmentBytes: 8 * MIB, level: () => MAX_FEATURE_LEVEL }).lead(2);
+}
+
+/** Makes the keys of FILL that the line names. */
+async function fill(node: TestDataPlane, line: string): Promise<void> {
+  for (const [, tag, name = ""] of new Map(
+    [...line.matchAll(/([AB]):(\w+)/g)].map((match) => [match[0], match]),
+  ).values()) {
+    const [key = ""] = parse(`${tag}:${name}`);
+    for (const [command = "", ...rest] of FILL[name]?.() ?? []) await node.run(slotOfKey(key), command, key, ...rest);
+  }
+  await node.endTurn();
+}
+
+/** The reply within an EXEC, where nothing runs in steps. */
+async function runWhole(node: TestDataPlane, parts: Parts | Argv): Promise<string> {
+  const { shard } = node.replica(0);
+  const reply = new ReplyWriter();
+  while (shard.executeAll([callOf(parts)], reply, REACH) === "miss") await shard.loaded();
+  return reply.buf.toString("latin1", 0, reply.length);
+}
+
+/** Begins the command as a node does, and checks that it is long. */
+async function beginLong(node: TestDataPlane, parts: Parts | Argv): Promise<TestRun> {
+  const { shard } = node.replica(0);
+  const call = callOf(parts);
+  const reach =
+    !(parts instanceof Argv) && parts.some((part) => `${part}`.startsWith(`${TAGS[1]}`)) ? REACH : undefined;
+  for (;;) {
+    const reply = new ReplyWriter();
+    const outcome = reach ? shard.executeAcross(call, reply, reach) : shard.execute(call.command, call.argv, reply);
+    if (outcome !== "miss") {
+      expect(outcome).toBe("long");
+      const beginLong = () => shard.beginLong(call.command, call.argv, reach);
+      return new TestRun(
+        {
+          beginLong,
+          get refusal() {
+            return shard.refusal;
+          },
+        },
+        call.argv,
+      );
+    }
+    await shard.loaded();
+  }
+}
+
+async function stateOf(node: TestDataPlane) {
+  const { engine } = node.plane;
+  await node.endTurn();
+  const digests = await Promise.all(SLOTS.map((slot) => node.replica(slot).digest()));
+  while (!(await engine.garbage.runRound()));
+  const slots = SLOTS.map((slot) => {
+    const { nextTreeId, keyCount, expiringCount, sizeBytes } = engine.slot(TABLE, slot) ?? {};
+    return { digest: digests[slot], nextTreeId, keyCount, expiringCount, sizeBytes };
+  });
+  return {
+    slots,
+    openValues: engine.stats.openValues,
+    isLocked: node.plane.executors.changes.locks.isAny,
+    fatals: node.fatals,
+  };
+}
+
+/** The same families of commands over other keys, so that a collection which a paused command shares would be disturbed. */
+const BETWEEN = [
+  "ZADD A:z 1 a 2 b 3 c",
+  "SADD A:s a b c",
+  "RPUSH A:l 3 1 2",
+  "HSET A:h a 1",
+  "ZUNIONSTORE A:z2 2 A:z A:s",
+  "SUNIONSTORE A:s2 A:s",
+  "SORT A:l STORE A:l2",
+  "ZRANGESTORE A:z2 A:z 0 1",
+  "GEOSEARCHSTORE A:z2 A:z FROMLONLAT 0 0 BYRADIUS 1 km",
+  "DUMP A:z",
+  "HMGET A:h a",
+  "COPY A:l A:l2 REPLACE",
+  "LREM A:l 1 3",
+  "ZPOPMIN A:z",
+  "SETRANGE A:t 20000 x",
+  "BITOP NOT A:t2 A:t",
+].map(parse);
+
+describe.each([
+  "RENAME A:zset B:old",
+  "RENAMENX A:set B:new",
+  "RENAME A:hash B:new",
+  "RENAME A:stream B:new",
+  "RENAME A:text B:new",
+  "COPY A:list B:old DB 3 REPLACE",
+  "COPY A:text A:old REPLACE",
+  "ZUNIONSTORE A:zset 2 A:zset A:set WEIGHTS 2 3",
+  "ZINTERSTORE B:new 2 A:zset B:set",
+  "ZDIFF 2 A:zset B:set WITHSCORES",
+  "ZRANGESTORE A:old A:zset 0 -1 REV",
+  "ZREMRANGEBYSCORE A:zset 1 990",
+  "ZPOPMAX A:zset 5000",
+  "SUNIONSTORE A:new A:set A:old",
+  "SDIFF A:set A:old",
+  "SINTERCARD 2 A:set B:set",
+  "SORT A:list DESC LIMIT 5 9000 STORE A:list",
+  "SORT A:set BY A:w* GET A:w* GET #",
+  "GEOSEARCHSTORE A:new A:zset FROMLONLAT -180 -85 BYRADIUS 500 km STOREDIST",
+  "LREM A:list -4400 3",
+  "LINSERT A:list BEFORE none x",
+  "LPOS A:list 4 COUNT 0 RANK -2",
+  "BITOP XOR A:text A:text A:text A:text",
+  "BITOP NOT B:new A:text",
+  "MGET A:text A:none A:text",
+  `HMGET A:hash f1${" wide".repeat(66)}`,
+  "DUMP A:text",
+])("%s", (line) => {
+  test("has the reply and the effect of one go", async () => {
+    const [stepped, whole] = [await start(line.length % 2 === 0 ? MIB / 4 : 32 * MIB), await start()];
+    for (const node of [stepped, whole]) await fill(node, line);
+    await stepped.plane.save();
+    const run = await beginLong(stepped, parse(line));
+    for (let i = 0; (await run.step()) !== "done" && !run.isOver; i++) {
+      for (const other of i < 2 ? BETWEEN : [])
+        expect(await runWhole(stepped, other)).toBe(await runWhole(whole, other));
+      if (i === 1) await stepped.endTurn();
+    }
+    expect((await run.finish()) === (await runWhole(whole, parse(line)))).toBe(true);
+    const state = await stateOf(whole);
+    expect(await stateOf(stepped)).toEqual(state);
+    expect(state).toMatchObject({ openValues: 0, isLocked: false, fatals: [] });
+  });
+});
+
+test.each([
+  ["RENAME A:set B:new", ["rename_from A:set", "new B:new", "rename_to B:new"]],
+  ["SUNIONSTORE A:old A:set A:none", ["keymiss A:none", "sunionstore A:old"]],
+])("%s announces its keyspace events, and only at its commit", async (line, wanted) => {
+  const node = await start();
+  await fill(node, line);
+  const events: string[] = [];
+  node.plane.executors.useAnnouncer({
+    hasEventClasses: true,
+    heardClassesOf: () => parseEventClasses("KAnm") ?? 0,
+    announce: (_table, what) => events.push("event" in what ? `${what.event} ${what.key}` : ""),
+    countListeners: () => 0,
+  });
+  const run = await beginLong(node, parse(line));
+  while ((await run.step()) !== "done" && !run.isOver) expect(events).toEqual([]);
+  expect(events.toSorted()).toEqual(wanted.map((one) => parse(one).join(" ")).sort());
+});
+
+describe("a replay", () => {
+  test.each([
+    "RENAME A:zset B:old",
+    "RENAME A:text B:new",
+    "SORT A:set ALPHA STORE A:old",
+    "ZREMRANGEBYRANK A:zset 1 -2",
+    "BITOP NOT A:new A:text",
+    "SPOP A:set 4000",
+    "SPOP A:set 9000",
+  ])("of %s runs in steps, and ends in the leader's state", async (line) => {
+    const leader = await start(256 * MIB);
+    await fill(leader, line);
+    await leader.plane.save();
+    const before = SLOTS.map((slot) => leader.replica(slot).shard.state.index);
+    await (await beginLong(leader, parse(line))).finish();
+    await leader.endTurn();
+    const slot = line.includes("B:") ? 1 : 0;
+    const { shard } = leader.replica(slot);
+    expect(await shard.rewind(before[slot] as number)).toBe(true);
+    const step = vi.spyOn(SteppedReplay.prototype, "step");
+    onTestFinished(() => step.mockRestore());
+    await shard.replayRest();
+    expect(step.mock.calls.length).toBeGreaterThan(1);
+    const replayed = await stateOf(leader);
+    const again = await start();
+    await fill(again, line);
+    await (await beginLong(again, parse(line))).finish();
+    expect(replayed).toEqual(await stateOf(again));
+  });
+});
+
+describe("between the steps", () => {
+  let payload: Buffer;
+  beforeAll(async () => {
+    const node = await start();
+    await fill(node, "A:set");
+    const dumped = await node.run(0, ...parse("DUMP A:set"));
+    payload = Buffer.from(dumped.slice(dumped.indexOf("\n") + 1, -2), "latin1");
+  });
+
+  test("the time goes on, and the expiry of a RESTORE counts from its commit", async () => {
+    const node = await start();
+    const run = await beginLong(node, Argv.of("RESTORE", "k", 60_000, payload));
+    await run.step();
+    node.clock.stall(5000);
+    await node.endTurn();
+    expect(await run.finish()).toBe("+OK\r\n");
+    expect(await node.run(0, "PTTL", "k")).toBe(":60000\r\n");
+  });
+
+  test.each([
+    ["a source changes", "SADD A:set more", `:${COUNT + 1}\r\n`],
+    ["the destination changes", "SET A:new x", `:${COUNT}\r\n`],
+    ["the database is flushed", "FLUSHDB", ":0\r\n"],
+    ["a source expires", undefined, ":0\r\n"],
+  ])("%s, so the command leaves no trace and begins again", async (_name, other, reply) => {
+    const node = await start();
+    await fill(node, "A:set");
+    await node.run(0, ...parse("PEXPIRE A:set 1000"));
+    const line = parse("SUNIONSTORE A:new A:set");
+    const run = await beginLong(node, line);
+    await run.step();
+    if (other === undefined) node.clock.stall(1000);
+    else await node.run(0, ...parse(other));
+    await node.endTurn();
+    expect(await run.step()).toBe("refused");
+    expect(await stateOf(node)).toMatchObject({ openValues: 0, isLocked: false });
+    expect(await node.run(0, ...line)).toBe(reply);
+  });
+
+  test("a write begins to wait, so no command over other keys gets ahead of it", async () => {
+    const node = await start();
+    await fill(node, "A:set A:zset");
+    const { locks } = node.plane.executors.changes;
+    const script = [callOf(["EVAL", "return 1", 0])];
+    const first = await beginLong(node, parse("SUNIONSTORE A:new A:set"));
+    await first.step();
+    expect(locks.findBlocking(TABLE, script)).toBeDefined();
+    const second = await beginLong(node, parse("ZRANGESTORE A:new2 A:zset 0 -1"));
+    expect(await second.step()).toBe("miss");
+    await first.finish();
+    expect(locks.findBlocking(TABLE, script)).toBeUndefined();
+    expect(await second.finish()).toBe(`:${COUNT}\r\n`);
+  });
+
+  test("a key changes every time, so the third run does all in one step", async () => {
+    const node = await start();
+    await fill(node, "A:set");
+    const { shard } = node.replica(0);
+    const { argv } = callOf(parse("SUNIONSTORE A:new A:set"));
+    const outcomes: string[] = [];
+    for (let i = 0; i < 3; i++) {
+      const run = new TestRun(shard, argv);
+      await run.step();
+      await node.run(0, ...parse(`SADD A:set ${i}`));
+      outcomes.push(run.isOver ? run.parts.join("") : await run.step());
+    }
+    expect(outcomes).toEqual(["refused", "refused", `:${COUNT + 2}\r\n`]);
+  });
+
+  test("another command sees an expired key between two steps, which a consistent table must still log", async () => {
+    const node = await start();
+    await fill(node, "A:set A:zset");
+    const run = await beginLong(node, parse("ZUNIONSTORE A:new 2 A:set A:zset"));
+    expect(await run.step()).toBe("more");
+    onTestFinished(() => {
+      lookups.expiredMs = 0;
+    });
+    lookups.expiredMs = 1234;
+    await run.step();
+    expect(lookups.expiredMs).toBe(1234);
+    await run.finish();
+  });
+
+  test("another slot of the command changes its leader, so nothing is kept", async () => {
+    const node = await start();
+    await fill(node, "A:set");
+    const run = await beginLong(node, parse("RENAME A:set B:new"));
+    await run.step();
+    node.replica(1).shard.setRole("follower");
+    expect(await run.step()).toBe("refused");
+    expect(outcomeOf(node.replica(0).shard, parse("SCARD A:set"))).toBe("done");
+    expect(await node.run(0, ...parse("SCARD A:set"))).toBe(`:${COUNT}\r\n`);
+  });
+});

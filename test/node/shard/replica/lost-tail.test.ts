@@ -1,0 +1,153 @@
+import { expect, test } from "vitest";
+import { type ReplicaId, replicaId } from "../../../../node/meta/ids.ts";
+import { reportLostWrites } from "../../../../node/program/lost-writes-report.ts";
+import { TERM_LEAP } from "../../../../operator/manager/core/majorities.ts";
+import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { TABLE } from "../../../support/test-log.ts";
+
+const OPTIONS = { level: () => 3, hasPeers: () => true, followerLogBytes: 0, copyLogBytes: 0 };
+const DIRECTORY = "/data/lost-writes";
+
+type Shown = string | { readonly base64: string };
+
+async function start(disk = new TestDisk(), id?: ReplicaId): Promise<TestDataPlane> {
+  const node = new TestDataPlane(disk, OPTIONS);
+  await node.plane.start();
+  if (id !== undefined) await node.plane.replicas.create([{ table: TABLE, slot: 0, replica: id }]);
+  return node;
+}
+
+async function lead(node: TestDataPlane, term: number, lines: readonly string[]): Promise<void> {
+  await node.replica(0).becomeLeader(term);
+  for (const line of lines) {
+    const [name, ...rest] = line.split(" ") as [string, ...string[]];
+    if (name === "SELECT") node.database = Number(rest[0]);
+    else await node.run(0, name, ...rest);
+    await node.endTurn();
+  }
+  node.database = 0;
+  node.replica(0).becomeFollower(term);
+}
+
+async function copy(from: TestDataPlane, to: TestDataPlane): Promise<void> {
+  const source = await from.replica(0).openSnapshot();
+  try {
+    const sink = await to.replica(0).installSnapshot(source);
+    await sink.write(await source.next(2 ** 30));
+    await sink.commit();
+  } finally {
+    await source.close();
+  }
+}
+
+function readSaved({ disk: { files } }: TestDataPlane, kind: "commands" | "key"): Shown[][][] {
+  const lines: { kind: string; commands: Shown[][] }[] = [];
+  if (files.directories.has(DIRECTORY)) {
+    reportLostWrites([DIRECTORY], { isJson: true, files, line: (text) => lines.push(JSON.parse(text)) });
+  }
+  return lines.filter((line) => line.kind === kind).map(({ commands }) => commands);
+}
+
+/** A voter that has restarted, so that its commit index is before the two writes that it acknowledged last. */
+async function restartedVoter(): Promise<TestDataPlane> {
+  const before = await start(undefined, replicaId(1));
+  await lead(before, 1, ["SET shared 1"]);
+  await before.plane.save();
+  await lead(before, 2, ["SET a 1", "SET b 2"]);
+  const node = await start(await before.die());
+  await node.replica(0).becomeConsistent();
+  return node;
+}
+
+test("a voter saves its tail after an accepted loss, although it does not know that the tail was committed", async () => {
+  const node = await restartedVoter();
+  node.replica(0).becomeFollower(1 + TERM_LEAP);
+  expect(node.replica(0).commitIndex).toBe(1);
+  await node.replica(0).cutBehind({ index: 1 });
+  expect(readSaved(node, "commands")).toEqual([[["SET", "a", "1"]], [["SET", "b", "2"]]]);
+  expect(node.plane.lostEntryCount).toBe(2);
+});
+
+test("a voter saves nothing that an ordinary election has discarded", async () => {
+  const node = await restartedVoter();
+  node.replica(0).becomeFollower(3);
+  expect(await node.replica(0).cutBehind({ index: 1 })).toEqual({ kind: "cut", lostCount: 2, path: undefined });
+  expect(node.plane.lostEntryCount).toBe(0);
+});
+
+test("a snapshot saves only the uncommitted entries that its source lacks", async () => {
+  const node = await restartedVoter();
+  const survivor = await start(undefined, replicaId(2));
+  survivor.replica(0).appendFromLeader(
+    node
+      .replica(0)
+      .entriesFrom(1, 2 ** 20)
+      ?.slice(0, 2) ?? [],
+  );
+  await survivor.endTurn();
+  await lead(survivor, 2 + TERM_LEAP, ["SET c 3"]);
+  node.replica(0).becomeFollower(2 + TERM_LEAP);
+  await copy(survivor, node);
+  expect(readSaved(node, "commands")).toEqual([[["SET", "b", "2"]]]);
+});
+
+const LARGE = "x".repeat(3000);
+const EVERY_TYPE = [
+  ...["SET text v PXAT 9000000000000", "SADD set a b", "ZADD zset 1 a", "XADD stream 1-1 f v", "HSET hash f v g w"],
+  ...["HPEXPIREAT hash 9000000000000 FIELDS 1 f", `SETRANGE sparse 5000000 end`],
+  ...Array.from({ length: 20 }, (_, i) => `RPUSH list ${i}${LARGE}`),
+  ...["SELECT 3", "SET other v", `SET pad ${LARGE.repeat(4)}`],
+];
+
+/** The first node has writes that the second lacks, and only its database still has them. */
+async function trimmedTail(): Promise<[TestDataPlane, TestDataPlane]> {
+  const [old, next] = [await start(undefined, replicaId(1)), await start(undefined, replicaId(2))];
+  await lead(old, 1, ["SET shared 1"]);
+  await copy(old, next);
+  await lead(old, 2, EVERY_TYPE);
+  await old.plane.save();
+  await old.plane.keeper.keep();
+  expect(old.replica(0).firstIndex).toBeGreaterThan(old.replica(0).last.index);
+  await lead(next, 3, ["SET newer 1"]);
+  return [old, next];
+}
+
+test("lost writes that have left the log are saved as keys, from which the replica can be rebuilt", async () => {
+  const [old, next] = await trimmedTail();
+  const digest = await old.replica(0).digest();
+  await copy(next, old);
+  const rebuilt = await new TestDataPlane(new TestDisk(), { level: () => 3 }).lead(1);
+  for (const commands of readSaved(old, "key")) {
+    rebuilt.database = commands.length > 1 ? Number(commands[0]?.[1]) : 0;
+    const parts = commands
+      .at(-1)
+      ?.map((part) => (typeof part === "string" ? part : Buffer.from(part.base64, "base64")));
+    expect(await rebuilt.run(0, ...(parts as string[]))).toBe("+OK\r\n");
+  }
+  await rebuilt.endTurn();
+  expect(await rebuilt.replica(0).digest()).toBe(digest);
+  expect(old.plane.lostEntryCount).toBe(EVERY_TYPE.length - 1);
+});
+
+test("a replica whose lost writes cannot be saved keeps its data, and no torn file is left", async () => {
+  const [old, next] = await trimmedTail();
+  const digest = await old.replica(0).digest();
+  old.disk.files.freeBytes = 1000;
+  await expect(copy(next, old)).rejects.toMatchObject({ code: "NoRoomForLostWrites" });
+  old.disk.files.freeBytes = Number.POSITIVE_INFINITY;
+  old.disk.files.failWriteWith = "EIO";
+  await expect(copy(next, old)).rejects.toMatchObject({ code: "EIO" });
+  expect([old.disk.files.list(DIRECTORY), old.plane.lostEntryCount]).toEqual([[], 0]);
+  expect(await old.replica(0).digest()).toBe(digest);
+});
+
+test.each([
+  ["is empty", 0],
+  ["has had more terms than it remembers", 20],
+])("a snapshot of a slot that %s saves what it replaces", async (_, termCount) => {
+  const [old, next] = [await start(undefined, replicaId(1)), await start(undefined, replicaId(2))];
+  await lead(old, 1, ["SET only here"]);
+  for (let term = 2; term < 2 + termCount; term++) await lead(next, term, [`SET term ${term}`]);
+  await copy(next, old);
+  expect(readSaved(old, termCount === 0 ? "commands" : "key")).toEqual([[["SET", "only", "here"]]]);
+});

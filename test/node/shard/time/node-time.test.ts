@@ -1,0 +1,20 @@
+import { Redis } from "ioredis";
+import { expect, onTestFinished, test } from "vitest";
+import { SystemClock } from "../../../../node/base/clock.ts";
+import { LiveNode } from "../../../support/live-node.ts";
+
+const DAY_SECONDS = 86_400;
+
+test("TIME and expiries both use the majority's time when the clock is far from it", async () => {
+  const node = await LiveNode.start();
+  onTestFinished(() => node.stop());
+  const clock = new SystemClock();
+  const ownSeconds = Math.floor(clock.wallMs() / 1000);
+  node.plane.time.useMajority(clock.wallMs() + 1000 * DAY_SECONDS - clock.monotonicMs(), true);
+  const script =
+    "redis.call('set', KEYS[1], 1, 'ex', 60) return {tonumber(redis.call('time')[1]), redis.call('expiretime', KEYS[1])}";
+  const redis = new Redis({ host: "127.0.0.1", port: node.port });
+  onTestFinished(() => redis.disconnect());
+  const seconds = (await redis.eval(script, 1, "lock")) as number[];
+  expect(seconds.map((one) => Math.round((one - ownSeconds) / DAY_SECONDS))).toEqual([1, 1]);
+});
