@@ -39,8 +39,12 @@ import type { TopologySource } from "./meta/topology/source.ts";
 import type { Topology, TopologyNode } from "./meta/topology/topology.ts";
 import type { NodeOptions } from "./options/node-options.ts";
 import { Quotas } from "./quota/quotas.ts";
-import { type FollowerProgressSource, type WaitTarget, waitForFollowers } from "./replication/follower-waits.ts";
-import { waitForSyncs } from "./replication/sync-waits.ts";
+import {
+  type FollowerProgressSource,
+  type WaitTarget,
+  waitForFollowers,
+} from "./replication/streams/follower-waits.ts";
+import { waitForSyncs } from "./replication/streams/sync-waits.ts";
 import { openWithReserve } from "./shard/disk/reserve.ts";
 import {
   leadAll,

@@ -2,7 +2,7 @@
  * Transactions over several slots that too few followers have, in tables with `minInSyncReplicas`.
  *
  * A follower may acknowledge one part of a transaction and lack another, while that slot is being copied. A successor stops
- * fetching before such a part (replication/group-gate.ts), and loses all that lies behind it. So a write counts as
+ * fetching before such a part (replication/streams/group-gate.ts), and loses all that lies behind it. So a write counts as
  * replicated only when all parts of the transactions before it are.
  */
 

@@ -20,7 +20,7 @@ import { MAX_NAMED_SLOTS, type SlotsAhead } from "../meta/reports/clock-report.t
 import type { EngineReport } from "../meta/reports/engine-report.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 import type { Quotas } from "../quota/quotas.ts";
-import type { FollowingStatus } from "../replication/follower.ts";
+import type { FollowingStatus } from "../replication/streams/follower.ts";
 import { CommandRate, countExecuted } from "./command-rate.ts";
 import type { NodeReport } from "./manager-agent.ts";
 import { type ReplicaIndex, reportOrderedKeys } from "./ordered-keys-progress.ts";

@@ -17,11 +17,11 @@ import type { PeerLink, PeerLinkLimits } from "../peers/peer-link.ts";
 import { type PeerIdentity, PeerPool, type PeerStatus } from "../peers/peer-pool.ts";
 import { createPeerSecret } from "../peers/peer-secret.ts";
 import { PeerServer } from "../peers/peer-server.ts";
-import type { FollowingStatus } from "../replication/follower.ts";
-import type { FollowerProgressSource } from "../replication/follower-waits.ts";
-import { Freshness } from "../replication/freshness.ts";
-import type { FollowerLag } from "../replication/leader.ts";
 import { Replication, type ReplicationDeps } from "../replication/replication.ts";
+import type { FollowingStatus } from "../replication/streams/follower.ts";
+import type { FollowerProgressSource } from "../replication/streams/follower-waits.ts";
+import { Freshness } from "../replication/streams/freshness.ts";
+import type { FollowerLag } from "../replication/streams/leader.ts";
 
 /** How often a node that starts looks whether its peers have greeted it. */
 const GREETING_LOOK_MS = 5;

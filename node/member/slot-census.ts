@@ -11,7 +11,7 @@ import type { Consensus, ConsensusStatistics } from "../replication/consensus/co
 import type { FollowerTrack } from "../replication/core/follower-track.ts";
 import { LagMarks } from "../replication/core/lag-marks.ts";
 import { isLearnerIn } from "../replication/core/learners.ts";
-import type { ReplicationLeader } from "../replication/leader.ts";
+import type { ReplicationLeader } from "../replication/streams/leader.ts";
 import type { SlotReplica } from "../shard/replica/slot-replica.ts";
 
 export const STEP_REPLICAS = 512;

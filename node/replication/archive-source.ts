@@ -20,7 +20,7 @@ import type { Channel } from "./channel.ts";
 import { Gate } from "./gate.ts";
 import { previousCrcOf } from "./log-view.ts";
 import type { ReplicaFinder } from "./shown-replicas.ts";
-import { SnapshotSender } from "./snapshot-sender.ts";
+import { SnapshotSender } from "./snapshots/sender.ts";
 
 /** One answer ends after this many bytes of entries, or after reading this many slots' logs: a few milliseconds of work. */
 const ANSWER_BYTES = 512 * 1024;

@@ -5,7 +5,7 @@ import type { DataPlane } from "../data-plane.ts";
 import type { Peering } from "../member/peering.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { Topology } from "../meta/topology/topology.ts";
-import type { FollowerLag } from "../replication/leader.ts";
+import type { FollowerLag } from "../replication/streams/leader.ts";
 import type { NodeStorage } from "../storage/node-storage.ts";
 
 /** The parts that are asked. */

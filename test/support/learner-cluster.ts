@@ -6,7 +6,7 @@ import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import type { DataCommand } from "../../node/commands/table/command.ts";
 import { replicaId } from "../../node/meta/ids.ts";
 import type { Replica } from "../../node/meta/topology/topology.ts";
-import type { ReplicationFollower } from "../../node/replication/follower.ts";
+import type { ReplicationFollower } from "../../node/replication/streams/follower.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import { SimulatedCluster, TABLE } from "./replication-cluster.ts";
 import { nodeIdOf } from "./topology-arbitrary.ts";

@@ -7,7 +7,7 @@ import { nextTurn } from "../../node/base/clock.ts";
 import type { Followers } from "../../node/calls/held-replies.ts";
 import { tableId } from "../../node/meta/ids.ts";
 import type { LeaseRules } from "../../node/meta/lease-rules.ts";
-import { waitForFollowers } from "../../node/replication/follower-waits.ts";
+import { waitForFollowers } from "../../node/replication/streams/follower-waits.ts";
 import type { HarnessLinkOptions } from "./harness-links.ts";
 import { MapExecutors } from "./map-executors.ts";
 import { Harness, type HarnessNode } from "./server-harness.ts";

@@ -3,8 +3,8 @@
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { Channel } from "../channel.ts";
-import type { ReplicationLeader } from "../leader.ts";
-import type { LeaderStream } from "../leader-stream.ts";
+import type { ReplicationLeader } from "../streams/leader.ts";
+import type { LeaderStream } from "../streams/leader-stream.ts";
 
 const GATHER_MS = 10;
 /** Notices of one message: 12 bytes each, so that it stays within a frame. */

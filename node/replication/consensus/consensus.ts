@@ -27,9 +27,9 @@ import type {
 } from "../../wire/replication/consensus.ts";
 import { type Channel, slotKey } from "../channel.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
-import type { FollowingStatus, ReplicationFollower } from "../follower.ts";
-import type { ReplicationLeader } from "../leader.ts";
 import type { ManagerPort } from "../manager-port.ts";
+import type { FollowingStatus, ReplicationFollower } from "../streams/follower.ts";
+import type { ReplicationLeader } from "../streams/leader.ts";
 import { Abstentions } from "./abstentions.ts";
 import { BlockedPeers } from "./blocked-peers.ts";
 import { CommitNotices } from "./commit-notices.ts";

@@ -5,7 +5,7 @@
 
 import type { NodeId } from "../../meta/ids.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
-import type { FollowingStatus } from "../follower.ts";
+import type { FollowingStatus } from "../streams/follower.ts";
 
 export class FormerStreams {
   readonly #statuses = new WeakMap<ReplicaLog, FollowingStatus>();

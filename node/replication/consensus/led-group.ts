@@ -16,7 +16,7 @@ import { GRANT_MS, RENEW_MS } from "../../meta/lease-rules.ts";
 import type { Leadership } from "../../shard/replica/leaderships.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
-import type { Follower } from "../leader.ts";
+import type { Follower } from "../streams/leader.ts";
 import { CommitQueue } from "./core/commit-queue.ts";
 import type { Electorate, Voter } from "./core/electorate.ts";
 import type { GroupWorld } from "./group-world.ts";

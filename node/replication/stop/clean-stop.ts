@@ -28,11 +28,11 @@ import {
 } from "../../wire/replication/stop-notice.ts";
 import type { Channel } from "../channel.ts";
 import { type WantedReplica, wantedReplicas } from "../core/replica-roles.ts";
-import type { ReplicationFollower } from "../follower.ts";
-import { waitForProgress } from "../follower-waits.ts";
-import type { ReplicationLeader } from "../leader.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
+import type { ReplicationFollower } from "../streams/follower.ts";
+import { waitForProgress } from "../streams/follower-waits.ts";
+import type { ReplicationLeader } from "../streams/leader.ts";
 import type { StopRecords } from "./stop-records.ts";
 
 /** Pods that are deleted together get their signals within about this time. */

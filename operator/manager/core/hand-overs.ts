@@ -1,6 +1,6 @@
 /**
  * The manager's side of hand-overs: it names a successor, and gives it the slot once the leader has stepped down
- * (node/replication/hand-overs.ts). Pure.
+ * (node/replication/leadership/hand-overs.ts). Pure.
  * Invariant: a successor's mark is never changed or removed within a term, because the leader may have stepped down for it.
  * In a consistent table the mark is only a wish. The successor is elected, and the mark may go at any time.
  */

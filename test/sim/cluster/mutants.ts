@@ -33,7 +33,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^two leaders/,
   },
   "skip-hand-over-fence": {
-    file: "node/replication/hand-overs.ts",
+    file: "node/replication/leadership/hand-overs.ts",
     edits: [["log.setFenced(true)", "log.setFenced(false)"]],
     foundBy: /^(lost write|error reply|early hand-over)/,
   },
@@ -47,7 +47,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^unfinished copy/,
   },
   "ignore-term": {
-    file: "node/replication/replica-roles.ts",
+    file: "node/replication/replicas/replica-roles.ts",
     edits: [["const isNewTerm =", 'if (log.role === "leader") continue; const isNewTerm =']],
     foundBy: /^two leaders/,
   },
@@ -57,7 +57,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^(lost write|not set aside)/,
   },
   "forget-grants-at-restart": {
-    file: "node/replication/granter.ts",
+    file: "node/replication/leadership/granter.ts",
     edits: [["?? this.#startedMs", "?? -Infinity"]],
     foundBy: /^two leaders/,
   },
@@ -85,13 +85,13 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "stopOfEverything",
   },
   "trust-follower-from-before-min-in-sync": {
-    file: "node/replication/intact-replicas.ts",
+    file: "node/replication/replicas/intact-replicas.ts",
     edits: [["if (isDurable) this.#deps.syncMark?.setIncomplete(true);", ""]],
     foundBy: /^lost write/,
     story: "stopOfEverything",
   },
   "count-only-followers-grants": {
-    file: "node/replication/grant-asker.ts",
+    file: "node/replication/leadership/grant-asker.ts",
     edits: [
       [
         ".filter((node) => node !== self)",
@@ -102,7 +102,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^two leaders/,
   },
   "append-part-of-group": {
-    file: "node/replication/held-entries.ts",
+    file: "node/replication/streams/held-entries.ts",
     edits: [["if (this.isEmpty && !entries.some(isOfGroup)) return false;", "return false;"]],
     foundBy: /^half a transaction/,
     story: "transactions",
@@ -114,7 +114,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "deathAmidSnapshots",
   },
   "fetch-snapshot-of-torn": {
-    file: "node/replication/position-answerer.ts",
+    file: "node/replication/leadership/position-answerer.ts",
     edits: [["isWithheld || ", ""]],
     foundBy: /^half a transaction/,
     story: "deathAmidSnapshots",

@@ -1,0 +1,61 @@
+/** Both sides of ApplyAsk (wire/replication/apply.ts): a successor that has executed its log can serve as soon as it leads. */
+
+import type { Clock } from "../../base/clock.ts";
+import { MAX_HANDED_SLOTS } from "../../meta/api/leadership-api.ts";
+import { type NodeId, tableId } from "../../meta/ids.ts";
+import { protocolError } from "../../wire/protocol-error.ts";
+import type { ApplyAsk } from "../../wire/replication/apply.ts";
+import type { Channel } from "../channel.ts";
+import type { ReplicationFollower } from "../streams/follower.ts";
+
+export class ApplyCalls {
+  readonly #clock: Clock;
+  readonly #follower: ReplicationFollower;
+  readonly #channels = new Map<NodeId | undefined, Channel>();
+  readonly #waiting = new Map<number, () => void>();
+  #lastId = 0;
+
+  constructor(clock: Clock, follower: ReplicationFollower) {
+    this.#clock = clock;
+    this.#follower = follower;
+  }
+
+  /** For the links that this node dialled. */
+  readonly askerHandlers = { applied: (_channel: Channel, id: number): void => this.#waiting.get(id)?.() };
+
+  /** For the links that this node accepted. */
+  readonly answererHandlers = {
+    applyAsk: (channel: Channel, id: number, { slots }: ApplyAsk): void => {
+      if (slots.length > MAX_HANDED_SLOTS) throw protocolError(`an ApplyAsk of more than ${MAX_HANDED_SLOTS} slots`);
+      const streams = slots.map(({ table, slot }) => this.#follower.streamOf(tableId(table), slot));
+      // Only a log that agrees with the leader's may be executed. A replay that fails ends the node by itself.
+      const applied = streams.map((stream) => stream?.state === "streaming" && stream.log.applyAll());
+      void Promise.allSettled(applied).then(() => channel.send("applied", id, {}));
+    },
+  };
+
+  onOpen(channel: Channel): void {
+    this.#channels.set(channel.peer, channel);
+  }
+
+  onClose(channel: Channel): void {
+    if (this.#channels.get(channel.peer) === channel) this.#channels.delete(channel.peer);
+  }
+
+  onDrain(): void {}
+
+  /** Whether the node said within the time that it has executed all that it has of the slots. */
+  async ask(node: NodeId, slots: ApplyAsk["slots"], timeoutMs: number): Promise<boolean> {
+    const channel = this.#channels.get(node);
+    if (channel === undefined) return false;
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const id = ++this.#lastId;
+    const timer = this.#clock.after(timeoutMs, () => resolve(false));
+    this.#waiting.set(id, () => resolve(true));
+    channel.send("applyAsk", id, { slots });
+    const isApplied = await promise;
+    timer.cancel();
+    this.#waiting.delete(id);
+    return isApplied;
+  }
+}

@@ -1,0 +1,128 @@
+/**
+ * Compares this node's wall clock with those of its peers, which their heartbeat replies carry, and corrects the node's time
+ * (docs/decisions/0048-unfit-leaders.md). It needs no manager.
+ *
+ * Invariants
+ * 1. The nodes of one machine count once. A node that names no machine counts as one.
+ * 2. The verdict changes only after the offset has stayed beyond a limit, and the limit for the way back is lower.
+ */
+
+import { crc32 } from "node:zlib";
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import { type ClockReport, MAX_CLOCK_OFFSET_MS } from "../../meta/reports/clock-report.ts";
+import type { NodeTime } from "../../shard/time/node-time.ts";
+import type { PeerClock } from "../../wire/heartbeat.ts";
+import { findMedian, refineSkew } from "../core/clock-median.ts";
+
+/** When all clocks step together, as after a laptop's sleep, each node sees its own step first. */
+const WRONG_AFTER_MS = 1000;
+const RIGHT_BELOW_MS = MAX_CLOCK_OFFSET_MS - 1000;
+const RIGHT_AFTER_MS = 10_000;
+/** The clock of a silent peer still counts, so that a failover among three machines leaves a majority. It drifts meanwhile. */
+const REMEMBERED_MS = 3_600_000;
+/** A smaller change of a peer's clock waits for the next round. */
+const NEWS_MS = 1000;
+const UNKNOWN_MACHINE = 0;
+
+export interface ClockWatchDeps {
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, "info" | "warn">;
+  /** The name of the machine that this node runs on. */
+  readonly machine?: string | undefined;
+  /** Absent: no time is corrected. */
+  readonly time?: NodeTime | undefined;
+}
+
+interface KnownClock {
+  readonly machine: number;
+  readonly skewMs: number;
+  /** Monotonic ms. */
+  readonly heardMs: number;
+}
+
+export class ClockWatch {
+  /** Undefined while no other machine's clock is known. */
+  report: ClockReport | undefined;
+  readonly #deps: ClockWatchDeps;
+  readonly #machine: number;
+  readonly #peers = new Map<NodeId, KnownClock>();
+  #others: ReadonlySet<NodeId> = new Set();
+  /** Since when the offset has contradicted the verdict, monotonic ms. */
+  #doubtSinceMs: number | undefined;
+
+  constructor(deps: ClockWatchDeps) {
+    this.#deps = deps;
+    this.#machine = deps.machine ? crc32(deps.machine) : UNKNOWN_MACHINE;
+  }
+
+  /** What this node tells a peer. It is never corrected, or a wrong majority could outlive its clocks. */
+  read(): PeerClock {
+    return { wallMs: Math.max(0, Math.floor(this.#deps.clock.wallMs())), machine: this.#machine };
+  }
+
+  /** Takes a peer's reply to the heartbeat that was sent at `sentMs`, by the monotonic clock. */
+  take(node: NodeId, { wallMs, machine }: PeerClock, sentMs: number): void {
+    const receivedMs = this.#deps.clock.monotonicMs();
+    const knownMs = this.#peers.get(node)?.skewMs;
+    const skewMs = refineSkew(knownMs, { wallMs, sentMs, receivedMs });
+    if (skewMs === undefined || !this.#others.has(node)) return;
+    this.#peers.set(node, { machine, skewMs, heardMs: receivedMs });
+    // The same reply may give this node its lease.
+    if (knownMs === undefined || Math.abs(skewMs - knownMs) > NEWS_MS) this.judge();
+  }
+
+  /** Takes the other members of the cluster, and forgets the clocks of nodes that have left it. */
+  useMembers(others: ReadonlySet<NodeId>): void {
+    this.#others = others;
+    for (const node of this.#peers.keys()) if (!others.has(node)) this.#peers.delete(node);
+  }
+
+  /** To be called with each round of heartbeats. */
+  judge(): void {
+    const { clock, time } = this.#deps;
+    const [wallMs, nowMs] = [clock.wallMs(), clock.monotonicMs()];
+    for (const [node, { heardMs }] of this.#peers) if (nowMs - heardMs > REMEMBERED_MS) this.#peers.delete(node);
+    const skews = [wallMs - nowMs, ...this.#listOtherMachines()];
+    if (skews.length === 1) {
+      this.report = undefined;
+      this.#doubtSinceMs = undefined;
+      time?.useMajority(undefined, false);
+      return;
+    }
+    const { skewMs, hasMajority } = findMedian(skews, this.#others.size - this.#peers.size);
+    const medianMs = nowMs + skewMs;
+    const offsetMs = Math.round(wallMs - medianMs);
+    const wasWrong = this.report?.isWrong ?? false;
+    const isWrong = this.#isVerdictOverturned(wasWrong, Math.abs(offsetMs), nowMs) ? !wasWrong : wasWrong;
+    this.report = { offsetMs, machines: skews.length, isWrong };
+    if (isWrong !== wasWrong) this.#log(this.report);
+    time?.useMajority(hasMajority ? skewMs : undefined, isWrong);
+    if (hasMajority || Math.abs(offsetMs) <= MAX_CLOCK_OFFSET_MS) time?.rewind(wallMs, nowMs);
+  }
+
+  /** The skew of each, from the node there that was heard last. */
+  #listOtherMachines(): number[] {
+    const machines = new Map<number | NodeId, KnownClock>();
+    for (const [node, known] of this.#peers) {
+      const key = known.machine === UNKNOWN_MACHINE ? node : known.machine;
+      if (key !== this.#machine && known.heardMs >= (machines.get(key) ?? known).heardMs) machines.set(key, known);
+    }
+    return Array.from(machines.values(), ({ skewMs }) => skewMs);
+  }
+
+  #isVerdictOverturned(isWrong: boolean, distanceMs: number, nowMs: number): boolean {
+    const isContradicted = isWrong ? distanceMs < RIGHT_BELOW_MS : distanceMs > MAX_CLOCK_OFFSET_MS;
+    const sinceMs = this.#doubtSinceMs ?? nowMs;
+    const isOverturned = isContradicted && nowMs - sinceMs >= (isWrong ? RIGHT_AFTER_MS : WRONG_AFTER_MS);
+    this.#doubtSinceMs = isContradicted && !isOverturned ? sinceMs : undefined;
+    return isOverturned;
+  }
+
+  #log({ isWrong, ...fields }: ClockReport): void {
+    const { logger } = this.#deps;
+    if (isWrong) logger.warn(fields, "this node's clock is far from the median of the machines' clocks: check NTP");
+    else logger.info(fields, "this node's clock agrees with the other machines again");
+  }
+}

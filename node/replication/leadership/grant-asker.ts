@@ -1,0 +1,202 @@
+/**
+ * Keeps this node's lease: asks every other node for grants, and the manager while those are too few. The same heartbeats show
+ * which nodes are missed, and their clocks (docs/formats/peer-wire.md, Heartbeat).
+ *
+ * Invariants
+ * 1. A grant counts from the sending of its request, and outlives its link.
+ * 2. A request names the epoch that the replicas here have carried out, not the newest one that is known.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { type Clock, every, type Timer } from "../../base/clock.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import { GRANT_MS, mayHoldLease, RENEW_MS } from "../../meta/lease-rules.ts";
+import type { TopologySource } from "../../meta/topology/source.ts";
+import type { Topology } from "../../meta/topology/topology.ts";
+import type { Lease } from "../../shard/replica/lease.ts";
+import type { HeartbeatReply } from "../../wire/heartbeat.ts";
+import type { Channel } from "../channel.ts";
+import { grantedByPeersUntilMs } from "../core/lease.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import type { ClockWatch } from "./clock-watch.ts";
+
+export interface GrantAskerDeps {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly source: TopologySource;
+  readonly lease: Lease;
+  readonly manager: Pick<ManagerPort, "askGrant" | "hurry">;
+  readonly clocks: Pick<ClockWatch, "take" | "useMembers" | "judge">;
+}
+
+/** Heartbeats whose sending is remembered. The grant of an older one has run out anyway. */
+const MAX_REMEMBERED = GRANT_MS / RENEW_MS + 4;
+
+interface Peer {
+  channel: Channel | undefined;
+  sequence: number;
+  /** When each heartbeat was sent, by sequence. */
+  readonly sent: Map<number, { readonly leaseMs: number; readonly monotonicMs: number }>;
+  /** In the lease's time. */
+  untilMs: number;
+  /** When it last answered, monotonic ms. */
+  heardMs: number | undefined;
+  /** The epoch of its topology at that time. */
+  epoch?: number;
+  /** Silence is counted in rounds, so that a node which stood still itself does not blame the others. */
+  silentRounds: number;
+}
+
+export class GrantAsker {
+  readonly #deps: GrantAskerDeps;
+  readonly #peers = new Map<NodeId, Peer>();
+  #carriedEpoch = 0;
+  #managerUntilMs = Number.NEGATIVE_INFINITY;
+  #isAskingManager = false;
+  #timer: Timer | undefined;
+
+  constructor(deps: GrantAskerDeps) {
+    this.#deps = deps;
+  }
+
+  /** What the links that this node dialled hear about grants. */
+  readonly handlers = {
+    heartbeatReply: (channel: Channel, _id: number, message: HeartbeatReply): void => this.#granted(channel, message),
+  };
+
+  start(): void {
+    this.#timer ??= every(this.#deps.clock, RENEW_MS, () => this.#round());
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  onOpen(channel: Channel): void {
+    const peer = this.#peer(channel.peer as NodeId);
+    peer.channel = channel;
+    // Until the manager knows of the link, it hands that node nothing.
+    if (this.#timer !== undefined) this.#deps.manager.hurry();
+    this.#ask(peer);
+  }
+
+  onClose(channel: Channel): void {
+    const peer = this.#peers.get(channel.peer as NodeId);
+    if (peer?.channel !== channel) return;
+    peer.channel = undefined;
+    if (this.#timer !== undefined) this.#deps.manager.hurry();
+  }
+
+  onDrain(): void {}
+
+  /** To be called at once with each topology: the lease goes by its granters and bars from now on. */
+  apply({ nodes }: Topology): void {
+    for (const node of this.#peers.keys()) if (!nodes.has(node)) this.#peers.delete(node);
+    for (const node of nodes.keys()) if (node !== this.#deps.self) this.#peer(node);
+    this.#deps.clocks.useMembers(new Set(this.#peers.keys().filter((node) => nodes.get(node)?.state !== "retired")));
+    this.#renew();
+  }
+
+  /** No replica here leads any more that the topology of this epoch has replaced. */
+  noteCarriedOut(epoch: number): void {
+    assert(epoch >= this.#carriedEpoch, "topologies are carried out in the order of their epochs");
+    this.#carriedEpoch = epoch;
+    this.#renew();
+  }
+
+  /** When the node last answered, monotonic ms; undefined if it never did. */
+  heardMs(node: NodeId): number | undefined {
+    return this.#peers.get(node)?.heardMs;
+  }
+
+  /** The epoch that the node had when it last answered; 0 if it never has. */
+  epochOf(node: NodeId): number {
+    return this.#peers.get(node)?.epoch ?? 0;
+  }
+
+  /** Whether the node has not answered for the time of detection. */
+  isMissed(node: NodeId): boolean {
+    const detectionMs = this.#deps.source.current()?.leases?.detectionMs ?? Number.POSITIVE_INFINITY;
+    return (this.#peers.get(node)?.silentRounds ?? 0) * RENEW_MS >= detectionMs;
+  }
+
+  /** Whether the node was there since this one started, and is missed now or has no link. */
+  hasLeft(node: NodeId): boolean {
+    const peer = this.#peers.get(node);
+    return peer?.heardMs !== undefined && (peer.channel === undefined || this.isMissed(node));
+  }
+
+  /** Whether the leading manager has granted just now. */
+  async askManager(): Promise<boolean> {
+    const sentMs = this.#deps.lease.nowMs();
+    const grantMs = Math.min(await this.#deps.manager.askGrant(this.#carriedEpoch), GRANT_MS);
+    this.#managerUntilMs = Math.max(this.#managerUntilMs, sentMs + grantMs);
+    this.#renew();
+    return grantMs > 0;
+  }
+
+  #round(): void {
+    const { lease, manager, clocks } = this.#deps;
+    clocks.judge();
+    for (const [node, peer] of this.#peers) {
+      const wasMissed = this.isMissed(node);
+      peer.silentRounds++;
+      if (!wasMissed && this.isMissed(node)) manager.hurry();
+      this.#ask(peer);
+    }
+    if (this.#isAskingManager || this.#peersUntilMs() > lease.nowMs() + 2 * RENEW_MS) return;
+    this.#isAskingManager = true;
+    void this.askManager().finally(() => {
+      this.#isAskingManager = false;
+    });
+  }
+
+  #peer(node: NodeId): Peer {
+    let peer = this.#peers.get(node);
+    if (peer === undefined) {
+      const untilMs = Number.NEGATIVE_INFINITY;
+      peer = { channel: undefined, sequence: 0, sent: new Map(), untilMs, heardMs: undefined, silentRounds: 0 };
+      this.#peers.set(node, peer);
+    }
+    return peer;
+  }
+
+  #ask(peer: Peer): void {
+    if (peer.channel === undefined) return;
+    const sequence = ++peer.sequence;
+    const { lease, clock } = this.#deps;
+    peer.sent.set(sequence, { leaseMs: lease.nowMs(), monotonicMs: clock.monotonicMs() });
+    peer.sent.delete(sequence - MAX_REMEMBERED);
+    assert(peer.sent.size <= MAX_REMEMBERED, "a bounded number of heartbeats is remembered");
+    peer.channel.sendUrgent("heartbeat", 0, { sequence, epoch: this.#carriedEpoch, grantMs: GRANT_MS, grantSet: 0 });
+  }
+
+  #granted(channel: Channel, { sequence, epoch, grantMs, clock }: HeartbeatReply): void {
+    const node = channel.peer as NodeId;
+    const peer = this.#peers.get(node);
+    if (peer?.channel !== channel) return;
+    if (this.isMissed(node)) this.#deps.manager.hurry();
+    peer.silentRounds = 0;
+    peer.heardMs = this.#deps.clock.monotonicMs();
+    peer.epoch = epoch;
+    const sent = peer.sent.get(sequence);
+    if (sent === undefined) return;
+    if (clock !== undefined) this.#deps.clocks.take(node, clock, sent.monotonicMs);
+    if (grantMs === 0) return;
+    peer.untilMs = Math.max(peer.untilMs, sent.leaseMs + Math.min(grantMs, GRANT_MS));
+    this.#renew();
+  }
+
+  #peersUntilMs(): number {
+    const { source, self } = this.#deps;
+    const others = (source.current()?.leases?.granters ?? []).filter((node) => node !== self);
+    return grantedByPeersUntilMs(others.map((node) => this.#peers.get(node)?.untilMs ?? Number.NEGATIVE_INFINITY));
+  }
+
+  #renew(): void {
+    const { lease, source, self } = this.#deps;
+    const mayHold = mayHoldLease(source.current()?.leases, self, this.#carriedEpoch);
+    lease.set(mayHold ? Math.max(this.#managerUntilMs, this.#peersUntilMs()) : Number.NEGATIVE_INFINITY);
+  }
+}

@@ -1,0 +1,171 @@
+/**
+ * Hands over the slots for which the topology names a successor: catch up → fence → step down → tell the manager.
+ *
+ * Invariants
+ * 1. A leader steps down only when its successor has every entry, and the mark is on this node's disk. A replica that
+ *    finds the mark at its start does not raise its own term, so a request that reaches the manager late is still true.
+ * 2. A fence ends by itself at a deadline. After stepping down, only a new term gives the slot a leader.
+ * 3. A fence begins only right after the manager has answered, so an outage of the managers costs no slot its leader.
+ * 4. Of a table whose slots lead together, all that are marked step down in one turn, or none does.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { type Clock, delay, nextTurn } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import { type HandedSlot, MAX_HANDED_SLOTS } from "../../meta/api/leadership-api.ts";
+import type { NodeId, TableId } from "../../meta/ids.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+import type { WantedReplica } from "../core/replica-roles.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import type { ReplicaFinder } from "../shown-replicas.ts";
+import type { ReplicationFollower } from "../streams/follower.ts";
+import { waitForProgress } from "../streams/follower-waits.ts";
+import type { ReplicationLeader } from "../streams/leader.ts";
+import type { ApplyCalls } from "./apply-calls.ts";
+import type { GrantAsker } from "./grant-asker.ts";
+
+export interface HandOversDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly host: ReplicaFinder;
+  readonly leader: ReplicationLeader;
+  readonly follower: ReplicationFollower;
+  readonly applies: ApplyCalls;
+  readonly grants: Pick<GrantAsker, "askManager">;
+  readonly manager: ManagerPort;
+}
+
+/** A successor is near if it catches up within this time. The time doubles with each round, for machines that are slower. */
+const NEAR_MS = 5;
+/** The longest round of catching up. */
+const CATCH_UP_MS = 1000;
+/** The longest time for which a fence holds clients up in vain. */
+const FENCE_MS = 300;
+const AGAIN_MS = 100;
+
+interface Handed extends WantedReplica {
+  readonly log: ReplicaLog;
+}
+
+export class HandOvers {
+  readonly #deps: HandOversDeps;
+  /** Successors' nodes are served side by side, so that a slow one holds up no other. */
+  readonly #running = new Set<NodeId>();
+  #marked: readonly WantedReplica[] = [];
+  #isStopped = false;
+
+  constructor(deps: HandOversDeps) {
+    this.#deps = deps;
+  }
+
+  /** No fence begins and no leader steps down from now on. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Begins what is due. @param led what this node leads now, if that has changed. */
+  look(led: readonly WantedReplica[] = this.#marked): void {
+    this.#marked = led.filter(({ successor }) => successor !== undefined);
+    for (const node of new Set(this.#marked.flatMap(({ successor }) => successor?.node ?? []))) {
+      if (!this.#running.has(node)) void this.#run(node);
+    }
+  }
+
+  async #run(node: NodeId): Promise<void> {
+    const { clock, grants } = this.#deps;
+    assert(!this.#running.has(node), "one hand-over to a node runs at a time");
+    this.#running.add(node);
+    for (let due = this.#dueTo(node); due.length > 0; due = this.#dueTo(node)) {
+      const near = await this.#catchUp(node, due);
+      const left = near.length > 0 && (await grants.askManager()) ? await this.#fenceAndStepDown(near) : [];
+      if (left.length > 0) await this.#tell(node, left);
+      else await delay(clock, AGAIN_MS);
+    }
+    this.#running.delete(node);
+  }
+
+  #dueTo(node: NodeId): Handed[] {
+    const { host, manager } = this.#deps;
+    const due = this.#marked.flatMap((wanted) => {
+      const { table, slot, term, successor } = wanted;
+      const kept = manager.kept?.assignments.get(table)?.[slot];
+      const log = host.find(table, slot);
+      const isKept = successor?.node === node && kept?.term === term && kept.successor === successor.id;
+      return isKept && log !== undefined ? [{ ...wanted, log }] : [];
+    });
+    const led = due.filter(this.#isLed);
+    const last = led[MAX_HANDED_SLOTS - 1]?.table;
+    return this.#wholeTables(
+      led.filter(({ table }, i) => i < MAX_HANDED_SLOTS || (table === last && this.#isTogether(table))),
+    );
+  }
+
+  #isTogether(table: TableId): boolean {
+    return this.#deps.manager.kept?.tables.get(table)?.leaders === "Together";
+  }
+
+  /** The slots, without those of tables that lead together and have further slots marked for the same node. */
+  #wholeTables(slots: readonly Handed[]): Handed[] {
+    const node = slots[0]?.successor?.node;
+    const countMarked = (table: TableId) =>
+      this.#marked.filter((one) => one.table === table && one.successor?.node === node).length;
+    return [...Map.groupBy(slots, ({ table }) => table)].flatMap(([table, its]) =>
+      this.#isTogether(table) && its.length < countMarked(table) ? [] : its,
+    );
+  }
+
+  readonly #isLed = ({ log, term }: Handed): boolean => !this.#isStopped && log.role === "leader" && log.term === term;
+
+  /** The slots whose successor has executed all but the last moments of the log. */
+  async #catchUp(node: NodeId, slots: readonly Handed[]): Promise<readonly Handed[]> {
+    const { clock, applies } = this.#deps;
+    let near = slots;
+    for (let nearMs = NEAR_MS; nearMs < CATCH_UP_MS; nearMs *= 2) {
+      const fromMs = clock.monotonicMs();
+      near = await this.#acknowledged(near, CATCH_UP_MS);
+      if (near.length === 0 || !(await applies.ask(node, near, CATCH_UP_MS))) break;
+      if (clock.monotonicMs() - fromMs <= nearMs) return near;
+    }
+    return [];
+  }
+
+  /** Gives the slots that this node has stopped leading. It serves the others again. */
+  async #fenceAndStepDown(slots: readonly Handed[]): Promise<readonly Handed[]> {
+    const { leader, follower } = this.#deps;
+    const fenced = slots.filter(this.#isLed);
+    for (const { log } of fenced) log.setFenced(true);
+    const whole = await this.#acknowledged(fenced, FENCE_MS);
+    // Replies that wait for the same acknowledgements leave first.
+    await nextTurn();
+    const left = this.#wholeTables(whole.filter(this.#isLed));
+    for (const { log, table, slot, term } of left) {
+      leader.unlead(table, slot);
+      log.becomeFollower(term);
+      follower.noteWhole(log);
+    }
+    for (const { log } of fenced) log.setFenced(false);
+    return left;
+  }
+
+  /** The slots whose successor and enough followers acknowledge, within the time, all that is executed now. */
+  async #acknowledged(slots: readonly Handed[], timeoutMs: number): Promise<readonly Handed[]> {
+    const { leader, clock } = this.#deps;
+    const targets = slots.map((one) => ({ ...one, index: Math.max(one.log.applied.index, one.log.last.index) }));
+    const hasAll = (target: (typeof targets)[number]) =>
+      leader.countFollowersAt(target, target.successor?.id) === 1 &&
+      (leader.countFollowersAt(target) ?? 0) >=
+        Math.min(target.minInSync, leader.countFollowersAt({ ...target, index: 0 }) ?? 0);
+    await waitForProgress(() => targets.every(hasAll), { timeoutMs }, { source: leader, clock });
+    return this.#wholeTables(targets.filter(hasAll));
+  }
+
+  async #tell(node: NodeId, slots: readonly Handed[]): Promise<void> {
+    const { manager, clock, logger } = this.#deps;
+    const told = slots.map(({ table, slot, term }): HandedSlot => [table, slot, term]);
+    while (!(await manager.tellSteppedDown(told))) {
+      if (this.#isStopped || slots.every(({ log, term }) => log.term > term)) return;
+      await delay(clock, AGAIN_MS);
+    }
+    logger.info({ slots: slots.length, node }, "slots were handed over");
+  }
+}

@@ -1,0 +1,135 @@
+/**
+ * Keeps a replica that the topology has removed until its lost writes are saved. Its node may have been down during a
+ * failover, so the replica can be the only copy of acknowledged writes.
+ *
+ * Invariants
+ * 1. A replica is dropped only if its table is gone, its slot is still in the term of its last entry, or it was compared with
+ *    the leader. A leader of a release before 0.4.0 cannot be asked, and counts as having everything.
+ * 2. While a replica is compared, it neither leads nor follows.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { type BackoffOptions, backoffMs } from "../../base/backoff.ts";
+import { type Clock, delay } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import { displacedIds } from "../../meta/topology/displaced-tables.ts";
+import type { TopologySource } from "../../meta/topology/source.ts";
+import type { SlotAssignment } from "../../meta/topology/topology.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+import type { TermHistory } from "../../shard/replica/term-history.ts";
+import { Gate } from "../gate.ts";
+import type { AskedHistory, Histories } from "./histories.ts";
+
+const RETRY: BackoffOptions = { initialMs: 50, maxMs: 5000 };
+/** A slot may need its new voter on this node to get a leader. After so many questions, all of the old replica is saved. */
+const MAX_BLOCKING_ATTEMPTS = 8;
+
+export interface RemovedReplicasDeps {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly random: () => number;
+  readonly source: Pick<TopologySource, "current">;
+  readonly histories: Pick<Histories, "ask">;
+  /** A comparison has ended. */
+  readonly onCompared: () => void;
+}
+
+export class RemovedReplicas {
+  readonly #deps: RemovedReplicasDeps;
+  readonly #comparing = new Set<ReplicaLog>();
+  /** The crc of the last entry at the time of the comparison. */
+  readonly #compared = new WeakMap<ReplicaLog, number>();
+  /** One replica is saved at a time, which bounds the memory. */
+  readonly #saves = new Gate(1);
+  readonly #stopped = new AbortController();
+
+  constructor(deps: RemovedReplicasDeps) {
+    this.#deps = deps;
+  }
+
+  /** Whether the replica is being compared, so that no other can be created in its slot. */
+  isKept(log: ReplicaLog | undefined): boolean {
+    return log !== undefined && this.#comparing.has(log);
+  }
+
+  /** Whether the replica must be compared before it is dropped. */
+  needsComparison(log: ReplicaLog): boolean {
+    return this.#compared.get(log) !== log.last.crc && this.#findChangedSlot(log) !== undefined;
+  }
+
+  /** Begins the comparison. The caller has ended the replica's streams. */
+  compare(log: ReplicaLog): void {
+    assert(!this.#comparing.has(log), "a replica is compared once at a time");
+    log.becomeFollower(log.term);
+    this.#comparing.add(log);
+    void this.#run(log).finally(() => {
+      this.#comparing.delete(log);
+      this.#deps.onCompared();
+    });
+  }
+
+  /** Resolves when nothing is being saved. */
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    await this.#saves.run(async () => {});
+  }
+
+  /** Undefined where the replica cannot have anything that its slot has lost. */
+  #findChangedSlot({ table, slot, last }: ReplicaLog): SlotAssignment | undefined {
+    const topology = this.#deps.source.current();
+    const assignment = topology?.assignments.get(table)?.[slot];
+    if (topology === undefined || last.index === 0 || assignment?.term === last.term) return undefined;
+    return displacedIds(topology).has(table) ? undefined : assignment;
+  }
+
+  async #run(log: ReplicaLog): Promise<void> {
+    const { clock, logger, random } = this.#deps;
+    const { signal } = this.#stopped;
+    for (let attempt = 0; !signal.aborted; attempt++) {
+      const assignment = this.#findChangedSlot(log);
+      // Restored metadata can name the replica again.
+      if (assignment === undefined || assignment.replicas.some(({ id }) => id === log.replica)) return;
+      try {
+        const history = await this.#askLeader(log, assignment, attempt);
+        if (typeof history !== "string") await this.#saves.run(() => this.#save(log, assignment, history));
+        if (history !== "unanswered") {
+          this.#compared.set(log, log.last.crc);
+          return;
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        const { table, slot } = log;
+        logger.error(
+          { table, slot, reason: messageOf(error) },
+          "keeping a removed replica: cannot save its lost writes",
+        );
+      }
+      await delay(clock, backoffMs(RETRY, attempt, random()), signal).catch(() => undefined);
+    }
+  }
+
+  async #askLeader(log: ReplicaLog, { replicas, leader }: SlotAssignment, attempt: number): Promise<AskedHistory> {
+    const { self, histories } = this.#deps;
+    const node = replicas[leader]?.node;
+    const isBlocking = replicas.some((one) => one.node === self && !one.isLearner);
+    if (node === self || (isBlocking && attempt >= MAX_BLOCKING_ATTEMPTS)) return [];
+    return node === undefined ? "unanswered" : await histories.ask(node, log);
+  }
+
+  async #save(log: ReplicaLog, { term, consensus }: SlotAssignment, history: TermHistory): Promise<void> {
+    const { signal } = this.#stopped;
+    signal.throwIfAborted();
+    log.becomeFollower(Math.max(log.term, term));
+    // After a restart only a promise shows that the replica was a voter, whose tail an election may discard.
+    const isVoter = !log.isConsistent && consensus !== undefined && log.promised !== undefined;
+    if (isVoter) await log.becomeConsistent();
+    try {
+      await log.saveLostWrites(history, signal);
+    } finally {
+      if (isVoter) log.becomeAsynchronous();
+    }
+  }
+}

@@ -1,0 +1,319 @@
+/**
+ * Makes the replicas of this node what the topology wants: made, dropped, leading, following (core/replica-roles.ts).
+ *
+ * Invariants
+ * 1. One topology is carried out at a time; of those that come meanwhile only the newest is next.
+ * 2. A replica stops following before it leads or is dropped, and stops leading before it follows.
+ *    It leads once the others were asked (candidacies.ts), but for those that lead already or are new like their slot.
+ * 3. What failed is tried again with the next topology, and after a while with the same one.
+ * 4. A removed replica ends at once, and is kept until its lost writes are saved (removed-replicas.ts). A new replica of
+ *    its slot is created after that.
+ * 5. A dropped replica's data go beside later topologies, since each takes a synced write, and clients
+ *    of a slot that is handed over would wait for all of them. Only a new replica of the same slot waits for that.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { type BackoffOptions, backoffMs } from "../../base/backoff.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import { displacedIds } from "../../meta/topology/displaced-tables.ts";
+import type { TopologySource } from "../../meta/topology/source.ts";
+import type { Topology } from "../../meta/topology/topology.ts";
+import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import {
+  deletedTables,
+  heedPromise,
+  type PresentReplica,
+  planRoles,
+  type RolePlan,
+  type WantedReplica,
+  wantedReplicas,
+} from "../core/replica-roles.ts";
+import type { Candidacies, CandidateWish } from "../leadership/candidacies.ts";
+import type { ReplicationFollower } from "../streams/follower.ts";
+import type { ReplicationLeader } from "../streams/leader.ts";
+import type { RemovedReplicas } from "./removed-replicas.ts";
+
+export interface ReplicaRolesDeps {
+  readonly self: NodeId;
+  readonly source: TopologySource;
+  readonly host: ReplicaHost;
+  readonly leader: ReplicationLeader;
+  readonly follower: ReplicationFollower;
+  readonly candidacies: Candidacies;
+  /** Absent where no table can be consistent. */
+  readonly consensus?: Pick<Consensus, "isInUse" | "release" | "adopt">;
+  /** Absent where no replica can have lost writes. */
+  readonly removed?: Pick<RemovedReplicas, "isKept" | "needsComparison" | "compare">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly random: () => number;
+  /** A topology was carried out: what this node leads now. */
+  readonly onCarriedOut: (led: readonly WantedReplica[], epoch: number) => void;
+}
+
+const RETRY: BackoffOptions = { initialMs: 100, maxMs: 5000 };
+
+export class ReplicaRoles {
+  readonly #deps: ReplicaRolesDeps;
+  #unsubscribe: (() => void) | undefined;
+  #isWanted = false;
+  #running: Promise<void> | undefined;
+  /** The removal of each replica that has ended and whose data are not gone yet. These never reject. */
+  readonly #dropping = new Map<PresentReplica, Promise<void>>();
+  #failedDropCount = 0;
+  #timer: Timer | undefined;
+  #attempts = 0;
+
+  constructor(deps: ReplicaRolesDeps) {
+    this.#deps = deps;
+  }
+
+  start(): void {
+    this.#deps.candidacies.start();
+    this.#unsubscribe ??= this.#deps.source.onChange(() => this.recheck());
+    this.recheck();
+  }
+
+  /** Stops following the topology; the replicas keep their roles. Resolves when nothing is being changed. */
+  async stop(): Promise<void> {
+    this.#unsubscribe?.();
+    this.#unsubscribe = undefined;
+    this.#isWanted = false;
+    this.#timer?.cancel();
+    await this.#running;
+    await Promise.all(this.#dropping.values());
+    await this.#deps.candidacies.stop();
+  }
+
+  /** Resolves when the newest topology has been carried out, but for leaders that wait for others that do not come. */
+  async settled(): Promise<void> {
+    do {
+      while (this.#running !== undefined) await this.#running;
+      await Promise.all(this.#dropping.values());
+      await this.#deps.candidacies.settled();
+    } while (this.#running !== undefined || this.#dropping.size > 0);
+  }
+
+  /** What is wanted, or what may be done for it, has changed. */
+  recheck(): void {
+    if (this.#unsubscribe === undefined) return;
+    this.#isWanted = true;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#running ??= this.#run();
+  }
+
+  async #run(): Promise<void> {
+    while (this.#isWanted) {
+      this.#isWanted = false;
+      try {
+        await this.#carryOut();
+        this.#attempts = 0;
+      } catch (error) {
+        this.#tryAgain(error, this.#attempts++);
+      }
+    }
+    // This must happen in the same step as the last look at the flag, or a topology that comes in between would be left lying.
+    this.#running = undefined;
+  }
+
+  #tryAgain(error: unknown, failedCount: number): void {
+    const { logger, clock, random } = this.#deps;
+    logger.error({ error }, `replicas could not be given their roles: ${messageOf(error)}`);
+    const waitMs = backoffMs(RETRY, failedCount, random());
+    if (!this.#isWanted && this.#unsubscribe !== undefined) this.#timer ??= clock.after(waitMs, () => this.recheck());
+  }
+
+  async #carryOut(): Promise<void> {
+    const { source, host, self, candidacies, consensus } = this.#deps;
+    const topology = source.current();
+    if (topology === undefined) return;
+    host.openKnown();
+    host.switchIndexes(topology.tables);
+    const displaced = displacedIds(topology);
+    const placed = wantedReplicas(topology, self).map((replica) => {
+      const log = host.find(replica.table, replica.slot);
+      // Whatever was promised for it: its id is another table's.
+      if (displaced.has(replica.table)) return replica;
+      return log?.replica === replica.replica ? heedPromise(replica, self, log.promised) : replica;
+    });
+    const unsaved = this.#findUnsaved(placed);
+    const wanted = placed.filter(({ table, slot }) => !unsaved.has(host.find(table, slot) as ReplicaLog));
+    const electing = wanted.filter(({ isConsistent, table }) => isConsistent && !displaced.has(table));
+    if (consensus?.isInUse) await consensus.release(electing, topology);
+    const inTheWay = this.#findRemoval(wanted);
+    if (inTheWay !== undefined) {
+      await inTheWay;
+      this.recheck();
+      return;
+    }
+    const plan = planRoles(wanted, (table, slot) => host.find(table, slot), {
+      all: unsaved.size === 0 ? host.all() : [...host.all()].filter((log) => !unsaved.has(log)),
+      isConfirmed: source.isConfirmed,
+      raisedTerm: (replica) => candidacies.termOf(replica),
+    });
+    const { leadNow, wishes } = this.#splitLeaders(plan);
+    await candidacies.retain(wishes);
+    for (const { log } of wishes) {
+      if (log.role !== "leader") continue;
+      this.#deps.leader.unlead(log.table, log.slot);
+      log.becomeFollower(log.term);
+    }
+    await this.#compare(unsaved);
+    await this.#drop(plan);
+    if (plan.create.length > 0) await host.create(plan.create);
+    if (electing.length > 0) await consensus?.adopt(electing, topology);
+    await this.#follow(plan.follow);
+    await this.#lead(leadNow);
+    // Again: those that are to be raised may have been made just now.
+    await candidacies.pursue(this.#splitLeaders(plan).wishes);
+    // Also those that led before: their followers may be others now.
+    const led: WantedReplica[] = [];
+    for (const replica of wanted) {
+      const log = host.find(replica.table, replica.slot);
+      if (replica.isConsistent) continue;
+      if (log?.role !== "leader" || replica.leader?.id !== replica.replica || log.term !== replica.term) continue;
+      this.#deps.leader.lead(replica, log);
+      led.push(replica);
+    }
+    this.#deps.onCarriedOut(led, topology.epoch);
+    if (source.isConfirmed) await this.#dropUnknown(topology);
+  }
+
+  /** The replicas that the topology has removed, and that may be the only copies of acknowledged writes. */
+  #findUnsaved(placed: readonly WantedReplica[]): ReadonlySet<ReplicaLog> {
+    const { host, source, removed } = this.#deps;
+    const unsaved = new Set<ReplicaLog>();
+    if (removed === undefined || !source.isConfirmed) return unsaved;
+    const ids = new Set(placed.map(({ replica }) => replica));
+    for (const log of host.all()) {
+      const isRemoved = !ids.has(log.replica) && !this.#dropping.has(log);
+      if (removed.isKept(log) || (isRemoved && removed.needsComparison(log))) unsaved.add(log);
+    }
+    return unsaved;
+  }
+
+  async #compare(unsaved: ReadonlySet<ReplicaLog>): Promise<void> {
+    const { leader, follower, removed } = this.#deps;
+    for (const log of unsaved) {
+      if (removed?.isKept(log)) continue;
+      leader.unlead(log.table, log.slot);
+      await follower.unfollow(log.table, log.slot);
+      removed?.compare(log);
+    }
+  }
+
+  /** A removal that is under way in the slot of a wanted replica. */
+  #findRemoval(wanted: readonly WantedReplica[]): Promise<void> | undefined {
+    for (const { table, slot } of this.#dropping.size > 0 ? wanted : []) {
+      const here = this.#deps.host.find(table, slot);
+      if (here !== undefined && this.#dropping.has(here)) return this.#dropping.get(here);
+    }
+    return undefined;
+  }
+
+  /** What is left of tables that were deleted while the node was away. */
+  async #dropUnknown(topology: Topology): Promise<void> {
+    const count = await this.#deps.host.dropUnknown(deletedTables(topology));
+    if (count > 0) this.#deps.logger.info({ count }, "dropped the replicas of deleted tables");
+  }
+
+  /** Separates the replicas that may lead at once from those that ask the others first. */
+  #splitLeaders(plan: RolePlan): { leadNow: readonly WantedReplica[]; wishes: readonly CandidateWish[] } {
+    const { host, candidacies } = this.#deps;
+    const leadNow: WantedReplica[] = [...plan.leadRaised];
+    const wishes: CandidateWish[] = [];
+    // Made now of a slot in its first term it is as new as the slot: nobody has more. In a later one it was lost here.
+    const made = new Set(plan.create.filter(({ term }) => term === 1).map(({ replica }) => replica));
+    for (const wanted of plan.lead) {
+      const log = host.find(wanted.table, wanted.slot);
+      const isAsked = candidacies.termOf(wanted.replica) === wanted.term;
+      // A leader that has missed a term may have been replaced in it, so it asks the others, too.
+      const isAlone = wanted.others.length === 0 || made.has(wanted.replica);
+      if (isAlone || isAsked || (log?.role === "leader" && wanted.term <= log.term + 1)) leadNow.push(wanted);
+      // What is still to be made becomes a candidate once it is.
+      else if (log !== undefined) wishes.push({ wanted, log, needsAll: false });
+    }
+    for (const wanted of plan.raise) {
+      const log = host.find(wanted.table, wanted.slot);
+      if (log?.replica === wanted.replica) wishes.push({ wanted, log, needsAll: true });
+    }
+    return { leadNow, wishes };
+  }
+
+  async #drop(plan: RolePlan): Promise<void> {
+    const { host, leader, follower, logger } = this.#deps;
+    const ended = plan.drop.filter((replica) => !this.#dropping.has(replica));
+    if (ended.length === 0) return;
+    for (const { table, slot } of ended) {
+      leader.unlead(table, slot);
+      await follower.unfollow(table, slot);
+      assert(leader.followersOf({ table, slot }) === undefined, "a replica stops leading before it is dropped");
+    }
+    logger.info({ count: ended.length }, "dropping replicas that are no longer assigned to this node");
+    const dropped = host.drop(ended);
+    if (plan.create.some(({ table, slot }) => host.find(table, slot) !== undefined)) await dropped;
+    else this.#dropBeside(ended, dropped);
+  }
+
+  #dropBeside(replicas: readonly PresentReplica[], dropped: Promise<void>): void {
+    const end = async (): Promise<void> => {
+      try {
+        await dropped;
+        this.#failedDropCount = 0;
+      } catch (error) {
+        this.#tryAgain(error, this.#failedDropCount++);
+      }
+      for (const replica of replicas) this.#dropping.delete(replica);
+    };
+    const ended = end();
+    for (const replica of replicas) this.#dropping.set(replica, ended);
+  }
+
+  async #follow(wanted: readonly WantedReplica[]): Promise<void> {
+    const { host, leader, follower } = this.#deps;
+    for (const replica of wanted) {
+      const log = host.find(replica.table, replica.slot);
+      if (log === undefined) continue;
+      const isNewTerm = log.role !== "follower" || log.term < replica.term;
+      if (isNewTerm) {
+        leader.unlead(replica.table, replica.slot);
+        await follower.unfollow(replica.table, replica.slot);
+        log.becomeFollower(Math.max(log.term, replica.term));
+      }
+      const target = replica.leader;
+      // In an older term than its own a replica has no leader: whoever led then may not lead now.
+      if (target === undefined || target.id === replica.replica || log.term > replica.term) {
+        await follower.unfollow(replica.table, replica.slot);
+      } else {
+        assert(log.role === "follower", "a replica stops leading before it follows");
+        await follower.follow(log, replica.term, { node: target.node, isFetch: false });
+      }
+    }
+  }
+
+  async #lead(wanted: readonly WantedReplica[]): Promise<void> {
+    const { host, leader, follower } = this.#deps;
+    for (const replica of wanted) {
+      const log: ReplicaLog | undefined = host.find(replica.table, replica.slot);
+      if (log === undefined) continue;
+      leader.unlead(replica.table, replica.slot);
+      await follower.unfollow(replica.table, replica.slot);
+      assert(follower.streamOf(log.table, log.slot) === undefined, "a replica stops following before it leads");
+      assert(log.replica === replica.replica, "only the replica that the topology names leads");
+      // It serves once its log is applied; no other slot and no later topology waits for that.
+      const leads = log.becomeLeader(replica.term).then(() => {
+        if (replica.others.length > 0) log.begin();
+      });
+      leads.catch((error: unknown) => {
+        const { table, slot } = replica;
+        this.#deps.logger.error({ table, slot, error }, "a replica could not become the leader");
+      });
+    }
+  }
+}

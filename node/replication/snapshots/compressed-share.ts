@@ -1,0 +1,19 @@
+/** Estimates from a sample how much of its size a snapshot takes on disk. */
+
+import { deflateRawSync } from "node:zlib";
+import type { SnapshotEntry } from "../../wire/replication/snapshot.ts";
+
+/** It takes about a millisecond to compress this much. */
+const SAMPLE_BYTES = 64 * 1024;
+
+/** Above 0, and at most 1. Deflate compresses better than the engines do, so what does not fit by this share does not fit. */
+export function estimateCompressedShare(entries: Iterable<SnapshotEntry>): number {
+  const sample = Buffer.allocUnsafe(SAMPLE_BYTES);
+  let length = 0;
+  for (const { key, value } of entries) {
+    length += key.copy(sample, length);
+    length += value.copy(sample, length);
+    if (length === SAMPLE_BYTES) break;
+  }
+  return Math.min(1, deflateRawSync(sample.subarray(0, length), { level: 1 }).length / length);
+}

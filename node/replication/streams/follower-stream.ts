@@ -1,0 +1,519 @@
+/**
+ * One followed replica: opens a stream at its leader (or where a candidate fetches what another replica has more), applies what arrives, and reopens a stream that has ended.
+ *
+ * ```
+ * away → opening → streaming            the usual life
+ *                → probing → (cut) → opening
+ *                → copying → (installed) → opening
+ * any of these → waiting (backoff) → opening;   the link is lost → away
+ * ```
+ * Invariants
+ * 1. Only messages of the present stream and of the replica's own term change anything.
+ * 2. The log changes by appendFromLeader, cutBehind and an installed snapshot, one at a time.
+ * 3. What is acknowledged is in the log's file.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { type BackoffOptions, backoffMs } from "../../base/backoff.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import { isGrouped } from "../../binlog/group-link.ts";
+import type { PreparedCommands } from "../../binlog/prepared-commands.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+import type {
+  BinlogSync,
+  BinlogSyncProbe,
+  BinlogSyncRefused,
+  LogPosition,
+  StreamAck,
+} from "../../wire/replication/binlog-sync.ts";
+import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOffer } from "../../wire/replication/snapshot.ts";
+import type { Channel } from "../channel.ts";
+import { CopyProgress, type CopyTotals, LOG_OUTRUN } from "../core/copy-progress.ts";
+import { progressOf } from "../core/follower-track.ts";
+import { type ProbeBounds, resolveProbe, UNPROBED } from "../core/log-comparison.ts";
+import { viewLog } from "../log-view.ts";
+import { SnapshotReceiver } from "../snapshots/receiver.ts";
+import type { GroupGate } from "./group-gate.ts";
+import { HeldEntries } from "./held-entries.ts";
+
+/** Bytes of entries on their way to one replica: 1 MiB is a millisecond at 1 GB/s, and 64 slots' fill a link's queue. */
+const WINDOW_BYTES = 1024 * 1024;
+/** A longer entry is checksummed and written in steps, one in a turn. */
+const STEPPED_FROM_BYTES = 2 * 1024 * 1024;
+/** Soon at first (the leader learns of its role in these moments), then at most every two seconds. */
+const RETRY: BackoffOptions = { initialMs: 20, maxMs: 2000 };
+/** A learner whose copy failed waits as after so many attempts, so that a moment's trouble does not count three times. */
+const FAILED_COPY_ATTEMPTS = 6;
+/** Under steady writes some entries are always on their way. A follower keeps up while it lacks none older than this. */
+const KEEP_UP_MS = 500;
+
+export type FollowerState = "away" | "opening" | "streaming" | "probing" | "cutting" | "copying" | "waiting";
+
+/** What a stream needs of the follower that holds it. */
+export interface FollowerStreamHost {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly random: () => number;
+  readonly epoch: () => number;
+  /** Entries were set aside because the leader does not have them. */
+  readonly onLost: (log: ReplicaLog, count: number, path: string | undefined) => void;
+  readonly totals: CopyTotals;
+  readonly gate: GroupGate;
+  readonly isLearner: (log: ReplicaLog) => boolean;
+  /** A learner has caught up. */
+  readonly onLearned: () => void;
+  /** The replica has all that its leader is known to have, and that is about to change. */
+  noteWhole(log: ReplicaLog): void;
+  /** Gives the stream an id on the channel and takes its messages there. */
+  register(stream: FollowerStream, channel: Channel): number;
+  unregister(stream: FollowerStream, channel: Channel): void;
+  /** The stream's position is to be acknowledged at the end of the turn. */
+  acknowledge(stream: FollowerStream, channel: Channel): void;
+}
+
+export class FollowerStream {
+  readonly log: ReplicaLog;
+  readonly copy: CopyProgress;
+  readonly held: HeldEntries;
+  readonly #host: FollowerStreamHost;
+  /** The other side does not lead: this replica is about to, and fetches what that one has more. */
+  readonly isFetch: boolean;
+  readonly #stopListening: () => void;
+  /** Since when the other side has only said that it does not lead, monotonic ms. */
+  unledSinceMs: number | undefined;
+  /** 0: none. */
+  id = 0;
+  /** Where the leader's log ended when it last said something; -1: it has said nothing on this stream. */
+  leaderLastIndex = -1;
+  /** The last index that was sent on the present stream: entries of an earlier one may still be on their way to the file. */
+  #sentIndex = 0;
+  /** An end of the leader's log that this log has yet to reach, and when it was told. */
+  #goal: { readonly index: number; readonly toldMs: number } | undefined;
+  /** When the last goal that was reached on this stream had been told. */
+  #reachedMs = Number.NEGATIVE_INFINITY;
+  #hasCaughtUp = false;
+  /** A snapshot came over this link, and the replica has not caught up since. */
+  #isBehindCopy = false;
+  #state: FollowerState = "away";
+  #channel: Channel | undefined;
+  #term: number;
+  #bounds: ProbeBounds = UNPROBED;
+  #wantsSnapshot = false;
+  #receiver: SnapshotReceiver | undefined;
+  /** Entries that wait while the last of them, a large one, is prepared. */
+  #preparing: readonly Buffer[] | undefined;
+  #attempts = 0;
+  /** What the leader of a consistent table has said is committed. */
+  #commitIndex = 0;
+  #isSyncing = false;
+  #timer: Timer | undefined;
+  #isStopped = false;
+  /** Work on the log that must end before the stream is opened again. */
+  #busy: Promise<void> | undefined;
+
+  constructor(log: ReplicaLog, role: { readonly term: number; readonly isFetch: boolean }, host: FollowerStreamHost) {
+    this.log = log;
+    this.isFetch = role.isFetch;
+    this.#term = role.term;
+    this.#host = host;
+    this.copy = new CopyProgress(host.totals);
+    this.held = new HeldEntries(host.clock);
+    this.#stopListening = log.onWritten(() => this.#written());
+  }
+
+  get state(): FollowerState {
+    return this.#state;
+  }
+
+  get term(): number {
+    return this.#term;
+  }
+
+  get takenIndex(): number {
+    return this.#sentIndex;
+  }
+
+  /** Has what the leader had when it last said something. */
+  get isInSync(): boolean {
+    return this.#state === "streaming" && this.leaderLastIndex >= 0 && this.log.last.index >= this.leaderLastIndex;
+  }
+
+  /** Has what the leader had a moment ago. */
+  get keepsUp(): boolean {
+    return this.#state === "streaming" && this.#host.clock.monotonicMs() - this.#reachedMs <= KEEP_UP_MS;
+  }
+
+  get isLearner(): boolean {
+    return !this.isFetch && this.#host.isLearner(this.log);
+  }
+
+  /** Entries that the leader is known to have and this replica has not applied. */
+  get lagEntries(): number {
+    return Math.max(0, this.leaderLastIndex - this.log.applied.index);
+  }
+
+  /** What is acknowledged: in the log's file, and durable. */
+  get acknowledged(): StreamAck {
+    const appendedIndex = Math.min(this.log.last.index, this.#sentIndex);
+    return { stream: this.id, appendedIndex, durableIndex: Math.min(this.log.durableIndex, appendedIndex) };
+  }
+
+  /** The link to the leader's node is there. */
+  connected(channel: Channel): void {
+    this.disconnected();
+    this.#channel = channel;
+    this.#attempts = 0;
+    this.#open();
+  }
+
+  /** The link is gone, or belongs to a node that does not lead the slot any more. */
+  disconnected(): void {
+    // The leader may have died, and a large entry that has arrived whole is then the only copy.
+    if (this.#preparing !== undefined && this.#channel?.isOpen === false) this.#append(this.#preparing);
+    this.#leaveStream();
+    this.#channel = undefined;
+    this.#isBehindCopy = false;
+    this.#state = "away";
+  }
+
+  /** Ends for good. Resolves when nothing touches the log any more. */
+  async stop(): Promise<void> {
+    if (this.#state !== "away") this.#channel?.send("binlogSyncClose", this.id, {});
+    this.#isStopped = true;
+    this.disconnected();
+    this.#stopListening();
+    await this.#busy;
+  }
+
+  onBinlogSync(message: BinlogSync): void {
+    // A large entry fills the window, so a leader sends nothing behind it. If one does, the order holds all the same.
+    if (this.#preparing !== undefined) this.#append(this.#preparing);
+    if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "streaming")) return;
+    if (this.isInSync) this.#host.noteWhole(this.log);
+    this.unledSinceMs = undefined;
+    // The log agrees with the leader's, so none of it is kept any longer for being set aside.
+    if (this.#state === "opening" && !this.isFetch) this.log.setFollowerProgress(progressOf([]));
+    if (this.#state === "opening") this.log.dropPartialCopy();
+    const isFirst = this.#state === "opening";
+    this.#state = "streaming";
+    // A new stream tells the leader nothing of what is durable here, and WAITAOF needs that also of an idle slot.
+    if (isFirst && (this.log.isConsistent || (!this.isFetch && this.log.last.index > 0))) this.#acknowledge();
+    this.leaderLastIndex = message.lastIndex;
+    const { entries } = message;
+    if (entries.length === 0 && this.isInSync) this.#attempts = 0;
+    if (!this.#hasCaughtUp && this.isLearner && !this.#admitCopied(entries)) return;
+    this.#goal ??= { index: message.lastIndex, toldMs: this.#host.clock.monotonicMs() };
+    this.#checkGoal();
+    if (entries.length === 0 && this.held.isEmpty) this.#append(entries);
+    // An election repairs what the gate prevents.
+    else if (this.log.isConsistent || !this.held.hold(entries)) this.take(entries);
+    this.#host.gate.advance(this);
+  }
+
+  onCommit(index: number): void {
+    this.#commitIndex = index;
+    if (this.#state === "streaming") this.log.commit(Math.min(index, this.acknowledged.appendedIndex));
+  }
+
+  /** In a consistent table only durable entries count, so they are synced at once, whatever the fsync policy. */
+  #confirm(): void {
+    this.onCommit(this.#commitIndex);
+    if (this.#isSyncing) return;
+    this.#isSyncing = true;
+    const acknowledge = (): void => {
+      this.#isSyncing = false;
+      if (this.#state !== "streaming" || this.#channel === undefined) return;
+      this.#host.acknowledge(this, this.#channel);
+      const { durableIndex, appendedIndex } = this.acknowledged;
+      if (durableIndex < appendedIndex) this.#confirm();
+    };
+    // A sync that fails ends the node by itself.
+    this.log.whenDurable().then(acknowledge, () => undefined);
+  }
+
+  take(entries: readonly Buffer[]): void {
+    const last = entries.at(-1);
+    if (last === undefined) return;
+    // Steps would part an entry from its group, and nothing may follow one that is being prepared.
+    const isStepped = last.length > STEPPED_FROM_BYTES && !isGrouped(last) && this.held.isEmpty;
+    if (isStepped) void this.#prepareAndAppend(entries);
+    else this.#append(entries);
+  }
+
+  reopen(): void {
+    this.#channel?.send("binlogSyncClose", this.id, {});
+    this.#reopen();
+  }
+
+  /** Counts entries that a learner catches up with. False where its disk has no room for them. */
+  #admitCopied(entries: readonly Buffer[]): boolean {
+    const sizeBytes = entries.reduce((sum, { length }) => sum + length, 0);
+    const refusal = this.log.refuseCopy(sizeBytes);
+    if (refusal === undefined) this.copy.noteReceived(sizeBytes);
+    else this.#giveCopyUp(refusal);
+    return refusal === undefined;
+  }
+
+  #checkGoal(): void {
+    if (this.#goal !== undefined && this.log.last.index >= this.#goal.index) {
+      this.#reachedMs = this.#goal.toldMs;
+      this.#goal = undefined;
+    }
+    if (this.#hasCaughtUp || !(this.isInSync || this.keepsUp)) return;
+    this.#hasCaughtUp = true;
+    this.#host.gate.noteCaughtUp(this);
+    this.#isBehindCopy = false;
+    this.copy.failure = undefined;
+    if (!this.isLearner) return;
+    // These entries may have been durable for long at a replica that now goes. A sync that fails ends the node by itself.
+    this.log.whenDurable().catch(() => undefined);
+    this.#host.onLearned();
+  }
+
+  /** A large entry ends its message, so only the last one needs steps. */
+  async #prepareAndAppend(entries: readonly Buffer[]): Promise<void> {
+    const prepared = this.log.prepareAppend(entries.at(-1) as Buffer);
+    this.#preparing = entries;
+    const pace = this.log.createPace("replay");
+    while (this.#preparing === entries && !prepared.step()) await pace.nextSlice();
+    if (this.#preparing === entries) this.#append(entries, prepared);
+    prepared.discard();
+  }
+
+  #append(entries: readonly Buffer[], last?: PreparedCommands): void {
+    this.#preparing = undefined;
+    if (this.#state !== "streaming") return;
+    assert(this.#busy === undefined, "no entry is appended during a cut or a snapshot");
+    this.#sentIndex += entries.length;
+    const result = this.log.appendFromLeader(entries, last);
+    if (result.kind === "appended") {
+      // What an earlier stream sent may all be in the file: then no turn ends with it.
+      const isWritten = entries.length > 0 && this.log.last.index >= this.#sentIndex;
+      if (isWritten) this.#acknowledge();
+      return;
+    }
+    this.#host.logger.error(
+      { table: this.log.table, slot: this.log.slot, result, last: this.log.last },
+      "the leader's entries do not match the local log; reopening the stream",
+    );
+    this.#closeAndRetry();
+  }
+
+  onProbe(message: BinlogSyncProbe): void {
+    if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "probing")) return;
+    this.unledSinceMs = undefined;
+    this.#state = "probing";
+    const step = resolveProbe(viewLog(this.log), this.#bounds, message.positions);
+    if (step.kind === "ask") {
+      this.#bounds = step.bounds;
+      const { firstIndex, lastIndex } = step;
+      this.#channel?.send("binlogSyncProbeAsk", this.id, { firstIndex, lastIndex });
+    } else if (step.kind === "cut") this.#cut(step.position);
+    else {
+      this.#wantsSnapshot = true;
+      this.#reopen();
+    }
+  }
+
+  onRefused(message: BinlogSyncRefused): void {
+    if (this.#state === "away" || this.#state === "waiting") return;
+    this.unledSinceMs =
+      message.code === "notLeader" ? (this.unledSinceMs ?? this.#host.clock.monotonicMs()) : undefined;
+    this.#host.logger.debug({ table: this.log.table, slot: this.log.slot, ...message }, "the leader refused a stream");
+    this.#leaveStream();
+    this.#retryLater();
+  }
+
+  onSnapshotBegin(message: SnapshotBegin): void {
+    if (message.term !== this.#term || this.#state === "copying" || this.#state === "cutting") return;
+    const { table, slot } = this.log;
+    this.#host.logger.info({ table, slot, cause: message.cause, index: message.position.index }, "taking a snapshot");
+    this.unledSinceMs = undefined;
+    this.#state = "copying";
+    if (this.#isBehindCopy) {
+      this.#host.logger.warn(
+        { table, slot, reason: LOG_OUTRUN },
+        "the last snapshot became outdated before the replica caught up",
+      );
+      this.copy.fail(LOG_OUTRUN);
+    }
+    this.#isBehindCopy = false;
+    this.copy.copiedBytes = 0;
+    const stream = this.id;
+    const receiver = new SnapshotReceiver(this.log, message, {
+      clock: this.#host.clock,
+      refuse: (sizeBytes) => (this.isLearner ? this.log.refuseCopy(sizeBytes) : undefined),
+      onCopied: (sizeBytes) => this.copy.noteReceived(sizeBytes),
+      onCompared: (comparison) => {
+        this.copy.noteResumed(comparison.keptBytes);
+        this.#channel?.send("snapshotWants", stream, comparison);
+      },
+      onTaken: (chunkCount) => this.#channel?.send("snapshotAck", stream, { chunkCount }),
+      onCommitted: () => {
+        this.#wantsSnapshot = false;
+        this.#host.gate.noteJump(this.log);
+      },
+      onInstalled: () => {
+        this.#host.logger.info({ table, slot, index: message.position.index }, "snapshot installed");
+        this.#isBehindCopy = true;
+        this.#reopen();
+      },
+      onFailed: (reason) => this.#giveCopyUp(reason),
+    });
+    this.#receiver = receiver;
+    this.#occupy(() => receiver.run());
+  }
+
+  onSnapshotChunk(message: SnapshotChunk): void {
+    if (this.#state === "copying" && this.#receiver?.chunk(message) === false) this.#closeAndRetry();
+  }
+
+  onSnapshotOffer(message: SnapshotOffer): void {
+    if (this.#state === "copying" && this.#receiver?.offer(message) === false) this.#closeAndRetry();
+  }
+
+  onSnapshotEnd(message: SnapshotEnd): void {
+    if (this.#state === "copying" && this.#receiver?.end(message) === false) this.#closeAndRetry();
+  }
+
+  onSnapshotAbort(reason: string): void {
+    if (this.#state === "away" || this.#state === "waiting") return;
+    const { table, slot } = this.log;
+    this.#host.logger.warn({ table, slot, reason }, "the leader could not make a snapshot");
+    this.#retryCopy(reason);
+  }
+
+  #giveCopyUp(reason: string): void {
+    const { table, slot } = this.log;
+    this.#host.logger.warn({ table, slot, reason }, "a snapshot transfer failed; retrying");
+    this.#channel?.send("snapshotAbort", this.id, { text: reason });
+    this.#retryCopy(reason);
+  }
+
+  #retryCopy(reason: string): void {
+    this.copy.fail(reason);
+    if (this.isLearner) this.#attempts = Math.max(this.#attempts, FAILED_COPY_ATTEMPTS);
+    this.#leaveStream();
+    this.#retryLater();
+  }
+
+  #open(): void {
+    const channel = this.#channel;
+    if (channel === undefined || this.#isStopped || !channel.isOpen) return;
+    if (this.#busy !== undefined) {
+      this.#state = "waiting";
+      void this.#busy.then(() => {
+        if (this.#state === "waiting" && this.#timer === undefined) this.#open();
+      });
+      return;
+    }
+    assert(this.id === 0, "a replica has one stream at a time");
+    this.#state = "opening";
+    this.#bounds = UNPROBED;
+    this.leaderLastIndex = -1;
+    this.#goal = undefined;
+    this.#reachedMs = Number.NEGATIVE_INFINITY;
+    this.#hasCaughtUp = false;
+    this.id = this.#host.register(this, channel);
+    this.#host.gate.noteOpened(this);
+    const { table, slot, replica, last } = this.log;
+    this.#sentIndex = last.index;
+    channel.send("binlogSyncOpen", this.id, {
+      table,
+      slot,
+      replica,
+      term: this.#term,
+      epoch: this.#host.epoch(),
+      wantsSnapshot: this.#wantsSnapshot,
+      isFetch: this.isFetch,
+      canResume: this.log.hasPartialCopy,
+      windowBytes: WINDOW_BYTES,
+      last,
+    });
+  }
+
+  #reopen(): void {
+    this.#leaveStream();
+    this.#open();
+  }
+
+  #closeAndRetry(): void {
+    this.#channel?.send("binlogSyncClose", this.id, {});
+    this.#leaveStream();
+    this.#retryLater();
+  }
+
+  #retryLater(): void {
+    if (this.#channel === undefined || this.#isStopped) return;
+    this.#state = "waiting";
+    this.#timer = this.#host.clock.after(backoffMs(RETRY, this.#attempts++, this.#host.random()), () => {
+      this.#timer = undefined;
+      this.#open();
+    });
+  }
+
+  #leaveStream(): void {
+    if (this.isInSync) this.#host.noteWhole(this.log);
+    this.#preparing = undefined;
+    this.held.clear();
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#receiver?.cancel();
+    this.#receiver = undefined;
+    if (this.#channel !== undefined && this.id !== 0) this.#host.unregister(this, this.#channel);
+    this.id = 0;
+  }
+
+  #cut(position: Pick<LogPosition, "index">): void {
+    this.#state = "cutting";
+    // The other slots still have their parts of the transactions that are cut here.
+    if (!this.isFetch) this.#host.gate.noteJump(this.log);
+    this.#occupy(async () => {
+      try {
+        const result = await this.log.cutBehind(position);
+        if (result.kind !== "cut") this.#wantsSnapshot = true;
+        else if (result.path !== undefined || !this.log.isConsistent)
+          this.#host.onLost(this.log, result.lostCount, result.path);
+      } catch (error) {
+        const { table, slot } = this.log;
+        this.#host.logger.error(
+          { table, slot, reason: messageOf(error) },
+          "could not save the divergent end of the log as lost writes",
+        );
+        if (this.#state === "cutting") this.#closeAndRetry();
+        return;
+      }
+      if (this.#state === "cutting") this.#reopen();
+    });
+  }
+
+  /** Runs work on the log; nothing else opens a stream before it is done. */
+  #occupy(work: () => Promise<void>): void {
+    assert(this.#busy === undefined, "one cut or snapshot works on the log at a time");
+    const done = work().finally(() => {
+      if (this.#busy === done) this.#busy = undefined;
+    });
+    this.#busy = done;
+  }
+
+  #written(): void {
+    if (this.#state !== "streaming" || this.#channel === undefined) return;
+    if (this.log.last.index < this.#sentIndex) {
+      // The log could not take them (a full disk); the leader sends them again on a new stream.
+      const { table, slot, last } = this.log;
+      this.#host.logger.debug({ table, slot, last }, "entries of the leader could not be written");
+      this.#closeAndRetry();
+      return;
+    }
+    this.#checkGoal();
+    this.#attempts = 0;
+    this.#acknowledge();
+  }
+
+  #acknowledge(): void {
+    if (this.log.isConsistent) this.#confirm();
+    else if (this.#channel !== undefined) this.#host.acknowledge(this, this.#channel);
+  }
+}

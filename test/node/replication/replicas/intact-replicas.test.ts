@@ -1,0 +1,115 @@
+import { expect, test } from "vitest";
+import type { Topology } from "../../../../node/meta/topology/topology.ts";
+import { IntactReplicas, type IntactReplicasDeps } from "../../../../node/replication/replicas/intact-replicas.ts";
+import { ReplicaMachine } from "../../../support/replica-machine.ts";
+import { TABLE } from "../../../support/test-log.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+interface Table {
+  readonly minInSyncReplicas?: number;
+  readonly leaders?: "Together";
+  readonly consistency?: "Consistent";
+}
+
+/** The followers 1 and 2 of one table, without a link to their leader. */
+class Followers {
+  readonly clock = new VirtualClock();
+  readonly stream = { state: "away", isFetch: false, isInSync: false, keepsUp: false };
+  readonly machine: ReplicaMachine;
+  readonly intact: IntactReplicas;
+  /** The leader's epoch. By default it knows every change. */
+  leaderEpoch = Number.POSITIVE_INFINITY;
+  #epoch = 1;
+  #table: Table;
+  #onChange = (): void => {};
+
+  static async start(table: Table): Promise<Followers> {
+    const machine = await ReplicaMachine.withReplicas(2);
+    await machine.crash("kill");
+    await machine.start({ bootId: "0" });
+    return new Followers(machine, table);
+  }
+
+  constructor(machine: ReplicaMachine, table: Table) {
+    this.machine = machine;
+    this.#table = table;
+    const source = {
+      isConfirmed: true,
+      current: () => ({ epoch: this.#epoch, tables: new Map([[TABLE, this.#table]]) }) as unknown as Topology,
+      onChange: (changed: () => void) => {
+        this.#onChange = changed;
+        return () => {};
+      },
+    };
+    const follower = { streamOf: () => this.stream, leaderOf: () => "leader", gate: { isTorn: () => false } };
+    this.intact = new IntactReplicas({
+      clock: this.clock,
+      source,
+      host: machine.host,
+      follower: follower as unknown as IntactReplicasDeps["follower"],
+      epochOf: () => this.leaderEpoch,
+      syncMark: machine.plane.syncMark,
+    });
+    this.intact.start();
+  }
+
+  change(table: Table): void {
+    this.#table = table;
+    this.#epoch++;
+    this.#onChange();
+  }
+
+  catchUp(): void {
+    Object.assign(this.stream, { state: "streaming", isInSync: true });
+    this.clock.advance(100);
+    Object.assign(this.stream, { state: "away", isInSync: false });
+  }
+
+  async isSuspectAfterRestart(): Promise<boolean | undefined> {
+    await this.machine.crash("kill");
+    await this.machine.start({ bootId: "0" });
+    return this.machine.plane.syncMark?.isSuspect;
+  }
+}
+
+const ONE: Table = { minInSyncReplicas: 1 };
+const copy = ({ intact, machine }: Followers) => intact.noteCopy(machine.replica(0));
+const tear = ({ intact, machine }: Followers) => intact.noteTear(machine.replica(0));
+
+test.each<[string, Table, (followers: Followers) => void, number[], boolean]>([
+  ["nothing", ONE, () => {}, [1, 2], false],
+  ["a snapshot of one slot", ONE, copy, [2], false],
+  ["a snapshot of one of the slots that lead together", { ...ONE, leaders: "Together" }, copy, [], true],
+  ["a part of a transaction", { ...ONE, leaders: "Together" }, tear, [], true],
+  ["a rise of minInSyncReplicas", {}, (followers) => followers.change(ONE), [], true],
+  ["a fall of minInSyncReplicas", { minInSyncReplicas: 2 }, (followers) => followers.change(ONE), [1, 2], false],
+  ["the end of consistency", { ...ONE, consistency: "Consistent" }, (followers) => followers.change(ONE), [], true],
+])("which followers are intact after %s, until they catch up", async (_, table, happen, intact, isRemembered) => {
+  const [behind, caughtUp] = [await Followers.start(table), await Followers.start(table)];
+  for (const followers of [behind, caughtUp]) happen(followers);
+  behind.clock.advance(1000);
+  caughtUp.catchUp();
+  expect([behind.intact.list(), await behind.isSuspectAfterRestart()]).toEqual([intact, isRemembered]);
+  expect([caughtUp.intact.list(), await caughtUp.isSuspectAfterRestart()]).toEqual([[1, 2], false]);
+});
+
+test("catching up with a leader that does not know of the rise proves nothing, also after a restart", async () => {
+  const first = await Followers.start({});
+  first.leaderEpoch = 1;
+  first.change(ONE);
+  first.catchUp();
+  expect([first.intact.list(), await first.isSuspectAfterRestart()]).toEqual([[], true]);
+  const second = new Followers(first.machine, ONE);
+  second.leaderEpoch = 0;
+  second.catchUp();
+  expect(second.intact.list()).toEqual([]);
+  second.leaderEpoch = 1;
+  second.catchUp();
+  expect(second.intact.list()).toEqual([1, 2]);
+});
+
+test("a table without minInSyncReplicas has no intact follower, and makes no log suspect", async () => {
+  const followers = await Followers.start({ leaders: "Together" });
+  copy(followers);
+  expect([followers.intact.list(), await followers.isSuspectAfterRestart()]).toEqual([[], false]);
+});

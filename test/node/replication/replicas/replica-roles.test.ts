@@ -1,0 +1,57 @@
+/** What a node does with later topologies while it carries one out, or still removes the data of a dropped replica. */
+
+import { expect, test } from "vitest";
+import { replicaId } from "../../../../node/meta/ids.ts";
+import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import { SimulatedCluster, TABLE } from "../../../support/replication-cluster.ts";
+import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
+
+/** The last node has been told to drop its replica of slot 0, and its disk stands still. */
+async function startDropping() {
+  const cluster = new SimulatedCluster(1);
+  await cluster.heal();
+  for (const slot of [0, 1]) cluster.write(slot, 5);
+  await cluster.heal();
+  const release = cluster.machine(2).holdDisk();
+  const slot = cluster.assignments[0] as SlotAssignment;
+  cluster.assignments = cluster.assignments.with(0, { ...slot, replicas: slot.replicas.slice(0, 2) });
+  cluster.publish();
+  await cluster.passUntil(() => cluster.replica(0, 2).shard.isClosed);
+  return { cluster, release };
+}
+
+test("a slot gets its new leader without waiting for the removal of another", async () => {
+  const { cluster, release } = await startDropping();
+  cluster.elect(1, 2);
+  await cluster.passUntil(() => cluster.replica(1, 2).shard.isServing);
+  expect(cluster.machine(2).host.find(TABLE, 0)).toBeDefined();
+  release();
+  await cluster.finish(cluster.processes[2]?.roles.settled() as Promise<void>);
+  expect(cluster.machine(2).host.find(TABLE, 0)).toBeUndefined();
+});
+
+test("a slot that comes back gets its new replica once the old one is gone", async () => {
+  const { cluster, release } = await startDropping();
+  const slot = cluster.assignments[0] as SlotAssignment;
+  const again = { id: replicaId(100), node: nodeIdOf(3) };
+  cluster.assignments = cluster.assignments.with(0, { ...slot, replicas: [...slot.replicas, again] });
+  cluster.publish();
+  await cluster.pass(200);
+  release();
+  await cluster.heal();
+  expect(cluster.replica(0, 2).replica).toBe(again.id);
+  await cluster.expectAgreement();
+});
+
+test("a topology is carried out however shortly after the one before it comes", async () => {
+  const cluster = new SimulatedCluster(1);
+  await cluster.heal();
+  for (let microtasks = 0; microtasks < 60; microtasks++) {
+    cluster.publish();
+    for (let count = 0; count < microtasks; count++) await Promise.resolve();
+    cluster.elect(0, 0);
+    await cluster.pass(100);
+    const terms = [0, 1, 2].map((node) => cluster.replica(0, node).term);
+    expect(terms, `after ${microtasks} microtasks`).toEqual(new Array(3).fill(cluster.assignments[0]?.term));
+  }
+});

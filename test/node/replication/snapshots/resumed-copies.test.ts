@@ -1,0 +1,128 @@
+/** Copies that are interrupted, in virtual time. */
+
+import { expect, test } from "vitest";
+import { generationRange, incomingGenerationRange } from "../../../../node/engine/format/key-codec.ts";
+import { LearnerCluster, MIB, TARGET } from "../../../support/learner-cluster.ts";
+import { seeds } from "../../../support/random-budget.ts";
+import type { Crash } from "../../../support/replica-machine.ts";
+
+const leaderOf = (cluster: LearnerCluster) => cluster.assignments[0]?.leader ?? 0;
+
+const FAULTS = Object.entries<(cluster: LearnerCluster) => unknown>({
+  "a broken link": (cluster) => cluster.links.get(`${TARGET}-${leaderOf(cluster)}`)?.link.break(),
+  "a kill of the target": (cluster) => restart(cluster, TARGET, "kill"),
+  "a power cut at the target": (cluster) => restart(cluster, TARGET, { powerCutSeed: cluster.prng.nextUint32() }),
+  "a kill of the source": (cluster) => restart(cluster, leaderOf(cluster), "kill"),
+  "a change of the source": (cluster) => cluster.elect(0, 1 - leaderOf(cluster)),
+});
+
+async function restart(cluster: LearnerCluster, node: number, crash: Crash): Promise<void> {
+  await cluster.crashNode(node, crash);
+  await cluster.startNode(node);
+}
+
+async function change(cluster: LearnerCluster, count: number): Promise<void> {
+  const draw = (below: number) => cluster.prng.nextBelow(below);
+  for (let i = 0; i < count; i++) {
+    const commands = [
+      ["APPEND", `small-${draw(100)}`, "x"],
+      ["SET", `small-${draw(100)}`, "y", "EX", `${1000 + draw(1000)}`],
+      ["HSET", `hash-${draw(3)}`, `${draw(100)}`, "z".repeat(draw(3000))],
+      ["DEL", `filled-${draw(128)}`, `small-${draw(100)}`, `hash-${draw(30)}`],
+    ];
+    await cluster.run(0, ...(commands[draw(commands.length)] as string[]));
+  }
+}
+
+/** Two of a slot's three MiB have reached the learner. */
+async function startCopy(): Promise<LearnerCluster> {
+  const cluster = await LearnerCluster.start();
+  await cluster.fill(0, 3 * MIB);
+  await cluster.dropLogs();
+  cluster.addReplica(0);
+  await cluster.passUntil(() => cluster.copiedBytes >= 2 * MIB);
+  return cluster;
+}
+
+async function countIncoming(cluster: LearnerCluster): Promise<number> {
+  return (await cluster.machine(TARGET).disk.store.iterate(incomingGenerationRange()).next(10)).length;
+}
+
+test.each(FAULTS)("a copy goes on after %s", async (_, strike) => {
+  const cluster = await startCopy();
+  await change(cluster, 20);
+  await cluster.pass(5);
+  await strike(cluster);
+  const { receivedBytes } = cluster.target.totals;
+  cluster.connect();
+  expect(await cluster.agrees(0)).toBe(true);
+  expect(cluster.target.totals.resumedBytes).toBeGreaterThan(1.7 * MIB);
+  expect(cluster.target.totals.receivedBytes - receivedBytes).toBeLessThan(1.3 * MIB);
+  expect(cluster.target.totals.failureCount).toBe(0);
+});
+
+test.each(seeds({ first: 1, count: 6 }))(
+  "replicas agree after writes and faults at any stage, seed %i",
+  async (seed) => {
+    const cluster = await LearnerCluster.start(seed);
+    const { prng } = cluster;
+    await change(cluster, 100);
+    await cluster.fill(0, MIB);
+    await cluster.dropLogs();
+    cluster.addReplica(0);
+    for (let round = 0; round < 8; round++) {
+      if (prng.nextBelow(20) === 0) await cluster.run(0, "FLUSHDB");
+      await change(cluster, 30);
+      await cluster.pass(prng.nextBelow(600));
+      await FAULTS[prng.nextBelow(FAULTS.length)]?.[1](cluster);
+      cluster.connect();
+      await cluster.pass(5);
+    }
+    await change(cluster, 30);
+    expect(await cluster.agrees(0)).toBe(true);
+    expect(await countIncoming(cluster)).toBe(0);
+  },
+);
+
+test.each([false, true])("what a copy has left goes with the replica (after a restart: %s)", async (isRestarted) => {
+  const cluster = await startCopy();
+  if (isRestarted) await restart(cluster, TARGET, "kill");
+  expect(await countIncoming(cluster)).toBe(1);
+  const { disk, plane } = cluster.machine(TARGET);
+  const readData = () => disk.store.iterate({ gte: generationRange(1).gte, lt: Buffer.of(0xff) }).next(10_000);
+  const leftCount = (await readData()).length;
+  expect(leftCount).toBeGreaterThan(200);
+  cluster.removeReplica(0);
+  await cluster.passUntil(() => plane.engine.garbage.deletedCount >= leftCount);
+  await cluster.pass(1000);
+  expect(await readData()).toEqual([]);
+  expect(await countIncoming(cluster)).toBe(0);
+});
+
+test("a copy that outlasts the source's log says so, and is resumed", async () => {
+  const cluster = await startCopy();
+  await cluster.fill(0, 16_384);
+  await cluster.finish(cluster.machine(0).dropLog());
+  await cluster.passUntil(() => cluster.target.totals.failureCount > 0);
+  expect(cluster.target.copies()[0]?.failure?.reason).toContain("copyLogBytes");
+  expect(await cluster.agrees(0)).toBe(true);
+  expect(cluster.target.totals.receivedBytes).toBeLessThan(3.1 * MIB);
+});
+
+test("the log that a learner catches up from is kept while it restarts", async () => {
+  const cluster = await startCopy();
+  const { keeper } = cluster.machine(0).plane;
+  keeper.limits = { ...keeper.limits, followerBytes: 0 };
+  await cluster.fill(0, MIB);
+  await cluster.passUntil(() => cluster.target.statuses()[0]?.state === "streaming");
+  await restart(cluster, TARGET, "kill");
+  await cluster.finish(
+    cluster
+      .machine(0)
+      .plane.save()
+      .then(() => keeper.keep()),
+  );
+  cluster.connect();
+  expect(await cluster.agrees(0)).toBe(true);
+  expect(cluster.machine(TARGET).watch.copiedSlots).toEqual([]);
+});

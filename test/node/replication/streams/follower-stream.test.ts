@@ -1,0 +1,220 @@
+/** One stream of a follower against a leader that the test plays, on a replica whose disk the test holds up. */
+
+import { beforeEach, expect, it } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { silentLogger } from "../../../../node/base/log.ts";
+import { CopyTotals } from "../../../../node/replication/core/copy-progress.ts";
+import { FollowerStream } from "../../../../node/replication/streams/follower-stream.ts";
+import { GroupGate } from "../../../../node/replication/streams/group-gate.ts";
+import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
+import type { MessageName, MessageOf } from "../../../../node/wire/messages.ts";
+import { makeEntries, ReplicaMachine } from "../../../support/replica-machine.ts";
+import { appendSet, TestLog } from "../../../support/test-log.ts";
+import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
+import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const TERM = 2;
+
+class TestChannel {
+  readonly peer = nodeIdOf(1);
+  readonly hasBulkRoom = true;
+  isOpen = true;
+  readonly sent: MessageName[] = [];
+
+  send<N extends MessageName>(name: N, _id: number, _message: MessageOf<N>): void {
+    this.sent.push(name);
+  }
+
+  sendUrgent<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void {
+    this.send(name, id, message);
+  }
+}
+
+let machine: ReplicaMachine;
+let releaseDisk: () => void;
+let clock: VirtualClock;
+let replica: SlotReplica;
+let stream: FollowerStream;
+let channel: TestChannel;
+let streamCount: number;
+let acknowledged: number[];
+
+beforeEach(async () => {
+  clock = new VirtualClock();
+  streamCount = 0;
+  acknowledged = [];
+  machine = await ReplicaMachine.withReplicas(1, 7);
+  releaseDisk = machine.holdDisk();
+  replica = machine.replica(0);
+  replica.becomeFollower(TERM);
+  channel = new TestChannel();
+  stream = new FollowerStream(
+    replica,
+    { term: TERM, isFetch: false },
+    {
+      clock,
+      logger: silentLogger,
+      random: () => 0.5,
+      epoch: () => 1,
+      totals: new CopyTotals(),
+      gate: new GroupGate({
+        clock,
+        findStream: () => stream,
+        findLog: () => replica,
+        streams: () => [],
+        wantsTogether: () => false,
+        leaderHeardMs: () => 0,
+      }),
+      isLearner: () => false,
+      onLearned: () => {},
+      noteWhole: () => {},
+      onLost: () => {},
+      register: () => ++streamCount,
+      unregister: () => {},
+      acknowledge: ({ acknowledged: { appendedIndex } }) => acknowledged.push(appendedIndex),
+    },
+  );
+  stream.connected(channel);
+});
+
+function sync(entries: readonly Buffer[], term = TERM): void {
+  stream.onBinlogSync({ term, lastIndex: entries.length, entries });
+}
+
+/** The follower has five entries that the leader has not, and is setting them aside; its disk takes its time. */
+async function cutting(): Promise<void> {
+  sync(await makeEntries(1, 5));
+  machine.plane.executors.endTurn();
+  stream.disconnected();
+  stream.connected(channel);
+  stream.onProbe({ term: TERM, positions: [{ term: 0, index: 0, crc: 0 }] });
+  await settle();
+  expect(stream.state).toBe("cutting");
+}
+
+it("opens no stream while the log is being cut, but right after", async () => {
+  await cutting();
+  channel.sent.length = 0;
+  stream.disconnected();
+  stream.connected(channel);
+  expect(stream.state).toBe("waiting");
+  expect(channel.sent).toEqual([]);
+  releaseDisk();
+  await waitFor(() => stream.state !== "waiting");
+  expect(channel.sent).toEqual(["binlogSyncOpen"]);
+  expect(replica.last.index).toBe(0);
+  expect(machine.watch.violations).toEqual([]);
+});
+
+it("opens no stream while a copy that was broken off is being forgotten", async () => {
+  const begin = {
+    term: TERM,
+    position: { term: 1, index: 9, crc: 1 },
+    nowMs: 0,
+    keyCount: 1,
+    expiringCount: 0,
+    sizeBytes: 1,
+  };
+  stream.onSnapshotBegin({ ...begin, cause: "logGone" });
+  await settle();
+  expect(stream.state).toBe("copying");
+  stream.disconnected();
+  stream.connected(channel);
+  expect(stream.state).toBe("waiting");
+  releaseDisk();
+  await waitFor(() => stream.state !== "waiting");
+  expect(stream.state).toBe("opening");
+  stream.onSnapshotBegin({ ...begin, cause: "logGone" });
+  await settle();
+  expect(machine.watch.violations).toEqual([]);
+});
+
+it("ends only when nothing of it works on the log any more", async () => {
+  await cutting();
+  let isStopped = false;
+  const stopping = stream.stop().then(() => {
+    isStopped = true;
+  });
+  await settle();
+  expect(isStopped).toBe(false);
+  releaseDisk();
+  await stopping;
+  expect(replica.last.index).toBe(0);
+});
+
+it("takes nothing of another term than its own", async () => {
+  sync(await makeEntries(1, 3), TERM - 1);
+  sync(await makeEntries(1, 3), TERM + 1);
+  machine.plane.executors.endTurn();
+  expect(replica.last.index).toBe(0);
+  expect(stream.state).toBe("opening");
+  stream.onProbe({ term: TERM - 1, positions: [{ term: 0, index: 0, crc: 0 }] });
+  const snapshot = { position: { term: 1, index: 9, crc: 1 }, nowMs: 0, keyCount: 1, expiringCount: 0, sizeBytes: 1 };
+  stream.onSnapshotBegin({ term: TERM - 1, ...snapshot, cause: "logGone" });
+  expect(stream.state).toBe("opening");
+});
+
+it("acknowledges no more than the present stream has sent", async () => {
+  const entries = await makeEntries(1, 3);
+  sync(entries);
+  // They are still on their way to the file when the link breaks; the new stream begins before them.
+  stream.disconnected();
+  stream.connected(channel);
+  stream.onBinlogSync({ term: TERM, lastIndex: 3, entries: [] });
+  machine.plane.executors.endTurn();
+  expect(replica.last.index).toBe(3);
+  expect(stream.acknowledged).toMatchObject({ appendedIndex: 0, durableIndex: 0 });
+  acknowledged = [];
+  sync(entries);
+  // Nothing of it is new, so no turn ends with it.
+  expect(acknowledged).toEqual([3]);
+  expect(stream.acknowledged).toMatchObject({ appendedIndex: 3, durableIndex: 0 });
+  machine.plane.log.syncer.syncNow();
+  expect(stream.acknowledged).toMatchObject({ appendedIndex: 3, durableIndex: 3 });
+});
+
+/** A large entry and a small one behind it, and the CRC of the first. */
+function largeAndSmall() {
+  const log = new TestLog().open();
+  const { crc } = appendSet(log, 0, Buffer.alloc(3_000_000));
+  const slot = appendSet(log, 0, "small");
+  log.writer.endTurn();
+  const bodies: Buffer[] = [];
+  log.reader.read(slot, { from: 1, to: 2 }, ({ buf, start, end }) => bodies.push(buf.subarray(start, end)) > 0);
+  return { large: bodies.slice(0, 1), small: bodies.slice(1), crc };
+}
+
+it("takes a large entry over several turns, and acknowledges it once it is written", async () => {
+  const { large, crc } = largeAndSmall();
+  sync(large);
+  await nextTurn();
+  expect([replica.shard.log.index, stream.isInSync, acknowledged]).toEqual([0, false, []]);
+  await waitFor(() => acknowledged.includes(1));
+  expect(replica.last.crc).toBe(crc);
+});
+
+it("keeps the order where more comes while a large entry is being prepared", () => {
+  const { large, small } = largeAndSmall();
+  sync(large);
+  sync(small);
+  machine.plane.executors.endTurn();
+  expect(acknowledged).toEqual([2]);
+});
+
+it("forgets a large entry whose stream has ended", async () => {
+  sync(largeAndSmall().large);
+  stream.connected(channel);
+  sync([]);
+  for (let turn = 0; turn < 10; turn++) await nextTurn();
+  expect(replica.shard.log.index).toBe(0);
+});
+
+it("keeps a large entry that had arrived when its link broke", () => {
+  const { large, crc } = largeAndSmall();
+  sync(large);
+  channel.isOpen = false;
+  stream.disconnected();
+  machine.plane.executors.endTurn();
+  expect(replica.last).toMatchObject({ index: 1, crc });
+});

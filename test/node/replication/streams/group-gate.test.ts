@@ -1,0 +1,174 @@
+/** The slots of a follower, against a leader that the test plays with the entries of a real one. */
+
+import { beforeEach, expect, it, vi } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { silentLogger } from "../../../../node/base/log.ts";
+import { commandNamed } from "../../../../node/commands/registry.ts";
+import { hashLayout } from "../../../../node/meta/slot.ts";
+import { ReplicationFollower } from "../../../../node/replication/streams/follower.ts";
+import type { FollowerStream } from "../../../../node/replication/streams/follower-stream.ts";
+import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { ReplicaMachine } from "../../../support/replica-machine.ts";
+import { TABLE } from "../../../support/test-log.ts";
+import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const TERM = 2;
+const channel = { peer: nodeIdOf(1), hasBulkRoom: true, isOpen: true, send() {}, sendUrgent() {} };
+
+let leader: ReplicaMachine;
+let own: ReplicaMachine;
+let clock: VirtualClock;
+let follower: ReplicationFollower;
+let silentSinceMs: number | undefined;
+
+const streamOf = (slot: number) => follower.streamOf(TABLE, slot) as FollowerStream;
+const indexes = () => [0, 1].map((slot) => own.replica(slot).last.index);
+const torn = () => follower.statuses().map(({ isTorn }) => isTorn);
+
+async function start(slotCount: number) {
+  [leader, own] = [await ReplicaMachine.withReplicas(slotCount), await ReplicaMachine.withReplicas(slotCount, 1001)];
+  clock = new VirtualClock();
+  silentSinceMs = undefined;
+  const deps = { clock, logger: silentLogger, random: () => 0, epoch: () => 1, defer: queueMicrotask, onLost() {} };
+  follower = new ReplicationFollower({
+    ...deps,
+    findLog: (table, slot) => own.host.find(table, slot),
+    wantsTogether: () => true,
+    heardMs: () => silentSinceMs ?? clock.monotonicMs(),
+  });
+  follower.onOpen(channel);
+  for (let slot = 0; slot < slotCount; slot++) await leader.replica(slot).becomeLeader(TERM);
+}
+
+function transact(slots: number, argv: Argv) {
+  const step = { command: commandNamed(argv.text(0)), argv };
+  leader
+    .replica(0)
+    .shard.executeAll([step], new ReplyWriter(), { ...hashLayout(slots), hasOrderedKeys: false, isTogether: true });
+}
+
+beforeEach(async () => {
+  await start(2);
+  transact(2, Argv.of("mset", "a", 1, "b", 2));
+  leader.write(0);
+  leader.plane.executors.endTurn();
+});
+
+async function follow(slots: number[], isFetch = false) {
+  for (const slot of slots) {
+    own.replica(slot).becomeFollower(TERM);
+    await follower.follow(own.replica(slot), TERM, { node: channel.peer, isFetch });
+  }
+}
+
+/** Sends all that the slot's stream lacks, or only where the log ends. */
+async function send(slot: number, withEntries = true) {
+  const log = leader.replica(slot);
+  const entries = withEntries ? (log.entriesFrom(streamOf(slot).takenIndex + 1, 1e6) ?? []) : [];
+  streamOf(slot).onBinlogSync({ term: TERM, lastIndex: log.last.index, entries });
+  await nextTurn();
+}
+
+it("holds an entry, and those behind it, for as long as the other stream runs without its part", async () => {
+  await follow([0, 1]);
+  await send(1, false);
+  await send(0);
+  await clock.advanceAsync(60_000);
+  await nextTurn();
+  expect(indexes()).toEqual([0, 0]);
+  await send(1);
+  expect([indexes(), torn()]).toEqual([
+    [2, 1],
+    [false, false],
+  ]);
+});
+
+it("follows each link a few times, however many slots a transaction has", async () => {
+  const slots = Array.from({ length: 128 }, (_, slot) => slot);
+  const groupCount = 5;
+  await start(slots.length);
+  for (let count = 0; count < groupCount; count++) transact(slots.length, Argv.of("swapdb", 0, 1));
+  leader.plane.executors.endTurn();
+  await follow(slots);
+  const lookups = vi.spyOn(follower, "streamOf");
+  for (const slot of slots.slice(0, -1)) await send(slot);
+  await clock.advanceAsync(150);
+  await send(slots.length - 1);
+  expect(slots.map((slot) => own.replica(slot).last.index)).toEqual(slots.map(() => groupCount));
+  expect(lookups.mock.calls.length).toBeLessThan(5 * groupCount * slots.length);
+});
+
+it("drops what it holds with the link", async () => {
+  await follow([0, 1]);
+  await send(0);
+  follower.onClose(channel);
+  await clock.advanceAsync(60_000);
+  await nextTurn();
+  expect([indexes(), torn()]).toEqual([
+    [0, 0],
+    [false, false],
+  ]);
+});
+
+it("goes on without a slot whose stream does not open, which is torn until it has its part", async () => {
+  await follow([0, 1]);
+  await send(0);
+  await clock.advanceAsync(1200);
+  await nextTurn();
+  await send(1, false);
+  expect([indexes(), torn()]).toEqual([
+    [2, 0],
+    [false, true],
+  ]);
+  await send(1);
+  expect([indexes(), torn()]).toEqual([
+    [2, 1],
+    [false, false],
+  ]);
+});
+
+it("stays whole where the leader falls silent before the other stream has opened", async () => {
+  await follow([0, 1]);
+  await send(0);
+  silentSinceMs = clock.monotonicMs();
+  await clock.advanceAsync(5000);
+  await nextTurn();
+  expect([indexes(), torn()]).toEqual([
+    [0, 0],
+    [false, false],
+  ]);
+});
+
+it("takes every slot for torn when one is cut back to a new leader's log", async () => {
+  await follow([0, 1]);
+  for (const slot of [0, 1]) await send(slot);
+  streamOf(0).reopen();
+  streamOf(0).onProbe({ term: TERM, positions: [{ term: 0, index: 0, crc: 0 }] });
+  await waitFor(() => indexes()[0] === 0);
+  expect([indexes()[1], torn()]).toEqual([1, [true, true]]);
+});
+
+it("takes every slot for torn after a snapshot, until it has caught up on a later stream", async () => {
+  await follow([0, 1]);
+  for (const slot of [0, 1]) await send(slot);
+  follower.gate.noteJump(own.replica(0));
+  await send(1, false);
+  expect(torn()).toEqual([true, true]);
+  await clock.advanceAsync(200);
+  await send(1, false);
+  expect(torn()).toEqual([true, false]);
+});
+
+it("never lets a candidate fetch a part, and tells when the rest cannot come", async () => {
+  await follow([0], true);
+  await send(0);
+  await clock.advanceAsync(60_000);
+  expect(follower.gate.isAtDeadEnd(streamOf(0))).toBe(false);
+  await own.replica(1).becomeLeader(TERM + 1);
+  await clock.advanceAsync(200);
+  await nextTurn();
+  expect([indexes(), follower.gate.isAtDeadEnd(streamOf(0))]).toEqual([[0, 0], true]);
+});

@@ -1,0 +1,50 @@
+/** WAITAOF on real replicas, whose logs are synced only on request, or by a flush some seconds later. */
+
+import { expect, test } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
+import { waitForSyncs } from "../../../../node/replication/streams/sync-waits.ts";
+import { SimulatedCluster, TABLE } from "../../../support/replication-cluster.ts";
+
+/** Node 0 leads slot 0, and both followers have its five entries. Nobody has synced them. */
+async function start() {
+  const cluster = new SimulatedCluster(1);
+  await cluster.heal();
+  cluster.write(0, 5);
+  await cluster.heal();
+  const wait = (leaderCount: number, count: number, timeoutMs = 0) => {
+    const { leader, host, clock } = present(cluster.processes[0], "the leader");
+    const targets = [{ table: TABLE, slot: 0, index: cluster.replica(0, 0).last.index }];
+    const options = { leaderCount, count, timeoutMs, signal: new AbortController().signal };
+    return cluster.finish(waitForSyncs(targets, options, { source: leader, clock, replicas: host }));
+  };
+  const sync = (node: number) => cluster.finish(cluster.replica(0, node).whenDurable());
+  return { cluster, wait, sync };
+}
+
+test("a replica counts when it has synced, not when it has the entries", async () => {
+  const { wait, sync } = await start();
+  expect(await wait(0, 1, 50)).toEqual([0, 0]);
+  expect(await wait(1, 0)).toEqual([1, 0]);
+  await sync(1);
+  expect(await wait(1, 1)).toEqual([1, 1]);
+  expect(await wait(1, 2, 50)).toEqual([1, 1]);
+  await sync(2);
+  expect(await wait(0, 2)).toEqual([1, 2]);
+});
+
+test("followers count again after their links broke, although the slot gets no more writes", async () => {
+  const { cluster, wait, sync } = await start();
+  for (const node of [1, 2]) await sync(node);
+  expect(await wait(0, 2)).toEqual([0, 2]);
+  for (const { link } of cluster.links.values()) link.break(present(cluster.processes[0], "the leader").id);
+  await cluster.pass(200);
+  await cluster.heal();
+  expect(await wait(1, 2, 3000)).toEqual([1, 2]);
+});
+
+test("a wait ends with nothing when the slot gets another leader", async () => {
+  const { cluster, wait } = await start();
+  const waiting = wait(0, 2);
+  cluster.elect(0, 1);
+  expect(await waiting).toEqual([0, 0]);
+});
