@@ -18,7 +18,7 @@ import { measureCoreWaitMs } from "./base/process/core-wait.ts";
 import { measurePlace, type Place } from "./base/process/place.ts";
 import { NodeFileSystem } from "./binlog/file-system.ts";
 import { Calls } from "./calls/calls.ts";
-import type { WaitFollowers, WaitQuestion } from "./calls/replica-waits.ts";
+import type { WaitFollowers, WaitQuestion } from "./calls/multi-slot/replica-waits.ts";
 import { drawFirstClientId } from "./clients/admin/client-list.ts";
 import { listPlaneParameters } from "./clients/admin/parameters.ts";
 import { ClientServer } from "./clients/client-server.ts";

@@ -8,8 +8,8 @@ import type { ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply, isNilReply } from "../resp/reply-scan.ts";
 import type { BatchStep } from "../shard/executor.ts";
 import type { Lane } from "./lane.ts";
-import { errorReply } from "./refusals.ts";
-import { render } from "./replies.ts";
+import { errorReply } from "./replies/refusals.ts";
+import { render } from "./replies/replies.ts";
 import { batchCall, type CallTarget, type SlotCall, watchCall } from "./slot-call.ts";
 import { Watch, watchedBytesOf } from "./watch.ts";
 

@@ -13,14 +13,14 @@
 
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { CallOrigin } from "./call-origin.ts";
-import { claimOf, NO_CLAIM } from "./claims.ts";
 import type { RouteTable } from "./core/route.ts";
 import { WriteThrottle } from "./core/write-throttle.ts";
+import { SendWindow } from "./forwarding/send-window.ts";
 import type { Pace } from "./local-slots.ts";
 import { type CallLane, type CallState, type CallWorld, OpenCall } from "./open-call.ts";
-import { READ_AHEAD_KEYS } from "./read-ahead.ts";
-import { OVERTAKEN } from "./refusals.ts";
-import { SendWindow } from "./send-window.ts";
+import { claimOf, NO_CLAIM } from "./replies/claims.ts";
+import { OVERTAKEN } from "./replies/refusals.ts";
+import { READ_AHEAD_KEYS } from "./scheduling/read-ahead.ts";
 import { LARGE_BYTES, needsFollowers, type SlotCall } from "./slot-call.ts";
 
 /** Above every epoch. */

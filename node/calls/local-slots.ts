@@ -12,18 +12,18 @@ import type { ScriptNeed } from "../scripts/attendance.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
 import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
 import type { KeyLock } from "../shard/long-runs/key-locks.ts";
-import type { Backlog } from "./backlog.ts";
-import type { BlockedCalls } from "./blocked.ts";
+import type { BlockedCalls } from "./blocking/blocked.ts";
 import type { CallOrigin } from "./call-origin.ts";
 import type { WriteThrottle } from "./core/write-throttle.ts";
-import type { HeldReplies } from "./held-replies.ts";
-import { ReadAhead } from "./read-ahead.ts";
-import { execAbortText, failureText } from "./refusals.ts";
+import type { HeldReplies } from "./replies/held-replies.ts";
+import { execAbortText, failureText } from "./replies/refusals.ts";
+import type { LogEnd } from "./replies/unconfirmed-groups.ts";
+import type { Backlog } from "./scheduling/backlog.ts";
+import { ReadAhead } from "./scheduling/read-ahead.ts";
+import type { Turn } from "./scheduling/turn.ts";
 import type { TableHolds } from "./scripts/table-holds.ts";
 import { needsFollowers, type RunningTask, type SlotCall, type TaskCall } from "./slot-call.ts";
 import { waitsForRoom } from "./table-limits.ts";
-import type { Turn } from "./turn.ts";
-import type { LogEnd } from "./unconfirmed-groups.ts";
 
 /** A quick command of at most this weight runs in any turn, and is not timed. */
 const LIGHT_BYTES = 16 * 1024;

@@ -23,17 +23,16 @@ import type { NodeId } from "../meta/ids.ts";
 import { replyLimit } from "../resp/limits.ts";
 import { OUTPUT_LIMIT_TEXT } from "../resp/reply.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
-import type { AskedCall } from "./asked-runs.ts";
-import type { Asker } from "./asker.ts";
-import type { Backlog } from "./backlog.ts";
-import { type BlockedCalls, type Release, releaseReply } from "./blocked.ts";
-import { BlockingWait, UNBLOCK_WAIT_MS } from "./blocking-wait.ts";
-import { claimOf, NO_CLAIM } from "./claims.ts";
-import type { HeldReplies } from "./held-replies.ts";
+import { type BlockedCalls, type Release, releaseReply } from "./blocking/blocked.ts";
+import { BlockingWait, UNBLOCK_WAIT_MS } from "./blocking/blocking-wait.ts";
+import { noteCall } from "./blocking/note-call.ts";
+import { fixStart, startIn, startReply } from "./blocking/read-start.ts";
+import type { AskedCall } from "./forwarding/asked-runs.ts";
+import type { Asker } from "./forwarding/asker.ts";
+import type { SendWindow } from "./forwarding/send-window.ts";
 import type { Attempt, LocalSlots, Pace } from "./local-slots.ts";
-import type { LongRuns } from "./long-runs.ts";
-import { noteCall } from "./note-call.ts";
-import { fixStart, startIn, startReply } from "./read-start.ts";
+import { claimOf, NO_CLAIM } from "./replies/claims.ts";
+import type { HeldReplies } from "./replies/held-replies.ts";
 import {
   errorReply,
   execAbortText,
@@ -44,11 +43,14 @@ import {
   noTableText,
   outcomeUnknownText,
   UNREACHABLE,
-} from "./refusals.ts";
-import { HANDED_BACK, joined, type Reply, type ReplyTaker, render, settledForPeer } from "./replies.ts";
+} from "./replies/refusals.ts";
+import { HANDED_BACK, joined, type Reply, type ReplyTaker, render, settledForPeer } from "./replies/replies.ts";
 import type { Routes } from "./routes.ts";
+import type { Backlog } from "./scheduling/backlog.ts";
+import type { LongRuns } from "./scheduling/long-runs.ts";
+import { StallTime } from "./scheduling/stall-time.ts";
+import type { Settle, Turn } from "./scheduling/turn.ts";
 import type { Scripting } from "./scripts/scripting.ts";
-import type { SendWindow } from "./send-window.ts";
 import {
   type CommandCall,
   isBlocking,
@@ -58,8 +60,6 @@ import {
   type RunningTask,
   type SlotCall,
 } from "./slot-call.ts";
-import { StallTime } from "./stall-time.ts";
-import type { Settle, Turn } from "./turn.ts";
 
 export type CallState = "waiting" | "working" | "parked" | "sent" | "done";
 

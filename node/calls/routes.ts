@@ -12,9 +12,9 @@ import type { Topology } from "../meta/topology/topology.ts";
 import { isConsistent } from "../meta/topology/voters.ts";
 import { RouteTable } from "./core/route.ts";
 import { findTakeovers } from "./core/takeovers.ts";
-import { Patience } from "./patience.ts";
+import { Patience } from "./scheduling/patience.ts";
+import { Waiters } from "./scheduling/waiters.ts";
 import { type CallTarget, LED_SLOTS } from "./slot-call.ts";
-import { Waiters } from "./waiters.ts";
 
 /** Events wake waiting calls. This is for their deadlines, and for a peer that refuses without a new epoch. */
 const LOOK_AGAIN_MS = 50;

@@ -4,7 +4,7 @@
  */
 
 import { nextTurn } from "../../node/base/clock.ts";
-import type { Followers } from "../../node/calls/held-replies.ts";
+import type { Followers } from "../../node/calls/replies/held-replies.ts";
 import { tableId } from "../../node/meta/ids.ts";
 import type { LeaseRules } from "../../node/meta/lease-rules.ts";
 import { waitForFollowers } from "../../node/replication/streams/follower-waits.ts";

@@ -8,7 +8,7 @@ import { connect, type Socket } from "node:net";
 import { type Clock, SystemClock } from "../../node/base/clock.ts";
 import { type Logger, silentLogger } from "../../node/base/log.ts";
 import type { Calls } from "../../node/calls/calls.ts";
-import type { WaitFollowers } from "../../node/calls/replica-waits.ts";
+import type { WaitFollowers } from "../../node/calls/multi-slot/replica-waits.ts";
 import { ClientServer, type ClientServerOptions } from "../../node/clients/client-server.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import { tableId } from "../../node/meta/ids.ts";

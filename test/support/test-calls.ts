@@ -3,8 +3,8 @@
 import type { Argv } from "../../node/base/argv.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
-import type { AskedCall } from "../../node/calls/asked-runs.ts";
 import { Calls, type CallsDeps } from "../../node/calls/calls.ts";
+import type { AskedCall } from "../../node/calls/forwarding/asked-runs.ts";
 import { type CallTarget, commandCall } from "../../node/calls/slot-call.ts";
 import { TableView } from "../../node/calls/tables.ts";
 import { commandNamed } from "../../node/commands/registry.ts";

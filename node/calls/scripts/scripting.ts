@@ -18,7 +18,7 @@ import { readFunctionList } from "../../scripts/function-list.ts";
 import { readReplyValue } from "../../scripts/reply-values.ts";
 import { ScriptRunner } from "../../scripts/script-runner.ts";
 import type { Bus } from "../bus.ts";
-import { failureText, noTableText } from "../refusals.ts";
+import { failureText, noTableText } from "../replies/refusals.ts";
 import type { Routes } from "../routes.ts";
 import { commandCall, type SlotCall } from "../slot-call.ts";
 import type { Tables } from "../tables.ts";

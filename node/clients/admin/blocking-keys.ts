@@ -1,6 +1,6 @@
 /** INFO's counts of the keys that this node's clients wait for, wherever those are led. */
 
-import { awaitedKeys } from "../../calls/blocked.ts";
+import { awaitedKeys } from "../../calls/blocking/blocked.ts";
 import type { Client } from "../client.ts";
 
 /** The second count is of the keys whose deletion ends a wait, because a consumer group reads them. */

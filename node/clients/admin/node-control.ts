@@ -7,7 +7,7 @@ import { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import { delay } from "../../base/clock.ts";
 import type { Calls } from "../../calls/calls.ts";
-import type { WaitLimits } from "../../calls/replica-waits.ts";
+import type { WaitLimits } from "../../calls/multi-slot/replica-waits.ts";
 import { commandNamed } from "../../commands/registry.ts";
 import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";

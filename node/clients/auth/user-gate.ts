@@ -8,7 +8,7 @@
  */
 
 import { Argv } from "../../base/argv.ts";
-import { execAbortText } from "../../calls/refusals.ts";
+import { execAbortText } from "../../calls/replies/refusals.ts";
 import type { Tables } from "../../calls/tables.ts";
 import type { CommandRegistry } from "../../commands/registry.ts";
 import type { Command } from "../../commands/table/command.ts";

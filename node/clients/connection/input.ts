@@ -1,7 +1,7 @@
 /** When one connection's socket is read: not while its input has no room, and not beyond a turn's share of uploads. */
 
 import type { Socket } from "node:net";
-import type { Turn } from "../../calls/turn.ts";
+import type { Turn } from "../../calls/scheduling/turn.ts";
 
 /** A read of this size says that the client has sent more. */
 const FULL_READ_BYTES = 32 * 1024;

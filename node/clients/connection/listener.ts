@@ -11,7 +11,7 @@ import type { Service } from "../../base/lifecycle.ts";
 import type { Logger } from "../../base/log.ts";
 import { hostPort } from "../../base/network/host-port.ts";
 import { poolReads } from "../../base/network/pooled-socket.ts";
-import { errorReply } from "../../calls/refusals.ts";
+import { errorReply } from "../../calls/replies/refusals.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Statistics } from "../admin/statistics.ts";
 import { ClientSession, type SessionServices } from "../state/session.ts";

@@ -5,10 +5,10 @@
 
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/clock.ts";
-import { type ClaimedBytes, NO_CLAIM } from "../../calls/claims.ts";
-import { errorReply } from "../../calls/refusals.ts";
-import type { Reply } from "../../calls/replies.ts";
-import type { Lapse } from "../../calls/turn.ts";
+import { type ClaimedBytes, NO_CLAIM } from "../../calls/replies/claims.ts";
+import { errorReply } from "../../calls/replies/refusals.ts";
+import type { Reply } from "../../calls/replies/replies.ts";
+import type { Lapse } from "../../calls/scheduling/turn.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import type { Statistics } from "../admin/statistics.ts";

@@ -3,7 +3,7 @@
  * so the last result is given out again.
  */
 
-import type { Reply } from "../../calls/replies.ts";
+import type { Reply } from "../../calls/replies/replies.ts";
 
 export class PushJoiner {
   #pushes: Reply = [];

@@ -2,8 +2,8 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { Logger } from "../../base/log.ts";
-import { failureText, NO_MEMORY } from "../../calls/refusals.ts";
-import type { Turn } from "../../calls/turn.ts";
+import { failureText, NO_MEMORY } from "../../calls/replies/refusals.ts";
+import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { Decoder } from "../../resp/decoder.ts";
 import type { Statistics } from "../admin/statistics.ts";
 import type { Client, Verdict } from "../client.ts";

@@ -9,8 +9,16 @@ import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Calls } from "../../calls/calls.ts";
-import { errorReply, execAbortText, failureText, movedText, noTableText, RESTORING } from "../../calls/refusals.ts";
-import { render } from "../../calls/replies.ts";
+import {
+  errorReply,
+  execAbortText,
+  failureText,
+  movedText,
+  noTableText,
+  RESTORING,
+} from "../../calls/replies/refusals.ts";
+import { render } from "../../calls/replies/replies.ts";
+import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { RunningScripts } from "../../calls/scripts/running-scripts.ts";
 import {
   acrossCall,
@@ -20,7 +28,6 @@ import {
   type SlotCall,
   type TaskCall,
 } from "../../calls/slot-call.ts";
-import type { Turn } from "../../calls/turn.ts";
 import { readOrderedScan } from "../../commands/keys/key-search.ts";
 import { goesKeyByKey } from "../../commands/multi-slot/key-by-key.ts";
 import type { CommandRegistry } from "../../commands/registry.ts";

@@ -1,6 +1,6 @@
 /** Looks at the commands that a client has sent behind one that waits for the disk, and has their keys read meanwhile. */
 
-import { READ_AHEAD_KEYS, type ReadAhead } from "../../calls/read-ahead.ts";
+import { READ_AHEAD_KEYS, type ReadAhead } from "../../calls/scheduling/read-ahead.ts";
 import type { CommandRegistry } from "../../commands/registry.ts";
 import { Decoder } from "../../resp/decoder.ts";
 import type { Session } from "../commands/session.ts";

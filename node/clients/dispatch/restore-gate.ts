@@ -6,7 +6,7 @@
 
 import { type Clock, delay } from "../../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
-import { noTableText } from "../../calls/refusals.ts";
+import { noTableText } from "../../calls/replies/refusals.ts";
 import type { Tables, TableView } from "../../calls/tables.ts";
 import { BACKUP_LEVEL, type RestoreStep, type RestoreStepReply } from "../../meta/api/backup-api.ts";
 import type { ClientList } from "../admin/client-list.ts";

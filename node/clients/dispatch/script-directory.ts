@@ -3,7 +3,7 @@
 import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
 import type { Calls } from "../../calls/calls.ts";
-import { render } from "../../calls/replies.ts";
+import { render } from "../../calls/replies/replies.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { CommandRegistry } from "../../commands/registry.ts";
 import type { SessionCommand } from "../../commands/table/command.ts";

@@ -3,7 +3,7 @@
  * The same command works when it is sent again, but a worker takes that error for its own fault and exits.
  */
 
-import type { ReplyTaker } from "../../calls/replies.ts";
+import type { ReplyTaker } from "../../calls/replies/replies.ts";
 
 const CROSS_SLOT = "-CROSSSLOT ";
 

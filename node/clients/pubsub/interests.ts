@@ -5,7 +5,7 @@
  */
 
 import type { Bus, Topic } from "../../calls/bus.ts";
-import type { Turn } from "../../calls/turn.ts";
+import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import { type Interest, interestsCodec, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import type { Audience, Hearer } from "./audience.ts";

@@ -4,9 +4,9 @@
  */
 
 import { BoundedQueue } from "../../base/bounded-queue.ts";
-import type { Backlog } from "../../calls/backlog.ts";
-import { NO_CLAIM } from "../../calls/claims.ts";
-import type { Turn } from "../../calls/turn.ts";
+import { NO_CLAIM } from "../../calls/replies/claims.ts";
+import type { Backlog } from "../../calls/scheduling/backlog.ts";
+import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";

@@ -7,9 +7,9 @@
  * 2. A PUBLISH is not sent while a living node that it goes to is behind. So no number of clients makes the bus drop one.
  */
 
-import type { Backlog } from "../../calls/backlog.ts";
 import type { Bus } from "../../calls/bus.ts";
-import type { Turn } from "../../calls/turn.ts";
+import type { Backlog } from "../../calls/scheduling/backlog.ts";
+import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";

@@ -1,8 +1,8 @@
 /** Sends messages to the nodes that have listeners for them: all of a turn in one frame, ahead of the turn's replies. */
 
 import type { Bus, Topic } from "../../calls/bus.ts";
-import { NO_CLAIM } from "../../calls/claims.ts";
-import type { Turn } from "../../calls/turn.ts";
+import { NO_CLAIM } from "../../calls/replies/claims.ts";
+import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
 import { publicationsCodec, type SentPublication } from "../../wire/bus/pubsub.ts";

@@ -6,8 +6,8 @@
 
 import { Pace } from "../../base/time/pace.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
-import { noTableText } from "../../calls/refusals.ts";
-import { render } from "../../calls/replies.ts";
+import { noTableText } from "../../calls/replies/refusals.ts";
+import { render } from "../../calls/replies/replies.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { LaterReply } from "../../commands/table/command.ts";
 import { matchesGlob } from "../../datatypes/glob.ts";

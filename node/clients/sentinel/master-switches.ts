@@ -8,7 +8,7 @@
 
 import type { Clock, Timer } from "../../base/clock.ts";
 import { isSameData } from "../../base/plain-data.ts";
-import { render } from "../../calls/replies.ts";
+import { render } from "../../calls/replies/replies.ts";
 import { DEFAULT_TABLE, type TableView } from "../../calls/tables.ts";
 import type { TopologyNode } from "../../meta/topology/topology.ts";
 import type { ClientList } from "../admin/client-list.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { render } from "../../calls/replies.ts";
+import { render } from "../../calls/replies/replies.ts";
 import type { LaterReply } from "../../commands/table/command.ts";
 import { isErrorReply, isNilReply, lineEnd, replyEnd } from "../../resp/reply-scan.ts";
 import type { Session } from "../commands/session.ts";

@@ -4,10 +4,10 @@
  * go straight to the turn's buffer.
  */
 
-import type { ClaimedBytes } from "../../calls/claims.ts";
-import { errorReply } from "../../calls/refusals.ts";
-import type { Reply, ReplyTaker } from "../../calls/replies.ts";
-import type { Lapse } from "../../calls/turn.ts";
+import type { ClaimedBytes } from "../../calls/replies/claims.ts";
+import { errorReply } from "../../calls/replies/refusals.ts";
+import type { Reply, ReplyTaker } from "../../calls/replies/replies.ts";
+import type { Lapse } from "../../calls/scheduling/turn.ts";
 import { OUTPUT_LIMIT_TEXT } from "../../resp/reply.ts";
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import { OVER_HARD_LIMIT } from "../connection/output-limits.ts";

@@ -1,7 +1,7 @@
 /** What connections see of the node's scripts: the port SessionScripts, and lines of INFO. */
 
 import type { Clock } from "../../base/clock.ts";
-import { noTableText } from "../../calls/refusals.ts";
+import { noTableText } from "../../calls/replies/refusals.ts";
 import { busyText } from "../../calls/scripts/running-scripts.ts";
 import type { Scripting } from "../../calls/scripts/scripting.ts";
 import type { TableView } from "../../calls/tables.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Calls } from "../../calls/calls.ts";
-import type { Turn } from "../../calls/turn.ts";
+import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { TableId } from "../../meta/ids.ts";
 
 interface Batch {

@@ -1,6 +1,6 @@
 /**
  * Pika's SCANX, PKSCANRANGE and PKRSCANRANGE: keys of one type in byte order.
- * What is executed here reads a whole slot at once, as an EXEC must. Outside of one, calls/key-range-walk.ts answers in steps.
+ * What is executed here reads a whole slot at once, as an EXEC must. Outside of one, calls/multi-slot/key-range-walk.ts answers in steps.
  * In a table with ordered keys neither is used: see key-search.ts.
  */
 

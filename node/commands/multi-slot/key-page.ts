@@ -1,6 +1,6 @@
 /**
  * KeyPage: one page of a key range, collected from the replies of SCANs or from the pages of other nodes.
- * Pure: calls/key-range-walk.ts asks the slots and the leaders.
+ * Pure: calls/multi-slot/key-range-walk.ts asks the slots and the leaders.
  */
 
 import type { Argv } from "../../base/argv.ts";

@@ -1,6 +1,6 @@
 /**
  * KEYS, SCAN and Pika's range commands on the ordered index, within a transaction or script. They see its own writes, and open
- * only the slots that their search meets. Outside of one, calls/ordered-walk.ts answers them.
+ * only the slots that their search meets. Outside of one, calls/multi-slot/ordered-walk.ts answers them.
  * The log gets the writes of a script and never its reads, so a replica's index and cursors need not be the leader's.
  */
 

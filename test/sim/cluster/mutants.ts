@@ -52,7 +52,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^two leaders/,
   },
   "answer-before-log": {
-    file: "node/calls/turn.ts",
+    file: "node/calls/scheduling/turn.ts",
     edits: [["const error = this.#append();", "const error = void setImmediate(this.#append);"]],
     foundBy: /^(lost write|not set aside)/,
   },
@@ -169,7 +169,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "consistent/noMajority",
   },
   "not-hold-read": {
-    file: "node/calls/reply-gate.ts",
+    file: "node/calls/replies/reply-gate.ts",
     edits: [["if (claim === NO_CLAIM) return undefined;", "if (claim % 2 === 0) return undefined;"]],
     foundBy: /^(vanished read|stale read|lost write)/,
     story: "consistent/cut",
@@ -284,7 +284,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "ordered",
   },
   "bypass-index": {
-    file: "node/calls/ordered-walk.ts",
+    file: "node/calls/multi-slot/ordered-walk.ts",
     edits: [["!reply.equals(NO_INDEX_REPLY)", 'scan.kind !== "keys" && !reply.equals(NO_INDEX_REPLY)']],
     foundBy: /^index unused/,
     story: "ordered",

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
-import { RESTORING } from "../../../../node/calls/refusals.ts";
+import { RESTORING } from "../../../../node/calls/replies/refusals.ts";
 import type { RelayRestoreStep } from "../../../../node/clients/dispatch/restore-gate.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import type { RestoreStep } from "../../../../node/meta/api/backup-api.ts";

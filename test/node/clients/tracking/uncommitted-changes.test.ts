@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import type { Calls } from "../../../../node/calls/calls.ts";
-import { type Settle, Turn } from "../../../../node/calls/turn.ts";
+import { type Settle, Turn } from "../../../../node/calls/scheduling/turn.ts";
 import { UncommittedChanges } from "../../../../node/clients/tracking/uncommitted-changes.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 

@@ -3,7 +3,7 @@
 import { Argv } from "../../../../node/base/argv.ts";
 import { present } from "../../../../node/base/assert.ts";
 import type { Calls } from "../../../../node/calls/calls.ts";
-import { render } from "../../../../node/calls/replies.ts";
+import { render } from "../../../../node/calls/replies/replies.ts";
 import { batchCall, type CallTarget, commandCall, type SlotCall } from "../../../../node/calls/slot-call.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";

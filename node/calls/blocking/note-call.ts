@@ -1,0 +1,11 @@
+/** The call for a write that notes the attempt of a blocked read (`BlockingRead.takeNotes`). Its key is in argument 1. */
+
+import type { Argv } from "../../base/argv.ts";
+import { commandNamed } from "../../commands/registry.ts";
+import { slotOf } from "../../meta/slot.ts";
+import { type CallTarget, type CommandCall, commandCall } from "../slot-call.ts";
+
+export function noteCall({ table }: Pick<CallTarget, "table">, note: Argv): CommandCall {
+  const slot = slotOf(note.buf, note.start(1), note.end(1), table);
+  return commandCall({ table, slot, protocol: 2 }, commandNamed(note.text(0).toLowerCase()), note);
+}

@@ -1,0 +1,317 @@
+/**
+ * A blocking pop, or a read of streams, over keys of several slots that may have different leaders. The node of the client
+ * asks what each key holds, and takes from the first that has something (a read: from all). If none has, it waits with the
+ * keys' lookouts, and takes from the key that it is woken for.
+ *
+ * Invariants
+ * 1. A pop has at most one command in flight that takes something, and that is never given up without its answer.
+ * 2. A timeout or CLIENT UNBLOCK ends the wait only once that command has found nothing. It never cuts the first look short.
+ * 3. It replies to a timeout only after the leaders of all keys have said once more that they have nothing.
+ * 4. What a pop has taken for a client that left meanwhile is put back.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Timer } from "../../base/clock.ts";
+import { parseReadiness } from "../../commands/blocking/ready.ts";
+import { type KeyByKey, type KeyPart, splitKeyByKey } from "../../commands/multi-slot/key-by-key.ts";
+import { commandNamed } from "../../commands/registry.ts";
+import { mayBlock } from "../../commands/table/command.ts";
+import { findKeyPositions } from "../../commands/table/keys.ts";
+import { AFTER_REDIS_7_0_LEVEL } from "../../commands/table/levels.ts";
+import { slotOf } from "../../meta/slot.ts";
+import { isErrorReply, isNilReply, lineEnd } from "../../resp/reply-scan.ts";
+import { Parts } from "../multi-slot/parts.ts";
+import type { TableCommand } from "../multi-slot/split.ts";
+import type { CallWorld, OpenCall } from "../open-call.ts";
+import { errorReply, NOT_SERVED } from "../replies/refusals.ts";
+import { render } from "../replies/replies.ts";
+import { type CommandCall, commandCall, LED_SLOTS, type RunningTask, type TaskCall, taskCall } from "../slot-call.ts";
+import { releaseReply } from "./blocked.ts";
+import { UNBLOCK_WAIT_MS } from "./blocking-wait.ts";
+import {
+  beginAlone,
+  isUnserved,
+  type KeyWaiter,
+  type Lookout,
+  type Lookouts,
+  MAX_LOOKOUTS,
+  READY,
+} from "./lookouts.ts";
+import { noteCall } from "./note-call.ts";
+
+/** Each key is a call of its own, and all of them begin in one turn. */
+export const MAX_SPREAD_KEYS = 4096;
+const TOO_MANY_KEYS = `ERR a command over several slots can wait for at most ${MAX_SPREAD_KEYS} keys`;
+const TOO_MANY_LOOKOUTS = `ERR the clients of this node already wait for ${MAX_LOOKOUTS} keys in commands over several slots`;
+const NO_REPLY: Buffer = Buffer.alloc(0);
+
+type Release = Parameters<OpenCall["unblock"]>[0];
+
+interface SlotKey extends KeyPart {
+  readonly slot: number;
+}
+
+export interface SpreadWaitDeps {
+  readonly world: CallWorld;
+  readonly lookouts: Lookouts;
+  /** Something was taken from a slot by the topology of this epoch or a later one. For WAIT. */
+  readonly onWritten: (slot: number, epoch: number) => void;
+  /** Closes the client's connection, as after any blocked pop whose outcome is unknown. */
+  readonly hangUp: (why: string) => void;
+}
+
+export class SpreadWait {
+  /** What the client's lane runs. */
+  readonly call: TaskCall;
+  readonly #what: TableCommand;
+  readonly #deps: SpreadWaitDeps;
+  readonly #outcome = Promise.withResolvers<Buffer>();
+  readonly #places: { readonly lookout: Lookout; readonly waiter: KeyWaiter }[] = [];
+  #state: "new" | "looking" | "waiting" | "woken" | "done" = "new";
+  #released: Release | undefined;
+  /** The connection is closed, not only for sending. */
+  #isGone = false;
+  /** The command on its way that takes something. */
+  #taking: OpenCall | undefined;
+  #timer: Timer | undefined;
+  /** Asks the leaders for the last time. Set once it waits. */
+  #lookLast: (() => Promise<Buffer | undefined>) | undefined;
+  /** How long that waits for a leader. */
+  #lastWaitMs = UNBLOCK_WAIT_MS;
+
+  /** @param what its `argv` is kept for as long as the client waits. */
+  constructor(what: TableCommand, deps: SpreadWaitDeps) {
+    this.#what = what;
+    this.#deps = deps;
+    const task = { node: deps.world.routes.self, argv: what.argv, isWrite: false, run: () => this.#run() };
+    this.call = taskCall({ ...what, slot: LED_SLOTS }, task);
+  }
+
+  get isBlocked(): boolean {
+    return this.#state !== "new" && this.#state !== "done" && mayBlock(this.#what.command, this.#what.argv);
+  }
+
+  get blockedCommand(): TableCommand | undefined {
+    return this.isBlocked ? this.#what : undefined;
+  }
+
+  /** Ends the wait. What is being taken just now is its reply all the same. */
+  unblock(how: Release): void {
+    if (!this.isBlocked) return;
+    // A second timeout must not cancel the pop of the last look.
+    if (this.#released !== undefined && how !== "silently") return;
+    this.#released = how;
+    if (this.#state === "waiting") this.#release();
+    if (this.#state !== "woken") return;
+    if (this.#taking?.state === "waiting") this.#taking.cancel();
+    else this.#taking?.unblock({ error: NOT_SERVED });
+  }
+
+  #timeOut(): void {
+    this.#lastWaitMs = this.#deps.world.routes.waitMs;
+    this.unblock("timeout");
+  }
+
+  /** Its wait is over. A lookout that has no leader is as silent as one whose key is empty. */
+  #release(): void {
+    if (this.#released !== "timeout" || this.#lookLast === undefined) {
+      this.#end(this.#emptyReply());
+      return;
+    }
+    this.#state = "woken";
+    this.#lookLast().then(
+      (reply) => this.#end(reply ?? this.#emptyReply()),
+      (error: unknown) => this.#fail(error),
+    );
+  }
+
+  /** Takes from the first key that has something. Undefined if all leaders have found nothing. */
+  async #takeAny(split: KeyByKey, keys: readonly SlotKey[]): Promise<Buffer | undefined> {
+    const parts = new Parts(this.#deps.world, this.#lastWaitMs);
+    const answers = await parts.ask(keys.map((key) => this.#askOf(split, key, "NOW")));
+    let error: Buffer | undefined;
+    for (const [i, answer] of answers.entries()) {
+      if (this.#released === "silently") return undefined;
+      const hasData = !isErrorReply(answer) && parseReadiness(answer).count > 0;
+      const reply = hasData ? await this.#take(split, keys[i] as SlotKey) : answer;
+      if (isErrorReply(reply)) error ??= hasKeyChanged(reply) ? undefined : reply;
+      else if (reply.length === 0) error ??= errorReply(NOT_SERVED);
+      else if (hasData && !isNilReply(reply)) return reply;
+    }
+    return this.#released === "silently" ? undefined : error;
+  }
+
+  #run(): RunningTask {
+    const { command, argv } = this.#what;
+    const timeoutMs = command.timeoutMs?.(argv) ?? 0;
+    const positions = findKeyPositions(command.keys, argv) ?? [];
+    this.#state = "looking";
+    if (typeof timeoutMs === "string") this.#end(errorReply(timeoutMs));
+    else if (positions.length > MAX_SPREAD_KEYS) this.#end(errorReply(TOO_MANY_KEYS));
+    else {
+      if (timeoutMs > 0) this.#timer = this.#deps.world.clock.after(timeoutMs, () => this.#timeOut());
+      const { table } = this.#what;
+      const keys = positions.map((at) => ({
+        position: at,
+        slot: slotOf(argv.buf, argv.start(at), argv.end(at), table),
+      }));
+      this.#look(splitKeyByKey(command, argv), keys).catch((error: unknown) => this.#fail(error));
+    }
+    const hurry = () => {
+      this.#isGone = true;
+      this.unblock("silently");
+    };
+    return { reply: this.#outcome.promise, hurry };
+  }
+
+  async #look(split: KeyByKey, keys: readonly SlotKey[]): Promise<void> {
+    const reply = await (split.isRead ? this.#readAll(split, keys) : this.#popFirst(split, keys));
+    if (reply !== undefined) this.#end(reply);
+    else if (this.#released !== undefined || !this.isBlocked) this.#end(this.#emptyReply());
+    else this.#join(split, keys);
+  }
+
+  /** A key that has something does not wait for the leaders of those behind it. */
+  async #popFirst(split: KeyByKey, keys: readonly SlotKey[]): Promise<Buffer | undefined> {
+    const asked = keys.map((key) => ({ key, ...beginAlone(this.#deps.world, this.#askOf(split, key, "NOW")) }));
+    try {
+      for (const { key, reply } of asked) {
+        const answer = await reply;
+        if (isErrorReply(answer)) return answer;
+        if (this.#isGone) return undefined;
+        const popped = parseReadiness(answer).count > 0 ? await this.#take(split, key) : undefined;
+        if (popped !== undefined && !isNilReply(popped)) return popped;
+      }
+      return undefined;
+    } finally {
+      for (const { open } of asked) open.cancel();
+    }
+  }
+
+  /** All keys are checked before any group is changed. */
+  async #readAll(split: KeyByKey, keys: readonly SlotKey[]): Promise<Buffer | undefined> {
+    const { world, onWritten } = this.#deps;
+    const { command, protocol } = this.#what;
+    const answers = await new Parts(world).ask(keys.map((key) => this.#askOf(split, key, "NOW")));
+    const refusal = answers.find(isErrorReply);
+    if (refusal !== undefined || this.#isGone) return refusal;
+    const found = answers.map(parseReadiness);
+    for (const [i, key] of keys.entries()) key.start = found[i]?.start;
+    const ready = keys.filter((_, i) => found[i]?.count !== 0);
+    const { epoch } = world.routes;
+    const takes = ready.map((key) => this.#callOf(key, split.take(key, false)));
+    const { note } = split;
+    const isNoted = note !== undefined && this.#what.table.featureLevel >= AFTER_REDIS_7_0_LEVEL;
+    const notes = isNoted
+      ? keys.filter((_, i) => found[i]?.count === 0).map((key) => noteCall(this.#what, note(key)))
+      : [];
+    const replies = (await new Parts(world).ask([...takes, ...notes])).slice(0, takes.length);
+    if (command.isWrite) for (const { slot } of ready) onWritten(slot, epoch);
+    const served = replies.filter((reply) => !isNilReply(reply) && !isErrorReply(reply));
+    const error = replies.find(isErrorReply);
+    // What a group has delivered must reach its consumer, also where another stream has failed.
+    if (served.length === 0 || (error !== undefined && !command.isWrite)) return error;
+    return render(protocol, (reply) => {
+      if (protocol === 2) reply.array(served.length);
+      else reply.map(served.length);
+      for (const one of served) reply.raw(one, lineEnd(one, 0));
+    });
+  }
+
+  #join(split: KeyByKey, keys: readonly SlotKey[]): void {
+    this.#lookLast = () => this.#takeAny(split, keys);
+    const isBusy = () => this.#state !== "waiting";
+    for (const key of keys) {
+      const waiter: KeyWaiter = {
+        get isBusy() {
+          return isBusy();
+        },
+        appetite: split.appetite,
+        wake: () => this.#wake(split, key),
+        fail: (reply) => this.#end(reply),
+      };
+      const lookout = this.#deps.lookouts.join(this.#askOf(split, key, "WAIT"), waiter);
+      if (lookout === undefined) {
+        this.#end(errorReply(TOO_MANY_LOOKOUTS));
+        return;
+      }
+      this.#places.push({ lookout, waiter });
+    }
+    this.#wait();
+  }
+
+  #wait(): void {
+    this.#state = "waiting";
+    for (const { lookout } of this.#places) lookout.watch();
+  }
+
+  async #wake(split: KeyByKey, key: SlotKey): Promise<void> {
+    this.#state = "woken";
+    const reply = await this.#take(split, key);
+    // The key may have changed since its lookout saw it. Whether that ends the wait is for the lookout to say.
+    if (!isUnserved(reply) && !isNilReply(reply) && !hasKeyChanged(reply)) this.#end(reply);
+    else if (this.#released !== undefined) this.#release();
+    else this.#wait();
+  }
+
+  /** Nil where the key had nothing, or the client has left. */
+  async #take(split: KeyByKey, key: SlotKey): Promise<Buffer> {
+    const { world, onWritten, hangUp } = this.#deps;
+    const isWoken = this.#state === "woken";
+    const taking = beginAlone(world, this.#callOf(key, split.take(key, isWoken)), hangUp);
+    this.#taking = taking.open;
+    const reply = await taking.reply;
+    this.#taking = undefined;
+    if (reply.length === 0 || isNilReply(reply) || isErrorReply(reply)) return reply;
+    if (this.#what.command.isWrite) onWritten(key.slot, taking.open.epoch);
+    // A client that has only stopped sending gets what was there when it asked.
+    const hasLeft = this.#isGone || (isWoken && this.#released === "silently");
+    if (!hasLeft || split.putBack === undefined) return reply;
+    await this.#putBack(key, split.putBack(reply));
+    return render(2, (nil) => nil.nilArray());
+  }
+
+  async #putBack({ slot }: SlotKey, write: Argv): Promise<void> {
+    const { table, protocol } = this.#what;
+    const { world } = this.#deps;
+    const call = commandCall({ table, slot, protocol }, commandNamed(write.text(0).toLowerCase()), write);
+    const reply = await beginAlone(world, call).reply;
+    if (!isErrorReply(reply)) return;
+    const reason = reply.toString("latin1", 1, reply.length - 2);
+    world.log.warn(
+      { table: table.name, slot, reason },
+      "an element popped for a disconnected client could not be restored",
+    );
+  }
+
+  #askOf(split: KeyByKey, key: SlotKey, mode: "NOW" | "WAIT"): CommandCall {
+    return commandCall({ table: this.#what.table, slot: key.slot, protocol: 2 }, READY, split.ask(key, mode));
+  }
+
+  #callOf({ slot }: Pick<SlotKey, "slot">, argv: Argv): CommandCall {
+    const { table, protocol, command } = this.#what;
+    return commandCall({ table, slot, protocol }, command, argv);
+  }
+
+  #emptyReply(): Buffer {
+    const how = this.#released ?? "timeout";
+    return how === "silently" ? NO_REPLY : releaseReply(this.#callOf({ slot: LED_SLOTS }, this.#what.argv), how);
+  }
+
+  #fail(error: unknown): void {
+    this.#outcome.reject(error);
+    this.#end(NO_REPLY);
+  }
+
+  #end(reply: Buffer): void {
+    this.#state = "done";
+    this.#timer?.cancel();
+    for (const { lookout, waiter } of this.#places.splice(0)) lookout.leave(waiter);
+    this.#outcome.resolve(reply);
+  }
+}
+
+/** Whether the error says that the key has another type, or has lost its group. */
+function hasKeyChanged(reply: Buffer): boolean {
+  return /^-(WRONGTYPE|NOGROUP) /.test(reply.toString("latin1", 0, 16));
+}

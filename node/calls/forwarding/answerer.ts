@@ -1,0 +1,90 @@
+/** The answering side of forwarding: the links that peers dialled, each with the calls that came over it. */
+
+import type { PeerLink, PeerLinkEvents } from "../../peers/peer-link.ts";
+import type { Forward } from "../../wire/forwarding/forward.ts";
+import type { ForwardRun } from "../../wire/forwarding/forward-run.ts";
+import type { OutputLimit } from "../../wire/forwarding/output-limit.ts";
+import type { LaneWatch, Unwatch, Watch } from "../../wire/forwarding/watch.ts";
+import { LANES_VERSION } from "../../wire/protocol-version.ts";
+import { AnsweredPeer, type AnsweredPeerDeps } from "./answered-peer.ts";
+
+/** How long a node that stops waits for peers to take their last answers. */
+const GOODBYE_MS = 2000;
+
+export class Answerer implements PeerLinkEvents {
+  readonly #deps: AnsweredPeerDeps;
+  readonly #peers = new Map<PeerLink, AnsweredPeer>();
+  #isStopping = false;
+  /** Links that were sent Goodbye and may still bring calls. */
+  readonly #leaving = new Set<PeerLink>();
+  #onAllLeft: (() => void) | undefined;
+
+  constructor(deps: AnsweredPeerDeps) {
+    this.#deps = deps;
+  }
+
+  readonly handlers = {
+    forward: (link: PeerLink, id: number, message: Forward) => this.#peers.get(link)?.onForward(id, message),
+    forwardRun: (link: PeerLink, id: number, message: ForwardRun) => this.#peers.get(link)?.onRun(id, message),
+    cancel: (link: PeerLink, id: number) => this.#peers.get(link)?.onCancel(id),
+    watch: (link: PeerLink, id: number, message: Watch) => this.#peers.get(link)?.onWatch(id, message),
+    laneWatch: (link: PeerLink, id: number, message: LaneWatch) => this.#peers.get(link)?.onLaneWatch(id, message),
+    unwatch: (link: PeerLink, _id: number, { watchId }: Unwatch) => void this.#peers.get(link)?.takeWatch(watchId),
+    outputLimit: (link: PeerLink, _id: number, { bytes }: OutputLimit) => {
+      const lanes = this.#peers.get(link)?.lanes;
+      if (lanes !== undefined) lanes.askedLimitBytes = bytes || Number.POSITIVE_INFINITY;
+    },
+    goodbyeReply: (link: PeerLink) => this.#noteLeft(link),
+  };
+
+  /**
+   * The node stops. What is not executed yet is handed back, and so is all that still comes. Resolves when the peers
+   * have all their answers and send no more, so that closing the links leaves none in doubt about a call.
+   */
+  async stop(): Promise<void> {
+    const { clock, turn } = this.#deps.world;
+    this.#isStopping = true;
+    for (const [link, peer] of this.#peers) this.#sayGoodbye(link, peer);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#onAllLeft = resolve;
+    const timer = clock.after(GOODBYE_MS, resolve);
+    if (this.#leaving.size > 0) await promise;
+    timer.cancel();
+    await turn.ended();
+    this.flush();
+  }
+
+  /** Writes what waits on the accepted links. They carry the log to the followers, too. */
+  flush(): void {
+    for (const link of this.#peers.keys()) link.flush();
+  }
+
+  onOpen(link: PeerLink): void {
+    const peer = new AnsweredPeer(link, this.#deps);
+    this.#peers.set(link, peer);
+    if (this.#isStopping) this.#sayGoodbye(link, peer);
+  }
+
+  onClose(link: PeerLink): void {
+    // The peer's clients go on over a new link, and what they sent before must not be executed behind that.
+    this.#peers.get(link)?.refuseAll();
+    this.#peers.delete(link);
+    this.#noteLeft(link);
+  }
+
+  onDrain(link: PeerLink): void {
+    this.#peers.get(link)?.lanes.goOn();
+  }
+
+  #sayGoodbye(link: PeerLink, peer: AnsweredPeer): void {
+    if (link.version >= LANES_VERSION) {
+      this.#leaving.add(link);
+      link.send("goodbye", 0, {});
+    }
+    peer.refuseAll();
+  }
+
+  #noteLeft(link: PeerLink): void {
+    if (this.#leaving.delete(link) && this.#leaving.size === 0) this.#onAllLeft?.();
+  }
+}

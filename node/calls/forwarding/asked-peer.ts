@@ -1,0 +1,223 @@
+/**
+ * The calls that are on their way over one link. This is the only way out of a node, and the only place where a call
+ * becomes a message. Small commands travel together in runs, the others alone, large ones apart from all.
+ * Invariants: each call hears one result; calls that are not large reach the peer in the order of `send`.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { PeerLink } from "../../peers/peer-link.ts";
+import { type Forward, forwardPieces, forwardSizeBytes } from "../../wire/forwarding/forward.ts";
+import type { ForwardReply } from "../../wire/forwarding/forward-reply.ts";
+import type { ForwardRunReply } from "../../wire/forwarding/forward-run.ts";
+import type { WatchMade } from "../../wire/forwarding/watch.ts";
+import { MAX_MESSAGE_BYTES } from "../../wire/frame.ts";
+import { LANES_VERSION, OUTPUT_LIMIT_VERSION, WATCH_MARKS_VERSION } from "../../wire/protocol-version.ts";
+import { outcomeUnknownText } from "../replies/refusals.ts";
+import { render } from "../replies/replies.ts";
+import { isBlocking, LARGE_BYTES, LED_SLOTS, type SlotCall } from "../slot-call.ts";
+import { AbandonedCall, type AskedCall, AskedRuns } from "./asked-runs.ts";
+
+/** Every client of a full node may be blocked at one peer, and pipelines go on top. */
+export const MAX_IN_FLIGHT = 65_536;
+/** Large calls lie in the peer's memory until they are executed. Beyond this weight the next one waits here. */
+const MAX_LARGE_BYTES = 16 * 1024 * 1024;
+/** A peer that has left so many heartbeats unanswered may hang. A write that it were sent would have an unknown outcome. */
+const MAX_SILENT_ROUNDS = 3;
+const MAX_ID = 0xffffffff;
+const NO_WATCH = {};
+const OK = Buffer.from("+OK\r\n");
+
+export class AskedPeer {
+  readonly link: PeerLink;
+  isBarred = false;
+  /** The peer has said Goodbye. */
+  #isLeaving = false;
+  #silentRounds = 0;
+  readonly #runs: AskedRuns;
+  /** Calls that went alone, by the id of their message. */
+  readonly #alone = new Map<number, AskedCall>();
+  readonly #onRoom: () => void;
+  #largeBytes = 0;
+  #lastId = 0;
+  #toldLimitBytes = Number.POSITIVE_INFINITY;
+
+  /** @param onRoom is called when answers have made room for calls that had none. */
+  constructor(link: PeerLink, onRoom: () => void) {
+    this.link = link;
+    this.#onRoom = onRoom;
+    this.#runs = new AskedRuns(link, () => this.#newId());
+  }
+
+  get inFlightCount(): number {
+    return this.#alone.size + this.#runs.commandCount;
+  }
+
+  get isLeaving(): boolean {
+    return this.#isLeaving;
+  }
+
+  get isSilent(): boolean {
+    return this.#silentRounds >= MAX_SILENT_ROUNDS;
+  }
+
+  noteRound(): void {
+    this.#silentRounds++;
+  }
+
+  noteHeard(): void {
+    if (this.isSilent) this.#onRoom();
+    this.#silentRounds = 0;
+  }
+
+  onGoodbye(): void {
+    this.#isLeaving = true;
+    this.#answerGoodbye();
+  }
+
+  hasRoomFor(call: SlotCall): boolean {
+    if (this.inFlightCount >= MAX_IN_FLIGHT || this.isSilent) return false;
+    return isLarge(call) ? this.#largeBytes < MAX_LARGE_BYTES : this.link.hasRoom;
+  }
+
+  /** To be called before `send`, so that the peer stops building a reply which the client would not get. */
+  tellOutputLimit(bytes: number): void {
+    if (bytes === this.#toldLimitBytes || this.link.version < OUTPUT_LIMIT_VERSION) return;
+    this.#toldLimitBytes = bytes;
+    this.#runs.send();
+    this.link.send("outputLimit", 0, { bytes: Number.isFinite(bytes) ? bytes : 0 });
+  }
+
+  send(asked: AskedCall): void {
+    if (this.#runs.add(asked)) return;
+    this.#runs.send();
+    const { call } = asked;
+    if (call.kind === "watch") {
+      const id = this.#register(asked);
+      const message = { table: call.table.id, slot: call.slot, keys: call.keys };
+      if (this.link.version < WATCH_MARKS_VERSION) this.link.send("watch", id, message);
+      else this.link.send("laneWatch", id, { ...message, epoch: asked.epoch, lane: asked.laneNumber });
+    } else if (call.kind === "batch") {
+      const watch = call.watch === undefined ? NO_WATCH : call.watch.takeFor(this.link);
+      const commands = call.steps.map(({ argv }) => argv);
+      if (watch === undefined) answerWatchBroken(asked);
+      else this.#forward(asked, commands, watch);
+    } else this.#forward(asked, [call.argv], NO_WATCH);
+  }
+
+  onReply(id: number, reply: ForwardReply): void {
+    const asked = this.#take(id);
+    if (asked === undefined) return;
+    if (reply.kind === "reply") asked.onReply(reply.buf, reply.start, reply.end);
+    else if (reply.kind === "longReply") asked.onLongReply(reply.pieces);
+    else if (reply.kind === "watchBroken") answerWatchBroken(asked);
+    else if (reply.kind === "unknown") answerError(asked, outcomeUnknownText(reply.error));
+    else asked.onRefused();
+  }
+
+  onRunReply(id: number, reply: ForwardRunReply): void {
+    if (this.inFlightCount >= MAX_IN_FLIGHT) this.#onRoom();
+    this.#runs.onReply(id, reply);
+    this.#answerGoodbye();
+  }
+
+  onWatchReply(id: number, reply: WatchMade): void {
+    const asked = this.#take(id);
+    if (asked instanceof AbandonedCall) {
+      if (reply.watchId !== undefined) this.link.send("unwatch", 0, { watchId: reply.watchId });
+    } else if (asked?.call.kind === "watch") asked.call.watch.noteThere(this.link, asked.call.keys, reply);
+    asked?.onReply(OK, 0, OK.length);
+  }
+
+  /** Ends the chosen calls as a broken link would, and leaves the link to the others. The peer may still execute them. */
+  abandon(isChosen: (call: SlotCall) => boolean, why: string): void {
+    const inRuns = this.#runs.abandon(isChosen);
+    const alone = [...this.#alone].filter(([, { call }]) => isChosen(call));
+    for (const [id, asked] of alone) {
+      // A blocked call would otherwise stay with the peer, and take an element that no client gets.
+      asked.recall?.();
+      this.#alone.set(id, new AbandonedCall(asked));
+    }
+    for (const asked of [...alone.map(([, one]) => one), ...inRuns]) asked.onLost(why);
+  }
+
+  onClose(reason: string): void {
+    const why = `the link to the node that leads the slot broke (${reason})`;
+    const { sent, unsent } = this.#runs.takeAll();
+    for (const asked of [...this.#alone.values(), ...sent]) asked.onLost(why);
+    for (const asked of unsent) asked.onRefused();
+    this.#alone.clear();
+  }
+
+  #forward(
+    asked: AskedCall,
+    commands: readonly Argv[],
+    { watchId, since }: Partial<Pick<Forward, "watchId" | "since">>,
+  ): void {
+    const { link } = this;
+    const { call, epoch } = asked;
+    if (call.weightBytes > LARGE_BYTES && forwardSizeBytes(commands) > MAX_MESSAGE_BYTES) {
+      answerError(asked, `ERR a command above ${MAX_MESSAGE_BYTES} bytes cannot be forwarded: nothing was executed`);
+      return;
+    }
+    const message: Forward = {
+      table: call.table.id,
+      scope: { slot: call.slot === LED_SLOTS ? "leading" : call.slot },
+      epoch,
+      protocol: call.protocol,
+      commands,
+      isExec: call.kind === "batch",
+      watchId,
+      lane: link.version >= LANES_VERSION ? asked.laneNumber : undefined,
+      since,
+    };
+    const id = this.#register(asked);
+    if (isLarge(call)) {
+      this.#largeBytes += call.weightBytes;
+      link.sendLarge("forward", id, forwardPieces(message));
+    } else {
+      link.send("forward", id, message);
+      asked.recall = () => link.send("cancel", id, {});
+    }
+  }
+
+  #answerGoodbye(): void {
+    if (this.#isLeaving && this.inFlightCount === 0) this.link.send("goodbyeReply", 0, {});
+  }
+
+  #register(asked: AskedCall): number {
+    const id = this.#newId();
+    this.#alone.set(id, asked);
+    return id;
+  }
+
+  #take(id: number): AskedCall | undefined {
+    const asked = this.#alone.get(id);
+    if (asked === undefined) return undefined;
+    if (isLarge(asked.call) || this.inFlightCount >= MAX_IN_FLIGHT) this.#onRoom();
+    if (isLarge(asked.call)) this.#largeBytes -= asked.call.weightBytes;
+    this.#alone.delete(id);
+    this.#answerGoodbye();
+    return asked;
+  }
+
+  #newId(): number {
+    do this.#lastId = (this.#lastId % MAX_ID) + 1;
+    while (this.#alone.has(this.#lastId) || this.#runs.has(this.#lastId));
+    return this.#lastId;
+  }
+}
+
+/** A blocking command never counts as large: it would keep the room for ever, and its Cancel could overtake it. */
+function isLarge(call: SlotCall): boolean {
+  return call.weightBytes > LARGE_BYTES && !isBlocking(call);
+}
+
+function answerWatchBroken(asked: AskedCall): void {
+  const bytes = render(asked.call.protocol, (reply) => reply.nilArray());
+  asked.onReply(bytes, 0, bytes.length);
+}
+
+function answerError(asked: AskedCall, text: string): void {
+  const bytes = render(asked.call.protocol, (reply) => reply.error(text));
+  asked.onReply(bytes, 0, bytes.length);
+}

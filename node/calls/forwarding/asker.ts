@@ -1,0 +1,146 @@
+/**
+ * The asking side of forwarding: the links that this node dialled, by peer. Nothing is queued here. A call that finds
+ * no link, or no room on it, waits in its own lane.
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import { isBarred, type LeaseRules } from "../../meta/lease-rules.ts";
+import type { PeerLink, PeerLinkEvents } from "../../peers/peer-link.ts";
+import type { ForwardReply } from "../../wire/forwarding/forward-reply.ts";
+import type { ForwardRunReply } from "../../wire/forwarding/forward-run.ts";
+import type { WatchMade, WatchReply } from "../../wire/forwarding/watch.ts";
+import type { SlotSets } from "../core/takeovers.ts";
+import type { Turn } from "../scheduling/turn.ts";
+import { Waiters } from "../scheduling/waiters.ts";
+import { LED_SLOTS, type SlotCall } from "../slot-call.ts";
+import { AskedPeer } from "./asked-peer.ts";
+
+/** Calls that wait for a link look at their deadline so often. */
+const LOOK_AGAIN_MS = 100;
+/** Lane numbers stay small integers to V8. They come round long after a peer has forgotten them. */
+const MAX_LANE_NUMBER = 2 ** 30 - 1;
+
+/** Copying a reply of up to this size costs less than the call that does it. */
+const SMALL_REPLY_BYTES = 1024;
+
+export class Asker implements PeerLinkEvents {
+  readonly #peers = new Map<NodeId | undefined, AskedPeer>();
+  readonly #waiters: Waiters;
+  readonly #turn: Turn;
+  readonly #onBroken: () => void;
+  #laneNumber = 0;
+  #leases: LeaseRules | undefined;
+
+  /** @param onBroken is called when a link has ended without the peer's Goodbye. */
+  constructor(clock: Clock, turn: Turn, onBroken: () => void) {
+    this.#onBroken = onBroken;
+    this.#turn = turn;
+    this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
+  }
+
+  readonly handlers = {
+    forwardReply: (link: PeerLink, id: number, reply: ForwardReply) => this.#peerOf(link)?.onReply(id, reply),
+    forwardRunReply: (link: PeerLink, id: number, reply: ForwardRunReply) => this.#onRunReply(link, id, reply),
+    forwardRunLargeReply: (link: PeerLink, id: number, reply: ForwardRunReply) =>
+      this.#peerOf(link)?.onRunReply(id, reply),
+    watchReply: (link: PeerLink, id: number, reply: WatchReply) => this.#peerOf(link)?.onWatchReply(id, reply),
+    watchMade: (link: PeerLink, id: number, reply: WatchMade) => this.#peerOf(link)?.onWatchReply(id, reply),
+    goodbye: (link: PeerLink) => this.#peerOf(link)?.onGoodbye(),
+  };
+
+  /** Calls that were sent and not answered; for metrics. */
+  get inFlightCount(): number {
+    let count = 0;
+    for (const peer of this.#peers.values()) count += peer.inFlightCount;
+    return count;
+  }
+
+  /** Undefined while there is no link to the node, and while it stops or is barred. An elected leader needs no lease. */
+  find(node: NodeId, isElected = false): AskedPeer | undefined {
+    const peer = this.#peers.get(node);
+    return peer === undefined || peer.isLeaving || (peer.isBarred && !isElected) ? undefined : peer;
+  }
+
+  /**
+   * Other leaders were elected for these slots. A former leader that is silent may hang and never answer, so the calls for these
+   * slots stop waiting for it. Its link stays open for all other calls.
+   */
+  giveUpOn(deposed: ReadonlyMap<NodeId, SlotSets>): void {
+    for (const [node, tables] of deposed) {
+      const peer = this.#peers.get(node);
+      if (!peer?.isSilent) continue;
+      const isDeposed = ({ table, slot }: SlotCall): boolean =>
+        slot === LED_SLOTS ? tables.has(table.id) : tables.get(table.id)?.has(slot) === true;
+      peer.abandon(isDeposed, "the node that led the slot does not answer, and another leader was elected");
+    }
+  }
+
+  /** Takes a new topology. The link of a replaced node that owes answers is closed, since that node may hang. */
+  apply(leases: LeaseRules | undefined, replaced: ReadonlySet<NodeId>): void {
+    this.#leases = leases;
+    for (const [node, peer] of this.#peers) peer.isBarred = isBarred(leases, node as NodeId);
+    for (const node of replaced) {
+      const peer = this.#peers.get(node);
+      if (peer !== undefined && peer.inFlightCount > 0) peer.link.close("a failover has replaced the node");
+    }
+  }
+
+  /** Each peer is sent a heartbeat. */
+  noteRound(): void {
+    if (this.#leases !== undefined) for (const peer of this.#peers.values()) peer.noteRound();
+  }
+
+  /** A heartbeat was answered. */
+  noteHeard(link: PeerLink): void {
+    this.#peerOf(link)?.noteHeard();
+  }
+
+  newLaneNumber(): number {
+    this.#laneNumber = (this.#laneNumber % MAX_LANE_NUMBER) + 1;
+    return this.#laneNumber;
+  }
+
+  /** Calls `again` once: when a link has opened or has room again, or after a short while. */
+  lookAgain(again: () => void): void {
+    this.#waiters.add(again);
+  }
+
+  /** Something has changed for the calls that wait for a link. */
+  wake(): void {
+    this.#waiters.wakeAll();
+  }
+
+  onOpen(link: PeerLink): void {
+    const peer = new AskedPeer(link, () => this.wake());
+    peer.isBarred = isBarred(this.#leases, link.peer as NodeId);
+    this.#peers.set(link.peer, peer);
+    this.wake();
+  }
+
+  onClose(link: PeerLink, reason: string): void {
+    const peer = this.#peerOf(link);
+    if (peer === undefined) return;
+    this.#peers.delete(link.peer);
+    if (!peer.isLeaving) this.#onBroken();
+    peer.onClose(reason);
+  }
+
+  onDrain(): void {
+    this.wake();
+  }
+
+  #onRunReply(link: PeerLink, id: number, reply: ForwardRunReply): void {
+    const peer = this.#peerOf(link);
+    const { buf, start, count, lengths } = reply;
+    let end = start;
+    for (let i = 0; i < count; i++) end += lengths[i] as number;
+    if (count === 1 || end - start > count * SMALL_REPLY_BYTES) peer?.onRunReply(id, reply);
+    else this.#turn.copyAhead({ buf, start, end }, () => peer?.onRunReply(id, reply));
+  }
+
+  #peerOf(link: PeerLink): AskedPeer | undefined {
+    const peer = this.#peers.get(link.peer);
+    return peer?.link === link ? peer : undefined;
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * SCANX, PKSCANRANGE and PKRSCANRANGE over a table without an ordered index. Each leader walks its slots with small SCANs and keeps one page of keys.
+ * The client's node merges these pages, and then reads the values of the keys that are left.
+ *
+ * Invariants
+ * 1. A walk holds one page and the keys of one SCAN. Its SCANs take turns with other large work in the backlog.
+ * 2. As with SCAN, a key that exists from the beginning to the end is seen. Others may be.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { KeyList } from "../../commands/keys/key-list.ts";
+import type { KeyRange } from "../../commands/keys/key-ranges.ts";
+import { takeNextKey } from "../../commands/keys/scan-pages.ts";
+import { KeyPage } from "../../commands/multi-slot/key-page.ts";
+import { commandNamed } from "../../commands/registry.ts";
+import { isErrorReply } from "../../resp/reply-scan.ts";
+import type { CallWorld } from "../open-call.ts";
+import { render } from "../replies/replies.ts";
+import { type CallTarget, commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
+import { STOPPED, WalkCalls } from "./walk-calls.ts";
+
+const SCAN = commandNamed("scan");
+
+/** The slots that one node leads, and the call that has it walk them. */
+export interface LeaderShare {
+  readonly slots: readonly number[];
+  /** Undefined: its slots are walked from here. */
+  readonly call: SlotCall | undefined;
+}
+
+export class KeyRangeWalk {
+  readonly #calls: WalkCalls;
+  readonly #target: Omit<CallTarget, "slot">;
+  readonly #argv: Argv;
+  readonly #range: KeyRange;
+  readonly #page: KeyPage;
+
+  constructor(world: CallWorld, { table, protocol, argv }: Omit<CallTarget, "slot"> & { argv: Argv }, range: KeyRange) {
+    this.#calls = new WalkCalls(world, table.id);
+    this.#target = { table, protocol };
+    this.#argv = argv;
+    this.#range = range;
+    this.#page = new KeyPage(range);
+  }
+
+  /** Makes the reply for the client. */
+  overTable(shares: readonly LeaderShare[]): RunningTask {
+    return this.#calls.run(async () => {
+      const errors = await Promise.all(shares.map((share) => this.#askLeader(share)));
+      return errors.find(Boolean) ?? (this.#range.hasValues ? await this.#replyWithValues() : this.#replyKeys());
+    });
+  }
+
+  /** Makes a leader's page, which never has values. */
+  overSlots(slots: readonly number[]): RunningTask {
+    return this.#calls.run(async () => (await this.#walk(slots)) ?? this.#replyKeys());
+  }
+
+  /** Adds a leader's keys to the page, or answers an error. If it goes by another topology or leaves, its slots are walked from here. */
+  async #askLeader({ slots, call }: LeaderShare): Promise<Buffer | undefined> {
+    const [reply = STOPPED] = call === undefined ? [] : await this.#calls.ask([call]);
+    if (reply.equals(STOPPED)) return await this.#walk(slots);
+    if (isErrorReply(reply)) return reply;
+    this.#page.addPage(reply);
+    return undefined;
+  }
+
+  /** Adds the keys of the slots to the page, or answers an error. */
+  async #walk(slots: readonly number[]): Promise<Buffer | undefined> {
+    for (const slot of slots) {
+      let cursor = "0";
+      do {
+        const call = commandCall({ ...this.#target, slot }, SCAN, this.#page.question(this.#argv, cursor));
+        const [reply = STOPPED] = await this.#calls.askInTurn([call]);
+        if (isErrorReply(reply)) return reply;
+        cursor = this.#page.addScan(reply);
+      } while (cursor !== "0");
+    }
+    return undefined;
+  }
+
+  #replyKeys(): Buffer {
+    return render(this.#target.protocol, (reply) => this.#page.write(reply));
+  }
+
+  #replyWithValues(): Promise<Buffer> {
+    const keys = new KeyList();
+    for (const key of this.#page.keys()) keys.push(key.toString("latin1"));
+    return this.#calls.readValues({ ...this.#target, argv: this.#argv }, keys, takeNextKey(keys, this.#range.limit));
+  }
+}

@@ -1,0 +1,239 @@
+/**
+ * Commands that concern several slots, as tasks that call these slots and join the replies: split by key (MGET), sent
+ * to all leaders (DBSIZE), from slot to slot by a cursor (SCAN), over all keys in steps (key-range-walk.ts),
+ * or along the ordered index (ordered-walk.ts).
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import { assert } from "../../base/assert.ts";
+import type { Prng } from "../../base/prng.ts";
+import { readPieceQuestion } from "../../commands/keys/key-piece.ts";
+import { readKeyRange } from "../../commands/keys/key-ranges.ts";
+import { type OrderedScan, readOrderedScan, slotsOfSearch } from "../../commands/keys/key-search.ts";
+import { joinLeaders } from "../../commands/multi-slot/leader-join.ts";
+import { ScanJoin } from "../../commands/multi-slot/scan-join.ts";
+import type { DataCommand } from "../../commands/table/command.ts";
+import { findKeyPositions } from "../../commands/table/keys.ts";
+import type { NodeId } from "../../meta/ids.ts";
+import { slotOf } from "../../meta/slot.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
+import { isErrorReply, isNilReply, lineEnd } from "../../resp/reply-scan.ts";
+import type { RouteTable } from "../core/route.ts";
+import type { CallWorld } from "../open-call.ts";
+import { errorReply, execAbortText } from "../replies/refusals.ts";
+import { render } from "../replies/replies.ts";
+import {
+  batchCall,
+  commandCall,
+  LED_SLOTS,
+  type RunningTask,
+  type Task,
+  type TaskCall,
+  taskCall,
+} from "../slot-call.ts";
+import type { TableView } from "../tables.ts";
+import type { CursorPeers } from "./cursor-peers.ts";
+import { joinParts, splitByKeys } from "./fan-out.ts";
+import { KeyRangeWalk } from "./key-range-walk.ts";
+import { OrderedWalk } from "./ordered-walk.ts";
+import { Parts } from "./parts.ts";
+import { askRandomKey } from "./random-key.ts";
+
+/** Slots that are visited without letting others run in between. */
+const SLOTS_A_SLICE = 128;
+
+export interface TableCommand {
+  readonly table: TableView;
+  readonly protocol: Protocol;
+  readonly command: DataCommand;
+  /** Must stay as it is until the reply is there. */
+  readonly argv: Argv;
+}
+
+export class SplitCalls {
+  readonly #world: CallWorld;
+  readonly #random: Prng;
+  readonly #cursors: CursorPeers;
+
+  constructor(world: CallWorld, random: Prng, cursors: CursorPeers) {
+    this.#cursors = cursors;
+    this.#world = world;
+    this.#random = random;
+  }
+
+  /** The call that runs a command with a `fanOut` over the whole table. */
+  callOf(what: TableCommand): TaskCall {
+    const { table, command, argv } = what;
+    const { fanOut } = command;
+    return taskOf(what, this.#world.routes.self, (reply) => {
+      if (fanOut?.over === "keys") return this.#runByKeys(what, reply);
+      if (table.ranges !== undefined && fanOut?.over === "leaders" && fanOut.join === "anyValue")
+        return { reply: askRandomKey(this.#world, what, this.#random) };
+      const scan = readOrderedScan(command, argv, table);
+      if (typeof scan === "object")
+        return new OrderedWalk(this.#world, this.#cursors, what).overTable(scan, () => this.#walkRecords(what, scan));
+      if (command.isWalk) return this.#walkTable(what, reply);
+      if (command.isWrite && table.isTogether) return { reply: this.#runAsOne(what) };
+      return { reply: fanOut?.over === "cursor" ? this.#scan(what) : this.#runOnLeaders(what) };
+    });
+  }
+
+  /** The call that answers a peer's KEYPIECE over several slots. A text is the error. */
+  callOfPiece(what: TableCommand): TaskCall | string {
+    const argv = what.argv.own();
+    const question = readPieceQuestion(argv);
+    if (question === undefined || question.slots.some((slot) => slot >= what.table.slots)) return ERRORS.syntax;
+    const walk = new OrderedWalk(this.#world, this.#cursors, { ...what, argv });
+    return taskOf(what, this.#world.routes.self, () => walk.overSlots(question));
+  }
+
+  /** The call that runs a command on the slots that a node leads by today's topology. */
+  callOfLeader(what: TableCommand, node: NodeId): TaskCall {
+    const { table } = this.#world.routes;
+    return taskOf(what, node, (reply) => {
+      const slots = table?.slotsOf(what.table.id, node) ?? [];
+      if (what.command.isWalk) return this.#beginWalk(what, reply)?.overSlots(slots);
+      return { reply: this.#runOnSlots(what, slots) };
+    });
+  }
+
+  /** Answers without the ordered index. */
+  #walkRecords(what: TableCommand, { kind, search }: OrderedScan): RunningTask {
+    if (kind === "scan") return { reply: this.#scan(what, new Set(slotsOfSearch(what.table, search))) };
+    if (kind === "keys") return { reply: this.#runOnLeaders(what) };
+    let task: RunningTask | undefined;
+    const error = render(what.protocol, (reply) => {
+      task = this.#walkTable(what, reply);
+    });
+    return task ?? { reply: Promise.resolve(error) };
+  }
+
+  #walkTable(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
+    const { id, isConsistent } = what.table;
+    if (isConsistent) return this.#beginWalk(what, reply)?.overTable([{ slots: allSlotsOf(what), call: undefined }]);
+    const routes = this.#world.routes.table;
+    if (routes === undefined || routes.hasLeaderless(id))
+      return { reply: Promise.resolve(errorReply(ERRORS.slotNotServed)) };
+    const shareOf = (node: NodeId) => ({ slots: routes.slotsOf(id, node), call: this.callOfLeader(what, node) });
+    return this.#beginWalk(what, reply)?.overTable(routes.leaders(id).map(shareOf));
+  }
+
+  /** Undefined after an error reply. */
+  #beginWalk(what: TableCommand, reply: ReplyWriter): KeyRangeWalk | undefined {
+    const range = readKeyRange(what.argv);
+    if (typeof range !== "string") return new KeyRangeWalk(this.#world, what, range);
+    reply.error(range);
+    return undefined;
+  }
+
+  #runByKeys(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
+    const { table, protocol, command, argv } = what;
+    const { keys, fanOut } = command;
+    assert(fanOut?.over === "keys", "only a command that says so is split by keys");
+    const parts = splitByKeys(argv, {
+      positions: findKeyPositions(command.keys, argv) ?? [],
+      step: keys.kind === "range" ? keys.step : 1,
+      slotOf: (buf, start, end) => slotOf(buf, start, end, table),
+    });
+    const join = (replies: readonly Buffer[], into: ReplyWriter) => {
+      const answered = parts.map(({ places }, i) => ({ places, reply: replies[i] as Buffer }));
+      joinParts(fanOut.join, answered, into);
+    };
+    const calls = parts.map((part) => commandCall({ table, slot: part.slot, protocol }, command, part.argv));
+    const replies = new Parts(this.#world).run(calls);
+    if (replies instanceof Promise)
+      return { reply: replies.then((all) => render(protocol, (into) => join(all, into))) };
+    join(replies, reply);
+    return undefined;
+  }
+
+  /** As an EXEC of this one command, since a SWAPDB that ended halfway could not be repeated. */
+  async #runAsOne({ table, protocol, command, argv }: TableCommand): Promise<Buffer> {
+    const call = batchCall({ table, slot: 0, protocol }, [{ command, argv }], undefined);
+    const [reply] = (await new Parts(this.#world).ask([call])) as [Buffer];
+    if (!isErrorReply(reply)) return reply.subarray(lineEnd(reply, 0));
+    return Buffer.from(reply.toString().replace(execAbortText(""), ""));
+  }
+
+  async #runOnLeaders(what: TableCommand): Promise<Buffer> {
+    const { id, isConsistent } = what.table;
+    if (isConsistent) return await this.#runOnSlots(what, allSlotsOf(what));
+    const routes = this.#world.routes.table;
+    if (routes === undefined || routes.hasLeaderless(id)) return errorReply(ERRORS.slotNotServed);
+    return this.#join(what, await Promise.all(routes.leaders(id).map((node) => this.#askLeader(what, node, routes))));
+  }
+
+  /** A peer is asked once for all that it leads. If it goes by another topology, these slots are called one by one. */
+  async #askLeader(what: TableCommand, node: NodeId, routes: RouteTable): Promise<Buffer> {
+    const [reply] = await new Parts(this.#world).ask([this.callOfLeader(what, node)]);
+    return reply?.length ? reply : this.#runOnSlots(what, routes.slotsOf(what.table.id, node));
+  }
+
+  async #runOnSlots(what: TableCommand, slots: readonly number[]): Promise<Buffer> {
+    const { table, protocol, command, argv } = what;
+    const { fanOut } = command;
+    if (fanOut?.over === "leaders" && fanOut.join === "anyValue") return await this.#runOnAnySlot(what, slots);
+    const parts = new Parts(this.#world);
+    const replies: Buffer[] = [];
+    // KEYS reads whole slots: one at a time, so that only one slot's records are in memory.
+    const sliceSize = fanOut?.over === "leaders" && fanOut.join === "arrays" ? 1 : SLOTS_A_SLICE;
+    for (let from = 0; from < slots.length; from += sliceSize) {
+      const slice = slots.slice(from, from + sliceSize);
+      replies.push(...(await parts.ask(slice.map((slot) => commandCall({ table, slot, protocol }, command, argv)))));
+    }
+    return this.#join(what, replies);
+  }
+
+  /** Asks random slots, twice as many each time, until one has a value. Each may cost a read of the disk. */
+  async #runOnAnySlot(what: TableCommand, slots: readonly number[]): Promise<Buffer> {
+    const { table, protocol, command, argv } = what;
+    const parts = new Parts(this.#world);
+    const left = [...slots];
+    const draw = (): number => {
+      const at = this.#random.nextBelow(left.length);
+      const slot = left[at] as number;
+      left[at] = left.at(-1) as number;
+      left.pop();
+      return slot;
+    };
+    for (let count = 1; ; count = Math.min(2 * count, SLOTS_A_SLICE)) {
+      const drawn = Array.from({ length: Math.min(count, left.length) }, draw);
+      const reply = this.#join(
+        what,
+        await parts.ask(drawn.map((slot) => commandCall({ table, slot, protocol }, command, argv))),
+      );
+      if (!isNilReply(reply) || left.length === 0) return reply;
+    }
+  }
+
+  #join({ command, protocol }: TableCommand, replies: readonly Buffer[]): Buffer {
+    const { fanOut } = command;
+    assert(
+      fanOut?.over === "leaders" && fanOut.join !== "keyRange",
+      "only a command that says so is sent to all leaders",
+    );
+    const pick = this.#random.nextFloat();
+    return render(protocol, (reply) => joinLeaders({ join: fanOut.join, pick }, replies, reply));
+  }
+
+  async #scan({ table, protocol, command, argv }: TableCommand, met?: ReadonlySet<number>): Promise<Buffer> {
+    const join = new ScanJoin(argv, table.slots, met);
+    const parts = new Parts(this.#world);
+    while (!join.isDone) {
+      const question = join.question();
+      const [reply] = await parts.ask([commandCall({ table, slot: join.slot, protocol }, command, question)]);
+      join.add(reply as Buffer);
+    }
+    return render(protocol, (reply) => join.write(reply));
+  }
+}
+
+/** Leaders of a consistent table change within an epoch, so two nodes may not agree on what one of them leads. */
+function allSlotsOf({ table }: TableCommand): number[] {
+  return Array.from({ length: table.slots }, (_, slot) => slot);
+}
+
+function taskOf({ table, protocol, command, argv }: TableCommand, node: NodeId, run: Task["run"]): TaskCall {
+  return taskCall({ table, slot: LED_SLOTS, protocol }, { node, argv, isWrite: command.isWrite, run });
+}

@@ -1,0 +1,118 @@
+/**
+ * The calls of one command that walks over keys in steps. The steps take turns with other large work in the backlog.
+ * A walk may have minutes to go when its client is killed or its link breaks, so it is stopped then, at the peers too.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Steps } from "../../base/steps.ts";
+import { encodeBulk, type KeyList } from "../../commands/keys/key-list.ts";
+import { bytesOf } from "../../commands/keys/key-search.ts";
+import { commandNamed } from "../../commands/registry.ts";
+import type { TableId } from "../../meta/ids.ts";
+import { slotOf } from "../../meta/slot.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+import { isErrorReply, isNilReply } from "../../resp/reply-scan.ts";
+import type { CallWorld } from "../open-call.ts";
+import { errorReply } from "../replies/refusals.ts";
+import { type CallTarget, commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
+import { Parts } from "./parts.ts";
+
+/** The reply of a walk whose client has gone, or whose node is leaving. No client reads it. */
+export const STOPPED = errorReply("TRYAGAIN the scan was stopped");
+/** Values that are read without letting others run in between. */
+const STEP_VALUES = 128;
+/** Pauses of a generator that one job of the backlog passes: about a millisecond. */
+const STEP_PAUSES = 16;
+const GET = commandNamed("get");
+const WRONG_TYPE = errorReply(ERRORS.wrongType);
+
+export class WalkCalls {
+  isStopped = false;
+  readonly #world: CallWorld;
+  readonly #table: TableId;
+  readonly #stops = new Set<() => void>();
+
+  constructor(world: CallWorld, table: TableId) {
+    this.#table = table;
+    this.#world = world;
+  }
+
+  /** The walk as a task. */
+  run(makeReply: () => Promise<Buffer>): RunningTask {
+    const stop = () => {
+      this.isStopped = true;
+      for (const stopOne of this.#stops) stopOne();
+    };
+    return { reply: makeReply().finally(stop), hurry: stop };
+  }
+
+  /** The reply of another task, which is stopped with this one. */
+  async follow(begin: () => RunningTask): Promise<Buffer> {
+    if (this.isStopped) return STOPPED;
+    const task = begin();
+    const stop = () => task.hurry?.();
+    this.#stops.add(stop);
+    return await task.reply.finally(() => this.#stops.delete(stop));
+  }
+
+  /** A call that is taken back or handed back answers STOPPED. */
+  async ask(calls: readonly SlotCall[], parts = new Parts(this.#world)): Promise<readonly Buffer[]> {
+    if (this.isStopped) return [STOPPED];
+    const stop = () => parts.cancel();
+    this.#stops.add(stop);
+    const replies = await parts.ask(calls).finally(() => this.#stops.delete(stop));
+    return replies.map((reply) => (reply.length > 0 ? reply : STOPPED));
+  }
+
+  askInTurn(calls: readonly SlotCall[], parts?: Parts): Promise<readonly Buffer[]> {
+    return this.inTurn(() => this.ask(calls, parts));
+  }
+
+  /** Does `work` as a job of the backlog. */
+  inTurn<Result>(work: () => Result | Promise<Result>): Promise<Result> {
+    return new Promise((resolve) => this.#world.backlog.add(() => resolve(Promise.try(work)), this.#table));
+  }
+
+  /** Makes a reply: a small one at once, a large one in the backlog. */
+  async finish(steps: Steps<Buffer>): Promise<Buffer> {
+    const step = () => {
+      let next = steps.next();
+      for (let count = 1; !next.done && count < STEP_PAUSES; count++) next = steps.next();
+      return next.value ?? undefined;
+    };
+    let reply = step();
+    while (reply === undefined && !this.isStopped) reply = await this.inTurn(step);
+    return reply ?? STOPPED;
+  }
+
+  /** The page `[next, [key, value, …]]`. A key that has lost its string since it was found is left out. */
+  async readValues(asked: Omit<CallTarget, "slot"> & { argv: Argv }, keys: KeyList, next: string): Promise<Buffer> {
+    const { table, protocol, argv } = asked;
+    // All values come through the same parts, so together they have the limit of one reply.
+    const parts = new Parts(this.#world);
+    const pieces: Buffer[] = [];
+    let count = 0;
+    for (const step of inSteps(keys)) {
+      const calls = step.map(bytesOf).map((key) => {
+        const slot = slotOf(key, 0, key.length, table);
+        return commandCall({ table, slot, protocol }, GET, argv.derive("GET", key));
+      });
+      const values = await this.askInTurn(calls, parts);
+      const error = values.find((value) => isErrorReply(value) && !value.equals(WRONG_TYPE));
+      if (error !== undefined) return error;
+      const isString = (value: Buffer) => !isErrorReply(value) && !isNilReply(value);
+      const pairs = values.flatMap((value, i) =>
+        isString(value) ? [bytesOf(encodeBulk(step[i] as string)), value] : [],
+      );
+      pieces.push(Buffer.concat(pairs));
+      count += pairs.length;
+    }
+    return Buffer.concat([bytesOf(`*2\r\n${encodeBulk(next)}*${count}\r\n`), ...pieces]);
+  }
+}
+
+function* inSteps(keys: KeyList): Iterable<readonly string[]> {
+  for (const batch of keys.batches()) {
+    for (let from = 0; from < batch.length; from += STEP_VALUES) yield batch.slice(from, from + STEP_VALUES);
+  }
+}

@@ -1,0 +1,222 @@
+/**
+ * Replies that are in the log and may not leave yet: the lease had lapsed at the end of their turn, or their table wants
+ * followers to have each write (`minInSyncReplicas`).
+ *
+ * Invariants
+ * 1. A reply leaves only while the lease holds, and only if no failover has taken its slot since it was made.
+ * 2. Each is settled once, at the latest when a call would give up waiting for a leader. A stall of this node or
+ *    of a follower extends the wait.
+ * 3. A write that waits for followers also waits for the transactions over slots before it (unconfirmed-groups.ts).
+ */
+
+import type { Clock, Timer } from "../../base/clock.ts";
+import type { NodeId, TableId } from "../../meta/ids.ts";
+import type { Executors } from "../../shard/executor.ts";
+import type { Routes } from "../routes.ts";
+import { Patience } from "../scheduling/patience.ts";
+import { StallTime } from "../scheduling/stall-time.ts";
+import type { Settle } from "../scheduling/turn.ts";
+import { Waiters } from "../scheduling/waiters.ts";
+import { mayLeaveSlot, type SlotCall } from "../slot-call.ts";
+import type { TableView } from "../tables.ts";
+import { type Claim, claimOf, NO_CLAIM, readClaim } from "./claims.ts";
+import { STALE_READ, UNCONFIRMED_WRITE, UNREPLICATED_WRITE } from "./refusals.ts";
+import { type LogEnd, UnconfirmedGroups } from "./unconfirmed-groups.ts";
+
+/** How long writes wait for missing followers. Those of a new leader connect within moments. */
+const FOLLOWERS_WAIT_MS = 2000;
+/** How often deadlines are looked at. */
+const LOOK_AGAIN_MS = 100;
+
+/** What the followers of the slots that are led here have acknowledged. */
+export interface Followers {
+  /** Undefined where the slot is not led here. */
+  countFollowersAt(target: { table: TableId; slot: number; index: number }): number | undefined;
+  onProgress(changed: () => void): () => void;
+}
+
+interface Held {
+  readonly claim: Claim;
+  /** It was executed by this epoch or a later one. */
+  readonly epoch: number;
+  /** In the time of `HeldReplies.#nowMs`. */
+  deadlineMs: number;
+  readonly settle: Settle;
+}
+
+/** The writes of one slot that wait for followers, in the order of its log. */
+interface SlotWrites extends Pick<SlotCall, "table" | "slot"> {
+  readonly writes: { readonly held: Held; readonly index: number; readonly turn: number }[];
+}
+
+export class HeldReplies {
+  /** Set by who replicates. */
+  followers: Followers | undefined;
+  /** Whether a peer is silent only because its main thread is blocked. */
+  isBusy: (node: NodeId) => boolean = () => false;
+  readonly #clock: Clock;
+  readonly #routes: Routes;
+  readonly #lease: Executors["lease"];
+  readonly #patience: Patience;
+  readonly #waiters: Waiters;
+  readonly #forFollowers = new Map<Claim, SlotWrites>();
+  readonly #groups = new UnconfirmedGroups();
+  #forLease: Held[] = [];
+  #turnCount = 0;
+  /** The table of which every slot was seen to have its followers, during the present turn. */
+  #followed: TableView | undefined;
+  /** The epochs at the beginning of the turn that ended last, and of the one after it. */
+  #endedEpoch = 0;
+  #begunEpoch = 0;
+  #timer: Timer | undefined;
+  /** The stalls during the time in which replies have been held without a break. */
+  #stalls: StallTime | undefined;
+  #forgetProgress: (() => void) | undefined;
+
+  constructor(clock: Clock, routes: Routes, lease: Executors["lease"]) {
+    this.#clock = clock;
+    this.#routes = routes;
+    this.#lease = lease;
+    this.#patience = new Patience(clock, FOLLOWERS_WAIT_MS);
+    this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
+  }
+
+  /** A turn is in the log. Says whether its replies may leave at once. */
+  endTurn(): boolean {
+    this.#turnCount++;
+    this.#followed = undefined;
+    this.#endedEpoch = this.#begunEpoch;
+    this.#begunEpoch = this.#routes.epoch;
+    return this.#lease.isHeld;
+  }
+
+  /** Holds a reply of the turn that is ending until the lease is regained. */
+  holdForLease(claim: Claim, settle: Settle): void {
+    if (claim === NO_CLAIM) settle(undefined);
+    else this.#forLease.push(this.#hold(claim, settle));
+  }
+
+  /** Holds the reply to a write of the turn that is ending until enough followers have each slot's log up to its index. */
+  holdForFollowers(call: SlotCall, ends: readonly LogEnd[], settle: Settle): void {
+    if (ends.length > 1) this.#groups.add(call.table, this.#turnCount, ends);
+    let openCount = ends.length;
+    const settleOnce: Settle = (error) => {
+      if (openCount === 0) return;
+      openCount = error === undefined ? openCount - 1 : 0;
+      if (openCount === 0) settle(error);
+    };
+    for (const { slot, index } of ends) this.#holdFor({ table: call.table, slot, isWrite: true }, index, settleOnce);
+  }
+
+  #holdFor(call: Pick<SlotCall, "table" | "slot" | "isWrite">, index: number, settle: Settle): void {
+    const claim = claimOf(call);
+    let waiting = this.#forFollowers.get(claim);
+    if (waiting === undefined) {
+      waiting = { table: call.table, slot: call.slot, writes: [] };
+      this.#forFollowers.set(claim, waiting);
+      // A write that changed nothing has no entry, and no acknowledgement is to come.
+      if (this.#hasFollowers(call, index)) queueMicrotask(this.#look);
+    }
+    waiting.writes.push({ held: this.#hold(claim, settle), index, turn: this.#turnCount });
+  }
+
+  /** Whether each slot that the call may write has as many followers as the table wants. */
+  admits(call: SlotCall): boolean {
+    const { table } = call;
+    if (!this.#hasFollowers(call, 0)) return false;
+    if (!mayLeaveSlot(call) || this.#followed === table) return true;
+    for (let slot = 0; slot < table.slots; slot++) {
+      // A slot that is not led here refuses the transaction by itself.
+      const count = this.followers?.countFollowersAt({ table: table.id, slot, index: 0 });
+      if (count !== undefined && count < table.minInSync) return false;
+    }
+    this.#followed = table;
+    return true;
+  }
+
+  /** Whether as many followers as the table wants are there, and have the log up to `index`. */
+  #hasFollowers({ table, slot }: Pick<SlotCall, "table" | "slot">, index: number): boolean {
+    return (this.followers?.countFollowersAt({ table: table.id, slot, index }) ?? 0) >= table.minInSync;
+  }
+
+  /** Suspends the lane until followers may have come. False: they have been missing for too long. */
+  awaitFollowers({ table }: SlotCall, lane: { suspend(): () => void }): boolean {
+    if (!this.#patience.lasts(table.id)) return false;
+    this.#waiters.add(lane.suspend());
+    this.#listen();
+    return true;
+  }
+
+  /** The topology, the lease or the role of a replica has changed. */
+  noteChange(): void {
+    this.#patience.renew();
+    this.#look();
+  }
+
+  #hold(claim: Claim, settle: Settle): Held {
+    this.#listen();
+    return { claim, settle, epoch: this.#endedEpoch, deadlineMs: this.#nowMs() + this.#routes.waitMs };
+  }
+
+  #nowMs(): number {
+    const nowMs = this.#clock.monotonicMs();
+    return this.#stalls?.discount(nowMs) ?? nowMs;
+  }
+
+  /** Acknowledgements are listened to only while something waits, so other tables pay nothing. */
+  #listen(): void {
+    this.#stalls ??= new StallTime(this.#clock.monotonicMs());
+    this.#forgetProgress ??= this.followers?.onProgress(this.#look);
+    this.#timer ??= this.#clock.after(LOOK_AGAIN_MS, () => {
+      this.#forgetProgress?.();
+      this.#forgetProgress = undefined;
+      this.#timer = undefined;
+      this.#look();
+      if (this.#forLease.length + this.#forFollowers.size > 0) this.#listen();
+      else this.#stalls = undefined;
+    });
+  }
+
+  readonly #look = (): void => {
+    const nowMs = this.#nowMs();
+    this.#waiters.wakeAll();
+    this.#groups.advance(this.#isSettled);
+    for (const [claim, waiting] of this.#forFollowers) {
+      this.#lookAtWrites(waiting, nowMs);
+      if (waiting.writes.length === 0) this.#forFollowers.delete(claim);
+    }
+    const { isHeld } = this.#lease;
+    const all = this.#forLease;
+    this.#forLease = [];
+    for (const held of all) {
+      const { table, slot, isWrite } = readClaim(held.claim);
+      const isLost = this.#routes.takeoverEpoch(table, slot) > held.epoch;
+      if (isHeld && !isLost) held.settle(undefined);
+      else if (isLost || nowMs >= held.deadlineMs) held.settle(isWrite ? UNCONFIRMED_WRITE : STALE_READ);
+      else this.#forLease.push(held);
+    }
+  };
+
+  readonly #isSettled = (table: TableView, { slot, index }: LogEnd): boolean =>
+    this.#hasFollowers({ table, slot }, index) || !this.#routes.isLocal(table.id, slot);
+
+  #lookAtWrites(waiting: SlotWrites, nowMs: number): void {
+    const isLed = this.#routes.isLocal(waiting.table.id, waiting.slot);
+    let count = 0;
+    for (const { held, index, turn } of waiting.writes) {
+      if (isLed && nowMs >= held.deadlineMs && this.hasBusyReplica(waiting)) held.deadlineMs = nowMs + LOOK_AGAIN_MS;
+      if (this.#hasFollowers(waiting, index) && !this.#groups.holdsUp(waiting.table, turn)) this.#forLease.push(held);
+      else if (!isLed || nowMs >= held.deadlineMs) held.settle(UNREPLICATED_WRITE);
+      else break;
+      count++;
+    }
+    waiting.writes.splice(0, count);
+  }
+
+  /** Whether a replica of the slot is on a node whose thread is blocked. */
+  hasBusyReplica({ table, slot }: Pick<SlotCall, "table" | "slot">): boolean {
+    return (
+      this.#routes.topology.assignments.get(table.id)?.[slot]?.replicas.some(({ node }) => this.isBusy(node)) ?? false
+    );
+  }
+}

@@ -1,0 +1,67 @@
+/**
+ * The texts for commands that this node could not bring to where their data is, and how an error becomes RESP bytes.
+ */
+
+import { codeOf, messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import { isStoreDamage } from "../../engine/store/store.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
+
+/** Replies that were held (held-replies.ts) and cannot leave. */
+export const UNCONFIRMED_WRITE =
+  "ERR outcome unknown: this node's lease expired while the command was executed; check the result before you retry";
+export const UNREPLICATED_WRITE =
+  "ERR outcome unknown: the command was executed, but fewer followers than minInSyncReplicas have acknowledged it";
+export const STALE_READ = "TRYAGAIN this node's lease expired during the read";
+export const UNCOMMITTED_WRITE =
+  "ERR outcome unknown: the command was executed, but a majority of the replicas has not confirmed it; check the result before you retry";
+export const UNCOMMITTED_READ = "TRYAGAIN a majority of the replicas has not confirmed the read";
+
+export const RESTORING = "LOADING this table is being restored from a backup, and opens when the restore has ended";
+
+export const NO_REPLICAS = "NOREPLICAS Not enough good replicas to write.";
+
+/** The RESP bytes of an error reply. */
+export function errorReply(text: string): Buffer {
+  return Buffer.from(`-${text.replaceAll(/[\r\n]/g, " ")}\r\n`);
+}
+
+/** A transaction that was refused as a whole: nothing of it was executed. */
+export function execAbortText(reason: string): string {
+  return `EXECABORT Transaction discarded because of: ${reason}`;
+}
+
+/** The command was sent to the leader and the link broke: a write may have happened. */
+export function outcomeUnknownText(detail: string): string {
+  return `ERR outcome unknown: the command was sent to the slot's leader, and may have been executed: ${detail}`;
+}
+
+/** The slot has no leader, or its leader is recovering or fenced. */
+export const NOT_SERVED = ERRORS.slotNotServed;
+
+/** There was no link to the leader for as long as a call waits. */
+export const UNREACHABLE = ERRORS.clusterDown;
+
+/** A call cannot be made again, because a later one that it must precede was executed, or may have been. */
+export const OVERTAKEN =
+  "TRYAGAIN not executed: the slot's leader changed or was cut off while commands of this connection were in flight";
+
+/** Client buffers fill the node's memory. */
+export const NO_MEMORY = ERRORS.outOfMemory;
+
+export function noTableText(table: string): string {
+  return `ERR table '${table}' does not exist`;
+}
+
+/** The error for what a command has thrown. That ends the command and not the node: what it had done was an overlay. */
+export function failureText(error: unknown, log: Logger): string {
+  if (codeOf(error) === "ReplyTooLong") return messageOf(error);
+  if (isStoreDamage(error)) return `ERR ${messageOf(error)}`;
+  log.error({ error }, "command failed");
+  return `ERR internal error: ${messageOf(error)}`;
+}
+
+/** The client is to go to the leader itself. */
+export function movedText(redisSlot: number, host: string, port: number): string {
+  return `MOVED ${redisSlot} ${host}:${port}`;
+}

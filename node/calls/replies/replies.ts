@@ -1,0 +1,51 @@
+/** Replies that are not written into the turn's buffer, because they are made or sent at another time. */
+
+import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
+import { errorReply, STALE_READ, UNCOMMITTED_READ } from "./refusals.ts";
+
+/** The RESP bytes of one reply, in pieces that nobody changes. A long reply is never joined on its way to a client. */
+export type Reply = readonly Buffer[];
+
+/** In place of a reply: the call was not executed, and this node will not execute it. */
+export const HANDED_BACK: Reply = [];
+
+/** Takes the reply of a call, once, when it is safe to send. */
+export interface ReplyTaker {
+  answer(reply: Reply): void;
+  /** As `answer`, with bytes that are valid during this call only. */
+  answerRange?(buf: Buffer, start: number, end: number): void;
+  /** The call was executed here, and its reply is still to come. */
+  onExecuted?(): void;
+  /** Closes the connection of a client, which then gets no reply. */
+  hangUp?(why: string): void;
+}
+
+/** What a peer gets for a reply that is settled. A read that may be stale is handed back, so the peer asks the new leader. */
+export function settledForPeer(reply: Reply, error: string | undefined): Reply {
+  if (error === undefined) return reply;
+  return error === STALE_READ || error === UNCOMMITTED_READ ? HANDED_BACK : [errorReply(error)];
+}
+
+/** Writers that are not in use. There are as many as calls of `render` were ever nested. */
+const spareWriters: ReplyWriter[] = [];
+
+/** What `write` writes, in memory of its own. @throws OperatingError `ReplyTooLong` */
+export function render(protocol: Protocol, write: (reply: ReplyWriter) => void): Buffer {
+  const reply = spareWriters.pop() ?? new ReplyWriter();
+  reply.protocol = protocol;
+  reply.begin();
+  try {
+    write(reply);
+    const bytes = reply.buf.subarray(0, reply.length);
+    return reply.isGivenAway ? bytes : Buffer.from(bytes);
+  } finally {
+    reply.clear();
+    reply.outputLimitBytes = Number.POSITIVE_INFINITY;
+    spareWriters.push(reply);
+  }
+}
+
+/** The reply in one piece, for who has to look into it. */
+export function joined(reply: Reply): Buffer {
+  return reply.length === 1 ? (reply[0] as Buffer) : Buffer.concat(reply);
+}

@@ -1,0 +1,78 @@
+/**
+ * Decides at the end of a turn what each reply must wait for. In an asynchronous table that is the node's lease
+ * (held-replies.ts). In a consistent table it is the commit of all that its group has executed (shard/replica/leaderships.ts).
+ */
+
+import type { TableId } from "../../meta/ids.ts";
+import type { Executors } from "../../shard/executor.ts";
+import type { Leadership } from "../../shard/replica/leaderships.ts";
+import type { Settle, TurnGate } from "../scheduling/turn.ts";
+import { LED_SLOTS } from "../slot-call.ts";
+import type { Tables } from "../tables.ts";
+import { type Claim, NO_CLAIM, readClaim } from "./claims.ts";
+import type { HeldReplies } from "./held-replies.ts";
+import { UNCOMMITTED_READ, UNCOMMITTED_WRITE } from "./refusals.ts";
+
+/** `lost`: this node is not the elected leader any more. */
+type Obstacle = Leadership | "lease" | "lost" | undefined;
+
+export class ReplyGate implements TurnGate {
+  readonly #held: HeldReplies;
+  readonly #executors: Executors;
+  readonly #tables: Tables;
+  /** Whether the lease covers the turn that is ending. */
+  #isLeased = true;
+  #nowMs = 0;
+
+  constructor(held: HeldReplies, executors: Executors, tables: Tables) {
+    this.#held = held;
+    this.#executors = executors;
+    this.#tables = tables;
+  }
+
+  endTurn(): boolean {
+    const { leaderships, lease } = this.#executors;
+    this.#isLeased = this.#held.endTurn();
+    if (!leaderships?.replicaCount) return this.#isLeased;
+    this.#nowMs = lease.nowMs();
+    return false;
+  }
+
+  holds(claim: Claim): boolean {
+    return this.#findObstacle(claim) !== undefined;
+  }
+
+  hold(claim: Claim, settle: Settle): void {
+    const obstacle = this.#findObstacle(claim);
+    const error = claim % 2 === 1 ? UNCOMMITTED_WRITE : UNCOMMITTED_READ;
+    if (obstacle === undefined) settle(undefined);
+    else if (obstacle === "lease") this.#held.holdForLease(claim, settle);
+    else if (obstacle === "lost") settle(error);
+    else obstacle.hold((isKept) => settle(isKept ? undefined : error));
+  }
+
+  holdForTable(table: TableId, settle: Settle): void {
+    const unsettled = [...(this.#executors.leaderships?.unsettled ?? [])].filter((one) => one.table === table);
+    let openCount = unsettled.length;
+    let error: string | undefined;
+    if (openCount === 0) settle(undefined);
+    for (const leadership of unsettled) {
+      leadership.hold((isKept) => {
+        if (!isKept) error = UNCOMMITTED_WRITE;
+        if (--openCount === 0) settle(error);
+      });
+    }
+  }
+
+  #findObstacle(claim: Claim): Obstacle {
+    if (claim === NO_CLAIM) return undefined;
+    const { table, slot } = readClaim(claim);
+    const executor = this.#executors.find(table, slot);
+    const isConsistent = executor === undefined ? this.#tables.get(table)?.isConsistent : executor.isConsistent;
+    if (!isConsistent) return this.#isLeased ? undefined : "lease";
+    // Such a call is made of parts, and each of these was held.
+    if (slot === LED_SLOTS) return undefined;
+    const leadership = executor?.leadership;
+    return leadership?.isSettled(this.#nowMs) ? undefined : (leadership ?? "lost");
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * Commands that are too much work for one turn: their steps are jobs of the backlog, and their replies are collected
+ * in pieces. A reply is collected whole before it is sent, so a slow client never keeps a key from being written.
+ *
+ * Invariants
+ * 1. A few run at once. The others wait in their order and hold nothing; one whose caller has no room is passed over.
+ * 2. Where memory is short only the oldest run goes on. The others drop what they have and wait to begin again.
+ */
+
+import type { Clock, Timer } from "../../base/clock.ts";
+import type { Rests } from "../../base/rests.ts";
+import { replyLimit } from "../../resp/limits.ts";
+import { OUTPUT_LIMIT_TEXT, replyTooLong } from "../../resp/reply.ts";
+import type { LongRun, SlotExecutor } from "../../shard/executor.ts";
+import { type BlockedCalls, type LocalOwner, tellRefusal } from "../blocking/blocked.ts";
+import { NO_MEMORY } from "../replies/refusals.ts";
+import { render } from "../replies/replies.ts";
+import type { CommandCall } from "../slot-call.ts";
+import type { Backlog } from "./backlog.ts";
+
+/** More than one, so that a reply of a megabyte need not wait for one of a gigabyte. */
+const MAX_RUNNING = 4;
+/** Beyond these, a table that has no run may begin one, so that it does not wait for those of another table. */
+const MAX_RUNNING_WITH_GUESTS = 2 * MAX_RUNNING;
+/** Memory is measured each time that a reply has grown by so much. */
+const MEASURE_BYTES = 1024 * 1024;
+/** What must be free then: the next piece of each run, and as much again for small commands. */
+const SPARE_BYTES = 2 * MAX_RUNNING * MEASURE_BYTES;
+/** How long reads wait for memory that nobody frees, and how often they look. */
+const ROOM_WAIT_MS = 5_000;
+const LOOK_AGAIN_MS = 10;
+
+export interface LongOwner extends LocalOwner {
+  /** Whether its caller can take a long reply now. */
+  readonly hasLongRoom: boolean;
+  /** See `Pace`. */
+  readonly outputLimitBytes: number;
+}
+
+interface Entry {
+  readonly executor: SlotExecutor;
+  readonly call: CommandCall;
+  readonly owner: LongOwner;
+  /** Memory was short while it ran beside others, so it begins again only when nothing else runs. */
+  mustRunAlone: boolean;
+}
+
+interface Progress {
+  readonly run: LongRun;
+  readonly pieces: Buffer[];
+  sizeBytes: number;
+  /** The size up to which there is known to be memory. */
+  grantedBytes: number;
+}
+
+interface LongRunsDeps {
+  readonly clock: Clock;
+  readonly backlog: Backlog;
+  readonly rests: Rests;
+  readonly blocked: BlockedCalls;
+}
+
+export class LongRuns {
+  readonly #deps: LongRunsDeps;
+  /** All that have not ended, in the order of their arrival. A lane has at most one here. */
+  readonly #entries = new Set<Entry>();
+  readonly #running = new Map<Entry, Progress>();
+  #timer: Timer | undefined;
+  /** Since when no read has ended for want of memory, monotonic ms. */
+  #shortSinceMs: number | undefined;
+
+  constructor(deps: LongRunsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Runs a command in steps, none within this call. Returns how to take it back; then the owner hears nothing. */
+  add(executor: SlotExecutor, call: CommandCall, owner: LongOwner): () => void {
+    const entry = { executor, call, owner, mustRunAlone: false };
+    this.#entries.add(entry);
+    this.#beginNext();
+    return () => this.#end(entry);
+  }
+
+  #beginNext(): void {
+    for (const entry of this.#entries) {
+      if (this.#running.has(entry)) continue;
+      if (this.#running.size >= (entry.mustRunAlone ? 1 : MAX_RUNNING_WITH_GUESTS)) return;
+      if (this.#running.size >= MAX_RUNNING && this.#isRunningFor(entry.call.table)) continue;
+      if (entry.call.isWrite || entry.owner.hasLongRoom) this.#begin(entry);
+      else {
+        this.#timer ??= this.#deps.clock.after(LOOK_AGAIN_MS, () => {
+          this.#timer = undefined;
+          this.#beginNext();
+        });
+      }
+    }
+  }
+
+  #isRunningFor(table: CommandCall["table"]): boolean {
+    return this.#running.keys().some(({ call }) => call.table.id === table.id);
+  }
+
+  #begin(entry: Entry): void {
+    const { command, argv, isAcross, table } = entry.call;
+    const run = entry.executor.beginLong(command, argv, isAcross ? table : undefined);
+    const progress = { run, pieces: [], sizeBytes: 0, grantedBytes: 0 };
+    this.#running.set(entry, progress);
+    this.#queueStep(entry, progress);
+  }
+
+  #queueStep(entry: Entry, progress: Progress): void {
+    const { backlog, rests } = this.#deps;
+    const job = () => {
+      if (this.#running.get(entry) !== progress) return;
+      if ((entry.call.isWrite && progress.sizeBytes <= MEASURE_BYTES) || hasMemoryFor(progress))
+        this.#step(entry, progress);
+      else this.#awaitMemory(entry, progress);
+    };
+    rests.after(() => backlog.add(job, entry.call.table.id));
+  }
+
+  #step(entry: Entry, progress: Progress): void {
+    const { run, pieces } = progress;
+    const fromMs = this.#deps.clock.monotonicMs();
+    let outcome = "more" as ReturnType<LongRun["step"]>;
+    const piece = render(entry.call.protocol, (reply) => {
+      reply.outputLimitBytes = entry.owner.outputLimitBytes;
+      reply.isRedis74 = entry.call.table.isRedis74;
+      outcome = run.step(reply);
+    });
+    this.#deps.rests.noteStep(fromMs);
+    if (piece.length > 0) pieces.push(piece);
+    progress.sizeBytes += piece.length;
+    if (outcome === "refused") {
+      tellRefusal(entry.executor, entry.owner);
+      this.#end(entry);
+    } else if (outcome === "done") {
+      this.#shortSinceMs = undefined;
+      this.#end(entry);
+      if (run.writtenSlots !== undefined) entry.call.writtenSlots = run.writtenSlots;
+      entry.owner.onExecuted(pieces);
+      this.#deps.blocked.serve();
+    } else if (progress.sizeBytes > replyLimit.bytes) this.#fail(entry, replyTooLong().message);
+    else if (progress.sizeBytes > entry.owner.outputLimitBytes) this.#fail(entry, OUTPUT_LIMIT_TEXT);
+    else if (outcome === "miss") void run.loaded().then(() => this.#queueStep(entry, progress));
+    else this.#queueStep(entry, progress);
+  }
+
+  #awaitMemory(entry: Entry, progress: Progress): void {
+    const { clock } = this.#deps;
+    const [oldest] = this.#running.keys();
+    this.#shortSinceMs ??= clock.monotonicMs();
+    if (entry !== oldest) {
+      progress.run.cancel();
+      this.#running.delete(entry);
+      entry.mustRunAlone = true;
+    } else if (clock.monotonicMs() - this.#shortSinceMs >= ROOM_WAIT_MS) this.#fail(entry, NO_MEMORY);
+    else clock.after(LOOK_AGAIN_MS, () => this.#queueStep(entry, progress));
+  }
+
+  #fail(entry: Entry, text: string): void {
+    this.#end(entry);
+    entry.owner.fail(text);
+  }
+
+  #end(entry: Entry): void {
+    this.#running.get(entry)?.run.cancel();
+    this.#running.delete(entry);
+    this.#entries.delete(entry);
+    if (this.#entries.size === 0) this.#shortSinceMs = undefined;
+    this.#beginNext();
+  }
+}
+
+function hasMemoryFor(progress: Progress): boolean {
+  if (progress.sizeBytes < progress.grantedBytes) return true;
+  if (!replyLimit.hasRoom(SPARE_BYTES)) return false;
+  progress.grantedBytes = progress.sizeBytes + MEASURE_BYTES;
+  return true;
+}

@@ -1,0 +1,61 @@
+/**
+ * Starts disk reads for keys that commands are about to want, so that they overlap. Otherwise a pipeline, an MGET or an EXEC
+ * would wait for the disk once for each key. It only fills the cache: commands run as they would without it.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { DataCommand } from "../../commands/table/command.ts";
+import { slotOfKey } from "../../commands/table/key-slots.ts";
+import { findKeyPositions } from "../../commands/table/keys.ts";
+import type { TableId } from "../../meta/ids.ts";
+import type { SlotLayout } from "../../meta/slot.ts";
+import type { Executors } from "../../shard/executor.ts";
+import type { SlotCall } from "../slot-call.ts";
+
+/** Keys that are read ahead at one time. They must stay in the cache until their commands run. */
+export const READ_AHEAD_KEYS = 64;
+
+interface Step {
+  readonly command: DataCommand;
+  readonly argv: Argv;
+}
+
+export class ReadAhead {
+  readonly #executors: Pick<Executors, "find" | "diskReadCount">;
+  #seenReadCount = 0;
+
+  constructor(executors: Pick<Executors, "find" | "diskReadCount">) {
+    this.#executors = executors;
+  }
+
+  /** Whether the node has read from the database since the last call. If not, a slow command had another cause. */
+  hasReadDisk(): boolean {
+    const before = this.#seenReadCount;
+    this.#seenReadCount = this.#executors.diskReadCount ?? 0;
+    return this.#seenReadCount !== before;
+  }
+
+  /** The call has missed one of its keys. */
+  noteMiss(call: SlotCall): void {
+    if (call.kind !== "command" || !call.command.hasOneKey) this.startFor(call);
+  }
+
+  startFor(call: SlotCall): void {
+    if (call.kind === "command") {
+      this.start(call.table, { command: call.command, argv: call.argv }, READ_AHEAD_KEYS);
+    } else if (call.kind === "batch") {
+      let leftCount = READ_AHEAD_KEYS;
+      for (const step of call.steps) if (leftCount > 0) leftCount -= this.start(call.table, step, leftCount);
+    }
+  }
+
+  /** Starts up to `limit` reads for the command's keys that this node leads, and returns their number. */
+  start(table: SlotLayout & { readonly id: TableId }, { command, argv }: Step, limit: number): number {
+    let count = 0;
+    for (const position of findKeyPositions(command.keys, argv) ?? []) {
+      const slot = slotOfKey(argv, position, table);
+      if (slot >= 0 && this.#executors.find(table.id, slot)?.readAhead(argv, position) && ++count === limit) break;
+    }
+    return count;
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * One turn of the event loop, as the replies see it: all that was executed since the last log append.
+ * Replies are written into one shared buffer; nothing of them leaves the node before the append of the turn,
+ * which is done once, after the sockets of the turn were read.
+ * Invariants: each participant is told of the end of each turn that it joined exactly once; what is executed while
+ * the turn ends belongs to the next one.
+ */
+
+import type { TableId } from "../../meta/ids.ts";
+import { ReplyWriter } from "../../resp/reply.ts";
+import { type Claim, NO_CLAIM, TurnClaims } from "../replies/claims.ts";
+
+/** Is told once that a reply may leave (`error` undefined), or which error takes its place. */
+export type Settle = (error: string | undefined) => void;
+
+/** Keeps replies from leaving while the lease has lapsed, or what they show is not committed (reply-gate.ts). */
+export interface TurnGate {
+  /** Whether all replies of the turn may leave at once. */
+  endTurn(): boolean;
+  holds(claim: Claim): boolean;
+  /** Settles at once where the claim is not held. */
+  hold(claim: Claim, settle: Settle): void;
+  /** Settles when all that was executed in the table is committed. At once in an asynchronous table. */
+  holdForTable(table: TableId, settle: Settle): void;
+}
+
+/** Some replies of a turn may have to be held. The gate says which. */
+export interface Lapse {
+  readonly claims: TurnClaims;
+  readonly gate: TurnGate;
+}
+
+/** Someone who has bytes in the turn's buffer. */
+export interface TurnParticipant {
+  /** The turn is in the log (`error` undefined), or its writes were undone and the replies that used data are that error. */
+  onTurnEnd(reply: ReplyWriter, error: string | undefined, lapse: Lapse | undefined): void;
+}
+
+/** When a turn's replies take more room than this, connections wait for the next one: bounds the shared buffer. */
+const FULL_BYTES = 8 * 1024 * 1024;
+
+export class Turn {
+  /** The replies of the turn, of all participants one behind the other. */
+  reply = new ReplyWriter();
+  claims = new TurnClaims();
+  /** Counts the turns that have ended. */
+  number = 0;
+  /** Counts the turns that had replies. */
+  answeredCount = 0;
+  #spare = new ReplyWriter();
+  #spareClaims = new TurnClaims();
+  readonly #gate: TurnGate | undefined;
+  /** Run after the participants, when the turn is in the log. */
+  #after: (() => void)[] = [];
+  readonly #append: () => string | undefined;
+  readonly #fail: (error: unknown) => void;
+  #participants: TurnParticipant[] = [];
+  #isScheduled = false;
+  #isEnding = false;
+  #fullBytes = FULL_BYTES;
+  #besideBytes = 0;
+  /** What `copyAhead` has copied, and where the copy begins. */
+  #ahead: { readonly buf: Buffer; readonly start: number; readonly end: number; readonly at: number } | undefined;
+
+  /** @param append ends the turn in the log; @param fail is told what was thrown: the node must stop. */
+  constructor(append: () => string | undefined, fail: (error: unknown) => void, gate?: TurnGate) {
+    this.#gate = gate;
+    this.#append = append;
+    this.#fail = fail;
+  }
+
+  /** Set by a participant while it writes its piece. */
+  isWriting = false;
+
+  /**
+   * Whether nobody may add replies for another participant now. While the turn ends, the other one may still have
+   * replies in the old buffer.
+   */
+  get isBusy(): boolean {
+    return this.isWriting || this.#isEnding;
+  }
+
+  /** Calls `run` at once, or as soon as the turn is not busy. */
+  whenIdle(run: () => void): void {
+    if (this.isBusy) queueMicrotask(run);
+    else run();
+  }
+
+  /** Whether no further command is to run in this turn. */
+  get isFull(): boolean {
+    return this.reply.length + this.#besideBytes >= this.#fullBytes;
+  }
+
+  /** The backlog stops here, and leaves the rest to the commands that come next. */
+  get isHalfFull(): boolean {
+    return 2 * (this.reply.length + this.#besideBytes) >= this.#fullBytes;
+  }
+
+  /** Lowers what the replies of a turn may take, for a node with little memory. */
+  limitTo(sizeBytes: number): void {
+    this.#fullBytes = Math.floor(Math.min(FULL_BYTES, sizeBytes));
+  }
+
+  /** Counts a reply of this turn that lies in memory of its own. */
+  noteReplyBeside(sizeBytes: number): void {
+    this.#besideBytes += sizeBytes;
+  }
+
+  /** Puts a reply that lies elsewhere into the turn's buffer, and returns where it begins there. */
+  place(buf: Buffer, start: number, end: number): number {
+    const ahead = this.#ahead;
+    if (ahead?.buf === buf && start >= ahead.start && end <= ahead.end) return ahead.at + start - ahead.start;
+    const at = this.reply.length;
+    this.reply.raw(buf, start, end);
+    return at;
+  }
+
+  /** Copies many small replies at once, which costs little more than copying one. `place` finds them while `take` runs. */
+  copyAhead({ buf, start, end }: { buf: Buffer; start: number; end: number }, take: () => void): void {
+    if (!this.isBusy) {
+      this.#ahead = { buf, start, end, at: this.place(buf, start, end) };
+      this.schedule();
+    }
+    try {
+      take();
+    } finally {
+      this.#ahead = undefined;
+    }
+  }
+
+  /** Takes part in the current turn. To be called once a turn. */
+  join(participant: TurnParticipant): void {
+    this.#participants.push(participant);
+    this.schedule();
+  }
+
+  /** Settles a reply of this turn that lies in memory of its own. */
+  whenSafe(claim: Claim, settle: Settle): void {
+    this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.hold(claim, settle) : settle(error)) });
+  }
+
+  /** Settles what tells of changes in a table: once this turn is in the log and, in a consistent table, committed. */
+  whenCommitted(table: TableId, settle: Settle): void {
+    this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.holdForTable(table, settle) : settle(error)) });
+  }
+
+  /** Resolves once what was executed so far is in the log and the claim holds, or with the error that its replies must be. */
+  ended(claim = NO_CLAIM): Promise<string | undefined> {
+    return new Promise((resolve) => this.whenSafe(claim, resolve));
+  }
+
+  /**
+   * Calls `run` once, at the end of this turn, after its append and what its participants do then. What is asked for
+   * while a turn ends still runs at that end.
+   */
+  readonly atEnd = (run: () => void): void => {
+    this.#after.push(run);
+    if (!this.#isEnding) this.schedule();
+  };
+
+  /** Makes sure that the turn ends in this round of the event loop. */
+  schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setImmediate(this.#end);
+  }
+
+  readonly #end = (): void => {
+    this.#isScheduled = false;
+    this.number++;
+    const { reply, claims } = this;
+    const participants = this.#participants;
+    const gate = this.#gate;
+    if (participants.length > 0) this.answeredCount++;
+    this.claims = this.#spareClaims;
+    this.reply = this.#spare;
+    this.#besideBytes = 0;
+    this.#participants = [];
+    this.#isEnding = true;
+    try {
+      const error = this.#append();
+      const lapse = gate?.endTurn() === false && error === undefined ? { claims, gate } : undefined;
+      for (let i = 0; i < participants.length; i++) participants[i]?.onTurnEnd(reply, error, lapse);
+      for (let i = 0; i < this.#after.length; i++) this.#after[i]?.();
+      this.#after = [];
+    } catch (error) {
+      this.#fail(error);
+    }
+    this.#isEnding = false;
+    reply.clear();
+    this.#spare = reply;
+    claims.clear();
+    this.#spareClaims = claims;
+  };
+}

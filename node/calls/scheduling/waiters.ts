@@ -1,0 +1,32 @@
+/** Callers that wait for something to change, and look again after a while in any case. They share one timer. */
+
+import type { Clock, Timer } from "../../base/clock.ts";
+
+export class Waiters {
+  readonly #clock: Clock;
+  readonly #longestMs: number;
+  #waiting: (() => void)[] = [];
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock, longestMs: number) {
+    this.#clock = clock;
+    this.#longestMs = longestMs;
+  }
+
+  add(wake: () => void): void {
+    this.#waiting.push(wake);
+    this.#timer ??= this.#clock.after(this.#longestMs, () => this.wakeAll());
+  }
+
+  /** Wakes all in their order, as soon as what is running now has ended. */
+  wakeAll(): void {
+    const waiting = this.#waiting;
+    if (waiting.length === 0) return;
+    this.#waiting = [];
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    queueMicrotask(() => {
+      for (const wake of waiting) wake();
+    });
+  }
+}

@@ -1,0 +1,264 @@
+/** Reads of streams that wait, at the leader's own clients and through a node that forwards. */
+
+import { afterEach, describe, expect, it, vi } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { command, Harness, type HarnessNode, type RawClient } from "../../../support/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const TABLE = tableId(1);
+const NO_KEY = "-UNBLOCKED the stream key no longer exists\r\n";
+const NO_GROUP = "-NOGROUP the consumer group this client was blocked on no longer exists\r\n";
+
+let harness: Harness | undefined;
+afterEach(() => harness?.stop());
+
+const commands = (...lines: string[]) => lines.map((line) => command(...line.split(" "))).join("");
+const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
+const entries = (ids: readonly number[]) =>
+  `*${ids.length}\r\n${ids.map((id) => `*2\r\n${bulk(`${id}-0`)}*2\r\n${bulk("f")}${bulk("v")}`).join("")}`;
+const served = (key: string, ...ids: number[]) => `*1\r\n*2\r\n${bulk(key)}${entries(ids)}`;
+
+/** Three nodes with one slot, which node 0 leads. Readers connect to the node `via`. */
+async function start(via: number) {
+  const own = await new Harness({ nodeCount: 3, tables: [{ name: "default", slots: 1 }] }).start();
+  harness = own;
+  const executor = own.executors.add(TABLE, 0);
+  const execute = vi.spyOn(executor, "execute");
+  const writers = [await own.raw(0), await own.raw(1), await own.raw(2)];
+  let leader = 0;
+  // The slot's data go with its leadership, as if the new leader had all of the log.
+  for (const [node, { executors }] of own.nodes.entries())
+    executors.find = () => (node === leader ? executor : undefined);
+  const parkedCount = () =>
+    execute.mock.calls.filter(([, argv], i) => {
+      const isAnsweredWithStart = via !== leader && argv.text(argv.count - 1) === "$";
+      return execute.mock.results[i]?.value === "block" && !isAnsweredWithStart;
+    }).length;
+  return {
+    own,
+    executor,
+    execute,
+    /** Runs commands at the leader. */
+    write: async (...lines: string[]) => {
+      const writer = writers[leader] as RawClient;
+      writer.received = "";
+      await writer.send(commands(...lines, "PING")).until(
+        () => writer.received.endsWith("+PONG\r\n"),
+        3000,
+        () => writer.received,
+      );
+      return writer.received;
+    },
+    /** A new client, once its command waits at the leader. */
+    wait: async (line: string) => {
+      execute.mockClear();
+      const client = (await own.raw(via)).send(commands(line));
+      await waitFor(() => parkedCount() > 0);
+      return client;
+    },
+    handOver: async (to: number) => {
+      const node = (own.nodes[to] as HarnessNode).id;
+      const assignments = (own.topology.value.assignments.get(TABLE) ?? []).map((old) => ({
+        ...old,
+        term: old.term + 1,
+        replicas: old.replicas.map((one) => ({ ...one, node })),
+      }));
+      leader = to;
+      executor.isServing = false;
+      own.topology.replace({ assignments: new Map([[TABLE, assignments]]) });
+      await nextTurn();
+      executor.isServing = true;
+    },
+  };
+}
+
+describe.each([
+  ["here", 0],
+  ["at a peer", 1],
+])("%s", (_, via) => {
+  it("one entry serves all who read behind it, from its key alone, and makes one log entry", async () => {
+    const { write, wait, executor } = await start(via);
+    await write("XADD s 1 f v");
+    const ahead = await wait("XREAD BLOCK 0 STREAMS s 2");
+    const readers = [await wait("XREAD BLOCK 0 STREAMS s $"), await wait("XREAD BLOCK 0 STREAMS other s s $ 1 $")];
+    const { index } = executor.state;
+    await write("XADD s 2 f v");
+    for (const reader of readers) await reader.expect(served("s", 2));
+    expect(executor.state.index).toBe(index + 1);
+    await write("XADD s 3 f v");
+    await ahead.expect(served("s", 3));
+  });
+
+  it("XREAD waits on while its key is deleted, of another type or without the entry", async () => {
+    const { write, wait } = await start(via);
+    await write("XADD s 5 f v");
+    const reader = await wait("XREAD BLOCK 0 STREAMS s $");
+    await write(
+      "MULTI",
+      "XADD s 6 f v",
+      "XDEL s 6",
+      "EXEC",
+      "DEL s",
+      "RPUSH s x",
+      "DEL s",
+      "XADD s 4 f v",
+      "XADD s 7 f v",
+    );
+    await reader.expect(served("s", 7));
+  });
+
+  it("consumers are served in their order, each group by itself, and only they run", async () => {
+    const { write, wait, execute } = await start(via);
+    await write("XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATE s h $");
+    const readers: RawClient[] = [];
+    for (const who of ["g a", "g b", "g c", "g d", "g e", "h a NOACK"]) {
+      readers.push(await wait(`XREADGROUP GROUP ${who} COUNT 1 BLOCK 0 STREAMS s >`));
+    }
+    execute.mockClear();
+    await write("MULTI", "XADD s 1 f v", "XADD s 2 f v", "EXEC");
+    await readers[0]?.expect(served("s", 1));
+    await readers[1]?.expect(served("s", 2));
+    await readers[5]?.expect(served("s", 1));
+    expect(execute.mock.calls.filter(([, argv]) => ["d", "e"].includes(argv.text(3)))).toEqual([]);
+    expect(await write("XPENDING s g", "XPENDING s h")).toMatch(/^\*4\r\n:2\r\n.*\*4\r\n:0\r\n/s);
+    await write("XADD s 3 f v");
+    await readers[2]?.expect(served("s", 3));
+  });
+
+  it.each([
+    ["DEL s", NO_KEY],
+    ["SET s v", NO_KEY],
+    ["FLUSHDB", NO_KEY],
+    ["RENAME s t", NO_KEY],
+    ["PEXPIRE s 5", NO_KEY],
+    ["XGROUP DESTROY s g", NO_GROUP],
+    ["RENAME other s", NO_GROUP],
+  ])("%s ends the wait of all consumers", async (line, error) => {
+    const { write, wait } = await start(via);
+    await write("XGROUP CREATE s g $ MKSTREAM", "XADD other 1 f v");
+    const read = "XREADGROUP GROUP g c BLOCK 0 STREAMS s >";
+    const readers = [await wait(read), await wait(read)];
+    await write(line);
+    for (const reader of readers) await reader.expect(error);
+  });
+
+  it("a reader that had to wait gets 1,000 entries at most", async () => {
+    const { write, wait } = await start(via);
+    const reader = await wait("XREAD BLOCK 0 STREAMS s $");
+    const ids = Array.from({ length: 1001 }, (_, i) => i + 1);
+    await write("MULTI", ...ids.map((id) => `XADD s ${id} f v`), "EXEC");
+    await reader.expect(served("s", ...ids.slice(0, 1000)));
+  });
+
+  it("times out, is unblocked, and does not wait in a transaction or without BLOCK", async () => {
+    const { own, wait } = await start(via);
+    const client = await own.raw(via);
+    await client.send(commands("XREAD BLOCK 5 STREAMS s $", "XREAD STREAMS s $")).expect("*-1\r\n*-1\r\n");
+    await client.send(commands("MULTI", "XREAD BLOCK 0 STREAMS s $", "EXEC")).expect("+OK\r\n+QUEUED\r\n*1\r\n*-1\r\n");
+    const reader = await wait("XREAD BLOCK 0 STREAMS s $");
+    await client.send(commands(`CLIENT UNBLOCK ${harness?.clientId(via, 3)} ERROR`)).expect(":1\r\n");
+    await reader.expect("-UNBLOCKED client unblocked");
+  });
+
+  it("those behind a waiter that left while records were loaded are served", async () => {
+    const { own, write, wait, executor, execute } = await start(via);
+    const [first, second] = [await wait("XREAD BLOCK 0 STREAMS s 0"), await wait("XREAD BLOCK 0 STREAMS s 0")];
+    const { promise, resolve } = Promise.withResolvers<void>();
+    executor.loaded = () => promise;
+    executor.onTouched({ database: 0, key: Buffer.from("s") }, () => execute.mockReturnValueOnce("miss"));
+    await write("XADD s 1 f v");
+    await (await own.raw(via)).send(commands(`CLIENT UNBLOCK ${own.clientId(via, 2)} ERROR`)).expect(":1\r\n");
+    await first.expect("-UNBLOCKED");
+    resolve();
+    await second.expect(served("s", 1));
+  });
+
+  it("$ keeps its meaning over a hand-over", async () => {
+    const { own, write, wait, handOver } = await start(via);
+    await write("XADD s 1 f v");
+    const reader = await wait("XREAD BLOCK 0 STREAMS s $");
+    own.links.disconnect();
+    await handOver(2);
+    await write("XADD s 2 f v", "XADD s 3 f v");
+    await own.links.connect();
+    await reader.expect(served("s", 2, 3));
+  });
+});
+
+describe("through a link", () => {
+  it("$ keeps its meaning when the link breaks, and a reply that was lost is given once", async () => {
+    const { own, write, wait } = await start(1);
+    await write("XADD s 1 f v");
+    const reader = await wait("XREAD BLOCK 0 STREAMS s $");
+    own.links.hold("answers");
+    await write("XADD s 2 f v");
+    own.links.disconnect();
+    await write("XADD s 3 f v");
+    await own.links.connect();
+    await reader.send(commands("PING")).expect(`${served("s", 2, 3)}+PONG\r\n`);
+  });
+
+  it("an entry that comes while the start is on its way is not missed", async () => {
+    const { own, write } = await start(1);
+    const release = own.links.hold("answers");
+    const reader = (await own.raw(1)).send(commands("XREAD BLOCK 0 STREAMS s $"));
+    await waitFor(() => own.links.arrived.length === 1);
+    await write("XADD s 1 f v");
+    release();
+    await reader.expect(served("s", 1));
+  });
+
+  it("a key that gets another type while the start is on its way ends no wait", async () => {
+    const { own, write } = await start(1);
+    const release = own.links.hold("answers");
+    const reader = (await own.raw(1)).send(commands("XREAD BLOCK 0 STREAMS other s $ $"));
+    await waitFor(() => own.links.arrived.length === 1);
+    await write("XADD other 1 f v", "SET other v", "SET s v");
+    release();
+    await waitFor(() => own.links.arrived.length === 2);
+    await write("DEL s", "XADD s 1 f v");
+    await reader.expect(served("s", 1));
+  });
+
+  it.each(["the start", "a broken link"])("an unblocked read gets its nil from the leader after %s", async (what) => {
+    const { own } = await start(1);
+    const release = own.links.hold("answers");
+    const reader = (await own.raw(1)).send(commands("XREAD BLOCK 0 STREAMS s $"));
+    await waitFor(() => own.links.arrived.length === 1);
+    await (await own.raw(1)).send(commands(`CLIENT UNBLOCK ${own.clientId(1, 2)}`)).expect(":1\r\n");
+    if (what === "the start") release();
+    else own.links.cut();
+    await reader.expect("*-1\r\n");
+    expect(own.links.arrived.length).toBeGreaterThan(1);
+  });
+
+  it("CLIENT UNBLOCK gives no nil for an entry whose reply was lost", async () => {
+    const { own, write } = await start(1);
+    await write("XADD s 1 f v");
+    own.links.hold("answers");
+    const reader = (await own.raw(1)).send(commands("XREAD BLOCK 0 STREAMS s 0"));
+    await waitFor(() => own.links.arrived.length === 1);
+    await (await own.raw(1)).send(commands(`CLIENT UNBLOCK ${own.clientId(1, 2)}`)).expect(":1\r\n");
+    own.links.disconnect();
+    await reader.expect("-CLUSTERDOWN", 30_000);
+  });
+
+  it("reads without BLOCK travel together, and nobody counts as blocked", async () => {
+    const { own } = await start(1);
+    const release = own.links.hold("answers");
+    const reader = (await own.raw(1)).send(commands("XREAD STREAMS s $", "XREAD COUNT 1 STREAMS block 0"));
+    await waitFor(() => own.links.arrived.length === 2);
+    expect(own.nodes[1]?.server.clients.blockedCount).toBe(0);
+    release();
+    await reader.expect("*-1\r\n*-1\r\n");
+  });
+
+  it("XREADGROUP is not sent twice", async () => {
+    const { own, write, wait } = await start(1);
+    await write("XGROUP CREATE s g $ MKSTREAM");
+    const reader = await wait("XREADGROUP GROUP g c BLOCK 0 STREAMS s >");
+    own.links.cut();
+    await reader.expect("-ERR outcome unknown");
+  });
+});

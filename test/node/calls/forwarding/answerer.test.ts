@@ -1,0 +1,306 @@
+/** What a node answers to the messages of a peer, also to those that no node of today sends. */
+
+import { afterEach, expect, test } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { MAX_OPEN_BYTES, MAX_OPEN_CALLS, MAX_WATCHES } from "../../../../node/calls/forwarding/answered-peer.ts";
+import { RunReplies } from "../../../../node/calls/forwarding/peer-replies.ts";
+import type { PeerLink } from "../../../../node/peers/peer-link.ts";
+import type { Forward } from "../../../../node/wire/forwarding/forward.ts";
+import type { ForwardReply } from "../../../../node/wire/forwarding/forward-reply.ts";
+import type { ForwardRunReply } from "../../../../node/wire/forwarding/forward-run.ts";
+import type { WatchReply } from "../../../../node/wire/forwarding/watch.ts";
+import { Harness, type HarnessNode, type HarnessOptions } from "../../../support/server-harness.ts";
+import { createCalls } from "../../../support/test-calls.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const MIB = 1024 * 1024;
+let harness: Harness | undefined;
+afterEach(() => harness?.stop());
+
+/** Writes down the answers by the id of their request, one text for each command. */
+class RecordingLink {
+  readonly answers = new Map<number, string[]>();
+  messageCount = 0;
+  hasRoom = true;
+  hasLargeRoom = true;
+  isHeld = false;
+
+  send(_name: string, id: number, message: ForwardReply | ForwardRunReply | WatchReply): void {
+    const texts = this.answers.get(id) ?? [];
+    this.messageCount++;
+    if ("watchId" in message) texts.push(String(message.watchId));
+    else if ("kind" in message) texts.push(message.kind === "reply" ? String(message.buf).trim() : message.kind);
+    else {
+      let at = message.start;
+      for (const [i, length] of message.lengths.entries()) {
+        if (texts[message.first + i] !== undefined) throw new Error("a second answer");
+        texts[message.first + i] = message.buf.toString("latin1", at, at + length).trim() || "refused";
+        at += length;
+      }
+    }
+  }
+
+  sendLarge(): void {
+    this.messageCount++;
+  }
+
+  hold(): void {
+    this.isHeld = true;
+  }
+
+  release(): void {
+    this.isHeld = false;
+  }
+
+  flush(): void {}
+}
+
+/** A node that leads both slots of a table. The keys `b` and `c` lie in slot 0, `a` in slot 1. */
+async function start(options: HarnessOptions & { readonly knowsNoTables?: boolean } = {}) {
+  harness = await new Harness({ tables: [{ name: "default", slots: 2 }], ...options }).start();
+  const { executors, calls } = harness.nodes[0] as HarnessNode;
+  const { answerer, turn } = options.knowsNoTables ? createCalls({ executors }) : calls;
+  const link = new RecordingLink() as RecordingLink & PeerLink;
+  answerer.onOpen(link);
+  const about = { table: 1, epoch: 1, protocol: 2 as const };
+  const parse = (lines: readonly string[]) => lines.map((line) => Argv.of(...line.split(" ")));
+  const ask = (send: (id: number) => void) => {
+    const texts: string[] = [];
+    send(link.answers.set(link.answers.size + 1, texts).size);
+    return texts;
+  };
+  const executor = executors.find(1 as never, 0) as NonNullable<ReturnType<typeof executors.find>>;
+  return {
+    answerer,
+    executors,
+    executor,
+    link,
+    turn,
+    /** The next command waits for records until the function that this returns is called. */
+    stall: () => {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      Object.assign(executor, { missNext: 1, loaded: () => promise });
+      return resolve;
+    },
+    run: (lines: readonly string[], lanes?: readonly number[]) => {
+      const run = { ...about, count: lines.length, lanes, slots: lines.map(() => 0), commands: parse(lines) };
+      return ask((id) => answerer.handlers.forwardRun(link, id, { ...run, body: undefined }));
+    },
+    forward: (lines: readonly string[], over: Partial<Forward> = {}) => {
+      const forward = { ...about, scope: { slot: 0 }, commands: parse(lines), isExec: lines.length !== 1 };
+      return ask((id) => answerer.handlers.forward(link, id, { ...forward, watchId: undefined, ...over }));
+    },
+    watch: (key: Buffer) =>
+      Number(ask((id) => answerer.handlers.watch(link, id, { table: 1, slot: 0, keys: [{ database: 0, key }] }))[0]),
+  };
+}
+
+async function expectAnswers(texts: readonly string[], wanted: readonly unknown[]): Promise<void> {
+  await waitFor(() => texts.filter(Boolean).length === wanted.length);
+  expect(texts).toEqual(wanted);
+}
+
+test("a run is answered in one message, after its turn is in the log", async () => {
+  const { run, link } = await start();
+  const texts = run(["INCR b", "INCR b", "INCR c"], [1, 1, 2]);
+  expect(texts).toEqual([]);
+  await expectAnswers(texts, [":1", ":2", ":1"]);
+  expect(link.messageCount).toBe(1);
+});
+
+test("a node that has its replicas and does not know its tables yet refuses, so that it is asked again", async () => {
+  const { run, forward } = await start({ knowsNoTables: true });
+  await expectAnswers(run(["INCR b"]), ["refused"]);
+  await expectAnswers(forward(["INCR b"]), ["refused"]);
+});
+
+test("a node that stops answers what it has executed, and hands back the rest", async () => {
+  const { run, forward, stall, answerer } = await start();
+  const executed = run(["INCR b"], [1]);
+  const blocked = forward(["BLPOP c 0"], { lane: 2 });
+  stall();
+  const waiting = run(["INCR b", "INCR b"], [3, 3]);
+  await answerer.stop();
+  expect([executed, blocked, waiting]).toEqual([[":1"], ["refused"], ["refused", "refused"]]);
+  await expectAnswers(run(["INCR b"], [4]), ["refused"]);
+});
+
+test("nothing overtakes a refused call in its lane, and a turn that fails leaves it refused", async () => {
+  const { run, executor, executors } = await start();
+  executor.isServing = false;
+  await expectAnswers(run(["INCR b"], [1]), ["refused"]);
+  executor.isServing = true;
+  await expectAnswers(run(["INCR b", "INCR b"], [1, 2]), ["refused", ":1"]);
+  executors.appendError = "MISCONF no log";
+  await expectAnswers(run(["INCR b", "INCR b"], [1, 2]), ["refused", "-MISCONF no log"]);
+});
+
+test.each([
+  { peer: "with lanes its own client", lanes: [1, 1, 2], early: [":1"], all: [":2", ":3", ":1"] },
+  { peer: "of protocol 3 its slot", lanes: undefined, early: [], all: [":1", ":2", ":3"] },
+])("a write that waits for records holds up, at a peer $peer", async ({ lanes, early, all }) => {
+  const { run, stall, turn } = await start();
+  const load = stall();
+  const texts = run(["INCR b", "INCR b", "INCR b"], lanes);
+  await turn.ended();
+  expect(texts.filter(Boolean)).toEqual(early);
+  load();
+  await expectAnswers(texts, all);
+});
+
+test("at a peer of protocol 3 a read that waits for records lets reads pass, and no write", async () => {
+  const { run, stall, turn } = await start();
+  const load = stall();
+  const texts = run(["EXISTS b", "EXISTS c", "INCR b"]);
+  await turn.ended();
+  expect(Object.keys(texts)).toEqual(["1"]);
+  load();
+  await expectAnswers(texts, [":0", ":0", ":1"]);
+});
+
+test("forwarded writes are put off while the database is behind, and other clients' reads are not", async () => {
+  const clock = new VirtualClock();
+  const { run, turn } = await start({ clock, writeDelayMs: () => 20 });
+  const texts = run(["INCR b", "EXISTS b"], [1, 2]);
+  await turn.ended();
+  clock.advance(20);
+  await expectAnswers(texts, [":1", ":0"]);
+});
+
+test("calls go on as the link has room, and never after its end", async () => {
+  const { run, stall, link, answerer, turn, executor } = await start();
+  for (const lane of [1, 2]) {
+    stall()();
+    const texts = run(["INCR b"], [lane]);
+    link.hasRoom = false;
+    await turn.ended();
+    expect(executor.executedCount).toBe(lane - 1);
+    if (lane === 2) answerer.onClose(link);
+    link.hasRoom = true;
+    answerer.onDrain(link);
+    await expectAnswers(texts, [lane === 1 ? ":1" : "refused"]);
+  }
+  await turn.ended();
+  expect(executor.executedCount).toBe(1);
+});
+
+test("the replies of one turn are bounded, however many clients ask", async () => {
+  const { run, turn } = await start();
+  await expectAnswers(run([`SET b ${"v".repeat(200_000)}`]), ["+OK"]);
+  const lanes = Array.from({ length: 150 }, (_, i) => i + 1);
+  const texts = run(new Array(150).fill("GET b"), lanes);
+  for (let count = 0; count < 150; count = texts.filter(Boolean).length) {
+    await turn.ended();
+    expect((texts.filter(Boolean).length - count) * 200_000).toBeLessThan(9 * MIB);
+  }
+});
+
+test("a command whose keys are not of the named slot is not executed; one without clear keys gives its error", async () => {
+  const { run, forward, executor } = await start();
+  const misplaced = [expect.stringMatching(/^-ERR the keys of a forwarded command do not belong to the slot/)];
+  await expectAnswers(run(["SET a 1"]), misplaced);
+  await expectAnswers(forward(["SET a 1"]), misplaced);
+  await expectAnswers(forward(["GET a", "SET b 1"]), misplaced);
+  await expectAnswers(forward(["SET b 1", "GET a"]), [expect.stringMatching(/^-EXECABORT .* CROSSSLOT/)]);
+  expect(executor.executedCount).toBe(0);
+  await expectAnswers(forward(["MSET a 1 b"]), [expect.stringMatching(/^-ERR wrong number of arguments/)]);
+});
+
+test("more open calls than a peer may have are a protocol error", async () => {
+  const { run, stall } = await start();
+  stall();
+  for (let count = 0; count < MAX_OPEN_CALLS; count += 1024) run(new Array(1024).fill("INCR b"));
+  expect(() => run(["INCR b"])).toThrow(/more forwards than it may have in flight/);
+});
+
+test("a link is not read while its open calls take too much memory", async () => {
+  const { forward, stall, link } = await start();
+  const load = stall();
+  const commands = [Argv.of("SETNX", "b", Buffer.alloc(MIB))];
+  for (let i = 0; i < MAX_OPEN_BYTES / MIB; i++) {
+    expect(link.isHeld).toBe(false);
+    forward([""], { commands });
+  }
+  expect(link.isHeld).toBe(true);
+  load();
+  await waitFor(() => !link.isHeld);
+});
+
+test("a watch serves one EXEC of the link that made it", async () => {
+  const { forward, watch } = await start();
+  const watchId = watch(Buffer.from("b"));
+  await expectAnswers(forward([], { watchId: watchId + 1 }), ["watchBroken"]);
+  await expectAnswers(forward([], { watchId }), ["*0"]);
+  await expectAnswers(forward([], { watchId }), ["watchBroken"]);
+});
+
+test.each([
+  [MAX_WATCHES, 1],
+  [2044, 32 * 1024],
+])("a link has %i watches of %i bytes, and one more for each that it lets go", async (count, sizeBytes) => {
+  const { watch, answerer, link } = await start();
+  const key = Buffer.alloc(sizeBytes);
+  for (let i = 1; i < count; i++) watch(key);
+  expect([watch(key), watch(key)]).toEqual([count, Number.NaN]);
+  for (let i = 0; i < 2; i++) answerer.handlers.unwatch(link, 0, { watchId: 5 });
+  expect([watch(key), watch(key)]).toEqual([count + 1, Number.NaN]);
+});
+
+test("a watch in a lane counts against the link's limit, unless it is refused", async () => {
+  const { answerer, executor, link, watch } = await start();
+  const key = Buffer.alloc(32 * 1024);
+  const keys = Array.from({ length: 2044 }, () => ({ database: 0, key }));
+  const ask = (id: number) => {
+    const texts: string[] = [];
+    link.answers.set(id, texts);
+    answerer.handlers.laneWatch(link, id, { table: 1, slot: 0, epoch: 1, lane: id, keys });
+    return texts;
+  };
+  executor.isServing = false;
+  const held = ask(101);
+  await expectAnswers(ask(102), ["undefined"]);
+  answerer.handlers.cancel(link, 101);
+  await expectAnswers(held, ["refused"]);
+  executor.isServing = true;
+  expect(watch(key)).toBe(2);
+});
+
+test("a reply that is too large for a message becomes an error", () => {
+  let sent = "";
+  const sendLarge = (_name: string, _id: number, pieces: readonly Buffer[]) => {
+    sent = String(pieces.at(-1));
+  };
+  new RunReplies({ link: { version: 4, send() {}, sendLarge }, id: 1, epoch: 1 }).senderOf(0)(
+    new Array(1024).fill(Buffer.alloc(MIB)),
+  );
+  expect(sent).toBe("-ERR the command was executed, but its reply is too large to be forwarded\r\n");
+});
+
+test("what a blocked client is told meanwhile does not get between the replies of a run", async () => {
+  const { run, executor } = await start();
+  const client = await (harness as Harness).raw();
+  client.send("BLPOP b 0\r\nECHO private\r\n");
+  await waitFor(() => harness?.nodes[0]?.server.clients.blockedCount === 1);
+  const execute = executor.execute.bind(executor);
+  executor.execute = (what, argv, reply) => {
+    if (what.name === "blpop") executor.refusal = { reason: "limit", error: "OOM no room" };
+    return execute(what, argv, reply);
+  };
+  await expectAnswers(run(["RPUSH b 1"], [1]), [":1"]);
+  await client.expect("-OOM no room\r\n$7\r\nprivate\r\n");
+});
+
+test("large replies to many clients stop when the link does not take them", async () => {
+  const { run, link, turn, answerer } = await start();
+  await expectAnswers(run([`SET b ${"v".repeat(300_000)}`]), ["+OK"]);
+  link.hasLargeRoom = false;
+  for (let lane = 1; lane <= 200; lane++) {
+    run(["GET b"], [lane]);
+    await turn.ended();
+  }
+  expect(link.messageCount * 300_000).toBeLessThan(20 * MIB);
+  link.hasLargeRoom = true;
+  answerer.onDrain(link);
+  await waitFor(() => link.messageCount === 201);
+});

@@ -1,0 +1,93 @@
+import { expect, it } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { AskedRuns } from "../../../../node/calls/forwarding/asked-runs.ts";
+import type { CallTarget } from "../../../../node/calls/slot-call.ts";
+import { TableView } from "../../../../node/calls/tables.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { hashLayout } from "../../../../node/meta/slot.ts";
+import type { PeerLink } from "../../../../node/peers/peer-link.ts";
+import { askedCall } from "../../../support/test-calls.ts";
+
+/** What a link was given, and the end of its turn. */
+function setUp() {
+  const sent: { id: number; count: number }[] = [];
+  const ends: (() => void)[] = [];
+  let lastId = 0;
+  const link = {
+    send: (_name: string, id: number, { count }: { count: number }) => sent.push({ id, count }),
+    atTurnEnd: (run: () => void) => ends.push(run),
+    flush: () => {},
+  } as unknown as PeerLink;
+  const runs = new AskedRuns(link, () => ++lastId);
+  const got: string[] = [];
+  const one = (text: string, { epoch = 1, ...target }: Partial<CallTarget> & { epoch?: number } = {}) => ({
+    ...askedCall(Argv.of("GET", text), (result) => got.push(result === "refused" ? `${text} refused` : result), target),
+    epoch,
+  });
+  const endTurn = () => {
+    for (const end of ends.splice(0)) end();
+  };
+  return { runs, sent, got, one, endTurn };
+}
+
+const replyOf = (first: number, ...texts: readonly string[]) => ({
+  first,
+  count: texts.length,
+  epoch: 2,
+  lengths: texts.map((text) => text.length),
+  buf: Buffer.from(texts.join("")),
+  start: 0,
+});
+
+it("sends the commands of a turn once, at its end, and gives each its answer", () => {
+  const { runs, sent, got, one, endTurn } = setUp();
+  for (const text of ["a", "b", "c"]) expect(runs.add(one(text))).toBe(true);
+  expect(sent).toEqual([]);
+  endTurn();
+  endTurn();
+  expect(sent).toEqual([{ id: 1, count: 3 }]);
+  runs.onReply(1, replyOf(1, "", "C"));
+  runs.onReply(1, replyOf(0, "A"));
+  expect(got).toEqual(["b refused", "C", "A"]);
+  expect([runs.commandCount, runs.has(1)]).toEqual([0, false]);
+});
+
+it("begins another run for another epoch, protocol or table, and when one is full", () => {
+  const { runs, sent, one, endTurn } = setUp();
+  runs.add(one("a"));
+  runs.add(one("b", { epoch: 2 }));
+  runs.add(one("c", { epoch: 2, protocol: 3 }));
+  runs.add(one("d", { epoch: 2, protocol: 3, table: new TableView(tableId(2), "other", hashLayout(1)) }));
+  endTurn();
+  expect(sent.map(({ count }) => count)).toEqual([1, 1, 1, 1]);
+  for (let i = 0; i < 1025; i++) runs.add(one("x"));
+  expect(sent.at(-1)?.count).toBe(1024);
+  expect(runs.add(one("x".repeat(40_000)))).toBe(false);
+});
+
+it("takes no answer twice, and none that was not asked for", () => {
+  const { runs, one, got, endTurn } = setUp();
+  runs.add(one("a"));
+  runs.add(one("b"));
+  endTurn();
+  runs.onReply(1, replyOf(0, "A"));
+  expect(() => runs.onReply(1, replyOf(0, "A", "B"))).toThrow(/not awaited/);
+  expect(() => runs.onReply(1, replyOf(1, "B", "C"))).toThrow(/not awaited/);
+  expect(() => runs.onReply(9, replyOf(0, "A"))).toThrow(/not awaited/);
+  expect(got).toEqual(["A"]);
+});
+
+it("tells what was sent from what was not when the link ends", () => {
+  const { runs, one, endTurn, sent } = setUp();
+  runs.add(one("a"));
+  const second = one("b");
+  runs.add(second);
+  endTurn();
+  runs.onReply(1, replyOf(0, "A"));
+  const last = one("c");
+  runs.add(last);
+  const all = runs.takeAll();
+  expect(all).toEqual({ sent: [second], unsent: [last] });
+  endTurn();
+  expect([sent.length, runs.commandCount]).toEqual([1, 0]);
+});

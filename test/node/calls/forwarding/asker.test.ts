@@ -1,0 +1,219 @@
+/** What the client of a node that forwards sees of full, slow and broken links. */
+
+import { afterEach, describe, expect, it } from "vitest";
+import { command, Harness, type HarnessNode, type HarnessOptions } from "../../../support/server-harness.ts";
+import { TRANSPORTS } from "../../../support/transports.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const MIB = 1024 * 1024;
+const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
+const EXEC_SET = command("MULTI") + command("SET", "a", "mine") + command("EXEC");
+
+let harness: Harness | undefined;
+afterEach(() => harness?.stop());
+
+/** Node 0 leads the only slot; `client` is at node 1. */
+async function start(options: HarnessOptions = {}) {
+  const own = await new Harness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }], ...options }).start();
+  harness = own;
+  const { calls, server } = own.nodes[1] as HarnessNode;
+  return { own, links: own.links, asker: calls.asker, server, client: await own.raw(1), atLeader: await own.raw(0) };
+}
+
+describe("a link that breaks", () => {
+  /** Sends the commands, and cuts the link when the leader has executed so many. */
+  async function cutAfter(commands: string, count: number) {
+    const started = await start();
+    const { links, client, atLeader } = started;
+    await atLeader.send(command("SET", "a", 1)).expect("+OK\r\n");
+    links.hold("answers");
+    client.send(commands);
+    await waitFor(() => links.arrived.length === count);
+    links.cut();
+    return started;
+  }
+
+  it.each([
+    ["GET", command("GET", "a"), bulk("1")],
+    [
+      "an EXEC of reads",
+      command("MULTI") + command("GET", "a") + command("EXEC"),
+      `+OK\r\n+QUEUED\r\n*1\r\n${bulk("1")}`,
+    ],
+  ])("makes no error of %s, which is asked again and counted once", async (_name, commands, replies) => {
+    const { client, links } = await cutAfter(commands, 1);
+    await client.expect(replies);
+    expect(links.arrived).toEqual(["GET", "GET"]);
+    client.send(command("INFO", "commandstats"));
+    await waitFor(() => client.received.includes("cmdstat_get:calls=1,"));
+  });
+
+  it("makes no error of reads over several slots", async () => {
+    const { own, links, client } = await start({ tables: [{ name: "default", slots: 2 }] });
+    await client.send(command("MSET", "a", 1, "b", 2)).expect("+OK\r\n");
+    links.hold("answers");
+    const other = (await own.raw(1)).send(command("DBSIZE"));
+    client.send(command("MGET", "a", "b"));
+    await waitFor(() => links.arrived.length === 3);
+    links.cut();
+    await client.expect(`*2\r\n${bulk("1")}${bulk("2")}`);
+    await other.expect(":2\r\n");
+  });
+
+  it("leaves the outcome of a write unknown, which is not sent again", async () => {
+    const { client, links } = await cutAfter(command("GET", "b") + command("INCR", "a") + command("GET", "a"), 3);
+    await waitFor(() => client.received.endsWith(bulk("2")));
+    expect(client.received).toMatch(/^\$-1\r\n-ERR outcome unknown[^\r]*\r\n\$1\r\n2\r\n$/);
+    expect(client.received.match(/may have been executed/g)).toHaveLength(1);
+    expect(links.arrived).toEqual(["GET", "INCR", "GET", "GET", "GET"]);
+  });
+
+  it("lets no read see a write that its client sent behind it", async () => {
+    const { client } = await cutAfter(command("GET", "a") + command("DEL", "a"), 2);
+    await waitFor(() => client.received.includes("outcome unknown"));
+    expect(client.received).toMatch(/^-TRYAGAIN /);
+  });
+
+  it("ends what is blocked at the leader, and loses no watch", async () => {
+    const { own, links, client, atLeader } = await start();
+    await client.send(command("WATCH", "a")).expect("+OK\r\n");
+    const blocked = (await own.raw(1)).send(command("BLPOP", "l", 0));
+    await waitFor(() => links.arrived.length === 1);
+    links.cut();
+    await blocked.expect("-ERR outcome unknown");
+    await client.send(EXEC_SET).expect("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+    await atLeader.send(command("RPUSH", "l", 1) + command("EXISTS", "l", "a")).expect(":1\r\n:2\r\n");
+  });
+});
+
+describe("calls that are abandoned", () => {
+  it("end as if the link broke, while the others on the link get their replies", async () => {
+    const { own, links, asker, client, atLeader } = await start();
+    const peer = asker.find((own.nodes[0] as HarnessNode).id);
+    const release = links.hold("answers");
+    const kept = (await own.raw(1)).send(command("INCR", "kept"));
+    const reader = (await own.raw(1)).send(command("GET", "a"));
+    const blocked = (await own.raw(1)).send(command("BLPOP", "l", 0));
+    client.send(command("INCR", "n"));
+    await waitFor(() => links.arrived.length === 4);
+    await atLeader.send(command("SET", "a", "new")).expect("+OK\r\n");
+    peer?.abandon((call) => call.kind === "command" && call.argv.text(1) !== "kept", "a test");
+    await client.expect("-ERR outcome unknown");
+    await blocked.expect("-ERR outcome unknown");
+    release();
+    await kept.expect(":1\r\n");
+    // The first answer was nil, and must not be taken for the second.
+    await reader.expect(bulk("new"));
+    await waitFor(() => asker.inFlightCount === 0);
+    await atLeader.send(command("RPUSH", "l", 1) + command("EXISTS", "l")).expect(":1\r\n:1\r\n");
+    expect(peer?.link.isOpen).toBe(true);
+  });
+});
+
+describe("without a link", () => {
+  it("commands wait for one, and go in their order", async () => {
+    const { own, links, client, server } = await start();
+    links.disconnect();
+    client.send(command("APPEND", "s", "x") + command("APPEND", "s", "y") + command("GET", "s"));
+    const watcher = (await own.raw(1)).send(command("WATCH", "a") + EXEC_SET);
+    await waitFor(() => server.statistics.readCount === 2);
+    await links.connect();
+    await client.expect(`:1\r\n:2\r\n${bulk("xy")}`);
+    await watcher.expect("+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+  });
+
+  it("they wait a bounded time, all together, and say that nothing was executed", async () => {
+    const clock = new VirtualClock();
+    const { links, client, server } = await start({ clock });
+    links.disconnect();
+    client.send(command("INCR", "a").repeat(50));
+    await waitFor(() => server.statistics.readCount === 1);
+    await clock.advanceAsync(5200);
+    await waitFor(() => client.received.match(/-CLUSTERDOWN The cluster is down\r/g)?.length === 50);
+    await links.connect();
+    client.received = "";
+    await client.send(command("INCR", "a") + command("INFO", "commandstats")).expect(":1\r\n");
+    await waitFor(() => /cmdstat_incr:calls=1,.*rejected_calls=50,/.test(client.received));
+  });
+});
+
+describe.each(TRANSPORTS)("over %s", (_name, tls) => {
+  it.each([200_000, 3 * MIB])("a link that is full of values of %i bytes refuses none", async (sizeBytes) => {
+    const { own, links, asker, server } = await start({ links: { tls, limits: { maxQueuedBytes: 1024 } } });
+    const release = links.hold("requests");
+    const clients = await Promise.all(Array.from({ length: 10 }, () => own.raw(1)));
+    const count = sizeBytes > MIB ? 1 : 15;
+    for (const [i, client] of clients.entries()) {
+      client.send(command("SET", i, "v".repeat(sizeBytes)).repeat(count) + command("APPEND", i, "!"));
+    }
+    // Each client has sent more than its node has taken on.
+    const held = () =>
+      [...server.clients.all()].filter(({ bufferUse, session }) => session.lane.isHeldUp || bufferUse.inputBytes > MIB);
+    await waitFor(() => held().length === 10);
+    expect(asker.inFlightCount * sizeBytes).toBeLessThan(20 * MIB);
+    release();
+    for (const client of clients) await client.expect(`${"+OK\r\n".repeat(count)}:${sizeBytes + 1}\r\n`, 30_000);
+    expect(links.peers.flatMap(({ closed }) => closed)).toEqual([]);
+  });
+
+  it("a small reply overtakes the large one of another client", async () => {
+    const { own, links, client, atLeader, server } = await start({ links: { tls } });
+    const value = "0123456789".repeat(3 * MIB);
+    await atLeader.send(command("SET", "a", value)).expect("+OK\r\n", 30_000);
+    const release = links.hold("answers");
+    const other = await own.raw(1);
+    await other.send(command("PING")).expect("+PONG\r\n");
+    // Both travel in one run, and the small one is answered when the large reply is on the link already.
+    const loaded = Promise.withResolvers<void>();
+    const [executor] = own.executors.leading(1 as never);
+    Object.assign(executor ?? {}, { missNext: 1, loaded: () => loaded.promise });
+    other.send(command("STRLEN", "a"));
+    client.send(command("GET", "a"));
+    await waitFor(() => [...(links.peers[0]?.links ?? [])].some((link) => !link.hasLargeRoom));
+    loaded.resolve();
+    await atLeader.send(command("PING")).expect("+PONG\r\n");
+    const answered: string[] = [];
+    server.statistics.count = (plan) => answered.push(plan.command.name) > 0;
+    release();
+    await other.expect(`:${value.length}\r\n`, 30_000);
+    await client.expect(bulk(value), 30_000);
+    expect(answered).toEqual(["strlen", "get"]);
+  });
+});
+
+it("a client that turns from small replies to large ones and does not read has few of them made", async () => {
+  const { own, client, atLeader, asker, server } = await start();
+  const value = "v".repeat(200_000);
+  await atLeader.send(command("SET", "a", value)).expect("+OK\r\n");
+  await client.send(command("GET", "b").repeat(200)).expect("$-1\r\n".repeat(200));
+  client.socket.pause();
+  client.send(command("GET", "a").repeat(300));
+  const heldBytes = () => [...server.clients.all()][0]?.bufferUse.outputBytes ?? 0;
+  await waitFor(() => heldBytes() > MIB && asker.inFlightCount === 0);
+  await (await own.raw(1)).send(command("STRLEN", "a")).expect(":200000\r\n");
+  expect(heldBytes()).toBeLessThan(16 * MIB);
+  client.socket.resume();
+  await client.expect(bulk(value).repeat(300), 30_000);
+});
+
+it("a further WATCH at a peer misses no change of the keys before it", async () => {
+  const { client, atLeader } = await start();
+  await client.send(command("WATCH", "a")).expect("+OK\r\n");
+  await atLeader.send(command("SET", "a", 1)).expect("+OK\r\n");
+  await client.send(command("WATCH", "b") + EXEC_SET).expect("+OK\r\n+OK\r\n+QUEUED\r\n*-1\r\n");
+  client.send(command("WATCH", "a") + command("WATCH", "b") + EXEC_SET);
+  await client.expect("+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+});
+
+it("an element that a peer has popped reaches a client that has stopped sending meanwhile", async () => {
+  const { links, client, atLeader, own } = await start();
+  const release = links.hold("answers");
+  client.send(command("BLPOP", "l", 0));
+  await waitFor(() => links.arrived.length === 1);
+  await atLeader.send(command("RPUSH", "l", 1)).expect(":1\r\n");
+  client.socket.end();
+  await (await own.raw(1)).send(command("PING")).expect("+PONG\r\n");
+  release();
+  await client.expect(`*2\r\n${bulk("l")}${bulk("1")}`);
+});

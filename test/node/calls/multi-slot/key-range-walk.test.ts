@@ -1,0 +1,138 @@
+/** SCANX, PKSCANRANGE and PKRSCANRANGE as clients see them. */
+
+import { expect, onTestFinished, test, vi } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { KeyRangeWalk } from "../../../../node/calls/multi-slot/key-range-walk.ts";
+import { KeyPage, STEP_RECORDS } from "../../../../node/commands/multi-slot/key-page.ts";
+import { randomName, randomRange } from "../../../support/name-range-model.ts";
+import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
+import { RandomSource } from "../../../support/random-commands/family.ts";
+import { ReplySocket } from "../../../support/redis-server.ts";
+import { decodeReplies } from "../../../support/reply-decoder.ts";
+import { Harness, type HarnessNode } from "../../../support/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const NAMES = { from: "scanx", forward: "PKSCANRANGE", reverse: "PKRScanRange" };
+
+/** The client is at the last node. */
+async function start(slots: number, nodeCount: number) {
+  const harness = await new Harness({ nodeCount, tables: [{ name: "default", slots }] }).start();
+  const socket = await ReplySocket.connect((harness.nodes.at(-1) as HarnessNode).port);
+  onTestFinished(async () => {
+    vi.restoreAllMocks();
+    socket.close();
+    await harness.stop();
+  });
+  const call = async (...words: string[]) => decodeReplies((await socket.pipeline([words]))[0] as Buffer)[0];
+  const fill = (count: number) =>
+    call("MSET", ...Array.from({ length: count }, (_, i) => [`k${10_000 + i}`, "v"]).flat());
+  return { harness, socket, call, fill };
+}
+
+/** Calls `run` after each SCAN of a walk. */
+function afterSteps(run: () => void) {
+  const { addScan } = KeyPage.prototype;
+  return vi.spyOn(KeyPage.prototype, "addScan").mockImplementation(function (this: KeyPage, reply) {
+    run();
+    return addScan.call(this, reply);
+  });
+}
+
+test.each([
+  { slots: 1, nodeCount: 1, how: "alone" },
+  { slots: 1, nodeCount: 2, how: "in a transaction" },
+  { slots: 8, nodeCount: 3, how: "alone" },
+  { slots: 8, nodeCount: 2, how: "by another topology" },
+])(
+  "$slots slots on $nodeCount nodes, $how: pages of the sorted keys",
+  { timeout: hangLimitMs() },
+  async ({ slots, nodeCount, how }) => {
+    const { harness, socket, call } = await start(slots, nodeCount);
+    const random = new RandomSource(seedOr(1) + slots + nodeCount);
+    const names = [...new Set(Array.from({ length: 900 }, () => randomName(random)))];
+    const strings = new Map(
+      names.filter((_, i) => i % 3 > 0).map((name, i) => [name, i === 7 ? "v".repeat(20_000) : `v${i}`]),
+    );
+    const sets = new Map(names.filter((name) => !strings.has(name)).map((name) => [name, ""]));
+    await socket.pipeline([["MSET", ...[...strings].flat()], ...[...sets.keys()].map((name) => ["SADD", name, "m"])]);
+    if (how === "by another topology") harness.links.onRequest = (request) => ({ ...request, epoch: 9 });
+    for (let round = 0; round < budget(30); round++) {
+      const { form, words, replyFor } = randomRange(random);
+      const type = random.pick(["string", "SET", form === "from" ? "String" : "string_with_value"]);
+      if (how === "in a transaction") await call("MULTI");
+      const reply = await call(NAMES[form], type, ...words);
+      const expected = replyFor(type === "SET" ? sets : strings, type === "string_with_value");
+      expect(reply === "QUEUED" ? await call("EXEC") : [reply], JSON.stringify([form, type, words])).toEqual([
+        expected,
+      ]);
+    }
+  },
+);
+
+test("wrong arguments are refused before any peer is asked", async () => {
+  const { harness, call } = await start(4, 2);
+  for (const type of ["stream", "string_with_value"])
+    expect(await call("SCANX", type, "")).toEqual({ error: "ERR invalid DB for ''" });
+  expect(await call("SCANX", "hash", "", "COUNT", "0")).toEqual({
+    error: "ERR value is not an integer or out of range",
+  });
+  expect(await call("PKRSCANRANGE", "zset", "a", "b")).toEqual({ error: "ERR Invalid argument: error in given range" });
+  expect(harness.links.arrived).toEqual([]);
+});
+
+test("a slot is read in steps, each in a turn of its own, even where the table has no other", async () => {
+  const { harness, call, fill } = await start(1, 1);
+  await fill(3.5 * STEP_RECORDS);
+  const turns = new Set<number>();
+  afterSteps(() => turns.add(harness.executors.turnCount));
+  expect(await call("PKRSCANRANGE", "string", "", "", "LIMIT", "2")).toEqual(["k13497", ["k13499", "k13498"]]);
+  expect(turns.size).toBe(4);
+});
+
+test("only one request and one page travel between two nodes", async () => {
+  const { harness, call, fill } = await start(8, 2);
+  await fill(100);
+  harness.links.arrived = [];
+  expect(await call("SCANX", "string", "k1005", "COUNT", "1")).toEqual(["k10051", ["k10050"]]);
+  expect(harness.links.arrived).toEqual(["SCANX"]);
+});
+
+test("keys that lose their string before the values are read are left out", async () => {
+  const { harness, call, fill } = await start(1, 2);
+  await fill(4);
+  const other = await harness.raw(0);
+  const release = harness.links.hold("answers");
+  const steps = afterSteps(() => {});
+  const reply = call("PKSCANRANGE", "string_with_value", "", "", "LIMIT", "3");
+  await waitFor(() => steps.mock.calls.length > 0);
+  await other.send("DEL k10000 k10001\r\nSADD k10001 m\r\n").expect(":2\r\n:1\r\n");
+  release();
+  expect(await reply).toEqual(["k10003", ["k10002", "v"]]);
+});
+
+test("the slots of a leader that stops its walk are walked by the client's node", async () => {
+  const { call, fill } = await start(8, 2);
+  await fill(100);
+  const { overSlots } = KeyRangeWalk.prototype;
+  vi.spyOn(KeyRangeWalk.prototype, "overSlots").mockImplementation(function (this: KeyRangeWalk, slots) {
+    const task = overSlots.call(this, slots);
+    task.hurry?.();
+    return task;
+  });
+  expect(await call("SCANX", "string", "k10097")).toEqual(["", ["k10097", "k10098", "k10099"]]);
+});
+
+test("a walk ends at the leader when its client is killed", async () => {
+  const { harness, socket, call } = await start(1, 2);
+  const id = await call("CLIENT", "ID");
+  // The slot seems to have no end.
+  const steps = vi.spyOn(KeyPage.prototype, "addScan").mockReturnValue("1");
+  void socket.pipeline([["SCANX", "string", ""]]).catch(() => {});
+  await waitFor(() => steps.mock.calls.length > 2);
+  await (await harness.raw(1)).send(`CLIENT KILL ID ${id}\r\n`).expect(":1\r\n");
+  await waitFor(async () => {
+    const before = steps.mock.calls.length;
+    for (let turn = 0; turn < 20; turn++) await nextTurn();
+    return steps.mock.calls.length === before;
+  });
+});

@@ -1,0 +1,76 @@
+/** SORT's patterns name keys that are not in its arguments: where it may run, and what it may be overtaken by. */
+
+import { afterEach, expect, test } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { commandNamed } from "../../../../node/commands/registry.ts";
+import { SEVERAL_SLOTS, slotOfKeys } from "../../../../node/commands/table/key-slots.ts";
+import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
+import { RandomSource } from "../../../support/random-commands/family.ts";
+import { command, Harness } from "../../../support/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const SORT = commandNamed("sort");
+const slotOfLine = (line: string, slots: number) =>
+  slotOfKeys(SORT.keys, Argv.of("SORT", ...line.split(" ")), hashLayout(slots));
+const slotOfKey = (key: string) => slotOf(Buffer.from(key), 0, key.length, hashLayout(64));
+
+let harness: Harness | undefined;
+afterEach(async () => {
+  await harness?.stop();
+  harness = undefined;
+});
+
+test.each([
+  "{a}k BY nosort GET # GET fixed",
+  "{a}k BY {a}* GET x{a}y*->{b} STORE {a}to",
+  "a BY {a}*{b}",
+  "{a}k BY w_* BY {a}*",
+  "{a}k BY w_* BY nosort",
+  "{a}k BY w_* LIMIT x y",
+])("SORT %s stays in its slot", (line) => {
+  expect(slotOfLine(line, 64)).toBe(slotOfKey("a"));
+});
+
+test.each(["BY w_*", "GET {b}*", "GET *{a}", "BY {a*}", "GET {}{a}*", "GET # GET a*", "STORE {b}to"])(
+  "SORT {a}k %s may leave its slot, unless the table has only one",
+  (options) => {
+    expect([slotOfLine(`{a}k ${options}`, 64), slotOfLine(`{a}k ${options}`, 1)]).toEqual([SEVERAL_SLOTS, 0]);
+  },
+);
+
+test("no element can lead a pattern that was accepted into another slot", () => {
+  const random = new RandomSource(1);
+  const text = () => random.picks(["{", "}", "a", "{a}", "b"], 0, 4).join("");
+  const accepted = Array.from({ length: 2000 }, () => `${text()}*${text()}`).filter(
+    (pattern) => slotOfLine(`a GET ${pattern}`, 64) >= 0,
+  );
+  expect(accepted.length).toBeGreaterThan(100);
+  expect(
+    accepted.map((pattern) => pattern.replace("*", text())).filter((key) => slotOfKey(key) !== slotOfKey("a")),
+  ).toEqual([]);
+});
+
+test("the refusal says the way out, in a transaction too, and that way works at every node", async () => {
+  harness = await new Harness({ nodeCount: 2 }).start();
+  for (const node of [0, 1]) {
+    const client = await harness.raw(node);
+    client.send("SORT k BY w_*\r\nMULTI\r\nSORT_RO k GET w_*\r\nEXEC\r\n");
+    await waitFor(() => client.received.includes("EXECABORT"));
+    expect(client.received.match(/-CROSSSLOT Keys in request don't hash to the same slot\r/g)).toHaveLength(2);
+    client.received = "";
+    client.send("SADD {u}k 1 2\r\nMSET {u}w1 9 {u}w2 3\r\nSORT {u}k BY {u}w*\r\n");
+    await client.expect(`:${node === 0 ? 2 : 0}\r\n+OK\r\n*2\r\n$1\r\n2\r\n$1\r\n1\r\n`);
+  }
+});
+
+test("a SORT_RO whose link broke is not asked again behind a later write to a key of its pattern", async () => {
+  harness = await new Harness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] }).start();
+  const { links } = harness;
+  const client = await harness.raw(1);
+  links.hold("answers");
+  client.send(command("SORT_RO", "k", "GET", "w*") + command("SET", "w1", "later"));
+  await waitFor(() => links.arrived.length === 2);
+  links.cut();
+  await waitFor(() => client.received.includes("outcome unknown"));
+  expect(client.received).toMatch(/^-TRYAGAIN /);
+});

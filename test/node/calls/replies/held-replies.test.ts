@@ -1,0 +1,150 @@
+/** Replies that wait for the lease or for followers. */
+
+import { afterEach, describe, expect, test } from "vitest";
+import {
+  NO_REPLICAS,
+  STALE_READ,
+  UNCONFIRMED_WRITE,
+  UNREPLICATED_WRITE,
+} from "../../../../node/calls/replies/refusals.ts";
+import { MovingSlots } from "../../../support/moving-slots.ts";
+import { command } from "../../../support/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+let cluster: MovingSlots;
+afterEach(async () => {
+  const stopped = cluster.harness.stop();
+  await cluster.clock.advanceAsync(2000);
+  await stopped;
+});
+
+/** A client at the node. Node 0 leads the keys `a` and `b`. */
+async function start(node: number, minInSync = 0) {
+  cluster = await new MovingSlots().start(minInSync);
+  return await cluster.harness.raw(node);
+}
+
+const WRITES = [
+  ["a pipeline", "INCR b\r\nSTRLEN b\r\nINCR a\r\nPING\r\n", ":1\r\n:1\r\n:1\r\n+PONG\r\n"],
+  ["EXEC", "MULTI\r\nINCR b\r\nEXEC\r\n", "*1\r\n:1\r\n"],
+  ["EXEC with PING", "MULTI\r\nINCR b\r\nPING\r\nEXEC\r\n", "*2\r\n:1\r\n+PONG\r\n"],
+  ["a split write", "MSET a 1 b 1\r\n", "+OK\r\n"],
+  ["FLUSHDB", "SET b 1\r\nFLUSHDB\r\n", "+OK\r\n+OK\r\n"],
+  ["a long write", command("RPUSH", "b", ...new Array(20_000).fill("x")), ":20000\r\n"],
+];
+const withoutQueued = (text: string) => text.replace(/^\+OK\r\n(\+QUEUED\r\n)+/, "");
+
+describe.each([0, 1])("at node %i", (node) => {
+  test.each(WRITES)("%s is answered when the lease is back", async (_name, asked, replies) => {
+    const client = (await start(node)).send(asked);
+    await cluster.lapse();
+    await cluster.settle();
+    expect(withoutQueued(client.received)).toBe("");
+    cluster.regain();
+    await waitFor(() => withoutQueued(client.received) === replies);
+  });
+
+  test.each(WRITES)("%s is answered when a follower has it", async (_name, asked, replies) => {
+    const client = (await start(node, 1)).send(asked);
+    cluster.acknowledge(0);
+    await waitFor(() => cluster.indexOf(0) > 0);
+    await cluster.settle();
+    expect(withoutQueued(client.received)).toBe("");
+    cluster.acknowledge(9);
+    await waitFor(() => withoutQueued(client.received) === replies);
+  });
+
+  test("a failover during a lapse spoils the replies of its slot alone", async () => {
+    const client = (await start(node)).send("PING\r\nINCR b\r\nINCR a\r\nEXISTS c\r\nEXISTS {b}1\r\n");
+    await cluster.lapse();
+    cluster.harness.topology.lag(1);
+    cluster.bar(0);
+    cluster.move(0, 2);
+    cluster.bar(0, true);
+    cluster.regain();
+    await client.expect(`+PONG\r\n-${UNCONFIRMED_WRITE}\r\n:1\r\n:0\r\n`);
+    cluster.harness.topology.catchUp(1);
+    await client.expect(node === 0 ? `-${STALE_READ}\r\n` : ":0\r\n");
+  });
+
+  test("a lease that does not come back leaves a write in doubt", async () => {
+    const client = (await start(node)).send("INCR b\r\n");
+    await cluster.lapse();
+    await cluster.clock.advanceAsync(9200);
+    await client.expect(`-${UNCONFIRMED_WRITE}\r\n`);
+  });
+
+  test("a stall of the leader does not use up the wait for the lease", async () => {
+    const client = (await start(node)).send("INCR b\r\n");
+    await cluster.lapse();
+    const waiting = (await cluster.harness.raw(0)).send("INCR b\r\n");
+    await cluster.settle();
+    cluster.clock.stall(20_000);
+    await cluster.clock.advanceAsync(200);
+    cluster.regain();
+    await client.expect(":1\r\n");
+    await waiting.expect(":2\r\n");
+  });
+
+  test("a write waits for a follower as long as that is busy", async () => {
+    const client = (await start(node, 1)).send("INCR b\r\nINCR b\r\n");
+    cluster.acknowledge(0);
+    await waitFor(() => cluster.indexOf(0) === 2);
+    await cluster.settle();
+    cluster.node(0).calls.held.isBusy = () => true;
+    await cluster.clock.advanceAsync(12_000);
+    cluster.acknowledge(1);
+    await client.expect(":1\r\n");
+    cluster.node(0).calls.held.isBusy = () => false;
+    await cluster.clock.advanceAsync(300);
+    await client.expect(`-${UNREPLICATED_WRITE}\r\n`);
+  });
+
+  test("a pipeline runs ahead of the followers, and what they never get is in doubt", async () => {
+    const client = (await start(node, 1)).send("INCR b\r\n".repeat(10));
+    cluster.acknowledge(0);
+    await waitFor(() => cluster.indexOf(0) === 10);
+    cluster.acknowledge(2);
+    await client.expect(":1\r\n:2\r\n");
+    await cluster.clock.advanceAsync(9200);
+    await client.expect(`-${UNREPLICATED_WRITE}\r\n`.repeat(8));
+  });
+
+  test("a served pop waits for a follower and for the lease", async () => {
+    const client = (await start(node, 1)).send("BLPOP b 0\r\n");
+    await cluster.settle();
+    cluster.acknowledge(1);
+    (await cluster.harness.raw(0)).send("RPUSH b x\r\n");
+    await waitFor(() => cluster.indexOf(0) === 2);
+    await cluster.settle();
+    cluster.node(0).executors.lease.set(Number.NEGATIVE_INFINITY);
+    cluster.acknowledge(2);
+    await cluster.settle();
+    expect(client.received).toBe("");
+    cluster.regain();
+    await client.expect("*2\r\n$1\r\nb\r\n$1\r\nx\r\n");
+  });
+
+  test.each([true, false])("writes wait briefly, and together, for a follower that comes: %s", async (comes) => {
+    const client = (await start(node, 1)).send("INCR b\r\nINCR a\r\nEXISTS b\r\n");
+    cluster.acknowledge(-1);
+    await waitFor(() => cluster.listenerCount === 1);
+    if (comes) cluster.acknowledge(9);
+    else await cluster.clock.advanceAsync(2200);
+    await client.expect(comes ? ":1\r\n".repeat(3) : `${`-${NO_REPLICAS}\r\n`.repeat(2)}:0\r\n`);
+  });
+});
+
+test("what a turn's append gives to the links is written before any reply", async () => {
+  await start(0);
+  const { executors, calls } = cluster.node(0);
+  const links = [...(cluster.harness.links.peers[0]?.links ?? [])].filter(({ role }) => role === "acceptor");
+  executors.endTurn = () => {
+    for (const link of links) link.send("binlogSync", 1, { term: 1, lastIndex: 0, entries: [] });
+    return undefined;
+  };
+  const queued = new Promise((resolve) => {
+    calls.turn.join({ onTurnEnd: () => resolve(links.map(({ queuedBytes }) => queuedBytes)) });
+  });
+  expect(await queued).toEqual([0, 0]);
+});

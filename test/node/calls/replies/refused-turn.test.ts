@@ -1,0 +1,56 @@
+/** A reply is an error exactly if the log has refused its entry, also when replication or the expirer ends turns too. */
+
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { commandNamed } from "../../../../node/commands/registry.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import type { SlotShard } from "../../../../node/shard/slot-shard.ts";
+import { type LinkedNode, LinkedNodes } from "../../../support/linked-nodes.ts";
+
+let nodes: LinkedNodes;
+let leader: LinkedNode;
+
+beforeEach(async () => {
+  nodes = await new LinkedNodes({ slots: 2, cacheBytes: 8 * 1024 * 1024 }).start();
+  leader = nodes.node(0);
+});
+
+afterEach(async () => {
+  leader.files.failWriteWith = undefined;
+  await nodes.stop();
+});
+
+const shardOf = (slot: number) => leader.plane.executors.find(tableId(1), slot) as SlotShard;
+
+/** Executes a write as a client's call does. Says what its client is told, and whether the log has it. */
+async function write(slot: number): Promise<{ isAcknowledged: boolean; isLogged: boolean }> {
+  const shard = shardOf(slot);
+  expect(shard.execute(commandNamed("set"), Argv.of("SET", "k", "v"), new ReplyWriter())).toBe("done");
+  const { index } = shard.log;
+  const error = await leader.calls.turn.ended();
+  return { isAcknowledged: error === undefined, isLogged: shard.log.index >= index };
+}
+
+test("a refused write is not acknowledged when the turn before it was refused too", async () => {
+  const { executors } = leader.plane;
+  executors.onWritten(shardOf(0), () => executors.requestEnd());
+  leader.files.failWriteWith = "EIO";
+  shardOf(0).advanceTime();
+  executors.requestEnd();
+  await nextTurn();
+  expect(await write(1)).toEqual({ isAcknowledged: false, isLogged: false });
+});
+
+test("a logged write gets no error because of an entry that was refused before it", async () => {
+  leader.files.failWriteWith = "EIO";
+  shardOf(0).advanceTime();
+  leader.plane.executors.requestEnd();
+  const later = nextTurn().then(() => {
+    leader.files.failWriteWith = undefined;
+    return write(1);
+  });
+  leader.calls.turn.schedule();
+  expect(await later).toEqual({ isAcknowledged: true, isLogged: true });
+});

@@ -1,0 +1,169 @@
+/** What clients of a consistent table see while the followers' disks do not sync. */
+
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
+import { commandNamed } from "../../../../node/commands/registry.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { type LinkedNode, LinkedNodes } from "../../../support/linked-nodes.ts";
+import { ListeningClient } from "../../../support/listening-client.ts";
+import { ONE_SLOT } from "../../../support/test-log.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+let nodes: LinkedNodes;
+let leader: LinkedNode;
+let followers: [LinkedNode, LinkedNode];
+let clients: ListeningClient[];
+
+beforeEach(async () => {
+  nodes = await new LinkedNodes({ slots: 4, cacheBytes: 8 * 1024 * 1024, isConsistent: true }).start();
+  leader = await nodes.elected();
+  followers = [0, 1, 2].map((index) => nodes.node(index)).filter((node) => node !== leader) as typeof followers;
+  clients = [];
+});
+
+afterEach(async () => {
+  for (const client of clients) client.socket.destroy();
+  for (const node of [leader, ...followers]) node.files.releaseSyncs();
+  await nodes.stop();
+  expect(nodes.complaints).toEqual([]);
+});
+
+async function connect(node: LinkedNode, ...lines: string[]): Promise<ListeningClient> {
+  const client = new ListeningClient(node.server.port);
+  clients.push(client);
+  for (const line of lines) await client.call(line);
+  client.all.length = 0;
+  return client;
+}
+
+const shardsOf = ({ plane }: LinkedNode) => [...plane.executors.all()].filter(({ table }) => table === tableId(1));
+const sum = (numbers: number[]) => numbers.reduce((a, b) => a + b, 0);
+const loggedCount = (node: LinkedNode) => sum(shardsOf(node).map(({ log }) => log.index));
+const executedCount = () => sum(shardsOf(leader).map(({ commandCount }) => commandCount));
+
+function holdSyncs(): void {
+  for (const { files } of followers) files.holdsSyncs = true;
+}
+
+/** Waits until the leader has executed a command, and all that it may have sent because of it has arrived. */
+async function executed(send: () => unknown): Promise<void> {
+  const before = executedCount();
+  send();
+  await waitFor(() => executedCount() > before, { what: "the command to be executed" });
+  await waitFor(() => followers.every((node) => loggedCount(node) === loggedCount(leader)), { what: "the entries" });
+  for (const node of [leader, ...followers]) await (await connect(node, "select other")).call("incr passed");
+}
+
+it("holds writes, reads and errors at every node until one follower has synced, and no other table", async () => {
+  const [writer, local] = [await connect(leader), await connect(leader)];
+  const [forwarded, wrong] = [await connect(followers[0]), await connect(followers[1])];
+  const all = [writer, local, forwarded, wrong];
+  holdSyncs();
+  await executed(() => writer.call("set k v"));
+  await executed(() => local.call("mget k elsewhere"));
+  await executed(() => forwarded.call("get k"));
+  await executed(() => wrong.call("lpush k x"));
+  expect(all.flatMap((client) => client.all)).toEqual([]);
+  followers[1].files.releaseSyncs();
+  await waitFor(() => all.every((client) => client.all.length > 0), { what: "the replies" });
+  expect(all.flatMap((client) => client.all)).toEqual([
+    "OK",
+    ["v", null],
+    "v",
+    { error: expect.stringContaining("WRONGTYPE") },
+  ]);
+});
+
+it("sends publications of scripts, keyspace events and invalidations only after the commit", async () => {
+  const writer = await connect(leader, "set k old", "config set notify-keyspace-events K$");
+  const listeners = [];
+  for (const node of [leader, followers[0]]) {
+    listeners.push(await connect(node, "subscribe news"), await connect(node, "subscribe __keyspace@0__:k"));
+    listeners.push(await connect(node, "hello 3", "client tracking on", "get k"));
+  }
+  holdSyncs();
+  await executed(() =>
+    writer.call(["eval", "redis.call('set', 'k', 'new') redis.call('publish', 'news', 'set')", "1", "k"]),
+  );
+  expect(listeners.flatMap(({ all }) => all)).toEqual([]);
+  followers[0].files.releaseSyncs();
+  const pushes = [
+    ["message", "news", "set"],
+    ["message", "__keyspace@0__:k", "set"],
+    ["invalidate", ["k"]],
+  ];
+  expect((await Promise.all(listeners.map((client) => client.take(1)))).flat()).toEqual([...pushes, ...pushes]);
+});
+
+it("holds the timeout of a pop behind the write that emptied its list", async () => {
+  const [taker, waiter] = [await connect(leader, "rpush list x"), await connect(leader)];
+  holdSyncs();
+  await executed(() => taker.call("lpop list"));
+  await executed(() => waiter.call("blpop list 0.01"));
+  await waitFor(async () => `${await (await connect(leader)).call("info clients")}`.includes("blocked_clients:0"), {
+    what: "the timeout",
+  });
+  expect(waiter.all).toEqual([]);
+  followers[0].files.releaseSyncs();
+  await waitFor(() => waiter.all.length > 0, { what: "the reply" });
+  expect(waiter.all).toEqual([null]);
+});
+
+it("shows a READONLY client only what is committed, and keeps the rest out of the database", async () => {
+  const [writer, reader] = [await connect(leader, "set k old"), await connect(followers[0], "readonly")];
+  await waitFor(async () => (await reader.call("get k")) === "old", { what: "the follower to execute it" });
+  holdSyncs();
+  await executed(() => writer.call("set k new"));
+  const saved = leader.plane.save();
+  expect(await reader.call("get k")).toBe("old");
+  expect(shardsOf(leader).filter(({ data, commitIndex }) => data.storedIndex > commitIndex)).toEqual([]);
+  followers[1].files.releaseSyncs();
+  await saved;
+  expect(shardsOf(leader).filter(({ data, state }) => data.storedIndex !== state.index)).toEqual([]);
+});
+
+/** Sets a key that has expired after the slot's last entry, and that nobody has looked at since. */
+async function expire(client: ListeningClient): Promise<number> {
+  leader.plane.setActiveExpiry(false);
+  await client.call("set k v px 50");
+  const expiresMs = Math.max(...shardsOf(leader).map(({ state }) => state.nowMs)) + 50;
+  await waitFor(() => Date.now() > expiresMs, { what: "the expiry" });
+  return expiresMs;
+}
+
+/** Whether a majority would give the next leader a time at which the key is gone. */
+function hasCommittedTime(expiresMs: number): boolean {
+  return shardsOf(leader).some(({ state, commitIndex }) => state.nowMs >= expiresMs && commitIndex >= state.index);
+}
+
+it("commits the time before it says that a key has expired, also when its disk is low", async () => {
+  const client = await connect(leader);
+  const expiresMs = await expire(client);
+  leader.plane.room.watermarkBytes = Number.MAX_SAFE_INTEGER;
+  expect(nodes.complaints.splice(0)).toMatchObject([{ requiredBytes: Number.MAX_SAFE_INTEGER }]);
+  expect(await client.call("set other v")).toEqual({ error: expect.stringMatching(/^OOM/) });
+  expect(await client.call("get k")).toBe(null);
+  expect(hasCommittedTime(expiresMs)).toBe(true);
+});
+
+it("logs the time for a read of an expired key before a long script takes the table", async () => {
+  const expiresMs = await expire(await connect(leader));
+  const { executors } = leader.plane;
+  for (const shard of shardsOf(leader)) shard.execute(commandNamed("get"), Argv.of("GET", "k"), new ReplyWriter());
+  const hold = executors.scriptRuns.hold({ table: tableId(1), slot: 0 }, ONE_SLOT);
+  executors.endTurn();
+  expect(shardsOf(leader).every(({ state }) => state.nowMs >= expiresMs)).toBe(true);
+  hold.release();
+});
+
+it("says whether a command may have been executed when no commit comes", { timeout: 60_000 }, async () => {
+  const [writer, reader] = [await connect(leader), await connect(leader)];
+  holdSyncs();
+  await executed(() => writer.call("set k v"));
+  expect(await reader.call("get k")).toEqual({ error: expect.stringMatching(/^TRYAGAIN/) });
+  await waitFor(() => writer.all.length > 0, { what: "the reply" });
+  expect(writer.all).toEqual([{ error: expect.stringMatching(/^ERR outcome unknown/) }]);
+  followers[0].files.releaseSyncs();
+  expect(await reader.call("get k")).toBe("v");
+});

@@ -1,0 +1,69 @@
+/** Who has to wait for whom. Time here is what the test says that a command takes, so no machine's speed is asserted. */
+
+import { afterEach, expect, test } from "vitest";
+import { command, Harness, type HarnessNode } from "../../../support/server-harness.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+let harness: Harness | undefined;
+afterEach(() => harness?.stop());
+
+/** Two nodes. At node 0, which leads the slot, each command but GET takes `costMs`. */
+async function start(costMs: number) {
+  const clock = new VirtualClock();
+  const own = await new Harness({ clock, nodeCount: 2, tables: [{ name: "default", slots: 1 }] }).start();
+  harness = own;
+  const [executor] = own.executors.leading(1 as never);
+  if (executor === undefined) throw new Error("node 0 leads the slot");
+  const execute = executor.execute.bind(executor);
+  const executed: string[] = [];
+  const turnMs = new Map<number, number>();
+  executor.execute = (what, argv, reply) => {
+    const takenMs = what.name === "get" ? 0 : costMs;
+    executed.push(what.name);
+    clock.advance(takenMs);
+    turnMs.set(own.executors.turnCount, (turnMs.get(own.executors.turnCount) ?? 0) + takenMs);
+    return execute(what, argv, reply);
+  };
+  return { own, executed, longestTurnMs: () => Math.max(...turnMs.values()) };
+}
+
+const ELEMENTS = new Array(2000).fill("e");
+
+test.each([
+  { name: "rpush", node: 0, rest: ELEMENTS, reply: ":2000\r\n" },
+  { name: "rpush", node: 1, rest: ELEMENTS, reply: ":2000\r\n" },
+  { name: "sinter", node: 0, rest: [], reply: "*0\r\n" },
+  { name: "sinter", node: 1, rest: [], reply: "*0\r\n" },
+])("a GET passes forty slow $name at node $node", async ({ name, node, rest, reply }) => {
+  const { own, executed, longestTurnMs } = await start(10);
+  const clients = await Promise.all(Array.from({ length: 41 }, () => own.raw(node)));
+  for (const client of clients) await client.send(command("PING")).expect("+PONG\r\n");
+  for (const [i, client] of clients.entries()) client.send(i < 40 ? command(name, i, ...rest) : command("GET", "a"));
+  for (const [i, client] of clients.entries()) await client.expect(i < 40 ? reply : "$-1\r\n", 30_000);
+  expect(executed.indexOf("get")).toBeLessThan(20);
+  expect(longestTurnMs()).toBeLessThanOrEqual(20);
+});
+
+test("a long pipeline of quick commands has its share of each turn", async () => {
+  const { own, longestTurnMs } = await start(0.01);
+  const client = await own.raw();
+  await client.send(command("SET", "a", 1).repeat(20_000)).expect("+OK\r\n".repeat(20_000), 30_000);
+  expect(longestTurnMs()).toBeLessThan(20);
+});
+
+test("clients that all send large values are read a few megabytes a turn", async () => {
+  const { own } = await start(0);
+  const { server, executors } = own.nodes[0] as HarnessNode;
+  const clients = await Promise.all(Array.from({ length: 12 }, () => own.raw()));
+  await waitFor(() => server.clients.count === 12);
+  const endTurn = executors.endTurn.bind(executors);
+  const readBytes = [0];
+  executors.endTurn = () => {
+    readBytes.push(server.statistics.inputBytes);
+    return endTurn();
+  };
+  for (const client of clients) client.send(command("LPUSHX", "none", "v".repeat(2_000_000)));
+  for (const client of clients) await client.expect(":0\r\n", 30_000);
+  expect(Math.max(...readBytes.map((sum, i) => sum - (readBytes[i - 1] ?? 0)))).toBeLessThan(5_000_000);
+});

@@ -1,0 +1,117 @@
+/** Commands that run in steps, as their clients see them. */
+
+import { afterEach, expect, test } from "vitest";
+import { replyLimit } from "../../../../node/resp/limits.ts";
+import { command, Harness } from "../../../support/server-harness.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const VALUE = "0123456789".repeat(300_000);
+const REPLY = `$${VALUE.length}\r\n${VALUE}\r\n`;
+const LIMIT = { ...replyLimit };
+const PATIENCE_MS = 30_000;
+
+let harness: Harness | undefined;
+afterEach(async () => {
+  Object.assign(replyLimit, LIMIT);
+  await harness?.stop();
+});
+
+/** Two nodes, of which node 0 leads the slot of `b`, a long string. `runs` are those that have begun and not ended. */
+async function start() {
+  const clock = new VirtualClock();
+  const own = await new Harness({ clock, nodeCount: 2, tables: [{ name: "default", slots: 2 }] }).start();
+  harness = own;
+  const other = await own.raw();
+  await other.send(command("SET", "b", VALUE)).expect("+OK\r\n", PATIENCE_MS);
+  const [executor] = own.executors.leading(1 as never);
+  if (executor === undefined) throw new Error("node 0 leads a slot");
+  const beginLong = executor.beginLong.bind(executor);
+  const runs = { count: 0, most: 0 };
+  executor.beginLong = (what, argv) => {
+    const run = beginLong(what, argv);
+    runs.most = Math.max(runs.most, ++runs.count);
+    const cancel = () => {
+      runs.count--;
+      run.cancel();
+    };
+    return { step: (reply) => run.step(reply), loaded: () => run.loaded(), cancel };
+  };
+  /** Lets time pass until the condition holds. */
+  const until = (isTrue: () => boolean, stepMs = 1) =>
+    waitFor(() => {
+      clock.advance(stepMs);
+      return isTrue();
+    });
+  return { own, other, executor, runs, until };
+}
+
+test.each([0, 1])("a pipeline at node %i has long replies, short ones and writes in their order", async (node) => {
+  const { own, until } = await start();
+  const client = await own.raw(node);
+  client.send((command("GET", "b") + command("STRLEN", "b")).repeat(5) + command("DEL", "b") + command("GET", "b"));
+  client.socket.end();
+  await until(() => client.isClosed);
+  await client.expect(`${`${REPLY}:${VALUE.length}\r\n`.repeat(5)}:1\r\n$-1\r\n`);
+});
+
+test("four run at once; without memory they wait, and small commands do not", async () => {
+  const { own, other, runs, until } = await start();
+  const clients = await Promise.all(Array.from({ length: 8 }, () => own.raw()));
+  await waitFor(() => own.nodes[0]?.server.clients.count === 9);
+  replyLimit.hasRoom = () => false;
+  for (const client of clients) client.send(command("GET", "b"));
+  await waitFor(() => runs.most > 1 && runs.count === 1);
+  await other.send(command("STRLEN", "b")).expect(`:${VALUE.length}\r\n`);
+  replyLimit.hasRoom = () => true;
+  await until(() => clients.every(({ received }) => received.length === REPLY.length));
+  for (const client of clients) await client.expect(REPLY);
+  expect(runs).toEqual({ count: 0, most: 4 });
+});
+
+test("one that finds no memory for seconds gets an error", async () => {
+  const { other, runs, until } = await start();
+  replyLimit.hasRoom = () => false;
+  other.send(command("GET", "b"));
+  await until(() => other.received !== "", 1000);
+  expect([other.received.slice(0, 5), runs.count]).toEqual(["-OOM ", 0]);
+});
+
+test("a node that has no memory for a peer's reply asks again", async () => {
+  const { own, runs, until } = await start();
+  replyLimit.hasRoom = () => runs.count > 0 || own.links.arrived.length > 1;
+  const client = (await own.raw(1)).send(command("GET", "b"));
+  await until(() => client.received !== "");
+  await client.expect(REPLY, PATIENCE_MS);
+  expect(own.links.arrived).toEqual(["GET", "GET"]);
+});
+
+test.each(["its client leaves", "its slot stops serving"])("a run lets go of its key when %s", async (what) => {
+  const { own, other, executor, runs, until } = await start();
+  let askedCount = 0;
+  replyLimit.hasRoom = () => ++askedCount === 1;
+  const client = (await own.raw()).send(command("GET", "b"));
+  await waitFor(() => askedCount > 1);
+  replyLimit.hasRoom = () => true;
+  if (what === "its client leaves") client.socket.resetAndDestroy();
+  else executor.isServing = false;
+  await until(() => runs.count === 0, executor.isServing ? 0 : 10);
+  executor.isServing = true;
+  await other.send(command("SET", "b", "new")).expect("+OK\r\n");
+  await until(() => client.isClosed || client.received === "$3\r\nnew\r\n");
+});
+
+test("a reply has its limit while it grows, and the parts of an MGET have it together", async () => {
+  const { other } = await start();
+  replyLimit.bytes = 300_000;
+  const half = "v".repeat(200_000);
+  other.send(command("GET", "b") + command("MSET", "a", half, "c", half) + command("MGET", "a", "c") + command("PING"));
+  await waitFor(() => other.received.endsWith("+PONG\r\n"));
+  expect(other.received).toMatch(/^-ERR the reply is too large.*\r\n\+OK\r\n-ERR the reply is too large.*\r\n\+PONG/);
+});
+
+test("a peer's reply is kept without memory where the client's next command has deleted the value", async () => {
+  const { own, runs } = await start();
+  replyLimit.hasRoom = () => runs.count > 0;
+  await (await own.raw(1)).send(command("GET", "b") + command("DEL", "b")).expect(`${REPLY}:1\r\n`, PATIENCE_MS);
+});

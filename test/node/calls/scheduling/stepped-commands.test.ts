@@ -1,0 +1,117 @@
+/** Commands that lock their keys, and replies that pass the output limit, as clients see them. */
+
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { SteppedRun } from "../../../../node/shard/long-runs/stepped-run.ts";
+import { command, Harness } from "../../../support/server-harness.ts";
+import { elements } from "../../../support/test-run.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const MIB = 1024 * 1024;
+const COUNT = 10_000;
+const PATIENCE_MS = 30_000;
+
+let harness: Harness | undefined;
+afterEach(() => harness?.stop());
+
+/** Node 0 leads the slots of the keys `a` and `b`, and node 1 that of `c`. */
+async function start(): Promise<Harness> {
+  harness = await new Harness({ nodeCount: 3, tables: [{ name: "default", slots: 4 }] }).start();
+  return harness;
+}
+
+describe.each([0, 1])("at node %i", (node) => {
+  test("only the writes to its keys wait for a command in steps", async () => {
+    const own = await start();
+    const [client, writer, script, other] = await Promise.all([
+      own.raw(node),
+      own.raw(node),
+      own.raw(node),
+      own.raw(node),
+    ]);
+    await client
+      .send(command("SADD", "b", ...elements(COUNT, (i) => [i]).map(String)))
+      .expect(`:${COUNT}\r\n`, PATIENCE_MS);
+    const [executor] = own.executors.leading(1 as never);
+    if (executor === undefined) throw new Error("node 0 leads a slot");
+    const beginLong = executor.beginLong.bind(executor);
+    const gate = Promise.withResolvers<void>();
+    let stepCount = 0;
+    let runCount = 0;
+    executor.beginLong = (...what) => {
+      const run = beginLong(...what);
+      runCount++;
+      // The run stands still after its first step, until the gate opens.
+      const step = (reply: ReplyWriter) => (++stepCount === 2 ? "miss" : run.step(reply));
+      return { step, loaded: () => gate.promise, cancel: () => run.cancel() };
+    };
+    client.send(command("SUNIONSTORE", "{b}copy", "b"));
+    await waitFor(() => stepCount === 2);
+    writer.send(command("SADD", "b", "late") + command("SCARD", "{b}copy"));
+    script.send(command("EVAL", "return redis.call('del', '{b}copy2')", "1", "{b}copy2"));
+    await other
+      .send(command("SET", "{b}other", "x") + command("SCARD", "b") + command("EXISTS", "{b}copy"))
+      .expect(`+OK\r\n:${COUNT}\r\n:0\r\n`);
+    expect([client.received, writer.received, script.received]).toEqual(["", "", ""]);
+    gate.resolve();
+    await client.expect(`:${COUNT}\r\n`, PATIENCE_MS);
+    await writer.expect(`:1\r\n:${COUNT}\r\n`);
+    await script.expect(":0\r\n");
+    expect(runCount).toBe(1);
+  });
+
+  test("a RENAME in steps over two slots wakes a blocked pop and breaks a watch", async () => {
+    harness = await new Harness({ nodeCount: 2, tables: [{ name: "default", slots: 4, leaders: "Together" }] }).start();
+    const own = harness;
+    const [client, popper, watcher] = await Promise.all([own.raw(node), own.raw(node), own.raw(node)]);
+    await client
+      .send(command("RPUSH", "a", ...elements(COUNT, (i) => [i]).map(String)))
+      .expect(`:${COUNT}\r\n`, PATIENCE_MS);
+    await watcher.send(command("WATCH", "a")).expect("+OK\r\n");
+    popper.send(command("BRPOP", "b", "0"));
+    const step = vi.spyOn(SteppedRun.prototype, "step");
+    onTestFinished(() => step.mockRestore());
+    await client.send(command("RENAME", "a", "b")).expect("+OK\r\n", PATIENCE_MS);
+    expect(step.mock.calls.length).toBeGreaterThan(5);
+    await popper.expect(`*2\r\n$1\r\nb\r\n$4\r\n${COUNT - 1}\r\n`);
+    await watcher.send("MULTI\r\nEXEC\r\n").expect("+OK\r\n*-1\r\n");
+  });
+
+  const WIDE = "x".repeat(10_000);
+  const repeated = (...parts: string[]) => elements(6000, () => parts).map(String);
+
+  test.each([
+    ["SRANDMEMBER", command("SRANDMEMBER", "{b}set", "-6000")],
+    ["HRANDFIELD", command("HRANDFIELD", "{b}hash", "-6000", "WITHVALUES")],
+    ["ZRANDMEMBER", command("ZRANDMEMBER", "{b}zset", "-6000")],
+    ["MGET", command("MGET", ...repeated("b"))],
+    ["MGET over slots", command("MGET", "c", ...repeated("b"))],
+    ["HMGET", command("HMGET", "{b}hash", ...repeated("f"))],
+    ["SORT", command("SORT", "{b}list", ...repeated("GET", "{b}*"))],
+    ["EXEC", `MULTI\r\nSET b changed\r\n${command("SRANDMEMBER", "{b}set", "-6000")}EXEC\r\n`],
+  ])("a reply of %s stops growing at the output limit of the client's node", async (_name, asked) => {
+    const own = await start();
+    const [client, admin] = [await own.raw(node), await own.raw(node)];
+    admin.send(
+      command("SADD", "{b}set", WIDE) + command("HSET", "{b}hash", "f", WIDE) + command("ZADD", "{b}zset", "1", WIDE),
+    );
+    admin.send(command("RPUSH", "{b}list", "1") + command("MSET", "b", WIDE, "{b}1", WIDE));
+    admin.send(command("CONFIG", "SET", "client-output-buffer-limit", "normal 5mb 0 0"));
+    await admin.expect(`${":1\r\n".repeat(4)}+OK\r\n+OK\r\n`);
+    const { bulk } = ReplyWriter.prototype;
+    let builtBytes = 0;
+    ReplyWriter.prototype.bulk = function (buf, from = 0, to = buf.length) {
+      builtBytes += to - from;
+      bulk.call(this, buf, from, to);
+    };
+    try {
+      await client.send(asked).closed();
+    } finally {
+      ReplyWriter.prototype.bulk = bulk;
+    }
+    expect(builtBytes).toBeGreaterThan(5 * MIB - WIDE.length);
+    expect(builtBytes).toBeLessThan(8 * MIB);
+    expect(client.received).not.toContain("-ERR");
+    await admin.send(command("STRLEN", "b")).expect(`:${WIDE.length}\r\n`);
+  });
+});

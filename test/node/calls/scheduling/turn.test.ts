@@ -1,0 +1,93 @@
+import { expect, it } from "vitest";
+import { Turn } from "../../../../node/calls/scheduling/turn.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+it("appends once for all participants, and tells each before what comes at the end", async () => {
+  const events: string[] = [];
+  const turn = new Turn(
+    () => {
+      events.push("append");
+      return undefined;
+    },
+    (error) => {
+      throw error;
+    },
+  );
+  const participant = (name: string) => ({
+    onTurnEnd: () => {
+      events.push(name);
+      turn.atEnd(() => events.push(`after ${name}`));
+    },
+  });
+  turn.reply.ok();
+  turn.join(participant("a"));
+  turn.join(participant("b"));
+  turn.atEnd(() => events.push("end"));
+  expect(await turn.ended()).toBeUndefined();
+  expect(events).toEqual(["append", "a", "b", "end", "after a", "after b"]);
+  expect(turn.reply.length).toBe(0);
+});
+
+it("gives everybody the error of a failed append", async () => {
+  const turn = new Turn(
+    () => "MISCONF full",
+    () => {},
+  );
+  const errors: (string | undefined)[] = [];
+  turn.join({ onTurnEnd: (_reply, error) => errors.push(error) });
+  expect(await turn.ended()).toBe("MISCONF full");
+  expect(errors).toEqual(["MISCONF full"]);
+});
+
+it("reports what is thrown, and goes on", async () => {
+  const thrown: unknown[] = [];
+  const turn = new Turn(
+    () => undefined,
+    (error) => thrown.push(error),
+  );
+  turn.join({
+    onTurnEnd: () => {
+      throw new Error("broken");
+    },
+  });
+  void turn.ended();
+  await waitFor(() => thrown.length > 0);
+  expect(await turn.ended()).toBeUndefined();
+});
+
+it("puts off what would write between a participant's replies", async () => {
+  const turn = new Turn(
+    () => undefined,
+    () => {},
+  );
+  const events: string[] = [];
+  turn.isWriting = true;
+  turn.whenIdle(() => events.push("later"));
+  events.push("now");
+  turn.isWriting = false;
+  turn.whenIdle(() => events.push("at once"));
+  await Promise.resolve();
+  expect(events).toEqual(["now", "at once", "later"]);
+});
+
+it("places replies that were copied ahead without another copy, and all others at its end", () => {
+  const turn = new Turn(
+    () => undefined,
+    () => {},
+  );
+  const [run, other] = [Buffer.from("..:1\r\n:2\r\n.."), Buffer.from("..:3\r\n")];
+  const placed = (buf: Buffer, start: number) => {
+    const at = turn.place(buf, start, start + 4);
+    return turn.reply.buf.toString("latin1", at, at + 4);
+  };
+  turn.reply.ok();
+  turn.copyAhead({ buf: run, start: 2, end: 10 }, () => {
+    expect([placed(run, 6), placed(other, 2), placed(run, 2)]).toEqual([":2\r\n", ":3\r\n", ":1\r\n"]);
+  });
+  expect(turn.reply.length).toBe(5 + 8 + 4);
+  // The link's buffer has other bytes by now.
+  run.write(":9", 2);
+  expect(placed(run, 2)).toBe(":9\r\n");
+  turn.isWriting = true;
+  turn.copyAhead({ buf: run, start: 2, end: 10 }, () => expect(turn.reply.length).toBe(5 + 8 + 4 + 4));
+});
