@@ -16,7 +16,7 @@ import type { NodeId, TableId } from "../../meta/ids.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { type MonitorInterest, type MonitorLine, type MonitorMessage, monitorCodec } from "../../wire/bus/monitor.ts";
 import type { Client } from "../client.ts";
-import type { SessionMonitor, Switched } from "../commands/tracking-port.ts";
+import type { SessionMonitor, Switched } from "../commands/connection/tracking-port.ts";
 import type { ClientSession } from "../state/session.ts";
 import type { ClientList } from "./client-list.ts";
 import { formatLine, quoteCommand } from "./monitor-line.ts";

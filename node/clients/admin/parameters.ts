@@ -67,7 +67,7 @@ interface NodeSettings {
   readonly series: { limit: number };
 }
 
-/** It is checked here, and its value is that of the connection's table (commands/table-parameters.ts). */
+/** It is checked here, and its value is that of the connection's table (commands/server/table-parameters.ts). */
 const EVENTS: Parameter = {
   name: EVENTS_PARAMETER,
   value: "",

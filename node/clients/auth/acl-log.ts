@@ -9,7 +9,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import type { TableId } from "../../meta/ids.ts";
-import type { AclLogEntry } from "../commands/acl-port.ts";
+import type { AclLogEntry } from "../commands/acl/acl-port.ts";
 
 /** Kept for each target. Redis keeps 128 entries in all (acllog-max-len). */
 const MAX_LOGINS = 32;

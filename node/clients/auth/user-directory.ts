@@ -14,7 +14,7 @@ import { SEPARATORS } from "../../meta/acl/selector.ts";
 import { levelTooLowText } from "../../meta/protocol-version.ts";
 import { loginOf, USERS_LEVEL } from "../../meta/tables/table-users.ts";
 import { MAX_USER_WORDS, type UserStore } from "../../meta/tables/user-store.ts";
-import type { AclLogEntry, SessionAcl, UserDescription } from "../commands/acl-port.ts";
+import type { AclLogEntry, SessionAcl, UserDescription } from "../commands/acl/acl-port.ts";
 import type { Access } from "./access.ts";
 import type { AclLog, AclLogFilter } from "./acl-log.ts";
 

@@ -17,7 +17,7 @@ import { permit, permitsChannel } from "../../commands/table/permit.ts";
 import { type DeniedCommand, denialText, execDenialText, objectOf } from "../../commands/table/permit-texts.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Client } from "../client.ts";
-import type { AclContext } from "../commands/acl-port.ts";
+import type { AclContext } from "../commands/acl/acl-port.ts";
 import type { Session } from "../commands/session.ts";
 import { refuse } from "../commands/session-rows.ts";
 import { CommandPlan } from "../dispatch/command-plan.ts";

@@ -1,27 +1,27 @@
 /** All commands of the connection, the node and the cluster: what registry.ts is for commands over data. */
 
 import type { SessionCommand } from "../../commands/table/command.ts";
-import { aclCommands } from "./acl.ts";
-import { clientCommands } from "./client.ts";
-import { clusterCommands } from "./cluster.ts";
-import { commandTableCommands } from "./command-table.ts";
-import { connectionCommands } from "./connection.ts";
-import { debugCommands } from "./debug.ts";
-import { habitCommands } from "./habits.ts";
-import { latencyCommands } from "./latency.ts";
-import { memoryCommands } from "./memory-report.ts";
-import { moduleCommands } from "./modules.ts";
+import { aclCommands } from "./acl/acl.ts";
+import { clusterCommands } from "./cluster/cluster.ts";
+import { sentinelCommands } from "./cluster/sentinel.ts";
+import { clientCommands } from "./connection/client.ts";
+import { connectionCommands } from "./connection/connection.ts";
+import { pubsubCommands } from "./connection/pubsub.ts";
+import { monitorCommands } from "./connection/tracking.ts";
+import { transactionCommands } from "./connection/transactions.ts";
+import { waitCommands } from "./connection/waits.ts";
 import { objectHelpCommands } from "./object-help.ts";
-import { pubsubCommands } from "./pubsub.ts";
 import { restoreCommands } from "./restore.ts";
 import { scriptingCommands } from "./scripting.ts";
-import { sentinelCommands } from "./sentinel.ts";
-import { serverCommands } from "./server.ts";
+import { commandTableCommands } from "./server/command-table.ts";
+import { debugCommands } from "./server/debug.ts";
+import { habitCommands } from "./server/habits.ts";
+import { latencyCommands } from "./server/latency.ts";
+import { memoryCommands } from "./server/memory-report.ts";
+import { moduleCommands } from "./server/modules.ts";
+import { serverCommands } from "./server/server.ts";
 import type { Session } from "./session.ts";
 import { streamHelpCommands } from "./stream-help.ts";
-import { monitorCommands } from "./tracking.ts";
-import { transactionCommands } from "./transactions.ts";
-import { waitCommands } from "./waits.ts";
 
 export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...connectionCommands,

@@ -11,12 +11,12 @@ import type { Command, LaterReply } from "../../commands/table/command.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Topology, TopologyNode } from "../../meta/topology/topology.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
-import type { SessionAcl } from "./acl-port.ts";
-import type { SessionPubSub } from "./pubsub-port.ts";
+import type { SessionAcl } from "./acl/acl-port.ts";
+import type { SentinelView } from "./cluster/sentinel-port.ts";
+import type { SessionPubSub } from "./connection/pubsub-port.ts";
+import type { SessionMonitor, SessionTracking } from "./connection/tracking-port.ts";
 import type { SessionRestore } from "./restore-port.ts";
 import type { SessionScripts } from "./scripting-port.ts";
-import type { SentinelView } from "./sentinel-port.ts";
-import type { SessionMonitor, SessionTracking } from "./tracking-port.ts";
 
 /** What a connection said about itself. */
 export interface ClientIdentity {

@@ -10,7 +10,7 @@ import { socketAddress } from "../../base/network/host-port.ts";
 import { ADMIN_USER, type Tables } from "../../calls/tables.ts";
 import { Decoder } from "../../resp/decoder.ts";
 import { UNAUTHENTICATED_LIMITS } from "../../resp/limits.ts";
-import { type Login, readLogin } from "../commands/connection.ts";
+import { type Login, readLogin } from "../commands/connection/connection.ts";
 
 /** Connections of administrators beyond `maxclients`. */
 export const ADMIN_CONNECTIONS = 16;

@@ -21,8 +21,8 @@ import type { Announcer } from "../../shard/changes/announcer.ts";
 import { createClusterView } from "../admin/cluster-view.ts";
 import type { InfoText } from "../admin/info.ts";
 import type { ScriptDenials } from "../auth/script-denials.ts";
+import { answerWaitInScript } from "../commands/connection/waits.ts";
 import type { Session } from "../commands/session.ts";
-import { answerWaitInScript } from "../commands/waits.ts";
 import { refuseSentinelChannel } from "../sentinel/channels.ts";
 import { ClientSession, type SessionServices } from "../state/session.ts";
 

@@ -14,7 +14,7 @@ import { matchesGlob } from "../../datatypes/glob.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
 import { MAX_NAME_BYTES, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
-import type { SessionPubSub } from "../commands/pubsub-port.ts";
+import type { SessionPubSub } from "../commands/connection/pubsub-port.ts";
 import { TOO_MANY_VISITS, type Visitor, type Wish } from "../state/visits.ts";
 import type { Audience, Hearer } from "./audience.ts";
 import { findReach, visitorsOf } from "./event-channels.ts";

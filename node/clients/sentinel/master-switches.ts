@@ -12,7 +12,7 @@ import { render } from "../../calls/replies/replies.ts";
 import { DEFAULT_TABLE, type TableView } from "../../calls/tables.ts";
 import type { TopologyNode } from "../../meta/topology/topology.ts";
 import type { ClientList } from "../admin/client-list.ts";
-import { addressFor } from "../commands/told-addresses.ts";
+import { addressFor } from "../commands/cluster/told-addresses.ts";
 import type { Audience } from "../pubsub/audience.ts";
 import type { Interests } from "../pubsub/interests.ts";
 import { MAX_MATCH_STEPS } from "../pubsub/publisher.ts";

@@ -8,7 +8,7 @@ import type { Calls } from "../../calls/calls.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import type { SlotAssignment, TopologyNode } from "../../meta/topology/topology.ts";
-import type { Instance, Master, SentinelView } from "../commands/sentinel-port.ts";
+import type { Instance, Master, SentinelView } from "../commands/cluster/sentinel-port.ts";
 
 export type Cluster = Pick<Calls, "routes" | "asker" | "tables">;
 

@@ -10,7 +10,8 @@ import { type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../../r
 import type { Protocol } from "../../resp/reply.ts";
 import { Access, isRefusal } from "../auth/access.ts";
 import type { RefusedLogin } from "../auth/acl-log.ts";
-import type { SessionAcl } from "../commands/acl-port.ts";
+import type { SessionAcl } from "../commands/acl/acl-port.ts";
+import type { SessionMonitor, SessionTracking } from "../commands/connection/tracking-port.ts";
 import type { SessionRestore } from "../commands/restore-port.ts";
 import type { SessionScripts } from "../commands/scripting-port.ts";
 import type {
@@ -26,7 +27,6 @@ import type {
   Session,
   SlowLogView,
 } from "../commands/session.ts";
-import type { SessionMonitor, SessionTracking } from "../commands/tracking-port.ts";
 import type { Subscriber } from "../pubsub/subscriber.ts";
 import { Transaction } from "./transactions.ts";
 import { Visitor, type Visitors } from "./visits.ts";

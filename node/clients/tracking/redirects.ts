@@ -10,7 +10,7 @@ import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { TrackingKind, TrackingMessage } from "../../wire/bus/tracking.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Client } from "../client.ts";
-import type { RedirectTarget } from "../commands/tracking-port.ts";
+import type { RedirectTarget } from "../commands/connection/tracking-port.ts";
 import { type Invalidation, pushInvalidation } from "./invalidation.ts";
 
 const FOUND = Buffer.of(1);

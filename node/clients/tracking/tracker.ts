@@ -10,7 +10,7 @@ import type { TableView } from "../../calls/tables.ts";
 import { permitsKey } from "../../commands/table/permit.ts";
 import { READ } from "../../meta/acl/selector.ts";
 import type { Client } from "../client.ts";
-import type { RedirectTarget, TrackingOptions, TrackingState } from "../commands/tracking-port.ts";
+import type { RedirectTarget, TrackingOptions, TrackingState } from "../commands/connection/tracking-port.ts";
 import type { Wish } from "../state/visits.ts";
 import { type Invalidation, KEY_BYTES, pushBrokenRedirect, pushInvalidation } from "./invalidation.ts";
 

@@ -13,7 +13,7 @@ import {
   type SessionTracking,
   type Switched,
   type TrackingOptions,
-} from "../commands/tracking-port.ts";
+} from "../commands/connection/tracking-port.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import type { ClientSession } from "../state/session.ts";
 import { TOO_MANY_VISITS, type Wish } from "../state/visits.ts";

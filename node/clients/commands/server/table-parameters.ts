@@ -1,0 +1,9 @@
+/** The one parameter of CONFIG that belongs to the connection's table instead of the node: `notify-keyspace-events`. */
+
+import { EVENTS_PARAMETER, parseEventClasses } from "../../../meta/event-classes.ts";
+
+/** The classes among checked changes; undefined where they are not changed. */
+export function findEventClasses(changes: readonly (readonly [name: string, value: string])[]): number | undefined {
+  const change = changes.find(([name]) => name.toLowerCase() === EVENTS_PARAMETER);
+  return change && parseEventClasses(change[1]);
+}

@@ -1,0 +1,155 @@
+import { afterEach, describe, expect, it } from "vitest";
+import { sessionCommands } from "../../../../../node/clients/commands/session-commands.ts";
+import { dataCommands } from "../../../../../node/commands/registry.ts";
+import { hasRedis, startBesideRedis } from "../../../../support/redis-side-by-side.ts";
+import { decodeReplies } from "../../../../support/reply-decoder.ts";
+import { command, Harness, type RawClient } from "../../../../support/server-harness.ts";
+import { waitFor } from "../../../../support/wait-for.ts";
+
+describe.runIf(hasRedis)("as on redis-server 7.0", () => {
+  const askBoth = startBesideRedis();
+  const ask = async (...words: readonly string[]) => (await askBoth(...words)).raw;
+
+  it.each(
+    [
+      ["WHOAMI", "WHOAMI x", "LIST", "LIST x", "USERS", "USERS x", "", "nope"],
+      ["GETUSER default", "GETUSER nobody", "GETUSER", "CAT", "CAT nope", "CAT a b"],
+      ["GENPASS 0", "GENPASS -1", "GENPASS 4097", "GENPASS x", "GENPASS 1 2"],
+      ["DRYRUN default get a", "DRYRUN default GET", "DRYRUN default nope", "DRYRUN nobody get a", "DRYRUN default"],
+      [
+        "DRYRUN default config",
+        "DRYRUN default config get a",
+        "DRYRUN default config nope a",
+        "DRYRUN default config|get a",
+      ],
+      ["LOG", "LOG x", "LOG -1", "LOG 1 2", "LOG reset", "DELUSER default", "DELUSER nobody", "DELUSER", "SETUSER"],
+    ].flat(),
+  )("ACL %s", async (line) => {
+    const { ours, theirs } = await ask("ACL", ...line.split(" ").filter((word) => word !== ""));
+    expect(ours).toBe(theirs);
+  });
+
+  it.each([
+    ["AUTH"],
+    ["AUTH", "default", "anything"],
+    ["AUTH", "nobody", "x"],
+    ["AUTH", "a", "b", "c"],
+    ["HELLO", "4"],
+    ["HELLO", "02"],
+    ["HELLO", "2", "AUTH", "default"],
+    ["HELLO", "2", "AUTH", "nobody", "x"],
+    ["SELECT", "0"],
+    ["SELECT", "99"],
+    ["SELECT", "99999999999999999999"],
+    ["RESET"],
+    ["CLIENT", "LIST", "ID", "0"],
+    ["CLIENT", "LIST", "ID", "x"],
+    ["CLIENT", "UNBLOCK", "1", "ERROR", "x"],
+    ["CLIENT", "UNBLOCK", "1", "x"],
+    ["CLIENT", "PAUSE", "1", "ALL", "x"],
+    ["CLIENT", "PAUSE", "1", "x"],
+    ["CLIENT", "KILL", "USER", "nobody"],
+    ["CLIENT", "KILL", "TYPE", "nope"],
+  ])("%s %s %s %s %s", async (...words) => {
+    const { ours, theirs } = await ask(...words.filter((word) => word !== undefined));
+    expect(ours).toBe(theirs);
+  });
+
+  it("ACL LOG has the same fields, but for the client's", async () => {
+    // Redis shows the command as it was typed.
+    await ask("auth", "somebody", "wrong");
+    await ask("hello", "2", "AUTH", "somebody", "wrong");
+    const fieldsOf = (reply: string) => {
+      const [entries] = decodeReplies(Buffer.from(reply, "latin1")) as [string[][]];
+      return entries.map((entry) => [...entry.slice(0, 11), ...entry.slice(12, 13)]);
+    };
+    const { ours, theirs } = await ask("ACL", "LOG", "2");
+    expect(fieldsOf(ours)).toEqual(fieldsOf(theirs));
+    expect(ours).toMatch(/ addr=127\.0\.0\.1:\d+ .* cmd=hello user=default /);
+  });
+
+  it("the categories of every command that Redis has, too", async () => {
+    const ours: Record<string, readonly string[]> = {};
+    const theirs: Record<string, readonly string[]> = {};
+    for (const known of [...dataCommands, ...sessionCommands]) {
+      const reply = await ask("COMMAND", "INFO", known.name);
+      const [[info]] = decodeReplies(Buffer.from(reply.theirs, "latin1")) as unknown as [[readonly string[][] | null]];
+      if (info === null) continue;
+      theirs[known.name] = (info[6] as string[]).toSorted();
+      ours[known.name] = known.categories.map((category) => `@${category}`).toSorted();
+    }
+    expect(ours).toEqual(theirs);
+    expect(Object.keys(ours).length).toBeGreaterThan(150);
+  });
+});
+
+describe("users that are tables", () => {
+  const tables = [
+    { name: "default", slots: 1 },
+    { name: "orders", slots: 1, password: "secret" },
+    { name: "sessions", slots: 1 },
+  ];
+  let harness: Harness | undefined;
+  afterEach(async () => {
+    await harness?.stop();
+    harness = undefined;
+  });
+
+  /** The decoded reply to the last of some commands. */
+  async function ask(client: RawClient, ...commands: readonly string[]): Promise<unknown> {
+    client.received = "";
+    client.send(commands.map((line) => command(...line.split(" "))).join("") + command("ECHO", "end"));
+    await waitFor(() => client.received.endsWith("$3\r\nend\r\n"));
+    return decodeReplies(Buffer.from(client.received, "latin1")).at(-2);
+  }
+
+  it("the administrator sees all, a table's connection itself", async () => {
+    harness = await new Harness({ tables, adminPassword: "root" }).start();
+    const [plain, orders, admin] = [await harness.raw(), await harness.raw(), await harness.raw()];
+    expect(await ask(plain, "ACL USERS")).toEqual(["default"]);
+    expect(await ask(plain, "ACL GETUSER orders")).toBeNull();
+    expect(await ask(orders, "AUTH orders secret", "ACL USERS")).toEqual(["orders"]);
+    // Who is in a table since before it had this password must not get its hash.
+    const [line] = (await ask(orders, "ACL LIST")) as [string];
+    expect(line).toMatch(/^user orders on ~\* &\* \+@all -.* -config\|set .* -shutdown/);
+    expect(await ask(admin, "AUTH admin root", "ACL USERS")).toEqual(["admin", "default", "orders", "sessions"]);
+    const lines = (await ask(admin, "ACL LIST")) as string[];
+    expect(lines[0]).toMatch(/^user admin on #[0-9a-f]{64} ~\* &\* \+@all$/);
+    expect(lines[2]).toMatch(/^user orders on #[0-9a-f]{64} ~\* /);
+    expect(lines[3]).toMatch(/^user sessions on nopass ~\* /);
+    expect(await ask(admin, "ACL DRYRUN orders CONFIG SET timeout 0")).toBe(
+      "This user has no permissions to run the 'config|set' command",
+    );
+    expect(await ask(admin, "ACL DRYRUN orders GET a")).toBe("OK");
+    expect(await ask(admin, "ACL SETUSER orders on")).toMatchObject({ error: /users cannot be created or changed/ });
+  });
+
+  it("ACL LOG shows the administrator all refused logins, a table's client those for its table", async () => {
+    harness = await new Harness({ tables, adminPassword: "root" }).start();
+    const [stranger, plain, orders, admin] = [
+      await harness.raw(),
+      await harness.raw(),
+      await harness.raw(),
+      await harness.raw(),
+    ];
+    await ask(stranger, "AUTH orders wrong", "AUTH admin wrong", "AUTH nobody wrong", "AUTH secret orders");
+    const usersIn = async (client: RawClient, login: string) =>
+      ((await ask(client, login, "ACL LOG")) as string[][]).map((entry) => entry[9]);
+    expect(await usersIn(orders, "AUTH orders secret")).toEqual(["orders"]);
+    expect(await usersIn(plain, "PING")).toEqual([]);
+    expect(await ask(orders, "ACL LOG RESET")).toBe("OK");
+    // A password that was given in place of the name is not shown.
+    expect(await usersIn(admin, "AUTH admin root")).toEqual(["(the password in place of the name)", "nobody", "admin"]);
+    expect(harness.nodes[0]?.server.clients.refusedLoginCount).toBe(4);
+  });
+
+  it("ACL GENPASS makes as many digits as the bits need, other ones each time", async () => {
+    harness = await new Harness({ tables }).start();
+    const client = await harness.raw();
+    expect(await ask(client, "ACL GENPASS 5")).toMatch(/^[0-9a-f]{2}$/);
+    expect(await ask(client, "ACL GENPASS 4096")).toMatch(/^[0-9a-f]{1024}$/);
+    const first = await ask(client, "ACL GENPASS");
+    expect(first).toMatch(/^[0-9a-f]{64}$/);
+    expect(await ask(client, "ACL GENPASS")).not.toBe(first);
+  });
+});
