@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { messageOf } from "../../node/base/errors.ts";
 import { makeDirectory } from "../../node/base/files/directories.ts";
 import { createServerCredentials, readClientAuthorities } from "../../node/base/tls/credentials.ts";
-import { CLIENT_CA_FILE } from "../api/v1alpha1/client-tls.ts";
+import { CLIENT_CA_FILE } from "../api/v1alpha1/cluster/client-tls.ts";
 import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifest.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable } from "../api/v1alpha1/pika-table.ts";

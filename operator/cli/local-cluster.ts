@@ -19,10 +19,10 @@ import type {
   TableSpec,
 } from "../../node/meta/api/manager-api.ts";
 import type { MoveSummary, MovesReply } from "../../node/meta/api/moves-api.ts";
-import { keyLayoutOf } from "../api/v1alpha1/distribution.ts";
-import { minInSyncOf } from "../api/v1alpha1/failover.ts";
-import { tablePlacementOf } from "../api/v1alpha1/placement.ts";
-import { ENGINE_FIELD, LEVEL_OF_ENGINE } from "../api/v1alpha1/storage-engines.ts";
+import { minInSyncOf } from "../api/v1alpha1/cluster/failover.ts";
+import { ENGINE_FIELD, LEVEL_OF_ENGINE } from "../api/v1alpha1/cluster/storage-engines.ts";
+import { keyLayoutOf } from "../api/v1alpha1/table/distribution.ts";
+import { tablePlacementOf } from "../api/v1alpha1/table/placement.ts";
 import { describeFinding } from "../diagnosis/finding.ts";
 import { findEngineBlockers } from "../diagnosis/rules/engines.ts";
 import { type DeferredField, putOrDefer, withoutDeferredTables } from "./deferred-fields.ts";

@@ -6,7 +6,7 @@
 import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 import { engineOf } from "../../node/meta/reports/engine-report.ts";
 import type { StorageEngine } from "../../node/meta/storage-engine.ts";
-import { engineFlagsOf } from "../api/v1alpha1/storage-engines.ts";
+import { engineFlagsOf } from "../api/v1alpha1/cluster/storage-engines.ts";
 import type { ProcessSpec } from "./supervisor.ts";
 
 export class LocalEngines {

@@ -8,7 +8,7 @@ import { previousKeyOf, readPasswords, type SecretKeyRef, type SecretLookup } fr
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../api/v1alpha1/pika-table.ts";
 import { secretValue } from "../api/v1alpha1/secret.ts";
-import { convertFeatures, type TableFeatures } from "../api/v1alpha1/table-features.ts";
+import { convertFeatures, type TableFeatures } from "../api/v1alpha1/table/features.ts";
 
 export interface LocalPasswords {
   /** "" for none. */

@@ -10,16 +10,16 @@ import type { OptionTable } from "../../node/base/options.ts";
 import type { StorageEngine } from "../../node/meta/storage-engine.ts";
 import { USERS_LEVEL } from "../../node/meta/tables/table-users.ts";
 import type { ClientRouting } from "../../node/meta/topology/topology.ts";
-import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../api/v1alpha1/consistency.ts";
-import { type KeyLayout, keyLayoutOf } from "../api/v1alpha1/distribution.ts";
-import { failoverOf, minInSyncOf } from "../api/v1alpha1/failover.ts";
-import { findHeldBelow, heldLevelOf } from "../api/v1alpha1/held-level.ts";
-import { findLevelFaults, LEVEL_IS_HELD } from "../api/v1alpha1/level-faults.ts";
+import { failoverOf, minInSyncOf } from "../api/v1alpha1/cluster/failover.ts";
+import { findHeldBelow, heldLevelOf } from "../api/v1alpha1/cluster/held-level.ts";
+import { findLevelFaults, LEVEL_IS_HELD } from "../api/v1alpha1/cluster/level-faults.ts";
+import { findConfigFault, liveConfigOf, startFlagsOf } from "../api/v1alpha1/cluster/node-config.ts";
 import type { Located, Manifest, ManifestProblem } from "../api/v1alpha1/manifest.ts";
-import { findConfigFault, liveConfigOf, startFlagsOf } from "../api/v1alpha1/node-config.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../api/v1alpha1/pika-table.ts";
-import { clusterPlacementOf, tablePlacementOf } from "../api/v1alpha1/placement.ts";
+import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../api/v1alpha1/table/consistency.ts";
+import { type KeyLayout, keyLayoutOf } from "../api/v1alpha1/table/distribution.ts";
+import { clusterPlacementOf, tablePlacementOf } from "../api/v1alpha1/table/placement.ts";
 import {
   type LocalBackup,
   type LocalRestore,

@@ -3,7 +3,7 @@
 import { hostPort } from "../../node/base/network/host-port.ts";
 import { shareMemory } from "../../node/base/process/memory-limit.ts";
 import { measurePlace } from "../../node/base/process/place.ts";
-import { CLIENT_CA_FILE } from "../api/v1alpha1/client-tls.ts";
+import { CLIENT_CA_FILE } from "../api/v1alpha1/cluster/client-tls.ts";
 import { clientCertificatePath } from "./local-client-certificates.ts";
 import type { LocalPlan } from "./local-plan.ts";
 import type { StateDirectory } from "./state-directory.ts";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { makeDirectory } from "../../node/base/files/directories.ts";
 import { issueAuthority, issueCertificate } from "../../node/base/tls/certificate-issuer.ts";
 import { createServerCredentials } from "../../node/base/tls/credentials.ts";
-import { bindingEntries } from "../api/v1alpha1/binding.ts";
+import { bindingEntries } from "../api/v1alpha1/table/binding.ts";
 import { writeClientCertificates } from "./local-client-certificates.ts";
 import type { LocalPlan } from "./local-plan.ts";
 import type { LocalCertificate } from "./local-tls.ts";

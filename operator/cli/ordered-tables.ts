@@ -2,7 +2,7 @@
 
 import type { TableReply } from "../../node/meta/api/manager-api.ts";
 import { describeIndexWait } from "../../node/meta/reports/ordered-keys-report.ts";
-import { distributionOf } from "../api/v1alpha1/distribution.ts";
+import { distributionOf } from "../api/v1alpha1/table/distribution.ts";
 import { formatCount, type Output } from "./output.ts";
 
 export function printOrderedTables(tables: readonly TableReply[], output: Output): void {

@@ -6,7 +6,7 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { NamedBackup } from "../../node/meta/api/backup-api.ts";
-import { specInForce } from "../api/v1alpha1/stored-spec.ts";
+import { specInForce } from "../api/v1alpha1/cluster/stored-spec.ts";
 import { type KubeObject, keyOf, namespaceOf, objectKey } from "../kube/core/api-object.ts";
 import type { ObjectStore } from "../kube/object-store.ts";
 import { PIKA_BACKUPS } from "../resources/kinds.ts";

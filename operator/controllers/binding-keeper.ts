@@ -3,8 +3,8 @@
  * PikaTable owns them, so they go with it. A Secret that is somebody else's is never touched, and at rest nothing is written.
  */
 
-import { OPTIONAL_KEYS } from "../api/v1alpha1/binding.ts";
-import { inheritedMetadata } from "../api/v1alpha1/inherited-metadata.ts";
+import { inheritedMetadata } from "../api/v1alpha1/cluster/inherited-metadata.ts";
+import { OPTIONAL_KEYS } from "../api/v1alpha1/table/binding.ts";
 import { statusOf } from "../kube/api-error.ts";
 import type { ChildCall } from "../kube/child-writer.ts";
 import { controllerUidOf, objectKey } from "../kube/core/api-object.ts";

@@ -7,7 +7,7 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
-import type { MonitoringStatus } from "../api/v1alpha1/monitoring.ts";
+import type { MonitoringStatus } from "../api/v1alpha1/cluster/monitoring.ts";
 import { statusOf } from "../kube/api-error.ts";
 import type { ChildCall } from "../kube/child-writer.ts";
 import { controllerUidOf, keyOf } from "../kube/core/api-object.ts";

@@ -5,7 +5,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { archiveOfRestore, type RestoreSpec } from "../api/v1alpha1/backup.ts";
-import { specInForce } from "../api/v1alpha1/stored-spec.ts";
+import { specInForce } from "../api/v1alpha1/cluster/stored-spec.ts";
 import { statusOf } from "../kube/api-error.ts";
 import type { ChildCall } from "../kube/child-writer.ts";
 import { controllerUidOf, objectKey, type Resource } from "../kube/core/api-object.ts";

@@ -3,7 +3,7 @@
  * and which objects hold it. Also the Secrets that are for clients. Pure.
  */
 
-import { BINDING_TYPE } from "../api/v1alpha1/binding.ts";
+import { BINDING_TYPE } from "../api/v1alpha1/table/binding.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
 import {
   AUTHORITIES_SINCE,

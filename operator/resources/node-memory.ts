@@ -6,7 +6,7 @@
 
 import { type OptionTable, readOptions } from "../../node/base/options.ts";
 import { DEFAULT_CACHE_BYTES, memoryLimitFor } from "../../node/base/process/memory-limit.ts";
-import type { NodeConfig } from "../api/v1alpha1/node-config.ts";
+import type { NodeConfig } from "../api/v1alpha1/cluster/node-config.ts";
 
 const MIB = 2 ** 20;
 

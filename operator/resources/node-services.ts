@@ -4,7 +4,7 @@
  */
 
 import { dropAbsent } from "../../node/base/plain-data.ts";
-import { expandTemplate, type TemplateValues } from "../api/v1alpha1/announce.ts";
+import { expandTemplate, type TemplateValues } from "../api/v1alpha1/cluster/announce.ts";
 import { labelsOf, NODE_LABEL, nodeSetName, PORTS, selectorOf } from "./child-names.ts";
 import { type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
 import { SERVICES } from "./kinds.ts";

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { hasCertificateSource } from "../api/v1alpha1/client-tls.ts";
+import { hasCertificateSource } from "../api/v1alpha1/cluster/client-tls.ts";
 import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
 import type { Role } from "./child-names.ts";

@@ -4,7 +4,7 @@
  */
 
 import { dropAbsent } from "../../node/base/plain-data.ts";
-import { CLIENT_CA_FILE, hasCertificateSource } from "../api/v1alpha1/client-tls.ts";
+import { CLIENT_CA_FILE, hasCertificateSource } from "../api/v1alpha1/cluster/client-tls.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { withInherited } from "../kube/core/inherited-keys.ts";
 import { affinityOf } from "./affinity.ts";

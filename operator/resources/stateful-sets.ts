@@ -4,8 +4,8 @@
  * re-created keeps its revision until its turn.
  */
 
+import { engineFlagsOf } from "../api/v1alpha1/cluster/storage-engines.ts";
 import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
-import { engineFlagsOf } from "../api/v1alpha1/storage-engines.ts";
 import { etcdEndpoints, etcdReplicas, managerUrls, metadataPrefix } from "./addresses.ts";
 import { etcdClientName, etcdPeerName } from "./certificates.ts";
 import {

@@ -10,9 +10,9 @@ import {
   CLUSTER_SPEC_RULES,
   ETCD_RULES,
   TLS_RULES,
-} from "../../operator/api/v1alpha1/cluster-rules.ts";
+} from "../../operator/api/v1alpha1/cluster/rules.ts";
 import { customResourceDefinitions } from "../../operator/api/v1alpha1/custom-resources.ts";
-import { TABLE_ROOT_RULES, TABLE_SPEC_RULES } from "../../operator/api/v1alpha1/table-rules.ts";
+import { TABLE_ROOT_RULES, TABLE_SPEC_RULES } from "../../operator/api/v1alpha1/table/rules.ts";
 import type { KubeObject, Resource } from "../../operator/kube/core/api-object.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { type ApiClient, connectApi } from "./api-client.ts";

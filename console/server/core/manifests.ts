@@ -5,10 +5,10 @@ import type { ZodType } from "zod";
 import { decodeWith } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
-import { TWO_REPLICAS_FAULT } from "../../../operator/api/v1alpha1/consistency.ts";
 import { API_VERSION } from "../../../operator/api/v1alpha1/fields.ts";
 import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { tableSpec } from "../../../operator/api/v1alpha1/pika-table.ts";
+import { TWO_REPLICAS_FAULT } from "../../../operator/api/v1alpha1/table/consistency.ts";
 import type { Manifest, ManifestChange } from "../../api/views.ts";
 import type { Target } from "./snapshot.ts";
 

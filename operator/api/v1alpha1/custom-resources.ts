@@ -5,14 +5,14 @@
 
 import type { z } from "zod";
 import { type StructuralSchema, toStructuralSchema } from "../structural-schema.ts";
-import { CLUSTER_ROOT_RULES } from "./cluster-rules.ts";
+import { CLUSTER_ROOT_RULES } from "./cluster/rules.ts";
+import { clusterStatus } from "./cluster/status.ts";
 import { API_GROUP, type ValidationRule } from "./fields.ts";
 import { BACKUP_ROOT_RULES, namedBackupSpec, namedBackupStatus } from "./pika-backup.ts";
 import { clusterSpec } from "./pika-cluster.ts";
-import { clusterStatus } from "./pika-cluster-status.ts";
 import { tableSpec } from "./pika-table.ts";
-import { tableStatus } from "./pika-table-status.ts";
-import { TABLE_ROOT_RULES } from "./table-rules.ts";
+import { TABLE_ROOT_RULES } from "./table/rules.ts";
+import { tableStatus } from "./table/status.ts";
 
 /** A CustomResourceDefinition as it is written to YAML or applied. */
 export type CustomResourceDefinition = { readonly [key: string]: unknown };

@@ -1,13 +1,15 @@
 /**
  * PikaCluster (pkc): what a user says of a cluster. The schema is the source of the type, of the static defaults
- * and of the CRD; field descriptions go into it. What it says beyond types is in cluster-rules.ts.
+ * and of the CRD; field descriptions go into it. What it says beyond types is in cluster/rules.ts.
  */
 
 import { z } from "zod";
 import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
-import { announceSpec } from "./announce.ts";
 import { backupSpec } from "./backup.ts";
-import { CLIENT_CERTIFICATES_NEED_TLS, CLUSTER_SPEC_RULES, ETCD_RULES, TLS_RULES } from "./cluster-rules.ts";
+import { announceSpec } from "./cluster/announce.ts";
+import { inheritedMetadata } from "./cluster/inherited-metadata.ts";
+import { monitoringSpec } from "./cluster/monitoring.ts";
+import { CLIENT_CERTIFICATES_NEED_TLS, CLUSTER_SPEC_RULES, ETCD_RULES, TLS_RULES } from "./cluster/rules.ts";
 import {
   API_VERSION,
   ATOMIC_LIST,
@@ -19,8 +21,6 @@ import {
   secretKeyRef,
   withRules,
 } from "./fields.ts";
-import { inheritedMetadata } from "./inherited-metadata.ts";
-import { monitoringSpec } from "./monitoring.ts";
 import { podTemplate } from "./pod-template.ts";
 
 /** The size of each etcd member's volume, also if the spec does not mention etcd. */

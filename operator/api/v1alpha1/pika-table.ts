@@ -1,6 +1,6 @@
 /**
  * PikaTable (pkt): a named, isolated keyspace of a cluster. The schema is the source of the type, of the static defaults
- * and of the CRD; field descriptions go into it. What it says beyond types is in table-rules.ts.
+ * and of the CRD; field descriptions go into it. What it says beyond types is in table/rules.ts.
  */
 
 import { z } from "zod";
@@ -9,8 +9,6 @@ import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../../../node/meta/tables/s
 import { EVICTION_POLICIES } from "../../../node/meta/tables/table-quota.ts";
 import { MAX_RULES_LENGTH } from "../../../node/meta/tables/table-users.ts";
 import { restoreSpec } from "./backup.ts";
-import { TWO_REPLICAS_FAULT } from "./consistency.ts";
-import { findDistributionFault } from "./distribution.ts";
 import {
   API_VERSION,
   ATOMIC_LIST,
@@ -22,6 +20,8 @@ import {
   secretKeyRef,
   withRules,
 } from "./fields.ts";
+import { TWO_REPLICAS_FAULT } from "./table/consistency.ts";
+import { findDistributionFault } from "./table/distribution.ts";
 import {
   EVICTION_NEEDS_LIMIT,
   QUOTA_RULES,
@@ -29,7 +29,7 @@ import {
   SPLIT_KEYS_RULES,
   TABLE_SPEC_RULES,
   USER_RULES,
-} from "./table-rules.ts";
+} from "./table/rules.ts";
 
 /** 1, 2, 4 … 16384. */
 const SLOT_COUNTS = Array.from({ length: 15 }, (_, power) => 2 ** power);

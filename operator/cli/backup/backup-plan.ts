@@ -12,7 +12,7 @@ import {
   NO_ARCHIVE_FAULT,
   OPTIONAL_CREDENTIAL_KEYS,
 } from "../../api/v1alpha1/backup.ts";
-import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";
+import { findHeldBelow } from "../../api/v1alpha1/cluster/held-level.ts";
 import type { Located, Manifest, ManifestProblem } from "../../api/v1alpha1/manifest.ts";
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../../api/v1alpha1/pika-table.ts";

@@ -4,7 +4,7 @@
  */
 
 import { findValidityFault } from "../../../node/base/tls/validity.ts";
-import { CLIENT_CA_FILE, hasCertificateSource } from "../../api/v1alpha1/client-tls.ts";
+import { CLIENT_CA_FILE, hasCertificateSource } from "../../api/v1alpha1/cluster/client-tls.ts";
 import { decodeValues } from "../../api/v1alpha1/passwords.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { Secret } from "../../kube/secret-reader.ts";

@@ -1,7 +1,7 @@
 /** The status of a PikaCluster, from the observation, the managers' findings and the tasks' results. Pure. */
 
 import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
-import { MAX_ZONES } from "../../api/v1alpha1/pika-cluster-status.ts";
+import { MAX_ZONES } from "../../api/v1alpha1/cluster/status.ts";
 import { type Condition, isWritten } from "../../kube/core/status-change.ts";
 import { selectorOf } from "../../resources/child-names.ts";
 import { inputHash } from "../../resources/pod-inputs.ts";

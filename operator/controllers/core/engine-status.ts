@@ -1,7 +1,7 @@
 /** What the status says about storage engines: the counts, the progress and blockers of a conversion, and the recommendation. Pure. */
 
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
-import { ENGINE_FIELD, LEVEL_OF_ENGINE, membersOf } from "../../api/v1alpha1/storage-engines.ts";
+import { ENGINE_FIELD, LEVEL_OF_ENGINE, membersOf } from "../../api/v1alpha1/cluster/storage-engines.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { ClusterObservation, ClusterStatus, LeadingManager, LiveCluster } from "./cluster-observation.ts";
 import { makeCondition } from "./conditions.ts";

@@ -10,8 +10,13 @@ import {
   EXTERNAL_ACCESS_LEVEL,
   type ExternalAccess,
 } from "../../../node/meta/topology/external-access.ts";
-import { expandTemplate, findAnnounceFault, isHostName, type TemplateValues } from "../../api/v1alpha1/announce.ts";
-import { findStoredAnnounceFault } from "../../api/v1alpha1/stored-spec.ts";
+import {
+  expandTemplate,
+  findAnnounceFault,
+  isHostName,
+  type TemplateValues,
+} from "../../api/v1alpha1/cluster/announce.ts";
+import { findStoredAnnounceFault } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { PORTS } from "../../resources/child-names.ts";
 import { templateValuesOf } from "../../resources/node-services.ts";
 import { growSpread, type NodePlace, type NodeSpread } from "../../resources/node-spread.ts";

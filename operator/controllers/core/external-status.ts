@@ -1,8 +1,8 @@
 /** What a PikaCluster's status says about `spec.service.announce`: addresses, what is pending, and what is exposed. Pure. */
 
 import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/topology/external-access.ts";
-import { ANNOUNCE_FIELD } from "../../api/v1alpha1/announce.ts";
-import { MAX_EXTERNAL_ADDRESSES } from "../../api/v1alpha1/pika-cluster-status.ts";
+import { ANNOUNCE_FIELD } from "../../api/v1alpha1/cluster/announce.ts";
+import { MAX_EXTERNAL_ADDRESSES } from "../../api/v1alpha1/cluster/status.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { NodeSpread } from "../../resources/node-spread.ts";
 import type { ClusterObservation, ClusterStatus } from "./cluster-observation.ts";

@@ -1,6 +1,6 @@
 /** What a PikaCluster's status says about `spec.monitoring`. Nothing here affects `Ready`. Pure. */
 
-import type { MonitoringStatus } from "../../api/v1alpha1/monitoring.ts";
+import type { MonitoringStatus } from "../../api/v1alpha1/cluster/monitoring.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { makeCondition } from "./conditions.ts";
 import type { AnyReason } from "./reasons/reported-reason.ts";

@@ -2,7 +2,7 @@
 
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { describeIndexWait } from "../../../node/meta/reports/ordered-keys-report.ts";
-import { distributionOf } from "../../api/v1alpha1/distribution.ts";
+import { distributionOf } from "../../api/v1alpha1/table/distribution.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { makeCondition, type Why } from "./conditions.ts";
 import type { TableObservation, TableStatus } from "./table-observation.ts";

@@ -1,9 +1,9 @@
 /** What the `connectionSecret` of a PikaTable, and that of each of its users, shall hold. Pure. */
 
 import { loginOf } from "../../../node/meta/tables/table-users.ts";
-import { bindingEntries } from "../../api/v1alpha1/binding.ts";
+import { readAcceptedSpec } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { previousKeyOf, type SecretKeyRef } from "../../api/v1alpha1/passwords.ts";
-import { readAcceptedSpec } from "../../api/v1alpha1/stored-spec.ts";
+import { bindingEntries } from "../../api/v1alpha1/table/binding.ts";
 import { bindingSecret, type SecretTexts } from "../../resources/certificates.ts";
 import { listOwnSecrets, PORTS, secretNames } from "../../resources/child-names.ts";
 import type { PlannedChild } from "../../resources/cluster-blueprint.ts";

@@ -5,7 +5,7 @@
 
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import { STORAGE_ENGINES, type StorageEngine } from "../../../node/meta/storage-engine.ts";
-import { LEVEL_OF_ENGINE, membersOf } from "../../api/v1alpha1/storage-engines.ts";
+import { LEVEL_OF_ENGINE, membersOf } from "../../api/v1alpha1/cluster/storage-engines.ts";
 import { ENGINE } from "../../resources/child-names.ts";
 import type { ClusterObservation, ClusterStatus, Pod } from "./cluster-observation.ts";
 import { diagnosePod } from "./diagnose-pods.ts";

@@ -9,7 +9,7 @@ import { dropAbsent } from "../../../node/base/plain-data.ts";
 import type { RestoreStatus } from "../../../node/meta/api/backup-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { archiveOfRestore, NO_ARCHIVE_FAULT } from "../../api/v1alpha1/backup.ts";
-import { specInForce } from "../../api/v1alpha1/stored-spec.ts";
+import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
 import { INPUT_HASH } from "../../resources/child-names.ts";
 import { timeText } from "./backup-status.ts";

@@ -1,12 +1,12 @@
 /** The plan of one reconcile of a PikaTable: what it says, and the call to the manager. Pure. */
 
 import type { TableDeclaration, TableReply } from "../../../node/meta/api/manager-api.ts";
-import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/consistency.ts";
-import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/distribution.ts";
-import { minInSyncOf } from "../../api/v1alpha1/failover.ts";
-import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";
-import { tablePlacementOf } from "../../api/v1alpha1/placement.ts";
-import { specInForce, valueAt, withValueAt } from "../../api/v1alpha1/stored-spec.ts";
+import { minInSyncOf } from "../../api/v1alpha1/cluster/failover.ts";
+import { findHeldBelow } from "../../api/v1alpha1/cluster/held-level.ts";
+import { specInForce, valueAt, withValueAt } from "../../api/v1alpha1/cluster/stored-spec.ts";
+import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
+import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
+import { tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
 import { canonicalJson } from "../../kube/core/intent.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import { findFieldAbove } from "../../manager/core/field-levels.ts";

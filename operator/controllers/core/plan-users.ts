@@ -11,7 +11,7 @@ import {
   describeFieldFault,
   type FieldFault,
   type TableFeatures,
-} from "../../api/v1alpha1/table-features.ts";
+} from "../../api/v1alpha1/table/features.ts";
 import { canonicalJson } from "../../kube/core/intent.ts";
 import type { TableObservation } from "./table-observation.ts";
 import { fail, type Unfinished, waitFor } from "./task.ts";

@@ -1,6 +1,6 @@
 /** Finds the spec that a reconcile of a PikaCluster works with: the stored one, without the edits that are refused. Pure. */
 
-import { storedClusterSpec } from "../../api/v1alpha1/stored-spec.ts";
+import { storedClusterSpec } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import type { ClusterSpec, LiveCluster, RefusedPart } from "./cluster-observation.ts";
 import type { OperatorSettings } from "./settings.ts";
 import { isOfNewerCrd, strangeSpec } from "./spec-fault.ts";

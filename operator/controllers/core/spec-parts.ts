@@ -4,8 +4,8 @@
  * Invariant: fields that are unsafe without each other fall back together.
  */
 
-import { MAX_ACCEPTED_SPEC_LENGTH } from "../../api/v1alpha1/pika-cluster-status.ts";
-import { readAcceptedSpec, valueAt, withValueAt } from "../../api/v1alpha1/stored-spec.ts";
+import { MAX_ACCEPTED_SPEC_LENGTH } from "../../api/v1alpha1/cluster/status.ts";
+import { readAcceptedSpec, valueAt, withValueAt } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { canonicalJson } from "../../kube/core/intent.ts";
 import type { LiveCluster, RefusedPart } from "./cluster-observation.ts";
 import type { Unfinished } from "./task.ts";

@@ -3,7 +3,7 @@
 import type { z } from "zod";
 import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { PikaTable } from "../../api/v1alpha1/pika-table.ts";
-import type { tableStatus } from "../../api/v1alpha1/pika-table-status.ts";
+import type { tableStatus } from "../../api/v1alpha1/table/status.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { LiveCluster, UserSecret } from "./cluster-observation.ts";

@@ -1,7 +1,7 @@
 /** The status of a PikaTable. Pure. */
 
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
-import { specInForce } from "../../api/v1alpha1/stored-spec.ts";
+import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { isWritten } from "../../kube/core/status-change.ts";
 import { PORTS } from "../../resources/child-names.ts";
 import { judgePlaced } from "./balance.ts";

@@ -5,13 +5,13 @@
  */
 
 import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/topology/external-access.ts";
-import { ANNOUNCE_FIELD, ANNOUNCE_SINCE } from "../../api/v1alpha1/announce.ts";
-import { CLIENT_CERTIFICATES_SINCE, hasCertificateSource } from "../../api/v1alpha1/client-tls.ts";
-import { findHeldBelow } from "../../api/v1alpha1/held-level.ts";
-import { findLevelFaults } from "../../api/v1alpha1/level-faults.ts";
-import { addedOptions, findConfigFault } from "../../api/v1alpha1/node-config.ts";
+import { ANNOUNCE_FIELD, ANNOUNCE_SINCE } from "../../api/v1alpha1/cluster/announce.ts";
+import { CLIENT_CERTIFICATES_SINCE, hasCertificateSource } from "../../api/v1alpha1/cluster/client-tls.ts";
+import { findHeldBelow } from "../../api/v1alpha1/cluster/held-level.ts";
+import { findLevelFaults } from "../../api/v1alpha1/cluster/level-faults.ts";
+import { addedOptions, findConfigFault } from "../../api/v1alpha1/cluster/node-config.ts";
+import { ENGINE_FIELD, ENGINE_SINCE } from "../../api/v1alpha1/cluster/storage-engines.ts";
 import { findPasswordFault } from "../../api/v1alpha1/secret.ts";
-import { ENGINE_FIELD, ENGINE_SINCE } from "../../api/v1alpha1/storage-engines.ts";
 import { secretNames } from "../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../resources/configuration.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";

@@ -1,7 +1,7 @@
 /** Nodes that cannot convert their database, and clusters that could use a better storage engine. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
-import { ENGINE_FIELD, LEVEL_OF_ENGINE } from "../../api/v1alpha1/storage-engines.ts";
+import { ENGINE_FIELD, LEVEL_OF_ENGINE } from "../../api/v1alpha1/cluster/storage-engines.ts";
 import type { ClusterFacts, RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 

@@ -19,9 +19,9 @@ import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import { listDeclared } from "../../../node/meta/tables/table-users.ts";
 import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/topology/external-access.ts";
 import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
-import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/consistency.ts";
-import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/distribution.ts";
-import { EVICTION_NEEDS_LIMIT } from "../../api/v1alpha1/table-rules.ts";
+import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/table/consistency.ts";
+import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
+import { EVICTION_NEEDS_LIMIT } from "../../api/v1alpha1/table/rules.ts";
 import { acceptRestoreSpec, markTables } from "./backup-marks.ts";
 import {
   type ClusterState,

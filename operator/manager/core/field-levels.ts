@@ -10,7 +10,7 @@ import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { ORDERED_KEYS_LEVEL } from "../../../node/meta/tables/split-keys.ts";
 import { QUOTA_LEVEL } from "../../../node/meta/tables/table-quota.ts";
 import { USERS_LEVEL } from "../../../node/meta/tables/table-users.ts";
-import { CONSISTENT_LEVEL } from "../../api/v1alpha1/consistency.ts";
+import { CONSISTENT_LEVEL } from "../../api/v1alpha1/table/consistency.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
 export interface FieldLevel {

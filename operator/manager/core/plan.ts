@@ -10,7 +10,7 @@ import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_REPLICAS } from "../../../node/meta/topology/assignment-codec.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
-import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/consistency.ts";
+import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
 import {
   type ClusterState,
   isRetired,

@@ -1,6 +1,6 @@
 /** The objects of `spec.monitoring`: a ServiceMonitor, a PrometheusRule and a dashboard for one cluster. Pure. */
 
-import type { MonitoringStatus } from "../../api/v1alpha1/monitoring.ts";
+import type { MonitoringStatus } from "../../api/v1alpha1/cluster/monitoring.ts";
 import type { Resource } from "../../kube/core/api-object.ts";
 import { CLUSTER_LABEL, COMPONENT_LABEL, labelsOf, nameOf, PORTS, selectorOf } from "../child-names.ts";
 import { type ChildIntent, type ClusterBlueprint, childMetadata } from "../cluster-blueprint.ts";

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import type { ExternalAccess } from "../../../../node/meta/topology/external-access.ts";
-import { storedClusterSpec } from "../../../../operator/api/v1alpha1/stored-spec.ts";
+import { storedClusterSpec } from "../../../../operator/api/v1alpha1/cluster/stored-spec.ts";
 import { ClientCertificateReader } from "../../../../operator/controllers/client-certificate-reader.ts";
 import type { ClusterObservation, Pod, Service } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { listCertifiedHosts } from "../../../../operator/controllers/core/external-addresses.ts";

@@ -1,7 +1,7 @@
 /** A mistake in one part of a PikaCluster's spec fails only that part. */
 
 import { expect, test } from "vitest";
-import { specInForce } from "../../../../operator/api/v1alpha1/stored-spec.ts";
+import { specInForce } from "../../../../operator/api/v1alpha1/cluster/stored-spec.ts";
 import { redactData } from "../../../../operator/cli/report/redaction.ts";
 import type { ClusterObservation, LiveCluster } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { planCluster } from "../../../../operator/controllers/core/plan-cluster.ts";

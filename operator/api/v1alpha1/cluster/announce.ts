@@ -1,7 +1,7 @@
 /** `spec.service.announce`: its schema, its templates, and what makes it unusable. Pure. */
 
 import { z } from "zod";
-import { ATOMIC_LIST, boundedMap, withRules } from "./fields.ts";
+import { ATOMIC_LIST, boundedMap, withRules } from "../fields.ts";
 
 export const ANNOUNCE_FIELD = "spec.service.announce";
 /** The first version whose nodes have a port for external clients. */

@@ -1,8 +1,8 @@
 /** `status` of a PikaCluster: what the operator saw last. Holds what changes by events; rates are metrics. */
 
 import { z } from "zod";
-import { conditions, dateTime, reported, slotCounts, usageTime } from "./conditions.ts";
-import { listMap } from "./fields.ts";
+import { conditions, dateTime, reported, slotCounts, usageTime } from "../conditions.ts";
+import { listMap } from "../fields.ts";
 import { monitoringStatus } from "./monitoring.ts";
 
 export const MAX_ZONES = 16;

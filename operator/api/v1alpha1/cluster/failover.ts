@@ -3,8 +3,8 @@
  * Defaults are left out, since managers of 0.1.0 drop both fields.
  */
 
-import type { ClusterSpec, TableSpec } from "../../../node/meta/api/manager-api.ts";
-import { DEFAULT_DETECTION_MS } from "../../../node/meta/lease-rules.ts";
+import type { ClusterSpec, TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import { DEFAULT_DETECTION_MS } from "../../../../node/meta/lease-rules.ts";
 
 type Failover = NonNullable<ClusterSpec["failover"]>;
 

@@ -5,8 +5,8 @@
  * leave it there for clusters of earlier versions, or their nodes are renewed.
  */
 
-import { messageOf } from "../../../node/base/errors.ts";
-import { flagName, type OptionTable, readOptions } from "../../../node/base/options.ts";
+import { messageOf } from "../../../../node/base/errors.ts";
+import { flagName, type OptionTable, readOptions } from "../../../../node/base/options.ts";
 
 export type NodeConfig = Readonly<Record<string, string | number>>;
 

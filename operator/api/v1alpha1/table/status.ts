@@ -1,9 +1,9 @@
 /** `status` of a PikaTable: what the operator last observed. */
 
 import { z } from "zod";
-import { MAX_USER_NAME_LENGTH, MAX_USERS_OF_TABLE } from "../../../node/meta/tables/table-users.ts";
-import { conditions, dateTime, reported, slotCounts, usageTime } from "./conditions.ts";
-import { listMap } from "./fields.ts";
+import { MAX_USER_NAME_LENGTH, MAX_USERS_OF_TABLE } from "../../../../node/meta/tables/table-users.ts";
+import { conditions, dateTime, reported, slotCounts, usageTime } from "../conditions.ts";
+import { listMap } from "../fields.ts";
 
 export const tableStatus = z
   .strictObject({

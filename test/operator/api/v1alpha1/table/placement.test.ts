@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { clusterSpec } from "../../../../operator/api/v1alpha1/pika-cluster.ts";
-import { clusterPlacementOf, tablePlacementOf } from "../../../../operator/api/v1alpha1/placement.ts";
+import { clusterSpec } from "../../../../../operator/api/v1alpha1/pika-cluster.ts";
+import { clusterPlacementOf, tablePlacementOf } from "../../../../../operator/api/v1alpha1/table/placement.ts";
 
 test("defaults are left out, also where a spec spells them out", () => {
   expect(clusterPlacementOf(clusterSpec.parse({ nodes: {} }))).toStrictEqual({});

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { findLevelFaults } from "../../../../operator/api/v1alpha1/level-faults.ts";
-import { clusterSpec } from "../../../../operator/api/v1alpha1/pika-cluster.ts";
+import { findLevelFaults } from "../../../../../operator/api/v1alpha1/cluster/level-faults.ts";
+import { clusterSpec } from "../../../../../operator/api/v1alpha1/pika-cluster.ts";
 
 const ofCluster = (spec: object) =>
   findLevelFaults(clusterSpec.parse({ nodes: {}, ...spec })).map(({ field }) => field);

@@ -6,13 +6,13 @@
  * the removal of another user. A new user with a fault is left out.
  */
 
-import { dropAbsent } from "../../../node/base/plain-data.ts";
-import { declaredRules, findRulesFault } from "../../../node/meta/acl/rules.ts";
-import type { TableSpec } from "../../../node/meta/api/manager-api.ts";
-import { MAX_RULES_LENGTH, type TableUser } from "../../../node/meta/tables/table-users.ts";
-import { bytesOfQuantity } from "./fields.ts";
-import { type Passwords, readPasswords, type SecretFault, type SecretLookup } from "./passwords.ts";
-import type { PikaTable } from "./pika-table.ts";
+import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import { declaredRules, findRulesFault } from "../../../../node/meta/acl/rules.ts";
+import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import { MAX_RULES_LENGTH, type TableUser } from "../../../../node/meta/tables/table-users.ts";
+import { bytesOfQuantity } from "../fields.ts";
+import { type Passwords, readPasswords, type SecretFault, type SecretLookup } from "../passwords.ts";
+import type { PikaTable } from "../pika-table.ts";
 
 type Spec = Pick<PikaTable["spec"], "users" | "quota" | "redisVersion">;
 type UserSpec = NonNullable<Spec["users"]>[number];

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bindingEntries } from "../../../../operator/api/v1alpha1/binding.ts";
+import { bindingEntries } from "../../../../../operator/api/v1alpha1/table/binding.ts";
 
 const PLACE = { host: "demo.team.svc", port: 6379, tls: undefined };
 

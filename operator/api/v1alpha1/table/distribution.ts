@@ -3,9 +3,9 @@
  * The CRD, the operator, `pika up` and the managers all take their reasons from here. Pure.
  */
 
-import { isSameData } from "../../../node/base/plain-data.ts";
-import type { TableSpec } from "../../../node/meta/api/manager-api.ts";
-import type { ClientRouting } from "../../../node/meta/topology/topology.ts";
+import { isSameData } from "../../../../node/base/plain-data.ts";
+import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import type { ClientRouting } from "../../../../node/meta/topology/topology.ts";
 
 export interface DistributionSpec {
   readonly slots: number;

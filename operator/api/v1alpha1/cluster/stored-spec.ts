@@ -3,8 +3,8 @@
  */
 
 import { z } from "zod";
+import { clusterSpec, type PikaCluster } from "../pika-cluster.ts";
 import { ANNOUNCE_FIELD, announceSpec } from "./announce.ts";
-import { clusterSpec, type PikaCluster } from "./pika-cluster.ts";
 
 type Stored = { readonly service?: { readonly announce?: unknown } } | undefined;
 

@@ -1,6 +1,6 @@
 /** What `spec.tls` means to the operator and to `pika up` alike. Pure. */
 
-import type { PikaCluster } from "./pika-cluster.ts";
+import type { PikaCluster } from "../pika-cluster.ts";
 
 /** Nodes of earlier versions do not start with `--tls-client-ca-file`. */
 export const CLIENT_CERTIFICATES_SINCE = "0.3.0";

@@ -1,11 +1,11 @@
 /** The fields of a PikaCluster that its own `spec.featureLevel` rules out. Pure. */
 
 import type { z } from "zod";
-import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import type { clusterSpec } from "../pika-cluster.ts";
+import { clusterPlacementOf } from "../table/placement.ts";
 import { failoverOf } from "./failover.ts";
 import { describeHeldLevel, isKnownLevel } from "./held-level.ts";
-import type { clusterSpec } from "./pika-cluster.ts";
-import { clusterPlacementOf } from "./placement.ts";
 
 export interface LevelFault {
   /** A field of `spec`. */

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { nodeOptions } from "../../../../node/options/node-options.ts";
+import { nodeOptions } from "../../../../../node/options/node-options.ts";
 import {
   addedOptions,
   findConfigFault,
   liveConfigOf,
   startFlagsOf,
-} from "../../../../operator/api/v1alpha1/node-config.ts";
+} from "../../../../../operator/api/v1alpha1/cluster/node-config.ts";
 
 const faultOf = (config: Readonly<Record<string, string | number>>) => {
   const fault = findConfigFault(config, nodeOptions);

@@ -7,7 +7,7 @@
  * - No rule fails to evaluate on an object that could be stored; the root rules keep to `has()` for their cost.
  */
 
-import { RESOURCE_NAME_RULE, type ValidationRule } from "./fields.ts";
+import { RESOURCE_NAME_RULE, type ValidationRule } from "../fields.ts";
 
 /** The same expression over `self` and over `oldSelf`, compared. */
 function isUnchanged(expression: string): string {

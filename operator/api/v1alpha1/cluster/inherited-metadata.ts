@@ -4,7 +4,7 @@
  */
 
 import { z } from "zod";
-import { boundedMap, withRules } from "./fields.ts";
+import { boundedMap, withRules } from "../fields.ts";
 
 const MAX_ENTRIES = 64;
 const DNS_LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";

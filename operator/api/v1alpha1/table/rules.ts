@@ -1,6 +1,7 @@
-/** The rules of a PikaTable that types cannot say, in CEL; see cluster-rules.ts for how they are written. */
+/** The rules of a PikaTable that types cannot say, in CEL; see cluster/rules.ts for how they are written. */
 
-import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS, SORT_REMEDY } from "../../../node/meta/tables/split-keys.ts";
+import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS, SORT_REMEDY } from "../../../../node/meta/tables/split-keys.ts";
+import { RESOURCE_NAME_RULE, type ValidationRule } from "../fields.ts";
 import { TWO_REPLICAS_FAULT } from "./consistency.ts";
 import {
   KEYS_NEED_RANGE,
@@ -9,7 +10,6 @@ import {
   RANGE_NEEDS_KEYS,
   RANGES_ARE_FIXED,
 } from "./distribution.ts";
-import { RESOURCE_NAME_RULE, type ValidationRule } from "./fields.ts";
 
 /** The name in the cluster. On the root, where the object's own name is known, which it is by default. */
 const TABLE_NAME = "has(self.spec.tableName) && self.spec.tableName != '' ? self.spec.tableName : self.metadata.name";

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { tableSpecSchema } from "../../../../node/meta/api/manager-api.ts";
-import { readPasswords } from "../../../../operator/api/v1alpha1/passwords.ts";
-import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
-import { convertFeatures, describeFieldFault } from "../../../../operator/api/v1alpha1/table-features.ts";
+import { tableSpecSchema } from "../../../../../node/meta/api/manager-api.ts";
+import { readPasswords } from "../../../../../operator/api/v1alpha1/passwords.ts";
+import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
+import { convertFeatures, describeFieldFault } from "../../../../../operator/api/v1alpha1/table/features.ts";
 
 const parse = (spec: object) => tableSpec.safeParse({ clusterRef: { name: "c" }, ...spec });
 const user = (name: string, rules = "+get ~*") => ({ name, rules, passwordSecretRef: { name: "s", key: name } });

@@ -1,7 +1,7 @@
 /** `spec.nodes.storage.engine`, for the operator and `pika up`. Pure. */
 
-import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
-import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
+import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
+import type { StorageEngine } from "../../../../node/meta/storage-engine.ts";
 
 /** The first version whose nodes have `--engine`. */
 export const ENGINE_SINCE = "0.3.0";

@@ -3,9 +3,9 @@
  * Defaults are left out, since managers of 0.1.0 drop these fields.
  */
 
-import { dropAbsent, isSameData } from "../../../node/base/plain-data.ts";
-import type { ClusterSpec, TableSpec } from "../../../node/meta/api/manager-api.ts";
-import { DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
+import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
+import type { ClusterSpec, TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import { DEFAULT_PLACEMENT } from "../../../../node/meta/api/moves-api.ts";
 
 type OfCluster = Pick<ClusterSpec, "placement">;
 type OfTable = Pick<TableSpec, "leaders" | "placement">;

@@ -1,6 +1,6 @@
 /** `spec.featureLevel`: the level that the cluster's own does not rise above, as managers take it. Pure. */
 
-import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 
 /** Managers of earlier versions drop the field. They know the first level alone. */
 export const HELD_LEVEL_SINCE = "0.2.0";
