@@ -23,9 +23,9 @@ export interface ExecutorOptions {
   readonly keys: MetadataKeys;
   /** The revision at which the leader's key was created. */
   readonly token: number;
-  /** What precedes the first change: see core/numbers.ts. Absent: nothing. */
+  /** What precedes the first change: see recovery/core/numbers.ts. Absent: nothing. */
   readonly begin?: (state: ClusterState) => ClusterState;
-  /** What may be committed of a change: see core/voter-gate.ts. Absent: all. */
+  /** What may be committed of a change: see consensus/core/voter-gate.ts. Absent: all. */
   readonly guard?: (committed: ClusterState, next: ClusterState) => ClusterState;
   /** Called with each state that was committed or read. */
   readonly onState: (state: ClusterState) => void;

@@ -11,8 +11,8 @@ import {
 } from "../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
 import type { ObservedPosition } from "./core/cluster-state.ts";
-import type { NodeReport } from "./core/leases.ts";
-import { ReplicaHistories } from "./replica-histories.ts";
+import type { NodeReport } from "./failover/core/leases.ts";
+import { ReplicaHistories } from "./failover/replica-histories.ts";
 
 export interface NodeObservation extends NodeReport {
   readonly knownEpoch: number;

@@ -22,13 +22,10 @@ import type {
 import type { ClusterId, NodeId, TableId } from "../../node/meta/ids.ts";
 import { judgeFitness } from "../../node/meta/reports/fitness.ts";
 import { type ApiReply, answer, fault, faultOf } from "./api/api-reply.ts";
-import { BackupBook } from "./backup-book.ts";
-import { ConsensusKeeper } from "./consensus-keeper.ts";
+import { BackupBook } from "./backup/backup-book.ts";
+import { ConsensusKeeper } from "./consensus/keeper.ts";
 import { type ClusterState, findTable, isRetired, type Observations, toTopology } from "./core/cluster-state.ts";
 import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/desired-state.ts";
-import { acceptLoss } from "./core/lost-slots.ts";
-import type { StepFault, StepResult } from "./core/node-steps.ts";
-import { beginNumbers } from "./core/numbers.ts";
 import { planState } from "./core/plan.ts";
 import {
   judgeRegistration,
@@ -38,29 +35,32 @@ import {
   replaceUsedTerms,
 } from "./core/registration.ts";
 import { isWhole, judgeLeading, type TableLoad } from "./core/status.ts";
-import { isTroubled } from "./core/witnesses.ts";
 import { Executor } from "./executor.ts";
-import { FoundTopologies } from "./found-topologies.ts";
-import { HandOverGrace } from "./hand-over-grace.ts";
+import { acceptLoss } from "./failover/core/lost-slots.ts";
+import { isTroubled } from "./failover/core/witnesses.ts";
+import { HandOverGrace } from "./failover/hand-over-grace.ts";
+import { Incidents } from "./failover/incidents.ts";
+import { LeadPauses } from "./failover/lead-pauses.ts";
+import { type Failover, Leadership } from "./failover/leadership.ts";
+import type { FindStall, TakePulse } from "./failover/node-pulse.ts";
+import { Setbacks } from "./failover/setbacks.ts";
 import { HeartbeatBook } from "./heartbeats.ts";
-import { Incidents } from "./incidents.ts";
 import type { EventStep } from "./insight/core/event-log.ts";
 import { Insight } from "./insight/insight.ts";
-import { LeadPauses } from "./lead-pauses.ts";
-import { type Failover, Leadership } from "./leadership.ts";
 import { LevelRaiser } from "./level-raiser.ts";
-import { MemberReplacer } from "./member-replacer.ts";
-import { Mover } from "./mover.ts";
-import type { FindStall, TakePulse } from "./node-pulse.ts";
-import { Rebuilder } from "./rebuilder.ts";
-import { Setbacks } from "./setbacks.ts";
+import { MemberReplacer } from "./member/replacer.ts";
+import type { StepFault, StepResult } from "./moves/core/node-steps.ts";
+import { Mover } from "./moves/mover.ts";
+import { beginNumbers } from "./recovery/core/numbers.ts";
+import { FoundTopologies } from "./recovery/found-topologies.ts";
+import { Rebuilder } from "./recovery/rebuilder.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
 import type { StoreMembers } from "./store/store-members.ts";
-import { TableLoadBook } from "./table-load-book.ts";
+import { TableLoadBook } from "./tables/table-load-book.ts";
+import { UserPace } from "./tables/user-pace.ts";
+import { VerifyRelay } from "./tables/verify-relay.ts";
 import { TopologyFeed } from "./topology-feed.ts";
-import { UserPace } from "./user-pace.ts";
-import { VerifyRelay } from "./verify-relay.ts";
 
 export interface SessionOptions {
   /** The fencing token of this leadership. */

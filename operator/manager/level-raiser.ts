@@ -5,7 +5,7 @@
  */
 
 import type { RequestedSpec } from "../../node/meta/api/manager-api.ts";
-import { isDesiredCurrent } from "./core/backup-marks.ts";
+import { isDesiredCurrent } from "./backup/core/marks.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import { memberIds } from "./core/cluster-state.ts";
 import { commonLevel, reachableLevel, withLevel } from "./core/feature-level.ts";

@@ -21,18 +21,18 @@ import { type ClusterId, parseClusterId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { countAllNodes, countAllSlots, countBrokenLinks } from "./api/answers.ts";
 import { ApiServer, PASSED_ON_HEADER, type PassedCall } from "./api/server.ts";
-import { observeBackup } from "./backup-metrics.ts";
+import { observeBackup } from "./backup/backup-metrics.ts";
 import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
 import { Election } from "./election.ts";
-import { observeFailovers } from "./failover-metrics.ts";
+import { observeFailovers } from "./failover/failover-metrics.ts";
+import { findStall, takePulse } from "./failover/node-pulse.ts";
 import { LeaderSession } from "./leader-session.ts";
-import { findStall, takePulse } from "./node-pulse.ts";
-import { observeQuotas } from "./quota-status.ts";
-import { SpaceKeeper } from "./space-keeper.ts";
+import { SpaceKeeper } from "./member/space-keeper.ts";
 import { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
 import { decodeRecord } from "./store/records.ts";
 import type { StoreMembers } from "./store/store-members.ts";
+import { observeQuotas } from "./tables/quota-status.ts";
 
 export interface ManagerOptions {
   /** Where it listens. */

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { randomHex } from "../../node/base/auth/mac.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { silentLogger } from "../../node/base/log.ts";
-import type { EtcdFlags } from "../../operator/manager/core/member-start.ts";
+import type { EtcdFlags } from "../../operator/manager/member/core/start.ts";
 import { decodeReport, type MemberReport } from "../../operator/manager/member/member-report.ts";
 import { type PrepareMemberDeps, prepareMember } from "../../operator/manager/member/prepare-member.ts";
 import { askEtcd, etcdProgram } from "./etcd.ts";

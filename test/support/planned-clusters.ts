@@ -3,12 +3,12 @@
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
 import type { ClusterState } from "../../operator/manager/core/cluster-state.ts";
 import { withLevel } from "../../operator/manager/core/feature-level.ts";
-import type { MoveView } from "../../operator/manager/core/move-layout.ts";
-import { beginMoves, findMoving, finishMove } from "../../operator/manager/core/move-marks.ts";
 import { planState } from "../../operator/manager/core/plan.ts";
 import { recordStart } from "../../operator/manager/core/registration.ts";
 import { changeSlots } from "../../operator/manager/core/slot-changes.ts";
-import type { PlannedMove } from "../../operator/manager/core/table-balance.ts";
+import type { MoveView } from "../../operator/manager/moves/core/move-layout.ts";
+import { beginMoves, findMoving, finishMove } from "../../operator/manager/moves/core/move-marks.ts";
+import type { PlannedMove } from "../../operator/manager/moves/core/table-balance.ts";
 import { clusterWith, planContext, registerRequest, withTable } from "./cluster-states.ts";
 
 export const ALL_WELL: MoveView = {

@@ -1,9 +1,15 @@
 /** The calls of the archiver and about named backups (node/meta/api/backup-api.ts). */
 
 import type { BackupReport, BackupRequest, NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
-import { describeLostSpan, listLostSpans } from "../core/backup-status.ts";
+import { describeLostSpan, listLostSpans } from "../backup/core/backup-status.ts";
+import {
+  addBackup,
+  type BackupRefusal,
+  findLevelProblem,
+  findRefusal,
+  holdBackups,
+} from "../backup/core/named-backups.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
-import { addBackup, type BackupRefusal, findLevelProblem, findRefusal, holdBackups } from "../core/named-backups.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 

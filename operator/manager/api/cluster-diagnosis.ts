@@ -8,10 +8,10 @@ import { type Diagnosis, diagnose } from "../../diagnosis/diagnose.ts";
 import type { ClusterFacts, TableFacts } from "../../diagnosis/facts.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
 import { describeSettling } from "../../diagnosis/rules/control-plane.ts";
+import { findConsensusFaults } from "../consensus/core/consensus-findings.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
-import { findConsensusFaults } from "../core/consensus-findings.ts";
-import { findPlacementFaults } from "../core/placement-findings.ts";
 import type { LeaderSession } from "../leader-session.ts";
+import { findPlacementFaults } from "../moves/core/placement-findings.ts";
 import { findBrokenLinks, type LinkReports } from "./broken-links.ts";
 
 /** What an answer is made from. */

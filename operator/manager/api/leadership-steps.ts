@@ -12,18 +12,18 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/cluster-state.ts";
+import { changeSlots, ledBy } from "../core/slot-changes.ts";
+import { isLed } from "../core/status.ts";
 import {
   explainObstacle,
   type FailoverView,
   formerLeaderOf,
   type Replacement,
   slotsToReplace,
-} from "../core/failover.ts";
-import { countRelief, nameSuccessors, relieveNode } from "../core/hand-overs.ts";
-import { epochFault } from "../core/node-steps.ts";
-import { changeSlots, ledBy } from "../core/slot-changes.ts";
-import { isLed } from "../core/status.ts";
+} from "../failover/core/failover.ts";
+import { countRelief, nameSuccessors, relieveNode } from "../failover/core/hand-overs.ts";
 import type { LeaderSession } from "../leader-session.ts";
+import { epochFault } from "../moves/core/node-steps.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { ElectedFailover, type FailoverOutcome } from "./elected-failover.ts";

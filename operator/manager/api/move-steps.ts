@@ -4,11 +4,11 @@ import type { CancelReply, MoveSlotRequest, MovesReply, ShownMove } from "../../
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type ClusterState, findTable, withMoves } from "../core/cluster-state.ts";
-import { canBeCancelled, cancelMoves, findMoving, stageOf } from "../core/move-marks.ts";
-import { type MovePlan, planMoves } from "../core/plan-moves.ts";
 import { findSlots, type PlacedSlot } from "../core/slot-changes.ts";
 import { nodeOf, wantsTogether } from "../core/together.ts";
-import { beginWishedMove } from "../core/wished-move.ts";
+import { canBeCancelled, cancelMoves, findMoving, stageOf } from "../moves/core/move-marks.ts";
+import { type MovePlan, planMoves } from "../moves/core/plan-moves.ts";
+import { beginWishedMove } from "../moves/core/wished-move.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 

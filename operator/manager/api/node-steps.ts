@@ -3,8 +3,8 @@
 import type { ErrorReply } from "../../../node/base/auth/error-reply.ts";
 import type { DrainRequest, NodeStepReply, RetireRequest } from "../../../node/meta/api/manager-api.ts";
 import { findNode } from "../core/cluster-state.ts";
-import { judgeCover } from "../core/complete-followers.ts";
-import { drainNode, retireNode } from "../core/node-steps.ts";
+import { judgeCover } from "../failover/core/complete-followers.ts";
+import { drainNode, retireNode } from "../moves/core/node-steps.ts";
 import { describeOneNode, type Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 

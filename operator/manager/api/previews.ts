@@ -3,10 +3,10 @@
 import type { DrainPreview, HandOverPreview } from "../../../node/meta/api/insight-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { findNode } from "../core/cluster-state.ts";
-import { nameSuccessors, relieveNode } from "../core/hand-overs.ts";
-import { drainNode } from "../core/node-steps.ts";
 import { slotsLedBy } from "../core/slot-changes.ts";
 import { nodeOf } from "../core/together.ts";
+import { nameSuccessors, relieveNode } from "../failover/core/hand-overs.ts";
+import { drainNode } from "../moves/core/node-steps.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { levelFault } from "./leadership-steps.ts";

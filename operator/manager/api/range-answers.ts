@@ -19,7 +19,7 @@ import { leaderNodeOf } from "../core/slot-changes.ts";
 import { isLed } from "../core/status.ts";
 import { measureSlots } from "../insight/core/slot-map.ts";
 import { proposeSplitKeys } from "../insight/core/split-proposal.ts";
-import { NO_LOAD } from "../table-load-book.ts";
+import { NO_LOAD } from "../tables/table-load-book.ts";
 import { type ApiReply, answer } from "./api-reply.ts";
 import { askNodes, BUSY, nameOf, noTable, type WaitingCall } from "./insight-answers.ts";
 

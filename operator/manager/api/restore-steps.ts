@@ -10,7 +10,7 @@ import {
   noteRestoreReport,
   restoreStateOf,
   withRestoreStep,
-} from "../core/backup-marks.ts";
+} from "../backup/core/marks.ts";
 import { memberIds, type TableRecord } from "../core/cluster-state.ts";
 import { countSlots } from "../core/status.ts";
 import type { NodeObservation } from "../heartbeats.ts";

@@ -5,7 +5,7 @@ import { delay } from "../../../node/base/clock.ts";
 import type { ChangeUsersReply, ChangeUsersRequest, UsersReply } from "../../../node/meta/api/users-api.ts";
 import { measureUsers } from "../../../node/meta/tables/table-users.ts";
 import { findTable, memberIds } from "../core/cluster-state.ts";
-import { type RelayResult, relayChange } from "../core/table-users.ts";
+import { type RelayResult, relayChange } from "../tables/core/table-users.ts";
 import type { Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 

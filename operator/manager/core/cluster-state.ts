@@ -58,7 +58,7 @@ export interface TableRecord extends Intent {
   readonly restore?: RestoreRecord | undefined;
 }
 
-/** What is stored of a table's restores (backup-marks.ts). */
+/** What is stored of a table's restores (operator/manager/backup/core/marks.ts). */
 interface RestoreRecord {
   /** A restore has ended, so `spec.restore` closes the table no more. */
   readonly isFinished?: true | undefined;

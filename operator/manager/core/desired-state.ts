@@ -22,7 +22,11 @@ import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/table/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
 import { EVICTION_NEEDS_LIMIT } from "../../api/v1alpha1/table/rules.ts";
-import { acceptRestoreSpec, markTables } from "./backup-marks.ts";
+import { acceptRestoreSpec, markTables } from "../backup/core/marks.ts";
+import { consensusOf } from "../consensus/core/majorities.ts";
+import { confirmWish } from "../recovery/core/stale-wishes.ts";
+import { findRangeSizeFault } from "../tables/core/range-limits.ts";
+import { declareUsers, findDeclaredFault, findLoginClash, type UsersFault } from "../tables/core/table-users.ts";
 import {
   type ClusterState,
   comingEpoch,
@@ -35,11 +39,7 @@ import {
   withoutTable,
 } from "./cluster-state.ts";
 import { describeLevelRefusal, findLaterField, findUnstorableField } from "./field-levels.ts";
-import { consensusOf } from "./majorities.ts";
 import { defaultReplicas, wantedReplicas } from "./plan.ts";
-import { findRangeSizeFault } from "./range-limits.ts";
-import { confirmWish } from "./stale-wishes.ts";
-import { declareUsers, findDeclaredFault, findLoginClash, type UsersFault } from "./table-users.ts";
 
 export interface DesiredFault {
   readonly code: "GenerationTooOld" | "OtherOwner" | "Immutable" | "NotFound" | UsersFault["code"];

@@ -11,6 +11,7 @@ import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_REPLICAS } from "../../../node/meta/topology/assignment-codec.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
+import { consensusOf } from "../consensus/core/majorities.ts";
 import {
   type ClusterState,
   isRetired,
@@ -22,7 +23,6 @@ import {
 } from "./cluster-state.ts";
 import { findLaterField } from "./field-levels.ts";
 import { locate } from "./locations.ts";
-import { consensusOf } from "./majorities.ts";
 import { NodeLoads, placeTable, ReplicaIdSource, repairTable } from "./placement.ts";
 import { type DiskView, RoomLedger } from "./room-ledger.ts";
 import { chooseHome, isAllowed } from "./table-nodes.ts";

@@ -8,8 +8,8 @@ import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { NodeBusy } from "../../../node/meta/reports/node-busy.ts";
 import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
-import type { FailoverView } from "../core/failover.ts";
-import type { FindStall, Stall } from "../node-pulse.ts";
+import type { FailoverView } from "../failover/core/failover.ts";
+import type { FindStall, Stall } from "../failover/node-pulse.ts";
 
 /** Shorter than the time after which a node counts as down, so that the cause is known by then. */
 const OVERDUE_MS = 750;

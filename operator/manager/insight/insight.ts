@@ -4,7 +4,7 @@ import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { PreviousFinding } from "../../diagnosis/facts.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
-import type { FailoverView } from "../core/failover.ts";
+import type { FailoverView } from "../failover/core/failover.ts";
 import { BackupWatch } from "./backup-watch.ts";
 import { BusyWatch, type BusyWatchDeps } from "./busy-watch.ts";
 import { NodeWatch } from "./node-watch.ts";

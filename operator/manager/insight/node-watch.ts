@@ -8,7 +8,7 @@ import type { LiveNode } from "../../../node/meta/api/insight-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { describeBusyCause, type NodeBusy } from "../../../node/meta/reports/node-busy.ts";
 import type { ClusterState, NodeRecord } from "../core/cluster-state.ts";
-import type { FailoverView } from "../core/failover.ts";
+import type { FailoverView } from "../failover/core/failover.ts";
 import type { BusyWatch } from "./busy-watch.ts";
 import type { Timeline } from "./timeline.ts";
 

@@ -7,9 +7,9 @@ import type { ClusterEvent, EventKind } from "../../../node/meta/api/insight-api
 import { UNEVEN_KINDS, type UnevenKind, type UnevenRange } from "../../../node/meta/api/ranges-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
-import type { FailoverView } from "../core/failover.ts";
-import type { SlotLoads } from "../core/move-layout.ts";
 import { isLed } from "../core/status.ts";
+import type { FailoverView } from "../failover/core/failover.ts";
+import type { SlotLoads } from "../moves/core/move-layout.ts";
 import type { EventStep } from "./core/event-log.ts";
 import { advanceUnevenness, describeUneven, EVEN, type Unevenness } from "./core/uneven-range.ts";
 import type { Timeline } from "./timeline.ts";

@@ -14,7 +14,7 @@ import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { replaceFile } from "../../../node/base/files/whole-file.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import type { ManagerClient } from "../api/client.ts";
-import { chooseStart, configFileOf, type EtcdFlags, joining } from "../core/member-start.ts";
+import { chooseStart, configFileOf, type EtcdFlags, joining } from "./core/start.ts";
 import { encodeReport } from "./member-report.ts";
 
 export interface PrepareMemberOptions {

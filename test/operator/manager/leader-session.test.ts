@@ -13,8 +13,8 @@ import {
   type Question,
 } from "../../../operator/manager/api/answers.ts";
 import { answerDrain, answerRetire } from "../../../operator/manager/api/node-steps.ts";
-import { NUMBERS_BEGIN_MS } from "../../../operator/manager/core/numbers.ts";
 import { LeaderSession } from "../../../operator/manager/leader-session.ts";
+import { NUMBERS_BEGIN_MS } from "../../../operator/manager/recovery/core/numbers.ts";
 import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
 import { registerRequest, tableSpec } from "../../support/cluster-states.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "../../support/memory-metadata-store.ts";

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
-import { configFileOf, type EtcdFlags } from "../../../operator/manager/core/member-start.ts";
+import { configFileOf, type EtcdFlags } from "../../../operator/manager/member/core/start.ts";
 import { certificateNames, etcdPeerName } from "../../../operator/resources/certificates.ts";
 import { PORTS, type Role } from "../../../operator/resources/child-names.ts";
 import { etcdSet } from "../../../operator/resources/stateful-sets.ts";

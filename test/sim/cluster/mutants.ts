@@ -28,7 +28,7 @@ function withoutAssertion(statement: string): Patch["edits"][number] {
 
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "skip-failover-fence": {
-    file: "operator/manager/core/failover.ts",
+    file: "operator/manager/failover/core/failover.ts",
     edits: [["if (!isFenced(state, fencing, view)) return state;", ""]],
     foundBy: /^two leaders/,
   },
@@ -38,7 +38,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^(lost write|error reply|early hand-over)/,
   },
   "promote-copying-replica": {
-    file: "operator/manager/core/failover.ts",
+    file: "operator/manager/failover/core/failover.ts",
     edits: [
       ["!== REPLICA_COPYING", "!== undefined"],
       // A copy that has lost its leader is reported as catching up.
@@ -73,7 +73,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "restartAfterHandOver",
   },
   "keep-stop-record-after-start": {
-    file: "operator/manager/core/complete-followers.ts",
+    file: "operator/manager/failover/core/complete-followers.ts",
     edits: [["record?.startId === state.nodes.get(leader)?.startId", "true"]],
     foundBy: /^(lost write|two entries)/,
     story: "stopOfEverything",
@@ -226,16 +226,16 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "consistent/outdatedVoters",
   },
   "overlap-voter-changes": {
-    file: "operator/manager/core/voter-gate.ts",
+    file: "operator/manager/consensus/core/voter-gate.ts",
     edits: [[" && this.isSettled({ table, index, slot })", ""]],
     foundBy: LOSS,
     story: "consistent/unawareVoters",
   },
   "change-two-voters": {
-    file: "operator/manager/core/voter-gate.ts",
+    file: "operator/manager/consensus/core/voter-gate.ts",
     edits: [["changeCount > 1 || ", ""]],
     also: {
-      file: "operator/manager/core/voter-changes.ts",
+      file: "operator/manager/consensus/core/voter-changes.ts",
       edits: [["withVote(node, true)", "(slot) => grown.reduce((next, one) => withVote(one, true)(next), slot)"]],
     },
     foundBy: /^voters/,

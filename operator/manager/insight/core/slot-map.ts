@@ -6,9 +6,9 @@ import { REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import type { Observations } from "../../core/cluster-state.ts";
-import type { SlotLoads } from "../../core/move-layout.ts";
 import { isReplicaInSync } from "../../core/plan.ts";
 import { isLed } from "../../core/status.ts";
+import type { SlotLoads } from "../../moves/core/move-layout.ts";
 
 export type SlotMap = Pick<
   SlotsReply,

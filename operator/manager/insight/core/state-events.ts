@@ -4,9 +4,9 @@ import type { NodeId } from "../../../../node/meta/ids.ts";
 import { listDeclared, listDynamic } from "../../../../node/meta/tables/table-users.ts";
 import type { SlotAssignment, TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
-import { holdingsOf } from "../../core/holdings.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { nodeOf } from "../../core/together.ts";
+import { holdingsOf } from "../../moves/core/holdings.ts";
 import { countOf, type EventStep, type Tally } from "./event-log.ts";
 import { describeLoginChange, describeQuotaChange } from "./table-changes.ts";
 

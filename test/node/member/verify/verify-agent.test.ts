@@ -5,7 +5,7 @@ import type { ManagerAgent } from "../../../../node/member/manager-agent.ts";
 import { VerifyAgent } from "../../../../node/member/verify/verify-agent.ts";
 import type { VerifyResultRequest, VerifyState, VerifyStep } from "../../../../node/meta/api/verify-api.ts";
 import type { NodeId, ReplicaId } from "../../../../node/meta/ids.ts";
-import { VerifyRelay } from "../../../../operator/manager/verify-relay.ts";
+import { VerifyRelay } from "../../../../operator/manager/tables/verify-relay.ts";
 import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
 import { TABLE } from "../../../support/test-log.ts";
 import { settle, VirtualClock } from "../../../support/virtual-clock.ts";

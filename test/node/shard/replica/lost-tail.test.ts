@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type ReplicaId, replicaId } from "../../../../node/meta/ids.ts";
 import { reportLostWrites } from "../../../../node/program/lost-writes-report.ts";
-import { TERM_LEAP } from "../../../../operator/manager/core/majorities.ts";
+import { TERM_LEAP } from "../../../../operator/manager/consensus/core/majorities.ts";
 import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
 import { TABLE } from "../../../support/test-log.ts";
 

@@ -3,7 +3,11 @@
 import { expect, test } from "vitest";
 import { type BackupRequest, MAX_NAMED_BACKUPS } from "../../../../node/meta/api/backup-api.ts";
 import { answerHoldBackups } from "../../../../operator/manager/api/backup-steps.ts";
-import { KEEP_FINISHED_MS, MAX_PENDING_MS, settleBackups } from "../../../../operator/manager/core/named-backups.ts";
+import {
+  KEEP_FINISHED_MS,
+  MAX_PENDING_MS,
+  settleBackups,
+} from "../../../../operator/manager/backup/core/named-backups.ts";
 import { ScriptedBackup } from "../../../support/scripted-backup.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import type { RestoreProgress, RestoreStep } from "../../../../node/meta/api/backup-api.ts";
 import { answerRestoreStep } from "../../../../operator/manager/api/restore-steps.ts";
-import { withFoundMarks } from "../../../../operator/manager/core/backup-marks.ts";
+import { withFoundMarks } from "../../../../operator/manager/backup/core/marks.ts";
 import { ScriptedBackup } from "../../../support/scripted-backup.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 

@@ -5,7 +5,6 @@ import { checkTopology } from "../../../../node/meta/topology/codec.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
-import { drainNode } from "../../../../operator/manager/core/node-steps.ts";
 import {
   PLACEMENT_WAIT_MS,
   type PlanContext,
@@ -13,6 +12,7 @@ import {
   planState,
 } from "../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
+import { drainNode } from "../../../../operator/manager/moves/core/node-steps.ts";
 import { clusterWith, planContext, registerRequest, withTable } from "../../../support/cluster-states.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 

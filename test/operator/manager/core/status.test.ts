@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { ClusterState, Observations } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
-import { findPlacementFaults } from "../../../../operator/manager/core/placement-findings.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
 import {
@@ -11,6 +10,7 @@ import {
   judgeRestart,
   listBehind,
 } from "../../../../operator/manager/core/status.ts";
+import { findPlacementFaults } from "../../../../operator/manager/moves/core/placement-findings.ts";
 import { clusterWith, planContext, registerRequest, withTable } from "../../../support/cluster-states.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 

@@ -6,8 +6,8 @@ import type { BackupStatus } from "../../../../node/meta/api/backup-api.ts";
 import { eventsReplySchema } from "../../../../node/meta/api/insight-api.ts";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { relayChange } from "../../../../operator/manager/core/table-users.ts";
 import { BackupWatch } from "../../../../operator/manager/insight/backup-watch.ts";
+import { relayChange } from "../../../../operator/manager/tables/core/table-users.ts";
 import { tableSpec } from "../../../support/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 

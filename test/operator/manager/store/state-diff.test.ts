@@ -4,8 +4,8 @@ import { decodeTopology, encodeTopology } from "../../../../node/meta/topology/c
 import { type ClusterState, emptyState, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
 import { deleteTable, putCluster } from "../../../../operator/manager/core/desired-state.ts";
 import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
-import { beginNumbers, NUMBERS_BEGIN_MS } from "../../../../operator/manager/core/numbers.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
+import { beginNumbers, NUMBERS_BEGIN_MS } from "../../../../operator/manager/recovery/core/numbers.ts";
 import { MetadataKeys } from "../../../../operator/manager/store/keys.ts";
 import {
   MAX_TRANSACTION_BYTES,

@@ -1,6 +1,6 @@
 /** Stories of faults while a table changes between Asynchronous and Consistent. */
 
-import { LOSS_WINDOW_MS } from "../../../../operator/manager/core/loss-window.ts";
+import { LOSS_WINDOW_MS } from "../../../../operator/manager/failover/core/loss-window.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
 import type { ConsistentCluster } from "./cluster.ts";

@@ -1,0 +1,147 @@
+/**
+ * What archivers and restores reported last, in memory. A new leader starts empty, and has their next reports within seconds.
+ * It also knows whether the held backups were declared to this leader: stored ones may come from restored metadata.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import {
+  BACKUP_LEVEL,
+  type BackupReport,
+  type BackupReportReply,
+  type BackupStatus,
+  type NamedBackup,
+  type NamedBackupState,
+  type RestoreProgress,
+  type RestoreStatus,
+} from "../../../node/meta/api/backup-api.ts";
+import type { TableId } from "../../../node/meta/ids.ts";
+import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
+import { describeBackup, SILENT_MS } from "./core/backup-status.ts";
+import { isDesiredCurrent, markTables, restoreStateOf } from "./core/marks.ts";
+import { findObstacle, listBackups, settleBackups } from "./core/named-backups.ts";
+
+/** An archiver counts as running until it has missed this much of another one's reports. */
+const LIVE_MS = 5000;
+const MAX_ARCHIVERS = 8;
+
+interface Archiver {
+  readonly report: BackupReport;
+  readonly backups: ReadonlyMap<string, NamedBackupState>;
+  /** Monotonic. */
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
+export class BackupBook {
+  /** By all archivers, since this manager was elected. */
+  uploadedBytes = 0;
+  readonly #clock: Clock;
+  /** The one that reported last comes first. */
+  #archivers: Archiver[] = [];
+  /** Since when a backup is in effect, and whether it was so in the first state that this leader saw. */
+  #expected: { readonly sinceMs: number; readonly isInherited: boolean } | undefined;
+  #hasState = false;
+  #isHeldDeclared = false;
+  readonly #restores = new Map<TableId, { readonly progress: RestoreProgress; readonly reportedMs: number }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Called with each committed state. */
+  follow(state: ClusterState): void {
+    const { desired, featureLevel } = state.settings;
+    if (desired?.spec.backup === undefined || featureLevel < BACKUP_LEVEL) {
+      this.#expected = undefined;
+      this.#archivers = [];
+    } else this.#expected ??= { sinceMs: this.#clock.monotonicMs(), isInherited: !this.#hasState };
+    this.#hasState = true;
+    for (const id of this.#restores.keys()) if (!state.tables.get(id)?.table.isRestoring) this.#restores.delete(id);
+  }
+
+  /** The state with the tables' marks, and with the named backups that have finished. */
+  plan(state: ClusterState): ClusterState {
+    const running = this.#running;
+    return settleBackups(markTables(state), (id) => findReported(running, id), Math.round(this.#clock.wallMs()));
+  }
+
+  noteReport(report: BackupReport, state: ClusterState): BackupReportReply {
+    const nowMs = this.#clock.monotonicMs();
+    const before = this.#archivers.find((one) => one.report.run === report.run);
+    if (before) this.uploadedBytes += Math.max(0, report.uploadedBytes - before.report.uploadedBytes);
+    const backups = new Map(report.backups.map((backup) => [backup.id, backup]));
+    const others = this.#archivers.filter((one) => one !== before && nowMs - one.lastMs < SILENT_MS);
+    const archiver = { report, backups, firstMs: before?.firstMs ?? nowMs, lastMs: nowMs };
+    if (this.#expected !== undefined) this.#archivers = [archiver, ...others].slice(0, MAX_ARCHIVERS);
+    const wanted = listBackups(state)
+      .filter((one) => one.isHeld || one.state === "pending")
+      .map(({ id, name, tables, isHeld, timeMs }) => ({ id, name, tables, isHeld, timeMs }));
+    // An archiver that outlives the backup's removal from the spec must not prune what was held.
+    const mayPrune = this.#expected !== undefined && this.isHeldKnown(state);
+    return mayPrune ? { epoch: state.epoch, wanted } : { epoch: state.epoch, wantedSoFar: wanted };
+  }
+
+  noteHeldDeclared(): void {
+    this.#isHeldDeclared = true;
+  }
+
+  isHeldKnown(state: ClusterState): boolean {
+    return isDesiredCurrent(state) && (this.#isHeldDeclared || !state.settings.desired?.spec.backup?.expectsHeld);
+  }
+
+  status(state: ClusterState): BackupStatus | undefined {
+    const nowMs = this.#clock.monotonicMs();
+    const running = this.#running;
+    return describeBackup(state, {
+      // In the order of their starts, so that the status does not alternate between two archivers.
+      live: running.toSorted((a, b) => b.firstMs - a.firstMs).map(({ report }) => report),
+      former: this.#archivers.filter((one) => !running.includes(one)).map(({ report }) => report),
+      silentMs: nowMs - (this.#archivers[0]?.lastMs ?? this.#expected?.sinceMs ?? nowMs),
+      isInherited: this.#expected?.isInherited ?? false,
+      isHeldKnown: this.isHeldKnown(state),
+      nowMs: this.#clock.wallMs(),
+    });
+  }
+
+  /** The stored requests, with what a pending one waits for. A ready one that the archive has lost is shown as failed. */
+  listBackups(state: ClusterState): NamedBackup[] {
+    const running = this.#running;
+    const status = this.status(state);
+    const general = status?.health === "unknown" ? undefined : status?.problem;
+    return listBackups(state).map((backup) => {
+      const reported = findReported(running, backup.id);
+      if (backup.state === "ready" && reported?.state === "failed")
+        return { ...backup, state: "failed", problem: reported.problem };
+      if (backup.state !== "pending") return backup;
+      const problem = findObstacle(state, backup) ?? reported?.problem ?? general;
+      return problem === undefined ? backup : { ...backup, problem };
+    });
+  }
+
+  noteRestore({ table }: TableRecord, progress: RestoreProgress): void {
+    if (table.isRestoring) this.#restores.set(table.id, { progress, reportedMs: Math.round(this.#clock.wallMs()) });
+  }
+
+  restoreOf(record: TableRecord): RestoreStatus | undefined {
+    const state = restoreStateOf(record);
+    if (state === "none") return undefined;
+    const { progress, reportedMs } = this.#restores.get(record.table.id) ?? record.restore ?? {};
+    const finishedMs = state === "restored" ? record.restore?.finishedMs : undefined;
+    return { state, ...(progress && { progress, reportedMs }), ...(finishedMs !== undefined && { finishedMs }) };
+  }
+
+  /** One that was last heard before the newest began is its predecessor, and no second archiver. */
+  get #running(): Archiver[] {
+    const [latest] = this.#archivers;
+    if (latest === undefined || this.#clock.monotonicMs() - latest.lastMs >= SILENT_MS) return [];
+    return this.#archivers.filter(
+      (one) => one === latest || (one.lastMs > latest.firstMs && latest.lastMs - one.lastMs < LIVE_MS),
+    );
+  }
+}
+
+/** A backup is ready if one archiver says so, and has failed only if none still works on it. */
+function findReported(archivers: readonly Archiver[], id: string): NamedBackupState | undefined {
+  const states = archivers.flatMap(({ backups }) => backups.get(id) ?? []);
+  return states.find(({ state }) => state === "ready") ?? states.find(({ state }) => state === "pending") ?? states[0];
+}

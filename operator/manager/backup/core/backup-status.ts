@@ -1,0 +1,202 @@
+/**
+ * The status of the backup, from the desired state and the archivers' reports. Pure.
+ * Two archivers write the same archive, so each table is shown as the one that is further along reports it.
+ */
+
+import {
+  type BackupProblem,
+  type BackupReport,
+  type BackupStatus,
+  IDLE_SEAL_MS,
+  MAX_PROBLEM_LENGTH,
+  type RestorableWindow,
+  type TableBackup,
+} from "../../../../node/meta/api/backup-api.ts";
+import type { TableId } from "../../../../node/meta/ids.ts";
+import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
+import { findLevelProblem } from "./named-backups.ts";
+
+/** An archiver is silent after so long without a report. That covers its restart, and its search for a new manager. */
+export const SILENT_MS = 30_000;
+/** How long the first archiver may take to start, which can include the pull of an image. */
+export const FIRST_REPORT_MS = 5 * 60 * 1000;
+/** A table is behind when its newest restorable moment is this old. */
+export const BEHIND_MS = IDLE_SEAL_MS + 90_000;
+/** A table whose window begins so soon after it was opened has been archived all its life. */
+const YOUNG_MS = 10 * 60 * 1000;
+const MAX_NOTES = 20;
+const MAX_LISTED_NAMES = 5;
+
+export interface BackupView {
+  /** The last report of each archiver that runs now. */
+  readonly live: readonly BackupReport[];
+  /** The reports of archivers that have stopped. They supply the windows while a successor starts. */
+  readonly former: readonly BackupReport[];
+  /** Since the last report; without one, since this manager began to expect reports. */
+  readonly silentMs: number;
+  /** Whether the backup was in effect before this manager's election. */
+  readonly isInherited: boolean;
+  readonly isHeldKnown: boolean;
+  /** Milliseconds since 1970. */
+  readonly nowMs: number;
+}
+
+interface Finding extends BackupProblem {
+  readonly health: BackupStatus["health"];
+}
+
+/** Undefined if the desired state has no backup. */
+export function describeBackup(state: ClusterState, view: BackupView): BackupStatus | undefined {
+  if (state.settings.desired?.spec.backup === undefined) return undefined;
+  const reports = [...view.live, ...view.former];
+  const tables = mergeTables(state, view);
+  const findings = listFindings(state, tables, view);
+  const [worst] = findings;
+  const copies = tables.flatMap((table) => table.lastBaseCopyMs ?? []);
+  return {
+    health: worst?.health ?? "healthy",
+    ...(worst && { problem: { reason: worst.reason, message: worst.message.slice(0, MAX_PROBLEM_LENGTH) } }),
+    ...(reports[0] && { url: reports[0].url, reportedMs: Math.max(0, Math.round(view.nowMs - view.silentMs)) }),
+    ...findCommonWindow(state, tables),
+    ...(copies.length > 0 && { lastBaseCopyMs: Math.min(...copies) }),
+    archiverCount: view.live.length,
+    tables,
+    notes: [...findings.map(({ message }) => message), ...listRemarks(tables, view)].slice(0, MAX_NOTES),
+  };
+}
+
+/** The spans between a table's windows, oldest first. */
+export function listLostSpans({ windows }: TableBackup): RestorableWindow[] {
+  return windows.slice(1).map((next, i) => ({ fromMs: windows[i]?.untilMs ?? 0, untilMs: next.fromMs }));
+}
+
+export function describeLostSpan(table: string, { fromMs, untilMs }: RestorableWindow): string {
+  return `table ${table} cannot be restored to a moment between ${formatTime(fromMs)} and ${formatTime(untilMs)}, because its log was not archived`;
+}
+
+function formatTime(ms: number): string {
+  return new Date(ms).toJSON() ?? `${ms} ms`;
+}
+
+function untilOf(table: TableBackup | undefined): number {
+  return table?.windows.at(-1)?.untilMs ?? 0;
+}
+
+/** For each table, the report with the newest window; of equal ones, one without a problem. */
+function pickNewest(reports: readonly BackupReport[]): Map<TableId, TableBackup> {
+  const picked = new Map<TableId, TableBackup>();
+  for (const table of reports.flatMap((report) => report.tables)) {
+    const rival = picked.get(table.id);
+    const isTied = untilOf(table) === untilOf(rival);
+    if (rival === undefined || (isTied ? rival.problem !== undefined : untilOf(table) > untilOf(rival)))
+      picked.set(table.id, table);
+  }
+  return picked;
+}
+
+function mergeTables(state: ClusterState, { live, former, nowMs }: BackupView): TableBackup[] {
+  const { url } = live[0] ?? former[0] ?? {};
+  const current = pickNewest(live);
+  const earlier = pickNewest(former.filter((report) => report.url === url));
+  const archived = [...state.tables.values()].map(({ table }) => table).filter((table) => table.isArchived);
+  return archived
+    .toSorted((a, b) => a.id - b.id)
+    .map(({ id, name }) => {
+      const { windows = [], lastBaseCopyMs } = (current.get(id)?.windows.length ? current : earlier).get(id) ?? {};
+      const { copy, problem = findLag(windows, nowMs) } = current.get(id) ?? {};
+      const copied = lastBaseCopyMs === undefined ? {} : { lastBaseCopyMs };
+      return { id, name, windows, ...copied, ...(copy && { copy }), ...(problem && { problem }) };
+    });
+}
+
+function findLag(windows: readonly RestorableWindow[], nowMs: number): BackupProblem | undefined {
+  const untilMs = windows.at(-1)?.untilMs;
+  if (untilMs === undefined || nowMs - untilMs < BEHIND_MS) return undefined;
+  const message = `the newest restorable moment is ${formatTime(untilMs)}; check the archiver's log, its CPU and the speed of the store`;
+  return { reason: "ArchiveBehind", message };
+}
+
+/** The most urgent comes first. Texts change only with their cause, so that a condition is not rewritten every second. */
+function listFindings(state: ClusterState, tables: readonly TableBackup[], view: BackupView): Finding[] {
+  const tooLow = findLevelProblem(state);
+  if (tooLow !== undefined) return [{ health: "starting", ...tooLow }];
+  const silence = findSilence(view);
+  const unknown = findUnknownTables(state);
+  if (silence?.health === "failing") return [silence, ...unknown];
+  if (silence !== undefined) return [...unknown, silence];
+  const shared = view.live.every((report) => report.problem) ? view.live[0]?.problem : undefined;
+  const ofTables = tables.flatMap(({ name, problem }) =>
+    problem ? { reason: problem.reason, message: `table ${name}: ${problem.message}` } : [],
+  );
+  const failures = [...(shared ? [shared] : []), ...ofTables].map((one): Finding => ({ health: "failing", ...one }));
+  const uncopied = tables.filter(({ windows }) => windows.length === 0).map(({ name }) => name);
+  if (uncopied.length === 0) return [...failures, ...unknown];
+  const message = `the first base copy of ${listNames(uncopied)} is not complete yet`;
+  return [...failures, ...unknown, { health: "starting", reason: "FirstBaseCopy", message }];
+}
+
+function findSilence({ live, former, silentMs, isInherited }: BackupView): Finding | undefined {
+  const isHeard = live.length + former.length > 0;
+  if (silentMs >= (isHeard || isInherited ? SILENT_MS : FIRST_REPORT_MS)) {
+    const message = "no archiver reports to the manager: check that `pika backup run` is running, and read its log";
+    return { health: "failing", reason: "ArchiverSilent", message };
+  }
+  if (isHeard) return undefined;
+  return isInherited
+    ? {
+        health: "unknown",
+        reason: "ManagerSettling",
+        message: "this manager was just elected, and waits for the archiver's report",
+      }
+    : { health: "starting", reason: "WaitingForArchiver", message: "the archiver has not reported yet" };
+}
+
+function findUnknownTables(state: ClusterState): Finding[] {
+  const names = new Set(state.tables.values().map(({ table }) => table.name));
+  const unknown = (state.settings.desired?.spec.backup?.tables ?? []).filter((name) => !names.has(name));
+  if (unknown.length === 0) return [];
+  const message = `spec.backup.tables names ${listNames(unknown)}, which the cluster does not have: correct the list or create the table`;
+  return [{ health: "failing", reason: "UnknownTable", message }];
+}
+
+function listNames(names: readonly string[]): string {
+  const more = names.length > MAX_LISTED_NAMES ? ` and ${names.length - MAX_LISTED_NAMES} more` : "";
+  return `${names.length === 1 ? "table" : "tables"} ${names.slice(0, MAX_LISTED_NAMES).join(", ")}${more}`;
+}
+
+/** What people should know although the backup works. */
+function listRemarks(tables: readonly TableBackup[], { live, isHeldKnown }: BackupView): string[] {
+  const remarks: string[] = [];
+  if (live.length > 1) {
+    const urls = [...new Set(live.map(({ url }) => url))].join(" and ");
+    remarks.push(`${live.length} archivers are writing to ${urls}; one is enough`);
+    const failing = live.flatMap(({ problem }) => problem ?? []);
+    if (failing.length < live.length) remarks.push(...failing.map(({ message }) => `one archiver fails: ${message}`));
+  }
+  if (!isHeldKnown && live.length > 0)
+    remarks.push("retention is paused until the operator has declared the cluster's PikaBackups");
+  for (const table of tables) {
+    const span = listLostSpans(table).at(-1);
+    if (span !== undefined) remarks.push(describeLostSpan(table.name, span));
+  }
+  return remarks;
+}
+
+/** The overlap of the tables' newest windows. A table that was created within it does not shorten it. */
+function findCommonWindow(
+  state: ClusterState,
+  tables: readonly TableBackup[],
+): Pick<BackupStatus, "restorableFromMs" | "restorableUntilMs"> {
+  const newest = tables
+    .flatMap(({ id, windows }) => windows.slice(-1).map((window) => ({ id, isOnly: windows.length === 1, ...window })))
+    .toSorted((a, b) => a.fromMs - b.fromMs);
+  if (newest[0] === undefined) return {};
+  let restorableFromMs = newest[0].fromMs;
+  for (const { id, isOnly, fromMs } of newest) {
+    const { createdMs, restore } = state.tables.get(id) as TableRecord;
+    const openedMs = restore?.finishedMs ?? createdMs;
+    if (!isOnly || openedMs <= restorableFromMs || fromMs - openedMs > YOUNG_MS) restorableFromMs = fromMs;
+  }
+  const restorableUntilMs = Math.min(...newest.map(({ untilMs }) => untilMs));
+  return restorableFromMs <= restorableUntilMs ? { restorableFromMs, restorableUntilMs } : { restorableUntilMs };
+}

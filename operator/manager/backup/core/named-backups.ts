@@ -1,0 +1,152 @@
+/**
+ * Requests for named backups, as the metadata stores them. Pure.
+ * Invariants: there are at most MAX_NAMED_BACKUPS. A backup that is ready stays ready, and a held one is removed only by its holder.
+ */
+
+import { isSameData } from "../../../../node/base/plain-data.ts";
+import {
+  BACKUP_LEVEL,
+  type BackupProblem,
+  type BackupRequest,
+  MAX_NAMED_BACKUPS,
+  type NamedBackup,
+  type NamedBackupState,
+} from "../../../../node/meta/api/backup-api.ts";
+import type { ClusterState } from "../../core/cluster-state.ts";
+import { isDesiredCurrent } from "./marks.ts";
+
+/** A request that is not held is kept for so long after it has finished, for whoever waits for it. */
+export const KEEP_FINISHED_MS = 3600 * 1000;
+/** A request that is not held fails after so long. */
+export const MAX_PENDING_MS = 24 * 3600 * 1000;
+
+const NOT_CONFIGURED: BackupProblem = {
+  reason: "BackupNotConfigured",
+  message: "the cluster has no backup: set spec.backup of the PikaCluster",
+};
+
+export interface BackupRefusal {
+  readonly code: "NotSupported" | "NotFound" | "NameInUse";
+  readonly message: string;
+  readonly path?: string | undefined;
+}
+
+export function listBackups({ backups }: ClusterState): NamedBackup[] {
+  return [...(backups?.values() ?? [])].toSorted((a, b) => a.requestedMs - b.requestedMs || (a.id < b.id ? -1 : 1));
+}
+
+export function findLevelProblem({ settings: { featureLevel } }: ClusterState): BackupProblem | undefined {
+  if (featureLevel >= BACKUP_LEVEL) return undefined;
+  const wait = "wait until all processes are upgraded and the level has risen";
+  const message = `backup needs feature level ${BACKUP_LEVEL}, and the cluster is at ${featureLevel}: ${wait}`;
+  return { reason: "FeatureLevelTooLow", message };
+}
+
+/** Why the desired state does not allow such a backup now. */
+export function findObstacle(state: ClusterState, { tables }: BackupRequest): BackupProblem | undefined {
+  if (state.settings.desired?.spec.backup === undefined) return NOT_CONFIGURED;
+  const tooLow = findLevelProblem(state);
+  if (tooLow !== undefined) return tooLow;
+  const byName = new Map(state.tables.values().map(({ table }) => [table.name, table]));
+  for (const name of tables ?? []) {
+    const table = byName.get(name);
+    if (table === undefined) return { reason: "UnknownTable", message: `there is no table ${name}` };
+    if (table.isArchived) continue;
+    const why = table.isRestoring ? " until its restore has ended" : ": add it to spec.backup.tables";
+    return { reason: "TableNotArchived", message: `table ${name} is not archived${why}` };
+  }
+  if (tables?.length !== 0 && byName.values().some((table) => table.isArchived)) return undefined;
+  const message = tables === undefined ? "no table is archived" : "the list of tables is empty: omit it for all tables";
+  return { reason: "TableNotArchived", message };
+}
+
+/** Why a request that is not held cannot be added. A known id is no fault. */
+export function findRefusal(state: ClusterState, request: BackupRequest): BackupRefusal | undefined {
+  const { id, name } = request;
+  const known = state.backups?.get(id);
+  if (known !== undefined) {
+    if (isSameRequest(known, request)) return undefined;
+    return { code: "NameInUse", message: `id ${id} belongs to another request, for backup ${known.name}`, path: "id" };
+  }
+  const obstacle = findObstacle(state, request);
+  if (obstacle !== undefined)
+    return { code: obstacle.reason === "UnknownTable" ? "NotFound" : "NotSupported", message: obstacle.message };
+  const all = listBackups(state);
+  const namesake = all.find((one) => one.name === name && (one.isHeld || one.state !== "failed"));
+  if (namesake !== undefined) {
+    const message = `backup ${name} exists already and is ${namesake.state}: choose another name`;
+    return { code: "NameInUse", message, path: "name" };
+  }
+  if (all.filter((one) => !isDisposable(one)).length < MAX_NAMED_BACKUPS) return undefined;
+  const message = `a cluster has at most ${MAX_NAMED_BACKUPS} backups that are pending or held: delete PikaBackups that you no longer need`;
+  return { code: "NotSupported", message };
+}
+
+/** Adds a request that `findRefusal` has accepted. It replaces a failed one of its name. */
+export function addBackup(state: ClusterState, request: BackupRequest, nowMs: number): ClusterState {
+  if (state.backups?.has(request.id)) return state;
+  const others = listBackups(state).filter(({ name }) => name !== request.name);
+  return withBackups(state, [...others, { ...request, isHeld: false, state: "pending", requestedMs: nowMs }]);
+}
+
+/** Makes `held` the complete list of held backups. */
+export function holdBackups(state: ClusterState, held: readonly BackupRequest[], nowMs: number): ClusterState {
+  const records = new Map(listBackups(state).flatMap((one) => (one.isHeld ? [] : [[one.id, one] as const])));
+  for (const request of held) {
+    const known = state.backups?.get(request.id);
+    const isKnown = known?.isHeld === true && isSameRequest(known, request);
+    records.set(request.id, isKnown ? known : { ...request, isHeld: true, state: "pending", requestedMs: nowMs });
+  }
+  return withBackups(state, [...records.values()]);
+}
+
+/** Records what the archivers have finished, and fails or forgets old requests. */
+export function settleBackups(
+  state: ClusterState,
+  reportedOf: (id: string) => NamedBackupState | undefined,
+  nowMs: number,
+): ClusterState {
+  if (state.backups === undefined) return state;
+  const kept = listBackups(state).filter(
+    (one) => !isDisposable(one) || nowMs - (one.finishedMs ?? 0) < KEEP_FINISHED_MS,
+  );
+  const isEnded = isDesiredCurrent(state) && state.settings.desired?.spec.backup === undefined;
+  const settled = kept.map((one): NamedBackup => {
+    const reported = reportedOf(one.id);
+    const { problem: _problem, ...request } = one;
+    if (reported?.state === "ready" && one.state !== "ready")
+      return { ...request, state: "ready", timeMs: reported.timeMs, sizeBytes: reported.sizeBytes, finishedMs: nowMs };
+    if (one.state !== "pending") return one;
+    const fail = (problem: BackupProblem | undefined): NamedBackup => ({
+      ...one,
+      state: "failed",
+      problem,
+      finishedMs: nowMs,
+    });
+    if (reported?.state === "failed") return fail(reported.problem);
+    if (one.isHeld) return one;
+    if (isEnded) return fail(NOT_CONFIGURED);
+    if (nowMs - one.requestedMs < MAX_PENDING_MS) return one;
+    return fail({
+      reason: "TimedOut",
+      message: "it was not ready within a day: `pika status` shows the backup's problem",
+    });
+  });
+  return withBackups(state, settled);
+}
+
+function isSameRequest(a: BackupRequest, b: BackupRequest): boolean {
+  return a.name === b.name && isSameData(a.tables, b.tables);
+}
+
+function isDisposable({ isHeld, state }: NamedBackup): boolean {
+  return !isHeld && state !== "pending";
+}
+
+/** Over the limit, finished requests are dropped first, then pending ones. The same state if nothing differs. */
+function withBackups(state: ClusterState, records: readonly NamedBackup[]): ClusterState {
+  const rank = (one: NamedBackup) => (one.isHeld ? 2 : isDisposable(one) ? 0 : 1);
+  const kept = records.toSorted((a, b) => rank(a) - rank(b) || a.requestedMs - b.requestedMs).slice(-MAX_NAMED_BACKUPS);
+  const isSame = kept.length === (state.backups?.size ?? 0) && kept.every((one) => state.backups?.get(one.id) === one);
+  return isSame ? state : { ...state, backups: new Map(kept.map((one) => [one.id, one])) };
+}

@@ -1,0 +1,71 @@
+/**
+ * The step by which a person replaces the lost majority of a consistent table's slots. Pure.
+ * The manager never takes it by itself: the survivors may lack acknowledged writes, and the others may still be running.
+ */
+
+import { REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../../node/meta/topology/voters.ts";
+import { type ClusterState, isRetired, type Observations } from "../../core/cluster-state.ts";
+import { highestTerm } from "../../core/plan.ts";
+import type { PlacedSlot } from "../../core/slot-changes.ts";
+import { changeGroups, commonNodes, type Group, replicaOn } from "../../core/together.ts";
+import { hasElected } from "./elected.ts";
+import { canVote, isIntact, lacksMajority, TERM_LEAP } from "./majorities.ts";
+
+/** Whether the slot's first election waits for the promise of a former leader that is down, or was restored. */
+export function awaitsFormerLeader(slot: SlotAssignment, observed: Observations): boolean {
+  const leader = slot.replicas[slot.leader];
+  if (slot.consensus !== "joining" || leader === undefined || hasElected(slot, observed)) return false;
+  return !canVote(slot, leader, observed);
+}
+
+export function cannotElect(slot: SlotAssignment, observed: Observations): boolean {
+  return lacksMajority(slot, observed) || awaitsFormerLeader(slot, observed);
+}
+
+/**
+ * Makes the survivors the only voters of those of the slots that cannot elect a leader. Other replicas become learners or go.
+ * @param wish.slots all of a table that leads together, or none of it.
+ * @param wish.to the first candidate. Slots of which that node is no survivor are left alone.
+ */
+export function replaceMajorities(
+  state: ClusterState,
+  wish: { readonly slots: readonly PlacedSlot[]; readonly to?: NodeId | undefined },
+  observed: Observations,
+): ClusterState {
+  return changeGroups(state, wish.slots, (group) => {
+    if (!group.some(({ slot }) => cannotElect(slot, observed))) return undefined;
+    const survivors = listSurvivors(group, observed);
+    const first = wish.to ?? survivors[0];
+    if (first === undefined || !survivors.includes(first)) return undefined;
+    const term = leapTerm(group, observed);
+    return ({ replicas: before, consensus }) => {
+      const replicas = before
+        .filter(({ node }) => !isRetired(state, node))
+        .map(({ id, node }): Replica => (survivors.includes(node) ? { id, node } : { id, node, isLearner: true }));
+      const leader = replicas.findIndex(({ node }) => node === first);
+      return { term, leader, replicas, acceptsLoss: true, ...(consensus && { consensus }) };
+    };
+  });
+}
+
+export function leapTerm(slots: readonly PlacedSlot[], observed: Observations): number {
+  return slots.reduce((most, { slot }) => Math.max(most, slot.term, highestTerm(slot, observed)), 0) + TERM_LEAP;
+}
+
+/** The intact voters, the one that has most first. Without any, the best of the learners and restored replicas. */
+function listSurvivors(group: Group, observed: Observations): NodeId[] {
+  const isHeard = ({ id, node }: Replica) =>
+    observed.isAlive(node) && (observed.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING;
+  // A reported term is the highest promise, and says nothing about the log.
+  const indexOf = (node: NodeId) =>
+    group
+      .flatMap(({ slot }) => replicaOn(slot, node) ?? [])
+      .reduce((sum, { id }) => sum + (observed.positionOf(id)?.index ?? 0), 0);
+  const rank = (fitting: (slot: SlotAssignment) => readonly Replica[]) =>
+    commonNodes(group, ({ slot }) => fitting(slot).filter(isHeard)).sort((a, b) => indexOf(b) - indexOf(a));
+  const intact = rank((slot) => votersOf(slot).filter((voter) => isIntact(voter, observed)));
+  return intact.length > 0 ? intact : rank(({ replicas }) => replicas).slice(0, 1);
+}

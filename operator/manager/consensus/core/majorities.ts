@@ -1,0 +1,62 @@
+/** Whether the slots of consistent tables have their majorities and elected leaders, as far as the manager hears. Pure. */
+
+import { REPLICA_IN_SYNC } from "../../../../node/meta/api/manager-api.ts";
+import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
+import type { Consensus, Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import { MIN_TERM_LEAP, majorityOf, votersOf } from "../../../../node/meta/topology/voters.ts";
+import type { ClusterState, Observations } from "../../core/cluster-state.ts";
+
+/** Added to a term that the manager assigns, so that it is above any that nodes have reached without being heard. */
+export const TERM_LEAP = 2 * MIN_TERM_LEAP;
+
+/** Undefined while the table is asynchronous, or not placed. */
+export function consensusOf({ assignments }: ClusterState, table: TableId): Consensus | undefined {
+  return assignments.get(table)?.[0]?.consensus;
+}
+
+export function listMarkedTables({ assignments }: ClusterState): [TableId, readonly SlotAssignment[]][] {
+  return [...assignments].filter(([, slots]) => slots[0]?.consensus !== undefined);
+}
+
+/** Whether the replica's node is alive, and has not forgotten its promises. */
+export function isIntact(replica: Replica, observed: Observations): boolean {
+  return observed.isAlive(replica.node) && observed.isSuspect?.(replica) !== true;
+}
+
+/** A restored voter abstains, unless a person has accepted the loss. */
+export function canVote(slot: SlotAssignment, voter: Replica, observed: Observations): boolean {
+  return slot.acceptsLoss ? observed.isAlive(voter.node) : isIntact(voter, observed);
+}
+
+/** Whether the replica is intact, and leads or follows the leader's tail in the recorded term. */
+export function isCurrent(slot: SlotAssignment, replica: Replica, observed: Observations): boolean {
+  const position = observed.positionOf(replica.id);
+  return isIntact(replica, observed) && position?.state === REPLICA_IN_SYNC && position.term === slot.term;
+}
+
+/** Whether the recorded leader is alive, and reports that it is elected. */
+export function hasElectedLeader(slot: SlotAssignment, observed: Observations): boolean {
+  const leader = slot.replicas[slot.leader];
+  if (leader === undefined || !observed.isAlive(leader.node)) return false;
+  const position = observed.positionOf(leader.id);
+  return position?.elected !== undefined && position.term >= slot.term;
+}
+
+export function isMajority(slot: SlotAssignment, counts: (voter: Replica) => boolean): boolean {
+  const voters = votersOf(slot);
+  return voters.filter(counts).length >= majorityOf(voters.length);
+}
+
+/** A leader that serves has its majority, also of voters that the manager does not hear. */
+export function lacksMajority(slot: SlotAssignment, observed: Observations): boolean {
+  if (slot.consensus === undefined || hasElectedLeader(slot, observed)) return false;
+  return !isMajority(slot, (voter) => canVote(slot, voter, observed));
+}
+
+/** Whether the node has no vote in the slot, or a majority of voters is in sync without it. */
+export function canSpare(slot: SlotAssignment, node: NodeId, observed: Observations): boolean {
+  if (!votersOf(slot).some((voter) => voter.node === node)) return true;
+  const isInSync = (voter: Replica) =>
+    isIntact(voter, observed) && observed.positionOf(voter.id)?.state === REPLICA_IN_SYNC;
+  return isMajority(slot, (voter) => voter.node !== node && isInSync(voter));
+}

@@ -1,0 +1,124 @@
+/**
+ * Takes a table from the mode that it has to the one that its spec asks for (docs/formats/metadata.md, "Changing the mode"). Pure.
+ *
+ *   asynchronous → joining → on → leaving → asynchronous, and leaving → on
+ *
+ * Invariant: a step changes all slots of a table in one epoch, and none of their replicas or leaders.
+ */
+
+import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
+import { isBarred } from "../../../../node/meta/lease-rules.ts";
+import type { Consensus, Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../../node/meta/topology/voters.ts";
+import {
+  type ClusterState,
+  isRetired,
+  type Observations,
+  type TableRecord,
+  withEntry,
+} from "../../core/cluster-state.ts";
+import { aimedReplicas, highestTerm } from "../../core/plan.ts";
+import { leaderNodeOf } from "../../core/slot-changes.ts";
+import { isLed } from "../../core/status.ts";
+import { areTogether } from "../../core/together.ts";
+import type { FailoverView } from "../../failover/core/failover.ts";
+import { listNames } from "../../moves/core/plan-moves.ts";
+import { hasElected } from "./elected.ts";
+import { consensusOf, hasElectedLeader, isCurrent, TERM_LEAP } from "./majorities.ts";
+import type { Ages, VoterGate } from "./voter-gate.ts";
+
+/** Voters promise nothing while their table is leaving, so an attempt that takes longer is given up. */
+export const LEAVING_LIMIT_MS = 10_000;
+
+export interface ModeContext {
+  readonly view: FailoverView;
+  readonly gate: VoterGate;
+  readonly ages: Ages;
+  /** Whether a retired node can hold no lease any more. */
+  readonly isFenced: (node: NodeId) => boolean;
+}
+
+type Slots = readonly SlotAssignment[];
+
+export function isChangingMode(state: ClusterState, { table }: TableRecord): boolean {
+  const steady = table.consistency === "Consistent" ? "on" : undefined;
+  return state.assignments.has(table.id) && consensusOf(state, table.id) !== steady;
+}
+
+export function planModes(before: ClusterState, context: ModeContext): ClusterState {
+  let state = before;
+  for (const [table, record] of before.tables) {
+    const slots = isChangingMode(before, record) ? step(before, record, context) : undefined;
+    if (slots !== undefined) state = { ...state, assignments: withEntry(state.assignments, table, slots) };
+  }
+  return state;
+}
+
+/** Undefined: the table waits. */
+function step(state: ClusterState, record: TableRecord, context: ModeContext): Slots | undefined {
+  const { view, gate, ages, isFenced } = context;
+  const { id: table, consistency } = record.table;
+  const slots = state.assignments.get(table) ?? [];
+  const observed = { ...view, isAlive: (node: NodeId) => view.isAlive(node) && !view.isAbsent(node) };
+  const consensus = consensusOf(state, table);
+  if (consensus === "joining") {
+    const isGone = (node: NodeId | undefined) => node === undefined || (isRetired(state, node) && isFenced(node));
+    const isDone = (slot: SlotAssignment) => slot.acceptsLoss || hasElected(slot, view) || isGone(leaderNodeOf(slot));
+    return slots.every(isDone) ? marked(slots, "on") : undefined;
+  }
+  const isBlocked = findModeBlocker(state, record, observed) !== undefined;
+  if (consensus === undefined) return isBlocked ? undefined : join(slots, view);
+  const { markEpoch = Number.POSITIVE_INFINITY, markMs = view.nowMs } = ages.get(table) ?? {};
+  // Before the table leaves, this keeps a node that cannot write its topology from causing attempt after attempt.
+  const isMarkKept = slots.every((slot) => votersOf(slot).every((voter) => gate.hasKept(voter, markEpoch)));
+  if (consensus === "on") {
+    const isSettled = slots.every((slot, index) => gate.isSettled({ table, index, slot }));
+    return !isBlocked && isMarkKept && isSettled ? marked(slots, "leaving") : undefined;
+  }
+  if (consistency === "Consistent" || !slots.every((slot) => isUnchallenged(slot, observed)))
+    return marked(slots, "on");
+  if (isMarkKept) return slots.map(({ consensus: _, ...slot }) => ({ ...slot, term: slot.term + 1 }));
+  return view.nowMs - markMs < LEAVING_LIMIT_MS ? undefined : marked(slots, "on");
+}
+
+function marked(slots: Slots, consensus: Consensus): Slots {
+  return slots.map((slot) => ({ ...slot, consensus }));
+}
+
+/** All slots get one term, since those that lead together share their elections from now on. */
+function join(slots: Slots, observed: Observations): Slots {
+  const term = slots.reduce((most, slot) => Math.max(most, slot.term, highestTerm(slot, observed)), 0) + TERM_LEAP;
+  return slots.map((slot) => ({ ...slot, term, consensus: "joining" }));
+}
+
+/** Whether the leader serves, and every voter is alive and has promised no later term. */
+function isUnchallenged(slot: SlotAssignment, observed: Observations): boolean {
+  const isLoyal = (voter: Replica) =>
+    observed.isAlive(voter.node) && !observed.isSuspect?.(voter) && observed.positionOf(voter.id)?.term === slot.term;
+  return hasElectedLeader(slot, observed) && votersOf(slot).every(isLoyal);
+}
+
+/** What an asynchronous table waits for before it joins, or a consistent one before it leaves; for people. */
+export function findModeBlocker(state: ClusterState, record: TableRecord, observed: Observations): string | undefined {
+  const { id, leaders } = record.table;
+  const slots = state.assignments.get(id) ?? [];
+  const isJoining = consensusOf(state, id) === undefined;
+  const wanted = aimedReplicas(state, record, 1);
+  if (isJoining && slots.some((slot) => slot.replicas.length !== wanted || votersOf(slot).length !== wanted))
+    return `each slot has ${wanted} replicas in sync`;
+  const late = listLate(state, id, observed);
+  if (late.length > 0) return `the replicas on ${listNames(late)} are in sync`;
+  if (slots.some(({ move, successor }) => move !== undefined || successor !== undefined))
+    return "its moves and hand-overs have ended";
+  if (leaders === "Together" && !areTogether(slots)) return "its slots have the same nodes and one leader";
+  return slots.every((slot) => isLed(slot, observed) && !slot.acceptsLoss) ? undefined : "each slot has a leader";
+}
+
+function listLate(state: ClusterState, table: TableId, observed: Observations): string[] {
+  const late = new Set<NodeId>();
+  for (const slot of state.assignments.get(table) ?? []) {
+    for (const voter of votersOf(slot))
+      if (!isCurrent(slot, voter, observed) || isBarred(state.settings.leases, voter.node)) late.add(voter.node);
+  }
+  return [...late].flatMap((node) => state.nodes.get(node)?.node.name ?? []).sort();
+}

@@ -1,0 +1,121 @@
+/**
+ * When the voters of a consistent table may change (docs/formats/metadata.md, "Changing the voters"). Pure.
+ * Plans ask the gate, and the executor passes every change through `enforce`, so a plan that forgets to ask does no harm.
+ *
+ * Invariants
+ * 1. An epoch adds or removes at most one voter of a slot, so any majorities of two consecutive sets overlap.
+ * 2. It does so only after the leader has established the present voters, so no two sets in use are further apart.
+ * 3. The leader stays a voter, and a majority of the new voters is in sync.
+ * 4. All slots of a table have the same mark, and lose it only from `leaving`.
+ * 5. The slots of a table that leads together have their voters on the same nodes.
+ * A loss that a person has accepted is exempt from the first three.
+ */
+
+import { REPLICA_SETTLED } from "../../../../node/meta/api/manager-api.ts";
+import type { TableId } from "../../../../node/meta/ids.ts";
+import type { Consensus, Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import { votersOf } from "../../../../node/meta/topology/voters.ts";
+import { type ClusterState, withEntry } from "../../core/cluster-state.ts";
+import type { PlacedSlot } from "../../core/slot-changes.ts";
+import { wantsTogether } from "../../core/together.ts";
+import type { FailoverView } from "../../failover/core/failover.ts";
+import { isUnknownEpoch } from "../../recovery/core/adopt-topology.ts";
+import { isCurrent, isMajority, listMarkedTables, TERM_LEAP } from "./majorities.ts";
+
+/** Since when a table has had its mark and its voters. A manager that was just elected takes the epoch that it finds. */
+export interface TableAges {
+  readonly slots: readonly SlotAssignment[];
+  readonly consensus: Consensus | undefined;
+  readonly markEpoch: number;
+  /** Monotonic. */
+  readonly markMs: number;
+  /** By slot number. */
+  readonly voterEpochs: readonly number[];
+}
+
+export type Ages = ReadonlyMap<TableId, TableAges>;
+
+/** @param state the next one that was committed or read. */
+export function trackAges(ages: Ages, state: ClusterState, nowMs: number): Ages {
+  return new Map(
+    listMarkedTables(state).map(([table, slots]) => {
+      const known = ages.get(table);
+      if (known?.slots === slots) return [table, known];
+      const consensus = slots[0]?.consensus;
+      const { markEpoch = state.epoch, markMs = nowMs } = (known?.consensus === consensus && known) || {};
+      const voterEpochs = slots.map((slot, index) => {
+        const before = known?.slots[index];
+        return (before && diffVoters(before, slot).length === 0 ? known.voterEpochs[index] : undefined) ?? state.epoch;
+      });
+      return [table, { slots, consensus, markEpoch, markMs, voterEpochs }];
+    }),
+  );
+}
+
+/** The replicas that vote in only one of the two. */
+function diffVoters(a: SlotAssignment, b: SlotAssignment): Replica[] {
+  if (a.replicas === b.replicas) return [];
+  const without = (these: readonly Replica[], those: readonly Replica[]) =>
+    these.filter(({ id }) => !those.some((other) => other.id === id));
+  return [...without(votersOf(a), votersOf(b)), ...without(votersOf(b), votersOf(a))];
+}
+
+export class VoterGate {
+  readonly #committed: ClusterState;
+  readonly #ages: Ages;
+  readonly #view: FailoverView;
+
+  /** @param ages as of `committed`. */
+  constructor(committed: ClusterState, ages: Ages, view: FailoverView) {
+    this.#committed = committed;
+    this.#ages = ages;
+    this.#view = view;
+  }
+
+  /** Whether the next epoch may have the slot like this. It is compared with the committed one, whatever plans did between. */
+  allows({ table, index, slot }: PlacedSlot): boolean {
+    const before = this.#committed.assignments.get(table)?.[index];
+    if (before?.consensus === undefined || before === slot) return true;
+    const changeCount = diffVoters(before, slot).length;
+    if (slot.consensus === undefined) return before.consensus === "leaving" && changeCount === 0;
+    if (changeCount === 0 || (slot.acceptsLoss && slot.term >= before.term + TERM_LEAP)) return true;
+    if (changeCount > 1 || before.consensus !== "on" || slot.consensus !== "on") return false;
+    const view = this.#view;
+    const counts = (voter: Replica) => isCurrent(slot, voter, view) && !view.isAbsent(voter.node);
+    return slot.successor === undefined && this.isSettled({ table, index, slot }) && isMajority(slot, counts);
+  }
+
+  /** Whether the slot's leader has established the committed voters. */
+  isSettled({ table, index, slot }: PlacedSlot): boolean {
+    const leader = slot.replicas[slot.leader];
+    if (leader === undefined || leader.isLearner || !isCurrent(slot, leader, this.#view)) return false;
+    const sinceEpoch = this.#ages.get(table)?.voterEpochs[index] ?? Number.POSITIVE_INFINITY;
+    return this.#view.positionOf(leader.id)?.elected === REPLICA_SETTLED && this.hasKept(leader, sinceEpoch);
+  }
+
+  /** Whether the replica's node has that epoch or a later one on disk. An epoch of lost history proves nothing. */
+  hasKept({ node }: Replica, epoch: number): boolean {
+    const keptEpoch = this.#view.reportOf(node)?.keptEpoch ?? 0;
+    return keptEpoch >= epoch && !isUnknownEpoch(this.#committed, keptEpoch);
+  }
+
+  /** `next`, but each table whose change breaks a rule keeps its committed slots. */
+  enforce(next: ClusterState): { readonly state: ClusterState; readonly refused: readonly TableId[] } {
+    let state = next;
+    const refused: TableId[] = [];
+    for (const [table, before] of listMarkedTables(this.#committed)) {
+      const slots = next.assignments.get(table);
+      if (slots === undefined || slots === before || this.#allowsTable(table, slots)) continue;
+      refused.push(table);
+      state = { ...state, assignments: withEntry(state.assignments, table, before) };
+    }
+    return { state, refused };
+  }
+
+  #allowsTable(table: TableId, slots: readonly SlotAssignment[]): boolean {
+    const isTogether = wantsTogether(this.#committed, table);
+    const nodesOf = (slot: SlotAssignment) => votersOf(slot).map(({ node }) => node);
+    const shapes = new Set(slots.map((slot) => `${slot.consensus} ${isTogether ? nodesOf(slot).sort() : ""}`));
+    return shapes.size === 1 && slots.every((slot, index) => this.allows({ table, index, slot }));
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * Tells an election that a failed leader has caused from any other, such as one after a restart of all nodes or a contested one.
+ * A leader has failed only if its successor ran beside it and then lost it. Only reports to people depend on this.
+ */
+
+import type { NodeId } from "../../../node/meta/ids.ts";
+import { type ClusterState, isRetired } from "../core/cluster-state.ts";
+import { leaderNodeOf, type PlacedSlot } from "../core/slot-changes.ts";
+import type { NodeReports } from "../failover/core/leases.ts";
+import { isTroubled } from "../failover/core/witnesses.ts";
+
+/** What was known of a node's former process when the next one registered. */
+interface Restart {
+  readonly lastHeardMs: number;
+  readonly assignments: ClusterState["assignments"];
+}
+
+export class LeaderFailures {
+  readonly #reportsOf: (state: ClusterState) => NodeReports;
+  readonly #restarts = new Map<NodeId, Restart>();
+  #nodes: ClusterState["nodes"] = new Map();
+
+  constructor(reportsOf: (state: ClusterState) => NodeReports) {
+    this.#reportsOf = reportsOf;
+  }
+
+  /** Takes each state as it is committed, which is before a new process replaces the report of the former one. */
+  follow(state: ClusterState): void {
+    if (state.nodes === this.#nodes) return;
+    for (const [node, { startId }] of this.#nodes) {
+      const record = state.nodes.get(node);
+      if (record === undefined) this.#restarts.delete(node);
+      else if (record.startId !== startId) {
+        const lastHeardMs = this.#reportsOf(state).reportOf(node)?.lastHeardMs ?? Number.NEGATIVE_INFINITY;
+        this.#restarts.set(node, { lastHeardMs, assignments: state.assignments });
+      }
+    }
+    this.#nodes = state.nodes;
+  }
+
+  /** Gives a function that says whether the leader of a slot, as it was before an election, had failed. */
+  judge(state: ClusterState): (before: PlacedSlot, winner: NodeId) => boolean {
+    const reports = this.#reportsOf(state);
+    return ({ table, index, slot }, winner) => {
+      const former = leaderNodeOf(slot);
+      if (former === undefined || former === winner) return false;
+      if (!state.nodes.has(former) || isRetired(state, former)) return true;
+      // A node that stops cleanly evicts its leaders first.
+      if (state.nodes.get(former)?.isRelieved) return false;
+      const report = reports.reportOf(winner);
+      const restart = this.#restarts.get(former);
+      if (restart !== undefined && restart.assignments.get(table)?.[index]?.term === slot.term)
+        return report !== undefined && report.readySinceMs <= restart.lastHeardMs;
+      const peer = report?.peers.find(({ node }) => node === former);
+      return peer?.heardAgoMs !== undefined && isTroubled(peer);
+    };
+  }
+}

@@ -1,0 +1,74 @@
+/**
+ * Which followers can replace a leader that is down without losing an acknowledged write, however long ago they last followed
+ * it. The evidence is a stop record, or enough replicas of a table with `minInSyncReplicas`
+ * (docs/decisions/0049-stop-records.md). Pure.
+ */
+
+import { REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import { joiningOf } from "../../../../node/meta/topology/slot-moves.ts";
+import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import type { ClusterState } from "../../core/cluster-state.ts";
+import { leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
+import { wantsTogether } from "../../core/together.ts";
+import type { NodeReports } from "./leases.ts";
+import { isSuspect } from "./waiting-leaders.ts";
+
+export interface CompletenessView extends NodeReports {
+  /** Whether every node that runs has reported, and none has a newer topology than the metadata. */
+  readonly isSettled?: boolean;
+}
+
+/**
+ * The leader and `minInSync` followers have each acknowledged write, so one of them must be among those that are heard.
+ * Learners and suspect replicas do not count.
+ */
+export function hearsEnough(
+  slot: SlotAssignment,
+  { heard, minInSync }: { readonly heard: readonly Replica[]; readonly minInSync: number },
+  view: NodeReports,
+): boolean {
+  const counted = slot.replicas.filter(({ id }) => id !== joiningOf(slot));
+  const trusted = heard.filter((replica) => !replica.isLearner && !isSuspect(replica, view));
+  return minInSync === 0 || counted.length - trusted.length <= minInSync;
+}
+
+interface Witnesses {
+  readonly view: CompletenessView;
+  /** Whether a node's replicas can be counted on. */
+  readonly isPresent: (node: NodeId) => boolean;
+}
+
+export function findCompleteFollowers(
+  state: ClusterState,
+  { table, slot }: Pick<PlacedSlot, "table" | "slot">,
+  { view, isPresent }: Witnesses,
+): Replica[] {
+  const leader = leaderNodeOf(slot);
+  if (!view.isSettled || leader === undefined || view.isAlive(leader) || slot.consensus !== undefined) return [];
+  const minInSync = state.tables.get(table)?.table.minInSyncReplicas ?? 0;
+  const heard = slot.replicas.filter(
+    ({ id, node }) => isPresent(node) && (view.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING,
+  );
+  if (!hearsEnough(slot, { heard, minInSync }, view)) return [];
+  return heard.filter((replica) => {
+    if (replica.isLearner || isSuspect(replica, view)) return false;
+    const report = view.reportOf(replica.node);
+    const record = report?.stopRecords?.get(leader);
+    // A process that has registered since may have served.
+    const isCurrent = record?.startId === state.nodes.get(leader)?.startId;
+    if (isCurrent && record?.replicas.has(replica.id)) return true;
+    return minInSync > 0 && report?.intactReplicas?.has(replica.id) === true;
+  });
+}
+
+/**
+ * Gives a function that says whether a slot's leader can be retired. Its successor is then chosen by positions alone, so where
+ * slots lead together, no follower may hold a part of a transaction.
+ */
+export function judgeCover(state: ClusterState, witnesses: Witnesses): (placed: PlacedSlot) => boolean {
+  return (placed) => {
+    const { length } = findCompleteFollowers(state, placed, witnesses);
+    return length > 0 && (!wantsTogether(state, placed.table) || length === placed.slot.replicas.length - 1);
+  };
+}

@@ -1,0 +1,309 @@
+/**
+ * Takes slots from a leader without its help: bar it → wait until it is fenced → promote followers → lift the bar. Pure.
+ * Each call takes one step from what is stored, so the next manager goes on where this one stopped.
+ * Invariants: only a fenced node is replaced; a node is barred only if some slot gains a leader by it; a replica in the middle
+ * of a copy never leads; slots that lead together get one successor, or none.
+ * A slot that is becoming consistent fails over by the same rules until its first election, which then needs the successor's promise.
+ */
+
+import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../../node/meta/api/manager-api.ts";
+import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
+import { isBarred } from "../../../../node/meta/lease-rules.ts";
+import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import type { Explanation } from "../../../diagnosis/finding.ts";
+import { hasElected } from "../../consensus/core/elected.ts";
+import { awaitsFormerLeader, leapTerm } from "../../consensus/core/lost-majority.ts";
+import { canVote, isMajority } from "../../consensus/core/majorities.ts";
+import { type ClusterState, isRetired, memberIds, unfitnessOf } from "../../core/cluster-state.ts";
+import { isReplicaInSync } from "../../core/plan.ts";
+import {
+  changeSlots,
+  findSlots,
+  leaderNodeOf,
+  ledBy,
+  type PlacedSlot,
+  slotsAssignedTo,
+} from "../../core/slot-changes.ts";
+import { commonNodes, type Group, groupSlots, replicaOn, wantsTogether } from "../../core/together.ts";
+import { findCompleteFollowers, hearsEnough } from "./complete-followers.ts";
+import { canBeFenced, isFenced, isUnawareOfLeases, type NodeReports, promiseOf, withBar } from "./leases.ts";
+import { type LossView, LossWindow } from "./loss-window.ts";
+
+/** A node that is to be replaced. */
+export interface Replacement {
+  readonly node: NodeId;
+  /** A person accepts a successor that may lack acknowledged writes, and vouches that silent nodes have ended. */
+  readonly acceptsLoss?: boolean;
+  /** Nothing is wrong with the node but that it has just started. */
+  readonly isRestarted?: boolean;
+  /** Absent: any follower's node. */
+  readonly to?: NodeId | undefined;
+  /** Absent: all that it leads. */
+  readonly only?: { readonly table: TableId; readonly index: number } | undefined;
+}
+
+export interface FailoverView extends NodeReports {
+  /** Whether most nodes have lost it. */
+  isAbsent(node: NodeId): boolean;
+}
+
+/** The next step for each node that is barred or is to be replaced. */
+export function planFailover(before: ClusterState, replacements: readonly Replacement[], view: LossView): ClusterState {
+  let state = before;
+  for (const node of before.nodes.keys()) {
+    const replacement = replacements.find((one) => one.node === node);
+    const isHeld = isBarred(before.settings.leases, node);
+    const step = replacement && replace(state, replacement, view);
+    state = step ?? (isHeld ? withBar(state, node, true) : state);
+  }
+  return state;
+}
+
+/** Undefined where nothing can be gained. */
+function replace(state: ClusterState, replacement: Replacement, view: LossView): ClusterState | undefined {
+  const { node, acceptsLoss = false } = replacement;
+  const fencing = { node, isVouched: acceptsLoss };
+  const choice = new SuccessorChoice(state, replacement, view);
+  const slots = slotsToFailOver(state, replacement, view).filter((placed) => choice.eligible(placed).length > 0);
+  if (slots.length === 0 || !canBeFenced(state, fencing, view)) return undefined;
+  if (!isRetired(state, node) && !isBarred(state.settings.leases, node)) return withBar(state, node, false);
+  if (!isFenced(state, fencing, view)) return state;
+  // Voters may have reached terms that the manager has not heard of.
+  const joining = slots.filter(({ slot }) => slot.consensus !== undefined);
+  const terms = new Map(
+    [...Map.groupBy(joining, ({ table }) => table)].map(([table, its]) => [table, leapTerm(its, view)]),
+  );
+  return changeSlots(state, slots, (placed) => {
+    const chosen = choice.choose(placed);
+    if (chosen === undefined) return undefined;
+    const slot = ledBy(placed.slot, chosen.id, view);
+    return { ...slot, term: terms.get(placed.table) ?? slot.term, ...(acceptsLoss && { acceptsLoss }) };
+  });
+}
+
+function slotsToFailOver(state: ClusterState, replacement: Replacement, view: FailoverView): PlacedSlot[] {
+  return [...slotsToReplace(state, replacement), ...listUnelected(state, replacement, view)];
+}
+
+/**
+ * The slots whose first election waits for the node. A node that has restarted takes part in it by itself, unless it was restored.
+ * An accepted loss replaces the majority instead (lost-majority.ts).
+ */
+function listUnelected(state: ClusterState, replacement: Replacement, view: FailoverView): PlacedSlot[] {
+  const { node, acceptsLoss, isRestarted } = replacement;
+  if (acceptsLoss || isRetired(state, node)) return [];
+  const isWaiting = (slot: SlotAssignment) =>
+    slot.consensus === "joining" &&
+    leaderNodeOf(slot) === node &&
+    (isRestarted ? awaitsFormerLeader(slot, view) : !hasElected(slot, view)) &&
+    isMajority(slot, (voter) => voter.node !== node && canVote(slot, voter, view));
+  return findSlots(state, isWaiting).filter((placed) => isMeant(state, replacement, placed));
+}
+
+/** Whether a failover of the node would let the first election of some slot go on. */
+export function canReplaceFormerLeader(state: ClusterState, replacement: Replacement, view: LossView): boolean {
+  const slots = listUnelected(state, replacement, view);
+  if (slots.length === 0 || !canBeFenced(state, { node: replacement.node, isVouched: false }, view)) return false;
+  const choice = new SuccessorChoice(state, replacement, view);
+  return slots.some((placed) => choice.eligible(placed).length > 0);
+}
+
+/** The slots of a retired node have no leader, and still name its replica. Consistent tables replace their leaders themselves. */
+export function slotsToReplace(state: ClusterState, replacement: Replacement): PlacedSlot[] {
+  const isIts = (slot: SlotAssignment) =>
+    slot.consensus === undefined && formerLeaderOf(state, slot) === replacement.node;
+  return findSlots(state, isIts).filter((placed) => isMeant(state, replacement, placed));
+}
+
+/** One slot of a table that leads together stands for all. */
+export function isMeant(state: ClusterState, { only }: Replacement, { table, index }: PlacedSlot): boolean {
+  return only === undefined || (only.table === table && (only.index === index || wantsTogether(state, table)));
+}
+
+/**
+ * Transactions run as soon as the replicas that count are on the same nodes, while single slots may still be moving. So the slots
+ * of a table that leads together are one group wherever a follower has them all.
+ */
+function groupsToReplace(state: ClusterState, replacement: Replacement, view: FailoverView): Group[] {
+  const followersOf = ({ slot }: PlacedSlot) =>
+    slot.replicas.filter(({ node, isLearner }) => node !== replacement.node && !isLearner);
+  return [...Map.groupBy(slotsToFailOver(state, replacement, view), ({ table }) => table)].flatMap(([table, slots]) =>
+    wantsTogether(state, table) && commonNodes(slots, followersOf).length > 0
+      ? [slots as [PlacedSlot, ...PlacedSlot[]]]
+      : groupSlots(state, slots),
+  );
+}
+
+export function formerLeaderOf(state: ClusterState, slot: SlotAssignment): NodeId | undefined {
+  return leaderNodeOf(slot) ?? slot.replicas.find(({ node }) => isRetired(state, node))?.node;
+}
+
+export interface FailoverBlocker extends Explanation {
+  /** Every failover passes through this state for a moment. */
+  readonly isUsualStep?: true;
+}
+
+/** Why some slots of the node get no successor; undefined if nothing blocks the failover. */
+export function explainObstacle(
+  state: ClusterState,
+  replacement: Replacement,
+  view: LossView,
+): FailoverBlocker | undefined {
+  const { node, acceptsLoss = false } = replacement;
+  const choice = new SuccessorChoice(state, replacement, view);
+  const slots = slotsToFailOver(state, replacement, view);
+  const stuck = slots.filter((placed) => choice.eligible(placed).length === 0);
+  const name = state.nodes.get(node)?.node.name;
+  const force = `\`pika failover ${isRetired(state, node) ? node : name} --accept-data-loss\``;
+  if (stuck.length < slots.length && !canBeFenced(state, { node, isVouched: acceptsLoss }, view)) {
+    if (isUnawareOfLeases(state, node, view)) {
+      return {
+        text: `${name} went down before it confirmed feature level 2, so it could restart and lead without a lease`,
+        remedy: `bring it back, or, if it will not return, run ${force}`,
+      };
+    }
+    return {
+      text: `too few nodes are left to make sure that ${name} has stopped`,
+      remedy: `bring nodes back, or, if the unreachable ones have stopped, run ${force}`,
+    };
+  }
+  if (stuck.length === 0) return explainBar(state, node, view);
+  const forced = new SuccessorChoice(state, { ...replacement, acceptsLoss: true }, view);
+  return stuck.some((placed) => placed.slot.consensus !== undefined || forced.eligible(placed).length > 0)
+    ? {
+        text: `${stuck.length} slots have no follower that is known to have their last writes`,
+        remedy: `bring ${name} back, or run ${force}`,
+      }
+    : { text: `${stuck.length} slots have no other replica that could lead`, remedy: `bring ${name} back` };
+}
+
+function explainBar(state: ClusterState, node: NodeId, view: FailoverView): FailoverBlocker | undefined {
+  if (!isBarred(state.settings.leases, node)) return undefined;
+  const isLate = (by: NodeId) =>
+    by !== node && view.isAlive(by) && !Number.isFinite(promiseOf(state, { node, by }, view));
+  const names = memberIds(state)
+    .filter(isLate)
+    .map((late) => state.nodes.get(late)?.node.name);
+  if (names.length === 0) return undefined;
+  return {
+    text: `the failover waits for ${names.slice(0, 3).join(", ")} to write the topology`,
+    remedy: "if this persists, free disk space there or repair the disk",
+    isUsualStep: true,
+  };
+}
+
+/** Whether a node that does not reach the manager has a slot that nobody leads: it never heard of it, or has stepped down. */
+export function isStranding(state: ClusterState, node: NodeId, view: FailoverView): boolean {
+  if (view.isAlive(node)) return false;
+  // The followers of a joining slot have left a leader that may not know it yet, and that still serves.
+  const slots = slotsAssignedTo(state, node).filter(({ slot }) => slot.consensus === undefined);
+  return slots.some(({ slot }) =>
+    slot.replicas.every((replica) => {
+      const position = view.positionOf(replica.id);
+      return replica.node === node
+        ? (position?.term ?? 0) < slot.term || slot.successor !== undefined
+        : !isReplicaInSync(replica, view);
+    }),
+  );
+}
+
+class SuccessorChoice {
+  readonly #state: ClusterState;
+  readonly #replacement: Replacement;
+  readonly #view: LossView;
+  /** Members that are alive and that the others reach. */
+  readonly #present: ReadonlySet<NodeId>;
+  readonly #window: LossWindow;
+  readonly #chosenCounts = new Map<NodeId, number>();
+  readonly #groups = new Map<
+    SlotAssignment,
+    { readonly slots: Group; readonly nodes: readonly NodeId[]; chosen?: NodeId | undefined }
+  >();
+
+  constructor(state: ClusterState, replacement: Replacement, view: LossView) {
+    const { node } = replacement;
+    const { leases } = state.settings;
+    const others = memberIds(state).filter((other) => other !== node && view.isAlive(other));
+    const nodes = others.filter((other) => !view.isAbsent(other) && !isBarred(leases, other));
+    this.#state = state;
+    this.#replacement = replacement;
+    this.#view = view;
+    this.#present = new Set(nodes);
+    this.#window = new LossWindow(state, node, view);
+    for (const slots of groupsToReplace(state, replacement, view)) this.#addGroup(slots);
+  }
+
+  eligible({ slot }: PlacedSlot): readonly NodeId[] {
+    return this.#groups.get(slot)?.nodes ?? [];
+  }
+
+  #addGroup(slots: Group): void {
+    const group = { slots, nodes: commonNodes(slots, (placed) => this.#fitting(placed)) };
+    // Where no node has all the slots, a person who accepts a loss gets each of them back by itself.
+    const isSplit = group.nodes.length === 0 && slots.length > 1 && this.#replacement.acceptsLoss;
+    for (const placed of slots) {
+      if (isSplit) this.#addGroup([placed]);
+      else this.#groups.set(placed.slot, group);
+    }
+  }
+
+  #fitting({ table, slot }: PlacedSlot): Replica[] {
+    const { to, acceptsLoss } = this.#replacement;
+    const isHeard = ({ id, node }: Replica) =>
+      this.#present.has(node) && (this.#view.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING;
+    const heard = slot.replicas.filter(isHeard);
+    const wanted = heard.filter(({ node }) => to === undefined || node === to);
+    if (acceptsLoss) return wanted;
+    // A slot with one replica waits for its leader and loses nothing. A move must not change that.
+    if (slot.move !== undefined && this.#state.tables.get(table)?.table.replicas === 1) return [];
+    const minInSync = this.#state.tables.get(table)?.table.minInSyncReplicas ?? 0;
+    if (!hearsEnough(slot, { heard, minInSync }, this.#view)) return [];
+    const isPresent = (node: NodeId) => this.#present.has(node);
+    const complete = findCompleteFollowers(this.#state, { table, slot }, { view: this.#view, isPresent });
+    return wanted.filter(
+      (replica) =>
+        complete.includes(replica) ||
+        (this.#isReady(slot, replica) && this.#window.admits(slot, replica, minInSync > 0)),
+    );
+  }
+
+  /** The one that has most, and then the fittest, among those that have reported since the bar. It fetches what another has more before it leads. */
+  choose({ slot }: PlacedSlot): Replica | undefined {
+    const group = this.#groups.get(slot);
+    if (group !== undefined) group.chosen ??= this.#chooseNode(group.slots, group.nodes);
+    return replicaOn(slot, group?.chosen);
+  }
+
+  #chooseNode(slots: Group, nodes: readonly NodeId[]): NodeId | undefined {
+    const view = this.#view;
+    const hasPromised = (by: NodeId) =>
+      Number.isFinite(promiseOf(this.#state, { node: this.#replacement.node, by }, view));
+    const isRelieved = (node: NodeId) => Number(this.#state.nodes.get(node)?.isRelieved === true);
+    const indexOf = (node: NodeId) =>
+      slots
+        .flatMap(({ slot }) => replicaOn(slot, node) ?? [])
+        .reduce((sum, { id }) => sum + (view.positionOf(id)?.index ?? 0), 0);
+    const countOf = (node: NodeId) => this.#chosenCounts.get(node) ?? 0;
+    const [chosen] = nodes
+      .filter(hasPromised)
+      .toSorted(
+        (a, b) =>
+          indexOf(b) - indexOf(a) ||
+          unfitnessOf(a, view) - unfitnessOf(b, view) ||
+          isRelieved(a) - isRelieved(b) ||
+          countOf(a) - countOf(b),
+      );
+    if (chosen !== undefined) this.#chosenCounts.set(chosen, countOf(chosen) + slots.length);
+    return chosen;
+  }
+
+  #isReady(slot: SlotAssignment, { id }: Replica): boolean {
+    const position = this.#view.positionOf(id);
+    if (position?.state !== REPLICA_IN_SYNC && position?.state !== REPLICA_ORPHANED) return false;
+    // A leader that has started again keeps a slot of which it has more: nothing is lost by waiting for it.
+    const leader = slot.replicas[slot.leader];
+    const own = leader && this.#view.isAlive(leader.node) ? this.#view.positionOf(leader.id) : undefined;
+    const isCutOff = own?.state === REPLICA_IN_SYNC && !this.#replacement.isRestarted;
+    return own === undefined || isCutOff || own.index <= position.index;
+  }
+}

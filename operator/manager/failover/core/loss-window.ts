@@ -1,0 +1,106 @@
+/**
+ * Decides whether a follower is recent enough to replace its leader without a person's consent. Pure.
+ * The evidence is when each node last heard the leader, and the log positions that leader and follower have reported.
+ * docs/operations/failover.md states the resulting limits, and the simulation checks them.
+ */
+
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import { isBarred, RENEW_MS } from "../../../../node/meta/lease-rules.ts";
+import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import { type ClusterState, memberIds } from "../../core/cluster-state.ts";
+import type { CompletenessView } from "./complete-followers.ts";
+import { heardByMs } from "./witnesses.ts";
+
+/** A follower may lack the writes that its leader made in this time before it went down. */
+export const LOSS_WINDOW_MS = 1000;
+/** Added to the detection time for a leader that still runs: it serves its own clients until its lease is revoked. */
+const CUT_OFF_SLACK_MS = 3000;
+/** Added to the detection time where nobody can say when the leader stopped. It covers the election of a manager. */
+const UNKNOWN_SLACK_MS = 5000;
+/** Two clocks may drift apart by this share of a long silence. The allowance is capped, or waiting would excuse any loss. */
+const CLOCK_DRIFT = 0.02;
+const MAX_DRIFT_MS = 500;
+/** A heartbeat may reach the manager this long after its process has died. */
+const LATE_HEARTBEAT_MS = 250;
+
+/** What a replica has reported to this manager since its node started. */
+export interface ReplicaHistory {
+  /** The last term in which it was in sync, or 0. */
+  readonly syncedTerm: number;
+  /** Its index at a time that is at most LOSS_WINDOW_MS before its node's last report. Undefined before its first report. */
+  indexAt(timeMs: number): number | undefined;
+}
+
+export interface LossView extends CompletenessView {
+  /** Whether most nodes have lost contact with the node. */
+  isAbsent(node: NodeId): boolean;
+  /** Since when the liveness probe finds no process. Undefined if it finds one, or gets no answer. */
+  goneSinceMs(node: NodeId): number | undefined;
+  historyOf(replica: Replica): ReplicaHistory | undefined;
+}
+
+export class LossWindow {
+  readonly #node: NodeId;
+  readonly #view: LossView;
+  /** The leader's last heartbeat to this manager. */
+  readonly #reportedMs: number;
+  /** A follower must have all that the leader wrote before this time. */
+  readonly #sinceMs: number;
+  /** The same where the loss is bounded by `minInSyncReplicas`. */
+  readonly #widestSinceMs: number;
+  readonly #driftMs: number;
+  readonly #isDown: boolean;
+
+  /** @param node the leader that is to be replaced. */
+  constructor(state: ClusterState, node: NodeId, view: LossView) {
+    const { leases } = state.settings;
+    const detectionMs = leases?.detectionMs ?? 0;
+    const reportedMs = view.reportOf(node)?.lastHeardMs ?? Number.NEGATIVE_INFINITY;
+    // Peers count silence in rounds, so they can miss a dead node a little before the detection time.
+    const isRunning =
+      view.isAlive(node) &&
+      view.nowMs - reportedMs < detectionMs - 2 * RENEW_MS &&
+      reportedMs > (view.goneSinceMs(node) ?? Number.NEGATIVE_INFINITY) + LATE_HEARTBEAT_MS;
+    const servedMs = isRunning && isBarred(leases, node) ? Math.min(reportedMs, view.grantedUntilMs(node)) : reportedMs;
+    const peers = memberIds(state).filter((other) => other !== node && view.isAlive(other));
+    const hearings = [servedMs, ...peers.map((peer) => heardByMs(node, peer, view))].filter(Number.isFinite);
+    // If only one node remembers the leader, that node may have been cut off while the leader went on until now.
+    const isEndKnown = hearings.length > 1;
+    const endMs = isEndKnown ? Math.max(...hearings) : view.nowMs;
+    this.#node = node;
+    this.#view = view;
+    this.#reportedMs = reportedMs;
+    this.#isDown = isEndKnown && !isRunning;
+    this.#driftMs = Math.min(MAX_DRIFT_MS, CLOCK_DRIFT * (view.nowMs - endMs));
+    this.#widestSinceMs = endMs - detectionMs - UNKNOWN_SLACK_MS;
+    const windowMs = isRunning ? detectionMs + CUT_OFF_SLACK_MS : LOSS_WINDOW_MS;
+    this.#sinceMs = isEndKnown ? endMs - windowMs : this.#widestSinceMs;
+  }
+
+  /** @param isSynchronous replies wait for followers, so entries that only the leader has were never acknowledged. */
+  admits(slot: SlotAssignment, follower: Replica, isSynchronous: boolean): boolean {
+    const sinceMs = isSynchronous ? this.#widestSinceMs : this.#sinceMs;
+    if (this.#reportedMs >= sinceMs && this.#hasAllReported(slot, follower)) return true;
+    if (heardByMs(this.#node, follower.node, this.#view) < sinceMs - this.#driftMs) return false;
+    return isSynchronous || !this.#isDown || !this.#lacksOlderEntries(slot, follower);
+  }
+
+  /** Indexes are comparable only if the follower has followed the leader's last term. */
+  #hasAllReported(slot: SlotAssignment, follower: Replica): boolean {
+    const view = this.#view;
+    const leader = slot.replicas[slot.leader];
+    const reported = leader && view.positionOf(leader.id);
+    if (reported === undefined || (view.historyOf(follower)?.syncedTerm ?? 0) < reported.term) return false;
+    return (view.positionOf(follower.id)?.index ?? -1) >= reported.index;
+  }
+
+  /** A follower can answer heartbeats and yet be far behind. */
+  #lacksOlderEntries(slot: SlotAssignment, follower: Replica): boolean {
+    const view = this.#view;
+    const leader = slot.replicas[slot.leader];
+    if (leader === undefined) return false;
+    // A node that never began to lead, and that its peers still reach, gives its entries to the successor.
+    if (!view.isAbsent(this.#node) && (view.positionOf(leader.id)?.term ?? 0) < slot.term) return false;
+    return (view.positionOf(follower.id)?.index ?? 0) < (view.historyOf(leader)?.indexAt(this.#sinceMs) ?? 0);
+  }
+}

@@ -1,0 +1,53 @@
+/** The metrics of failovers, elections, hand-overs and moves. Only the manager that leads counts, from its election on. */
+
+import type { Metrics } from "../../../node/base/metrics.ts";
+import { countAllSlots } from "../api/answers.ts";
+import type { LeaderSession } from "../leader-session.ts";
+
+export function observeFailovers(metrics: Metrics, current: () => LeaderSession | undefined): void {
+  const observe = (name: string, help: string, read: (session: LeaderSession) => number): void =>
+    metrics.observe({ name: `pika_manager_${name}`, help: `${help}, while leading.` }, () => {
+      const session = current();
+      return session === undefined ? 0 : read(session);
+    });
+  observe(
+    "failovers_total",
+    "Times that followers took over slots of a failed node",
+    ({ incidents }) => incidents.failoverCount,
+  );
+  observe(
+    "failover_missing_entries_total",
+    "Log entries that failed nodes had reported and their successors lacked",
+    ({ incidents }) => incidents.missingEntryCount,
+  );
+  observe(
+    "slot_elections_total",
+    "Elections in slots of consistent tables, apart from first ones and hand-overs",
+    ({ consensus }) => consensus.electionCount,
+  );
+  observe(
+    "slots_without_majority_count",
+    "Slots of consistent tables that have no majority of voters",
+    (session) => countAllSlots(session).withoutMajority ?? 0,
+  );
+  observe("hand_overs_total", "Slots that were handed over", ({ shown }) => shown.handedCount);
+  observe("moves_total", "Replicas that were moved or removed", ({ mover }) => mover.running.finishedCount);
+  observe("moves_failed_total", "Moves that failed", ({ mover }) => mover.failed.count);
+  observe("moves_running_count", "Replicas that are moving", ({ mover }) => mover.summary?.running ?? 0);
+  observe("moves_pending_count", "Replicas that wait to move", ({ mover }) => mover.summary?.pending ?? 0);
+  observe(
+    "move_obstacles_count",
+    "Blockers that keep replicas from moving",
+    ({ mover }) => mover.summary?.obstacles.length ?? 0,
+  );
+  observe(
+    "failovers_blocked_count",
+    "Nodes whose slots wait for a node that is down or for a manual failover",
+    ({ state, leadership }) => (state === undefined ? 0 : leadership.findings(state).length),
+  );
+  observe(
+    "slots_refusing_writes_count",
+    "Slots with fewer followers in sync than minInSyncReplicas",
+    (session) => countAllSlots(session).refusingWrites ?? 0,
+  );
+}

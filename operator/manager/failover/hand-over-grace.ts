@@ -1,0 +1,93 @@
+/**
+ * Keeps hand-overs out of what the status says. A hand-over pauses a slot for milliseconds, but its replicas report the new term
+ * and their new streams only with a later heartbeat. So a replica that was in sync when a hand-over began or ended counts as in
+ * sync for a few seconds more. Who leads is never decided by this view. In memory only.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { REPLICA_COPYING, REPLICA_ELECTED, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
+import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import type { ClusterState, Observations, ObservedPosition } from "../core/cluster-state.ts";
+import { isReplicaInSync } from "../core/plan.ts";
+
+const GRACE_MS = 5000;
+
+interface Excuse {
+  readonly node: NodeId;
+  readonly term: number;
+  /** It is the recorded leader of a consistent table's slot. */
+  readonly isElected: boolean;
+  readonly untilMs: number;
+}
+
+export class HandOverGrace implements Observations {
+  /** Slots that have gone to their successors. */
+  handedCount = 0;
+  readonly #observed: Observations;
+  readonly #clock: Clock;
+  readonly #excused = new Map<ReplicaId, Excuse>();
+  #assignments: ClusterState["assignments"] = new Map();
+
+  constructor(observed: Observations, clock: Clock) {
+    this.#observed = observed;
+    this.#clock = clock;
+  }
+
+  isAlive(node: NodeId): boolean {
+    return this.#observed.isAlive(node);
+  }
+
+  isSuspect(replica: Replica): boolean {
+    return this.#observed.isSuspect?.(replica) === true;
+  }
+
+  positionOf(replica: ReplicaId): ObservedPosition | undefined {
+    const position = this.#observed.positionOf(replica);
+    const excuse = this.#excused.get(replica);
+    if (position === undefined || excuse === undefined) return position;
+    if (position.state !== REPLICA_COPYING && this.#clock.monotonicMs() < excuse.untilMs) {
+      return {
+        ...position,
+        term: excuse.term,
+        state: REPLICA_IN_SYNC,
+        ...(excuse.isElected && { elected: REPLICA_ELECTED }),
+      };
+    }
+    this.#excused.delete(replica);
+    return position;
+  }
+
+  /** Takes each state as it is committed. */
+  follow({ assignments }: ClusterState): void {
+    for (const [table, slots] of assignments) {
+      const before = this.#assignments.get(table);
+      if (before === undefined || before === slots) continue;
+      for (const [index, slot] of slots.entries()) if (slot !== before[index]) this.#compare(before[index], slot);
+    }
+    this.#assignments = assignments;
+  }
+
+  /** A node that has started again must show that it is in sync. */
+  forget(node: NodeId): void {
+    for (const [replica, excuse] of this.#excused) if (excuse.node === node) this.#excused.delete(replica);
+  }
+
+  #compare(before: SlotAssignment | undefined, slot: SlotAssignment): void {
+    const successor = before?.successor;
+    const isBegun = successor === undefined && slot.successor !== undefined;
+    const isHanded = successor !== undefined && slot.replicas[slot.leader]?.id === successor;
+    const isGivenUp = successor !== undefined && slot.successor === undefined && slot.leader === before?.leader;
+    if (isHanded) this.handedCount++;
+    if (before?.move !== undefined && slot.move === undefined) this.#excused.delete(before.move.from);
+    const untilMs = this.#clock.monotonicMs() + GRACE_MS;
+    for (const replica of slot.replicas) {
+      if ((isBegun || isHanded || isGivenUp) && isReplicaInSync(replica, this)) {
+        const isElected = slot.consensus !== undefined && replica === slot.replicas[slot.leader];
+        this.#excused.set(replica.id, { node: replica.node, term: slot.term, isElected, untilMs });
+      } else if (slot.term !== before?.term) {
+        this.#excused.delete(replica.id);
+      }
+    }
+  }
+}

@@ -1,0 +1,148 @@
+/**
+ * Failovers, elections, lost majorities, lost writes and gaps in the backup of the last hour, for people. An incident's text never changes, so that readers can tell new ones.
+ * In memory only: the next manager knows no earlier failover, and hears of lost writes from the nodes again.
+ * Each is also a step of the time line, which is stored.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import type { HeartbeatRequest, Incident } from "../../../node/meta/api/manager-api.ts";
+import { nodeNameSchema } from "../../../node/meta/schemas.ts";
+import { countOf, type EventStep, type Tally } from "../insight/core/event-log.ts";
+import type { Failover } from "./leadership.ts";
+
+const TOLD_FOR_MS = 3600 * 1000;
+/** So many fit into the message of a condition. */
+const MAX_INCIDENTS = 10;
+const ELECTION = "Election";
+const BACKUP_GAP = "BackupGap";
+/** Each of these kinds has a limit of its own, so that it displaces no failover. */
+const MINOR_KINDS: ReadonlySet<string> = new Set([ELECTION, BACKUP_GAP]);
+const MAX_OF_MINOR_KIND = 3;
+/** The slots and tables of one failure are replaced within so long of each other. */
+const BURST_MS = 10_000;
+
+export class Incidents {
+  failoverCount = 0;
+  missingEntryCount = 0;
+  readonly #clock: Clock;
+  readonly #onStep: (step: EventStep) => void;
+  #incidents: Incident[] = [];
+
+  constructor(clock: Clock, onStep: (step: EventStep) => void = () => undefined) {
+    this.#clock = clock;
+    this.#onStep = onStep;
+  }
+
+  /** The oldest comes first. */
+  get recent(): Incident[] {
+    return this.#incidents.filter(({ atMs }) => this.#clock.wallMs() - atMs < TOLD_FOR_MS);
+  }
+
+  noteFailover({ node, slots, tables, missingEntries }: Failover): void {
+    this.failoverCount++;
+    this.missingEntryCount += missingEntries;
+    this.#addNow("Failover", `followers took over ${slots} slots of ${node.name}; ${describeLoss(missingEntries)}`);
+    this.#onStep({
+      kind: "Failover",
+      severity: "warning",
+      node: node.name,
+      tables,
+      counts: { slots, missingEntries },
+      joins: { name: "assigned", withinMs: BURST_MS },
+      text: (tally) =>
+        `followers took over ${slotsOf(tally)} from ${node.name}; ${describeLoss(tally.count("missingEntries"))}`,
+    });
+  }
+
+  /** An election that is not known to follow a failure. */
+  noteElection(table: string, slots: number): void {
+    this.#addNow(ELECTION, `${slots} slots of table ${table} held an election`);
+    this.#onStep({ kind: ELECTION, ...burstOf(table, slots), text: (tally) => `${slotsOf(tally)} held an election` });
+  }
+
+  noteElectedFailover({
+    table,
+    node,
+    slots,
+  }: {
+    readonly table: string;
+    readonly node: string;
+    readonly slots: number;
+  }): void {
+    this.#addNow(
+      "Failover",
+      `${slots} slots of table ${table} elected new leaders in place of ${node}; no write was lost`,
+    );
+    this.#onStep({
+      kind: "Failover",
+      severity: "warning",
+      // The caller has words in place of a name for a node that it does not know.
+      node: nodeNameSchema.safeParse(node).data,
+      ...burstOf(table, slots),
+      text: (tally) => `${slotsOf(tally)} elected new leaders in place of ${node}; no write was lost`,
+    });
+  }
+
+  noteLostMajority(table: string, slots: number): void {
+    this.#addNow("MajorityLost", `${slots} slots of table ${table} lost the majority of their voters`);
+    const text = (tally: Tally) => `${slotsOf(tally)} lost the majority of their voters`;
+    this.#onStep({ kind: "MajorityLost", severity: "error", ...burstOf(table, slots), text });
+  }
+
+  noteReplacedMajority(table: string, slots: number): void {
+    const what = `the voters of ${slots} slots of table ${table} were replaced on request`;
+    this.#addNow("Failover", `${what}; acknowledged writes may be lost`);
+    const text = (tally: Tally) =>
+      `the voters of ${slotsOf(tally)} were replaced on request; acknowledged writes may be lost`;
+    this.#onStep({ kind: "Failover", severity: "error", ...burstOf(table, slots, "replaced"), text });
+  }
+
+  noteHeartbeat(name: string, { load: { lostWrites } }: HeartbeatRequest): void {
+    if (lostWrites === undefined) return;
+    const what = `${name} has found ${lostWrites.entries} lost log entries since its start, which a new leader never received`;
+    const text = `${what}; \`pika lost-writes\` prints the files in its directory lost-writes`;
+    const { atMs } = lostWrites;
+    if (this.#add("LostWrites", atMs, text))
+      this.#onStep({ kind: "LostWrites", severity: "error", node: name, atMs, text });
+  }
+
+  /** @param endMs when the table became restorable again. Every report repeats it. */
+  noteBackupGap(endMs: number, what: string, table?: string): void {
+    if (Math.abs(this.#clock.wallMs() - endMs) >= TOLD_FOR_MS || !this.#add(BACKUP_GAP, endMs, what)) return;
+    this.#onStep({
+      kind: BACKUP_GAP,
+      severity: "warning",
+      tables: table === undefined ? [] : [table],
+      atMs: endMs,
+      text: what,
+    });
+  }
+
+  #addNow(kind: Incident["kind"], what: string): void {
+    this.#add(kind, Math.round(this.#clock.wallMs()), what);
+  }
+
+  /** False where it is known already, or too old for a place. */
+  #add(kind: Incident["kind"], atMs: number, what: string): boolean {
+    const text = `${new Date(atMs).toISOString()} ${what}`;
+    if (this.#incidents.some((known) => known.text === text)) return false;
+    const all = [...this.#incidents, { kind, atMs, text }].toSorted((a, b) => a.atMs - b.atMs);
+    const isMinor = MINOR_KINDS.has(kind);
+    const rivals = all.filter((one) => (isMinor ? one.kind === kind : !MINOR_KINDS.has(one.kind)));
+    const displaced = rivals.slice(0, -(isMinor ? MAX_OF_MINOR_KIND : MAX_INCIDENTS));
+    this.#incidents = all.filter((one) => !displaced.includes(one));
+    return !displaced.some((one) => one.text === text);
+  }
+}
+
+function describeLoss(missingEntries: number): string {
+  return missingEntries > 0 ? `they lack at least ${missingEntries} log entries` : "they have all that it had reported";
+}
+
+function burstOf(table: string, slots: number, name = ""): Pick<EventStep, "tables" | "counts" | "joins"> {
+  return { tables: [table], counts: { slots }, joins: { name, withinMs: BURST_MS } };
+}
+
+function slotsOf(tally: Tally): string {
+  return `${countOf(tally.count("slots"), "slot")} of ${tally.tables}`;
+}

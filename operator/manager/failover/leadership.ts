@@ -1,0 +1,293 @@
+/**
+ * Who leads the slots, as a leading manager decides it: gives the pure plans of leases, failover and hand-overs what they
+ * need of time and memory, and runs them when there is news. All that must outlive this manager is in the metadata.
+ */
+
+import { present } from "../../../node/base/assert.ts";
+import type { Clock, Timer } from "../../../node/base/clock.ts";
+import { messageOf } from "../../../node/base/errors.ts";
+import type { Logger } from "../../../node/base/log.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import type { GrantRequest, SteppedDownRequest } from "../../../node/meta/api/leadership-api.ts";
+import { REPLICA_IN_SYNC, type RegisterRequest } from "../../../node/meta/api/manager-api.ts";
+import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import { BOUND_MS, GRANT_MS, isBarred, mayHoldLease } from "../../../node/meta/lease-rules.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
+import { makeFinding } from "../../diagnosis/finding.ts";
+import { type ClusterState, isRetired, memberIds, type Observations } from "../core/cluster-state.ts";
+import { findSlots } from "../core/slot-changes.ts";
+import type { Executor } from "../executor.ts";
+import type { HeartbeatBook } from "../heartbeats.ts";
+import { holdingsOf } from "../moves/core/holdings.ts";
+import {
+  explainObstacle,
+  type FailoverBlocker,
+  formerLeaderOf,
+  isStranding,
+  planFailover,
+  type Replacement,
+} from "./core/failover.ts";
+import { cancelHandOvers, finishHandOvers, planRelief, relieveUnfit, settleMarks } from "./core/hand-overs.ts";
+import { spreadLeaders } from "./core/leader-spread.ts";
+import { isFenced, type NodeReports, planLeases } from "./core/leases.ts";
+import type { LossView } from "./core/loss-window.ts";
+import { explainWaitingLeaders } from "./core/waiting-leaders.ts";
+import { type Absence, findAbsences } from "./core/witnesses.ts";
+import { FailureDetector } from "./failure-detector.ts";
+import type { TakePulse } from "./node-pulse.ts";
+
+export interface LeadershipDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly executor: Executor;
+  readonly heartbeats: HeartbeatBook;
+  readonly takePulse: TakePulse;
+  readonly observed: Observations;
+  /** Whether this manager leads by its own clock. */
+  readonly isLeading: () => boolean;
+  /** Whether a node knows a later topology than the metadata, and is about to tell it. */
+  readonly isOutdated: (state: ClusterState) => boolean;
+  readonly onFailover: (failover: Failover) => void;
+}
+
+/** Followers have taken over slots of a node. */
+export interface Failover {
+  readonly node: TopologyNode;
+  readonly slots: number;
+  /** The names of their tables. */
+  readonly tables: readonly string[];
+  /** Entries that the node had reported and its successors lack. What it wrote after its last report is not known. */
+  readonly missingEntries: number;
+}
+
+/** How often a barred node is looked at. Looking never takes more than a fifth of the time. */
+const LOOK_MS = 20;
+const LOOK_SHARE = 5;
+/** A hand-over is given up when none at all was finished for so long. Its successor is then handed no share for a while. */
+const HAND_OVER_LIMIT_MS = 10_000;
+const AFTER_FAILED_MS = 60_000;
+/** For so long after its registration a node is replaced wherever a follower has all that it has. */
+const RESTART_MS = 1500;
+/** A failover that has waited longer than this for its lease voters is reported as blocked. */
+const USUAL_WAIT_MS = 1000;
+
+export class Leadership {
+  /** Failovers that people wait for. */
+  readonly wishes = new Set<Replacement>();
+  readonly #deps: LeadershipDeps;
+  readonly #detector: FailureDetector;
+  readonly #electedMs: number;
+  readonly #restartedMs = new Map<NodeId, number>();
+  readonly #leftAloneUntilMs = new Map<ReplicaId, number>();
+  /** Successors whose hand-overs were given up. */
+  readonly #failedUntilMs = new Map<ReplicaId, number>();
+  readonly #markedMs = new WeakMap<SlotAssignment, number>();
+  #finishedMs = Number.NEGATIVE_INFINITY;
+  #failed: readonly NodeId[] = [];
+  /** Since when the lease of each node has been revoked. */
+  #revokedMs = new Map<NodeId, number>();
+  #timer: Timer | undefined;
+  #nextLookMs = 0;
+  #isSettled = false;
+  #isClosed = false;
+
+  constructor(deps: LeadershipDeps) {
+    this.#deps = deps;
+    this.#electedMs = deps.clock.monotonicMs();
+    this.#detector = new FailureDetector({ ...deps, onNews: () => this.lookSoon() });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  viewOf(state: ClusterState): LossView & { readonly absences: ReadonlyMap<NodeId, Absence> } {
+    const { clock, heartbeats, observed } = this.#deps;
+    const reports: NodeReports = {
+      ...observed,
+      nowMs: clock.monotonicMs(),
+      reportOf: (node) => heartbeats.of(node),
+      grantedUntilMs: (node) => Math.max(heartbeats.grantedUntilMs(node), this.#electedMs + BOUND_MS),
+    };
+    const absences = findAbsences(memberIds(state), reports);
+    return {
+      ...reports,
+      absences,
+      isSettled: this.#isSettled && !this.#deps.isOutdated(state),
+      isAbsent: (node) => (absences.get(node) ?? "quiet") !== "quiet",
+      goneSinceMs: (node) => this.#detector.goneSinceMs(node),
+      historyOf: ({ node, id }) => heartbeats.histories.of(node, id),
+    };
+  }
+
+  /** Says of a retired node whether it can hold no lease any more. */
+  fencesOf(state: ClusterState): (node: NodeId) => boolean {
+    const known = new Map<NodeId, boolean>();
+    return (node) => {
+      if (!known.has(node)) known.set(node, isFenced(state, { node, isVouched: false }, this.viewOf(state)));
+      return known.get(node) === true;
+    };
+  }
+
+  /** For how long the node gets a lease, ms. */
+  grant(state: ClusterState, { nodeId, startId, epoch }: GrantRequest): number {
+    const { heartbeats, clock, isLeading } = this.#deps;
+    const isMember = state.nodes.get(nodeId)?.startId === startId && !isRetired(state, nodeId);
+    if (this.#deps.isOutdated(state)) return 0;
+    if (!isMember || !isLeading() || !mayHoldLease(state.settings.leases, nodeId, epoch)) return 0;
+    heartbeats.grant(nodeId, GRANT_MS, clock.monotonicMs());
+    return GRANT_MS;
+  }
+
+  /** A new process of a node has registered. Unless it has begun to lead without a manager, its followers take over. */
+  async noteStart({ nodeId, replicas }: RegisterRequest): Promise<void> {
+    this.#detector.excuse(nodeId);
+    if (replicas.some(([, , , state]) => state === REPLICA_IN_SYNC)) return;
+    this.#restartedMs.set(nodeId, this.#deps.clock.monotonicMs());
+    await this.#look();
+    // A node that is not barred now begins to serve.
+    if (!isBarred(this.#deps.executor.state?.settings.leases, nodeId)) this.#restartedMs.delete(nodeId);
+  }
+
+  /** The steps that can wait for the session's next plan. @param isSettled all nodes that live have been heard. */
+  plan(before: ClusterState, isSettled: boolean): ClusterState {
+    if (before.settings.featureLevel < FAILOVER_LEVEL || this.#deps.isOutdated(before)) return before;
+    this.#isSettled = isSettled;
+    this.lookSoon();
+    const view = this.viewOf(before);
+    const state = settleMarks(planLeases(before, view), view);
+    if (!isSettled) return planRelief(state, view);
+    for (const waits of [this.#leftAloneUntilMs, this.#failedUntilMs])
+      for (const [replica, untilMs] of waits) if (untilMs <= view.nowMs) waits.delete(replica);
+    const relieved = planRelief(
+      cancelHandOvers(state, (slot) => this.#isOverdue(slot, view.nowMs), view),
+      view,
+    );
+    const hasFailed = (replica: ReplicaId) => this.#failedUntilMs.has(replica);
+    const isLeftAlone = (replica: ReplicaId) => this.#leftAloneUntilMs.has(replica) || hasFailed(replica);
+    return spreadLeaders(relieveUnfit(relieved, hasFailed, view), isLeftAlone, view);
+  }
+
+  /** The even spread neither takes the replica's slot nor gives it one for so long. */
+  leaveAlone(replica: ReplicaId, durationMs: number): void {
+    this.#leftAloneUntilMs.set(replica, this.#deps.clock.monotonicMs() + durationMs);
+  }
+
+  /** Hand-overs are getting on, so those that wait for their turn are not overdue. */
+  noteHandedOver(): void {
+    this.#finishedMs = this.#deps.clock.monotonicMs();
+  }
+
+  noteSteppedDown(request: SteppedDownRequest): Promise<ClusterState> {
+    this.noteHandedOver();
+    return this.#deps.executor.mutateUrgently((state) => finishHandOvers(state, request, this.viewOf(state)));
+  }
+
+  /** The slots that wait for a node that is down, and what to do. */
+  findings(state: ClusterState): Finding[] {
+    const view = this.viewOf(state);
+    return [...this.#explainFailed(state, view), ...(this.#isSettled ? explainWaitingLeaders(state, view) : [])];
+  }
+
+  #explainFailed(state: ClusterState, view: LossView): Finding[] {
+    // A node may have come back since the last check.
+    const failed = this.#failed.filter((node) => view.isAbsent(node) || !view.isAlive(node));
+    return failed.flatMap((node) => {
+      const name = state.nodes.get(node)?.node.name ?? node;
+      const manual = { text: "failover.mode is Manual", remedy: `run \`pika failover ${name}\`` };
+      const blocker: FailoverBlocker | undefined =
+        explainObstacle(state, { node }, view) ?? (isAutomatic(state) ? undefined : manual);
+      const waitedMs = view.nowMs - (this.#revokedMs.get(node) ?? view.nowMs);
+      if (blocker === undefined || (blocker.isUsualStep && waitedMs < USUAL_WAIT_MS)) return [];
+      return makeFinding("NoFailoverCandidate", {
+        title: `The failover of ${name} is blocked`,
+        text: `${name} is down and still leads slots; ${blocker.text}`,
+        remedy: blocker.remedy,
+        nodes: [name],
+        tables: holdingsOf(state, node).flatMap(({ table, leads }) => (leads > 0 ? table : [])),
+      });
+    });
+  }
+
+  /** There is news of nodes that are absent or barred. */
+  lookSoon(afterMs = 0): void {
+    if (this.#isClosed) return;
+    const { clock } = this.#deps;
+    this.#timer ??= clock.after(Math.max(afterMs, this.#nextLookMs - clock.monotonicMs()), () => {
+      this.#timer = undefined;
+      // The session's own plan meets the same faults of the store, and deals with them.
+      this.#look().catch((error) => this.#deps.logger.debug({ error: messageOf(error) }, "a failover has to wait"));
+    });
+  }
+
+  async #look(): Promise<void> {
+    const { executor, clock, isLeading, isOutdated } = this.#deps;
+    let before: ClusterState | undefined;
+    const after = await executor.mutate((state) => {
+      before = state;
+      if (state.settings.leases === undefined || !isLeading() || isOutdated(state)) return state;
+      const view = this.viewOf(state);
+      const reached = memberIds(state).filter((node) => !view.absences.has(node) && this.#isSettled);
+      const stranding = reached.filter((node) => isStranding(state, node, view));
+      this.#failed = [...this.#detector.findFailed(state, view.absences), ...stranding];
+      const next = planFailover(state, this.#replacements(state, view.nowMs), view);
+      this.#nextLookMs = view.nowMs + LOOK_SHARE * (clock.monotonicMs() - view.nowMs);
+      return next;
+    });
+    if (before !== undefined && before.assignments !== after.assignments) this.#tell(before, after);
+    for (const node of this.#restartedMs.keys()) {
+      if (isBarred(before?.settings.leases, node) && !isBarred(after.settings.leases, node))
+        this.#restartedMs.delete(node);
+    }
+    const revoked = memberIds(after).filter((node) => isBarred(after.settings.leases, node));
+    this.#revokedMs = new Map(revoked.map((node) => [node, this.#revokedMs.get(node) ?? clock.monotonicMs()]));
+    if (revoked.length > 0) this.lookSoon(LOOK_MS);
+  }
+
+  #replacements(state: ClusterState, nowMs: number): Replacement[] {
+    const restarted = [...this.#restartedMs].filter(([, ms]) => nowMs < ms + RESTART_MS).map(([node]) => node);
+    const found = [
+      ...restarted.map((node) => ({ node, isRestarted: true })),
+      ...this.#failed.map((node) => ({ node })),
+    ];
+    return [...this.wishes, ...(isAutomatic(state) ? found : [])];
+  }
+
+  #tell(before: ClusterState, after: ClusterState): void {
+    const { observed, logger, onFailover } = this.#deps;
+    const indexOf = (slot: SlotAssignment | undefined) => {
+      const leader = slot?.replicas[slot.leader];
+      return (leader && observed.positionOf(leader.id)?.index) ?? 0;
+    };
+    const slots = findSlots(before, () => true).map(({ table, index, slot }) => ({
+      table,
+      slot,
+      now: after.assignments.get(table)?.[index],
+    }));
+    const moved = slots.filter(({ slot, now }) => now !== slot);
+    for (const [id, its] of Map.groupBy(moved, ({ slot }) => formerLeaderOf(before, slot))) {
+      const { node } = present(id && before.nodes.get(id), "a node that was replaced");
+      const missingEntries = its.reduce((sum, { slot, now }) => sum + Math.max(0, indexOf(slot) - indexOf(now)), 0);
+      logger.warn(
+        { node: node.name, slots: its.length, missingEntries },
+        "followers have taken over the slots of a node",
+      );
+      const tables = [...new Set(its.map(({ table }) => before.tables.get(table)?.table.name ?? ""))];
+      onFailover({ node, slots: its.length, tables, missingEntries });
+    }
+  }
+
+  #isOverdue(slot: SlotAssignment, nowMs: number): boolean {
+    const markedMs = this.#markedMs.get(slot) ?? nowMs;
+    this.#markedMs.set(slot, markedMs);
+    if (nowMs - Math.max(markedMs, this.#finishedMs) < HAND_OVER_LIMIT_MS) return false;
+    if (slot.successor !== undefined) this.#failedUntilMs.set(slot.successor, nowMs + AFTER_FAILED_MS);
+    return true;
+  }
+}
+
+function isAutomatic(state: ClusterState): boolean {
+  return state.settings.desired?.spec.failover?.mode !== "Manual";
+}

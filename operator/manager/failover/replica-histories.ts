@@ -1,0 +1,46 @@
+/** The recent log positions that each replica has reported, which core/loss-window.ts needs. Times are monotonic ms. */
+
+import { REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
+import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import { LOSS_WINDOW_MS, type ReplicaHistory } from "./core/loss-window.ts";
+
+class History implements ReplicaHistory {
+  syncedTerm = 0;
+  /** Each change of the index within the window and the last one before it, oldest first. */
+  readonly #changes: { readonly atMs: number; readonly index: number }[] = [];
+
+  record([, term, index, state]: ReplicaPosition, nowMs: number): void {
+    if (state === REPLICA_IN_SYNC) this.syncedTerm = term;
+    if (this.#changes.at(-1)?.index !== index) this.#changes.push({ atMs: nowMs, index });
+    while ((this.#changes[1]?.atMs ?? nowMs) <= nowMs - LOSS_WINDOW_MS) this.#changes.shift();
+  }
+
+  indexAt(timeMs: number): number | undefined {
+    return this.#changes.findLast(({ atMs }) => atMs <= timeMs)?.index;
+  }
+}
+
+export class ReplicaHistories {
+  readonly #byNode = new Map<NodeId, Map<ReplicaId, History>>();
+
+  /** The node has restarted, so its logs may have changed. */
+  forget(node: NodeId): void {
+    this.#byNode.delete(node);
+  }
+
+  /** @param report.isFull the node holds no other replicas. */
+  record(node: NodeId, report: { positions: readonly ReplicaPosition[]; isFull: boolean }, nowMs: number): void {
+    const known = this.#byNode.get(node);
+    const histories = report.isFull || known === undefined ? new Map<ReplicaId, History>() : known;
+    for (const position of report.positions) {
+      const history = known?.get(position[0]) ?? new History();
+      history.record(position, nowMs);
+      histories.set(position[0], history);
+    }
+    this.#byNode.set(node, histories);
+  }
+
+  of(node: NodeId, replica: ReplicaId): ReplicaHistory | undefined {
+    return this.#byNode.get(node)?.get(replica);
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * Exchanges members of the metadata store that lost their volumes, as member/core/replacement.ts decides.
+ * Invariants: one claim at a time; before a member is removed or added the metadata say so, in a transaction that compares
+ * the leader's fencing token. A leader that is deposed in between can only repeat a step that is done already.
+ */
+
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { Logger } from "../../../node/base/log.ts";
+import type { ReplaceMemberReply } from "../../../node/meta/api/manager-api.ts";
+import { type ApiReply, answer, fault } from "../api/api-reply.ts";
+import type { MetadataKeys } from "../store/keys.ts";
+import type { MetadataStore } from "../store/metadata-store.ts";
+import { decodeRecord, encodeRecord } from "../store/records.ts";
+import type { StoreMember, StoreMembers } from "../store/store-members.ts";
+import { type MemberClaim, nextMemberStep } from "./core/replacement.ts";
+
+export interface MemberReplacerDeps {
+  readonly store: MetadataStore;
+  readonly keys: MetadataKeys;
+  /** Absent: the store has no members, or they are not ours. */
+  readonly members: StoreMembers | undefined;
+  readonly logger: Logger;
+  /** The leader's fencing token. */
+  readonly token: number;
+}
+
+/** Four change something, one looks at the end; more only where another manager works on the same. */
+const MAX_STEPS = 8;
+
+export class MemberReplacer {
+  readonly #deps: MemberReplacerDeps;
+  #tail: Promise<unknown> = Promise.resolve();
+
+  constructor(deps: MemberReplacerDeps) {
+    this.#deps = deps;
+  }
+
+  /** @throws OperatingError `StoreUnavailable`, `NotLeader` */
+  replace(claim: MemberClaim): Promise<ApiReply> {
+    const { members } = this.#deps;
+    if (members === undefined) {
+      const text = "this manager is not allowed to replace members of the metadata store";
+      return Promise.resolve(fault("NotSupported", text));
+    }
+    const result = this.#tail.then(() => this.#replace(claim, members));
+    this.#tail = result.catch(() => undefined);
+    return result;
+  }
+
+  async #replace(claim: MemberClaim, members: StoreMembers): Promise<ApiReply> {
+    const { store, keys, logger } = this.#deps;
+    const key = keys.member(claim.name);
+    for (let count = 0; count < MAX_STEPS; count++) {
+      const entry = await store.get(key);
+      const listed = await members.list();
+      const step = nextMemberStep({
+        claim,
+        members: await Promise.all(listed.map(async (one) => ({ ...one, isHealthy: await members.isHealthy(one) }))),
+        record: entry && decodeRecord("member", entry),
+      });
+      if (step.kind !== "start")
+        logger.info({ member: claim.name, step }, "a member of the metadata store lost its volume");
+      switch (step.kind) {
+        case "refuse":
+          return fault("MemberRefused", step.why);
+        case "wait":
+          return fault("MemberPending", step.why);
+        case "start":
+          return answer(replyOf(step.memberId, claim, listed));
+        case "record":
+          await this.#commit(key, encodeRecord("member", step.record));
+          break;
+        case "remove":
+          await members.remove(step.id);
+          break;
+        case "add":
+          await members.add(step.peerUrl);
+      }
+    }
+    return fault("MemberPending", `${claim.name} is already being replaced by another caller; try again`);
+  }
+
+  async #commit(key: string, value: Buffer): Promise<void> {
+    const { store, keys, token } = this.#deps;
+    const { isCommitted } = await store.commit({
+      compares: [{ key: keys.leader, createdRevision: token }],
+      writes: [{ kind: "put", key, value }],
+    });
+    if (!isCommitted) throw new OperatingError("NotLeader", "another manager leads now");
+  }
+}
+
+/** A member that has not started has no name yet: its host's first label is it. */
+function replyOf(memberId: string, claim: MemberClaim, members: readonly StoreMember[]): ReplaceMemberReply {
+  return {
+    memberId,
+    members: members.map(({ id, name, peerUrls }) => ({
+      name: id === memberId ? claim.name : name || hostLabelOf(peerUrls[0] ?? ""),
+      peerUrls: [...peerUrls],
+    })),
+  };
+}
+
+function hostLabelOf(url: string): string {
+  return URL.canParse(url) ? (new URL(url).hostname.split(".")[0] ?? "") : url;
+}

@@ -1,0 +1,36 @@
+/** What the nodes' disks can still take once the copies that are on their way have ended. Pure. */
+
+import type { NodeId, ReplicaId, TableId } from "../../../../node/meta/ids.ts";
+import type { ClusterState } from "../../core/cluster-state.ts";
+import { findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
+import type { MoveView, Overflow } from "./move-layout.ts";
+
+interface DiskReports {
+  /** What may be copied to the node as it is now; Infinity where that is not known. */
+  freeBytesOf(node: NodeId): number;
+  missingBytesOf(placed: PlacedSlot, replica: ReplicaId): number;
+}
+
+/**
+ * Gives each learner its room: first the targets of moves, then the others, beginning with those that lack least.
+ * An added replica for which nothing is left overflows, and takes no room.
+ */
+export function bookRooms(state: ClusterState, reports: DiskReports): Pick<MoveView, "roomOf" | "overflowsOf"> {
+  const copies = findSlots(state, ({ replicas }) => replicas.some(({ isLearner }) => isLearner)).flatMap((placed) =>
+    placed.slot.replicas
+      .filter(({ id, isLearner }) => isLearner && id !== placed.slot.move?.from)
+      .map(({ id, node }) => {
+        return { placed, node, isTarget: id === placed.slot.move?.to, bytes: reports.missingBytesOf(placed, id) };
+      }),
+  );
+  copies.sort((a, b) => Number(b.isTarget) - Number(a.isTarget) || a.bytes - b.bytes);
+  const rooms = new Map<NodeId, number>();
+  const roomOf = (node: NodeId) => rooms.get(node) ?? reports.freeBytesOf(node);
+  const overflows = new Map<TableId, Overflow[]>();
+  for (const { placed, node, isTarget, bytes } of copies) {
+    if (isTarget || bytes === 0 || bytes < roomOf(node)) rooms.set(node, roomOf(node) - bytes);
+    else if (overflows.has(placed.table)) overflows.get(placed.table)?.push({ slot: placed.index, node });
+    else overflows.set(placed.table, [{ slot: placed.index, node }]);
+  }
+  return { roomOf, overflowsOf: (table) => overflows.get(table) ?? [] };
+}

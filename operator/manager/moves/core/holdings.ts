@@ -1,0 +1,76 @@
+/** What nodes hold, by table, and what of it is nowhere else. Pure. */
+
+import { REPLICA_COPYING, REPLICA_IN_SYNC, type TableHolding } from "../../../../node/meta/api/manager-api.ts";
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import { canSpare } from "../../consensus/core/majorities.ts";
+import { type ClusterState, isRetired, type Observations } from "../../core/cluster-state.ts";
+import { chooseSuccessor, isAhead } from "../../core/plan.ts";
+import { findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
+
+/** Each table of which the node holds something, the largest first. */
+export function holdingsOf(state: ClusterState, node: NodeId): TableHolding[] {
+  const holdings: TableHolding[] = [];
+  for (const [id, slots] of state.assignments) {
+    const holding = { table: state.tables.get(id)?.table.name ?? String(id), leads: 0, replicas: 0, only: 0 };
+    for (const slot of slots) {
+      if (!holds(slot, node)) continue;
+      holding.replicas++;
+      if (slot.replicas[slot.leader]?.node === node) holding.leads++;
+      if (slot.replicas.every((replica) => replica.node === node || isRetired(state, replica.node))) holding.only++;
+    }
+    if (holding.replicas > 0) holdings.push(holding);
+  }
+  return holdings.toSorted((a, b) => b.replicas - a.replicas || (a.table < b.table ? -1 : 1));
+}
+
+/**
+ * Slots of the node that no other living member has in sync, or as far as the node itself was heard to be:
+ * followers of a leader that is gone are in sync with nobody.
+ */
+export function findUnsafeSlots(state: ClusterState, node: NodeId, observed: Observations): PlacedSlot[] {
+  const isSafe = (slot: SlotAssignment) => {
+    const own = slot.replicas.find((replica) => replica.node === node);
+    const lost = own && observed.positionOf(own.id);
+    return slot.replicas.some((replica) => {
+      const position = observed.positionOf(replica.id);
+      if (replica.node === node || position === undefined || !observed.isAlive(replica.node)) return false;
+      if (position.state === REPLICA_IN_SYNC) return true;
+      return position.state !== REPLICA_COPYING && lost !== undefined && !isAhead(lost, position);
+    });
+  };
+  return findSlots(state, (slot) => slot.consensus === undefined && holds(slot, node) && !isSafe(slot));
+}
+
+/** Slots of consistent tables, by table, that would have no majority in sync without the node. */
+export function slotsNeedingVote(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
+  return countSlots(state, (slot) => slot.consensus !== undefined && !canSpare(slot, node, observed));
+}
+
+/** Slots that the node leads, by table, and that nobody would lead without it: another member of them is away. */
+export function slotsWithoutSuccessor(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
+  const isMember = (other: NodeId) => other !== node && state.nodes.has(other) && !isRetired(state, other);
+  const isStuck = (slot: SlotAssignment) =>
+    slot.consensus === undefined && chooseSuccessor(slot, isMember, observed) < 0;
+  return countSlots(state, (slot) => slot.replicas[slot.leader]?.node === node && isStuck(slot));
+}
+
+interface SlotsOfTable {
+  readonly table: string;
+  readonly slots: number;
+}
+
+function countSlots(state: ClusterState, isCounted: (slot: SlotAssignment) => boolean): SlotsOfTable[] {
+  return countByTable(state, findSlots(state, isCounted));
+}
+
+export function countByTable(state: ClusterState, slots: readonly PlacedSlot[]): SlotsOfTable[] {
+  return [...Map.groupBy(slots, ({ table }) => table)].map(([id, { length }]) => ({
+    table: state.tables.get(id)?.table.name ?? String(id),
+    slots: length,
+  }));
+}
+
+function holds(slot: SlotAssignment, node: NodeId): boolean {
+  return slot.replicas.some((replica) => replica.node === node);
+}

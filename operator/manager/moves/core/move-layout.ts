@@ -1,0 +1,217 @@
+/**
+ * The planner's working copy of where replicas are, in flat arrays, since it may have millions of them. Running moves count as done.
+ * Nodes are numbers here. A unit is what moves as one: a slot, or a whole table whose slots lead together.
+ */
+
+import { present } from "../../../../node/base/assert.ts";
+import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
+import type { SlotAssignment, TopologyNode } from "../../../../node/meta/topology/topology.ts";
+import { type ClusterState, type TableRecord, usableNodes } from "../../core/cluster-state.ts";
+import { Domains, type Location, locate } from "../../core/locations.ts";
+import { diskBytesOf, type SlotSizes } from "../../core/room-ledger.ts";
+import { chooseHome, isAllowed } from "../../core/table-nodes.ts";
+import { haveSameNodes } from "../../core/together.ts";
+
+/** By slot number. */
+export interface SlotLoads extends SlotSizes {
+  readonly opsPerSecond: Float64Array;
+}
+
+/** A replica that was added to a node whose disk has no room for it. */
+export interface Overflow {
+  readonly slot: number;
+  readonly node: NodeId;
+}
+
+export interface MoveView {
+  isUp(node: NodeId): boolean;
+  /** What may still be copied to the node; Infinity where that is not known. */
+  roomOf(node: NodeId): number;
+  overflowsOf(table: TableId): readonly Overflow[];
+  loadsOf(table: TableId): SlotLoads | undefined;
+  /** Whether a move of the slot to that node has failed. */
+  isShunned(table: TableId, slot: number, to: NodeId): boolean;
+  /** Whether a person has placed the slot, so that it does not move for evenness. */
+  isPinned(table: TableId, slot: number): boolean;
+}
+
+export const NO_NODE = -1;
+/** So many bytes, or commands a second, weigh as much as an empty slot. Evening out less would disturb clients for no gain. */
+const UNIT_BYTES = 256 * 1024 * 1024;
+const UNIT_OPS = 1000;
+/** A slot weighs more than the others of its table from this multiple of their mean on. */
+const HEAVY_FROM = 1.5;
+/** A slot's extra weight is taken to be uncertain by this share, so that its ups and downs move nothing back and forth. */
+const HEAVY_SLACK = 0.25;
+/** All of a large range's bytes count as extra weight, and bytes change more slowly than load. */
+const RANGE_BYTES_SLACK = 0.05;
+
+export function at(values: Float64Array | Int32Array, index: number): number {
+  return values[index] as number;
+}
+
+export class Fleet {
+  readonly view: MoveView;
+  /** The nodes that take replicas come first, by name. */
+  readonly nodes: readonly TopologyNode[];
+  readonly numbers: ReadonlyMap<NodeId, number>;
+  readonly locations: readonly Location[];
+  readonly domains: Domains;
+  readonly isUp: readonly boolean[];
+  readonly rooms: Float64Array;
+  /** What each holds of all tables, as the sum of `TableLayout.sizeOf`. */
+  readonly totals: Float64Array;
+
+  constructor(state: ClusterState, view: MoveView) {
+    const others = [...state.nodes.values()].map(({ node }) => node).filter((node) => node.state !== "active");
+    this.view = view;
+    this.nodes = [...usableNodes(state), ...others];
+    this.numbers = new Map(this.nodes.map(({ id }, number) => [id, number]));
+    this.locations = this.nodes.map((node) => locate(state, node));
+    this.domains = new Domains(this.locations);
+    this.isUp = this.nodes.map(({ id }) => view.isUp(id));
+    this.rooms = Float64Array.from(this.nodes, ({ id }) => view.roomOf(id));
+    this.totals = new Float64Array(this.nodes.length);
+  }
+
+  node(number: number): TopologyNode {
+    return present(this.nodes[number], "a node of the plan");
+  }
+}
+
+export class TableLayout {
+  readonly record: TableRecord;
+  readonly slots: readonly SlotAssignment[];
+  readonly unitCount: number;
+  readonly slotsPerUnit: number;
+  /** Cell `unit * width + i` has the node of the unit's replica i, or NO_NODE. */
+  readonly cells: Int32Array;
+  readonly width: number;
+  /** 1 for the cells that move in this plan, or are moving already. */
+  readonly moved: Uint8Array;
+  readonly #fleet: Fleet;
+  readonly #loads: SlotLoads | undefined;
+  readonly #meanBytes: number;
+  readonly #meanOps: number;
+
+  /** Adds the table to the fleet's totals. */
+  constructor(fleet: Fleet, record: TableRecord, slots: readonly SlotAssignment[]) {
+    this.record = record;
+    this.slots = slots;
+    this.#fleet = fleet;
+    this.unitCount = record.table.leaders === "Together" && haveSameNodes(slots) ? 1 : slots.length;
+    this.slotsPerUnit = slots.length / this.unitCount;
+    this.width = slots.reduce((most, { replicas }) => Math.max(most, replicas.length), 0);
+    this.cells = new Int32Array(this.unitCount * this.width).fill(NO_NODE);
+    this.moved = new Uint8Array(this.cells.length);
+    this.#loads = fleet.view.loadsOf(record.table.id);
+    this.#meanBytes = sumOf(this.#loads?.bytes) / this.unitCount;
+    this.#meanOps = sumOf(this.#loads?.opsPerSecond) / this.unitCount;
+    for (let unit = 0; unit < this.unitCount; unit++) this.#read(unit);
+  }
+
+  /** By node number. */
+  listAllowed(): boolean[] {
+    const { nodes, locations, totals, numbers } = this.#fleet;
+    const { record } = this;
+    const allowed = nodes.map((node) => isAllowed(record, node));
+    if (!this.isGathering) return allowed;
+    const loadOf = (node: NodeId) => at(totals, numbers.get(node) ?? 0);
+    const candidates = locations.filter((_, i) => allowed[i]);
+    const willing = candidates.filter(({ id }) => this.#mayGetAll(id));
+    const count = record.table.replicas;
+    const home = chooseHome(this.slots, count, { nodes: willing.length < count ? candidates : willing, loadOf });
+    return locations.map((node) => home.includes(node));
+  }
+
+  /** Whether the table is to lead together, and its slots are not on the same nodes yet. */
+  get isGathering(): boolean {
+    return this.record.table.leaders === "Together" && this.unitCount > 1;
+  }
+
+  bytesOf(unit: number): number {
+    return this.unitCount === 1 ? this.#meanBytes : (this.#loads?.bytes[unit] ?? 0);
+  }
+
+  diskBytesOf(unit: number): number {
+    return diskBytesOf(this.#loads, unit, this.slotsPerUnit);
+  }
+
+  /** Whether its units are ranges of keys. Unlike hashed slots these differ widely, so their mean says nothing of one. */
+  get hasRanges(): boolean {
+    return this.record.table.firstKeys !== undefined && this.unitCount > 1;
+  }
+
+  /** Against the other units of the table; most hashed slots, and small ranges, weigh 1. */
+  weightOf(unit: number): number {
+    const { hasRanges } = this;
+    const byBytes = this.bytesOf(unit) / Math.max(hasRanges ? 0 : this.#meanBytes, UNIT_BYTES);
+    const byOps = this.#opsOf(unit) / Math.max(hasRanges ? 0 : this.#meanOps, UNIT_OPS);
+    return 1 + Math.max(0, Math.max(byBytes, byOps) - HEAVY_FROM);
+  }
+
+  /** By how much `weightOf` is uncertain. */
+  slackOf(unit: number): number {
+    const isByBytes = this.hasRanges && this.bytesOf(unit) / UNIT_BYTES >= this.#opsOf(unit) / UNIT_OPS;
+    return (isByBytes ? RANGE_BYTES_SLACK : HEAVY_SLACK) * (this.weightOf(unit) - 1);
+  }
+
+  /** Against the units of all tables. */
+  sizeOf(unit: number): number {
+    return this.slotsPerUnit + Math.floor(this.bytesOf(unit) / UNIT_BYTES + this.#opsOf(unit) / UNIT_OPS);
+  }
+
+  unitOf(cell: number): number {
+    return Math.floor(cell / this.width);
+  }
+
+  holds(unit: number, node: number): boolean {
+    for (let i = 0; i < this.width; i++) if (this.cells[unit * this.width + i] === node) return true;
+    return false;
+  }
+
+  /** The `colocationCost` that the cell's replica would have in the domain. */
+  costIn(cell: number, domain: number): number {
+    const first = cell - (cell % this.width);
+    let cost = 0;
+    for (let other = first; other < first + this.width; other++) {
+      const node = this.cells[other] as number;
+      if (other !== cell && node !== NO_NODE) cost += this.#fleet.domains.costOf(domain, node);
+    }
+    return cost;
+  }
+
+  #mayGetAll(node: NodeId): boolean {
+    const { view } = this.#fleet;
+    return this.slots.every(
+      ({ replicas, move }, slot) =>
+        replicas.some((one) => one.node === node && one.id !== move?.from) ||
+        !view.isShunned(this.record.table.id, slot, node),
+    );
+  }
+
+  #opsOf(unit: number): number {
+    return this.unitCount === 1 ? this.#meanOps : (this.#loads?.opsPerSecond[unit] ?? 0);
+  }
+
+  #read(unit: number): void {
+    const { numbers, totals } = this.#fleet;
+    const { replicas, move } = this.slots[unit] as SlotAssignment;
+    const size = this.sizeOf(unit);
+    let cell = unit * this.width - 1;
+    for (const { id, node } of replicas) {
+      const number = numbers.get(node);
+      cell++;
+      if (id === move?.from || number === undefined) continue;
+      this.cells[cell] = number;
+      if (id === move?.to) this.moved[cell] = 1;
+      totals[number] = at(totals, number) + size;
+    }
+  }
+}
+
+function sumOf(values: Float64Array | undefined): number {
+  let sum = 0;
+  for (let i = 0; values !== undefined && i < values.length; i++) sum += at(values, i);
+  return sum;
+}

@@ -1,0 +1,81 @@
+/**
+ * What the steps of a move do to a slot (docs/decisions/0032-moves.md). Pure.
+ * Invariant: a replica is dropped at once only while no reply has counted on it. Any other leaves by a removal.
+ */
+
+import { present } from "../../../../node/base/assert.ts";
+import type { NodeId, ReplicaId } from "../../../../node/meta/ids.ts";
+import { joiningOf } from "../../../../node/meta/topology/slot-moves.ts";
+import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import type { ClusterState } from "../../core/cluster-state.ts";
+import { keepReplicas, ReplicaIdSource } from "../../core/placement.ts";
+import { changeSlots, findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
+import { changeGroups, nodeOf, replicaOn } from "../../core/together.ts";
+import type { PlannedMove } from "./table-balance.ts";
+
+export function stageOf(slot: SlotAssignment): "copying" | "handingOver" | "removing" {
+  if (joiningOf(slot) !== undefined) return "copying";
+  return slot.replicas[slot.leader]?.id === slot.move?.from ? "handingOver" : "removing";
+}
+
+export function findMoving(state: ClusterState): PlacedSlot[] {
+  return findSlots(state, ({ move }) => move !== undefined);
+}
+
+/** The slots that move, and those to which a replica is being added. */
+export function findChanging(state: ClusterState): PlacedSlot[] {
+  return findSlots(state, ({ move, replicas }) => move !== undefined || replicas.some(({ isLearner }) => isLearner));
+}
+
+/** The learners that belong to no move: they are there for a higher count, or for a replica that was lost. */
+export function addedTo({ replicas, move }: SlotAssignment): Replica[] {
+  return replicas.filter(({ id, isLearner }) => isLearner && id !== move?.from && id !== move?.to);
+}
+
+export function slotsOf(state: ClusterState, { table, slot: first, slotCount }: PlannedMove): PlacedSlot[] {
+  const slots = state.assignments.get(table)?.slice(first, first + slotCount) ?? [];
+  return slots.map((slot, i) => ({ table, index: first + i, slot }));
+}
+
+/** At most one of the moves may name a slot. */
+export function beginMoves(state: ClusterState, moves: readonly PlannedMove[]): ClusterState {
+  if (moves.length === 0) return state;
+  const ids = new ReplicaIdSource(state.counters.nextReplicaId);
+  const bySlot = new Map(moves.flatMap((move) => slotsOf(state, move).map((placed) => [placed, move] as const)));
+  const marked = changeSlots(state, [...bySlot.keys()], (placed) => {
+    const { slot } = placed;
+    const move = present(bySlot.get(placed), "the slot's move");
+    const from = present(replicaOn(slot, move.from), "the replica that moves").id;
+    if (move.to === undefined) return { ...slot, move: { from } };
+    const to = ids.take();
+    return { ...slot, replicas: [...slot.replicas, { id: to, node: move.to, isLearner: true }], move: { from, to } };
+  });
+  return { ...marked, counters: { ...state.counters, nextReplicaId: ids.next } };
+}
+
+export function finishMove(slot: SlotAssignment): SlotAssignment {
+  return without(slot, slot.move?.from);
+}
+
+/** The slot on its way back to the replicas that it had. No hand-over may be under way. */
+export function undoMove(slot: SlotAssignment): SlotAssignment {
+  const { move, ...unmarked } = slot;
+  if (move?.to === undefined) return unmarked;
+  return stageOf(slot) === "copying" ? without(slot, move.to) : { ...slot, move: { from: move.to } };
+}
+
+export function canBeCancelled(slot: SlotAssignment): boolean {
+  return slot.move?.to !== undefined && slot.successor === undefined && stageOf(slot) !== "removing";
+}
+
+/** Takes back the moves, or those off one node, that have not come to their hand-over. */
+export function cancelMoves(state: ClusterState, from?: NodeId): ClusterState {
+  const slots = findMoving(state).filter(({ slot }) => from === undefined || nodeOf(slot, slot.move?.from) === from);
+  return changeGroups(state, slots, (group) =>
+    group.every(({ slot }) => canBeCancelled(slot)) ? undoMove : undefined,
+  );
+}
+
+function without(slot: SlotAssignment, replica: ReplicaId | undefined): SlotAssignment {
+  return keepReplicas(slot, ({ id }) => id !== replica);
+}

@@ -1,0 +1,134 @@
+/** Which planned moves begin now. Pure. */
+
+import { present } from "../../../../node/base/assert.ts";
+import type { Obstacle } from "../../../../node/meta/api/moves-api.ts";
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import { MAX_REPLICAS } from "../../../../node/meta/topology/assignment-codec.ts";
+import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import { type ClusterState, isRetired, placementOf } from "../../core/cluster-state.ts";
+import { leaderNodeOf } from "../../core/slot-changes.ts";
+import { isLed } from "../../core/status.ts";
+import { groupSlots, nodeOf, replicaOn } from "../../core/together.ts";
+import type { FailoverView } from "../../failover/core/failover.ts";
+import { isInSyncNow, Takers } from "../../failover/core/hand-overs.ts";
+import type { MoveView } from "./move-layout.ts";
+import { addedTo, findChanging, findMoving, slotsOf, stageOf } from "./move-marks.ts";
+import { listNames } from "./plan-moves.ts";
+import type { PlannedMove } from "./table-balance.ts";
+
+/** A smaller move counts by its share of this, or a table of many small slots would spend its time on epochs. */
+const WHOLE_MOVE_BYTES = 64 * 1024 * 1024;
+const LEAST_SHARE = 1 / 64;
+/** Removals copy nothing, so this is their only limit. */
+const MAX_STARTS = 4096;
+
+function shareOf(bytes: number, slotCount: number): number {
+  return Math.min(1, Math.max(bytes / WHOLE_MOVE_BYTES, slotCount * LEAST_SHARE));
+}
+
+export function chooseStarts(
+  state: ClusterState,
+  moves: readonly PlannedMove[],
+  view: FailoverView & MoveView,
+): PlannedMove[] {
+  if (moves.length === 0) return [];
+  const takers = new Takers(state, view).nodes;
+  // A copy that waits for a node holds up no other.
+  const isCopying = (slot: SlotAssignment) =>
+    stageOf(slot) === "copying" &&
+    [nodeOf(slot, slot.move?.to), leaderNodeOf(slot)].every((node) => node && view.isUp(node));
+  let room = placementOf(state.settings).maxConcurrentMoves;
+  for (const group of groupSlots(
+    state,
+    findMoving(state).filter(({ slot }) => isCopying(slot)),
+  )) {
+    room -= shareOf(
+      group.reduce((sum, { table, index }) => sum + (view.loadsOf(table)?.bytes[index] ?? 0), 0),
+      group.length,
+    );
+  }
+  const starts: PlannedMove[] = [];
+  const seen = new Set<string>();
+  for (const [place, move] of moves.entries()) {
+    if (starts.length === MAX_STARTS || (room <= 0 && !move.isNeeded)) break;
+    // Ahead of a move that waits, the next plan could take this one back, and so on for as long as the other waits.
+    if (move.isForTotals && starts.length < place) break;
+    const share = move.to === undefined ? 0 : shareOf(move.bytes, move.slotCount);
+    const key = `${move.table}/${move.slot}`;
+    const isFirst = !seen.has(key);
+    seen.add(key);
+    if (!isFirst || (move.to !== undefined && (share > room || !takers.has(move.to)))) continue;
+    if (!slotsOf(state, move).every(({ slot }) => mayBegin(slot, move, view))) continue;
+    starts.push(move);
+    room -= share;
+  }
+  return starts;
+}
+
+export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: FailoverView): boolean {
+  if (slot.move !== undefined || slot.successor !== undefined || !isLed(slot, view) || !replicaOn(slot, from))
+    return false;
+  if (slot.consensus !== undefined && slot.consensus !== "on") return false;
+  if (to !== undefined) return slot.replicas.length < MAX_REPLICAS && !replicaOn(slot, to);
+  // Replicas that are down or behind move first, so several of them must not wait for each other.
+  return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
+}
+
+/** A node that lost its disk passes through all three, and needs no command in any. */
+const WAITS = {
+  down: (names: string) =>
+    `moves wait for nodes that are down (${names}): start them again, with an empty disk if theirs is lost. ` +
+    "Only a node that will never return needs `pika retire NODE --force`",
+  retired: (names: string) => `moves wait until other nodes have taken over from the former ${names}`,
+  unreached: (names: string) =>
+    `moves wait until the other nodes can reach ${names}. This is normal after a start; if it lasts, check DNS and the network`,
+};
+
+/** The moves and added replicas that wait for a node: the slot's leader, a replica that is to stay, or one that may have writes to set aside. */
+export function explainWaits(
+  state: ClusterState,
+  planned: readonly PlannedMove[],
+  view: FailoverView & MoveView,
+): Obstacle[] {
+  const away = new Set<NodeId | undefined>();
+  const kept = new Set<NodeId | undefined>();
+  const down = new Set<NodeId | undefined>(state.nodes.keys().filter((node) => !view.isUp(node)));
+  const look = (from: NodeId | undefined, needed: NodeId | undefined): void => {
+    if (!down.has(needed)) return;
+    away.add(needed);
+    kept.add(from);
+  };
+  const unled = new Set<SlotAssignment>();
+  const keptByUnled = new Set<NodeId | undefined>();
+  const lookAtLeader = (from: NodeId | undefined, slot: SlotAssignment): void => {
+    look(from, leaderNodeOf(slot));
+    if (slot.leader >= 0) return;
+    unled.add(slot);
+    keptByUnled.add(from);
+  };
+  for (const move of planned) {
+    const slots = state.assignments.get(move.table) ?? [];
+    for (let i = move.slot; i < move.slot + move.slotCount; i++) lookAtLeader(move.from, present(slots[i], "a slot"));
+  }
+  for (const { slot } of findChanging(state)) {
+    const from = nodeOf(slot, slot.move?.from);
+    const isRemoving = from !== undefined && stageOf(slot) === "removing";
+    const mayHaveTail = isRemoving && state.settings.leases?.bars[from] !== undefined;
+    const staying = isRemoving ? slot.replicas.map(({ node }) => node).filter((node) => node !== from) : [];
+    lookAtLeader(from, slot);
+    for (const { node } of addedTo(slot)) look(undefined, node);
+    for (const needed of [nodeOf(slot, slot.move?.to), mayHaveTail && from, ...staying]) if (needed) look(from, needed);
+  }
+  const namesOf = (nodes: typeof away) =>
+    [...nodes].flatMap((node) => (node && state.nodes.get(node)?.node.name) ?? []).sort();
+  const groups = Map.groupBy(away, (node) => {
+    if (node === undefined || isRetired(state, node)) return "retired";
+    return view.isAlive(node) ? "unreached" : "down";
+  });
+  const text = [...groups].map(([kind, nodes]) => WAITS[kind](listNames(namesOf(new Set(nodes))))).join("; ");
+  const unledText = `moves wait for ${unled.size} slots that have no leader: \`pika status\` says what these need`;
+  return [
+    ...(away.size === 0 ? [] : [{ reason: "NodeAway", text, nodes: namesOf(kept) }]),
+    ...(unled.size === 0 ? [] : [{ reason: "NodeAway", text: unledText, nodes: namesOf(keptByUnled) }]),
+  ];
+}

@@ -1,0 +1,172 @@
+/**
+ * Draining and retiring a node (docs/formats/metadata.md, "Nodes that go"). Pure.
+ * Invariants: a step is done at the epoch that its caller decided on, or not at all; a step that was done already is
+ * done again without a change, so an answer that was lost is asked for again; retired is for ever; no step takes the
+ * last copy of a slot away, nor the majority of its voters.
+ */
+
+import type { DrainRequest, RetireRequest } from "../../../../node/meta/api/manager-api.ts";
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import type { TopologyNode } from "../../../../node/meta/topology/topology.ts";
+import {
+  type ClusterState,
+  findNode,
+  type NodeRecord,
+  type Observations,
+  resumeMoves,
+  withEntry,
+} from "../../core/cluster-state.ts";
+import { leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
+import { confirmWish } from "../../recovery/core/stale-wishes.ts";
+import { suggestDamageRemedy } from "./damage-remedy.ts";
+import { countByTable, findUnsafeSlots, holdingsOf, slotsNeedingVote, slotsWithoutSuccessor } from "./holdings.ts";
+import { cancelMoves } from "./move-marks.ts";
+
+export interface StepFault {
+  readonly code:
+    | "NotFound"
+    | "EpochChanged"
+    | "NodeRetired"
+    | "NodeAlive"
+    | "NotDraining"
+    | "HoldsReplicas"
+    | "MoveRefused";
+  readonly message: string;
+}
+
+export type StepResult =
+  | { readonly ok: true; readonly state: ClusterState }
+  | { readonly ok: false; readonly fault: StepFault };
+
+/** Tables named in one message. */
+const MAX_NAMED = 5;
+
+export function refuse(code: StepFault["code"], message: string): StepResult {
+  return { ok: false, fault: { code, message } };
+}
+
+function notFound(idOrName: string): StepResult {
+  return refuse("NotFound", `there is no node ${idOrName} (use the id for a retired node)`);
+}
+
+export function epochFault(state: ClusterState, expectedEpoch: number): StepResult | undefined {
+  if (state.epoch === expectedEpoch) return undefined;
+  const message = `the cluster is at epoch ${state.epoch}, but the request expected ${expectedEpoch}: read the state again and retry`;
+  return refuse("EpochChanged", message);
+}
+
+/** A draining node gets no new replicas, and the plan of moves takes away what it has. */
+export function drainNode(state: ClusterState, idOrName: string, request: DrainRequest): StepResult {
+  const record = findNode(state, idOrName);
+  if (record === undefined) return notFound(idOrName);
+  const { node } = record;
+  if (node.state === "retired") return refuse("NodeRetired", `node ${node.name} (${node.id}) is permanently retired`);
+  const wanted = request.isDraining ? "draining" : "active";
+  const confirmed = confirmWish(state, node.id);
+  if (node.state === wanted) return { ok: true, state: confirmed };
+  const drainedBy = request.isDraining ? request.owner : undefined;
+  const moving = request.isDraining ? resumeMoves(confirmed) : cancelMoves(confirmed, node.id);
+  return epochFault(state, request.expectedEpoch) ?? change(moving, record, { state: wanted, drainedBy });
+}
+
+/** A retired node is no member any more: when it comes back it sets its data aside and joins as a new one. */
+export function retireNode(
+  state: ClusterState,
+  idOrName: string,
+  input: {
+    readonly request: RetireRequest;
+    readonly observed: Observations;
+    /** The same, but for nodes whose copies do not count. */
+    readonly copies?: Observations;
+    /** Whether the followers of a slot that the node leads have all its acknowledged writes. Absent: not known. */
+    readonly isCovered?: (placed: PlacedSlot) => boolean;
+    /** Alive, or the manager has not led for long enough to know. */
+    readonly mayBeAlive: (node: NodeId) => boolean;
+  },
+): StepResult {
+  const { request, observed, copies = observed, isCovered = () => false, mayBeAlive } = input;
+  const record = findNode(state, idOrName);
+  if (record === undefined) return notFound(idOrName);
+  const { node } = record;
+  if (node.state === "retired") return { ok: true, state };
+  const moved = epochFault(state, request.expectedEpoch);
+  if (moved) return moved;
+  if (mayBeAlive(node.id)) {
+    const message = `node ${node.name} is still running: stop it first, or it would rejoin at once`;
+    return refuse("NodeAlive", message);
+  }
+  const isDamaged = request.damage !== undefined;
+  const fault = request.isForced ? lossFault(state, node, { copies, isCovered, isDamaged }) : drainFault(state, node);
+  // Who asks for itself may go on with what can be read, which is more than nobody.
+  const stuck = fault === undefined && isDamaged ? stuckFault(state, node, observed) : undefined;
+  if (stuck) return stuck;
+  return fault ?? change(state, record, { state: "retired", drainedBy: record.drainedBy });
+}
+
+function drainFault(state: ClusterState, node: TopologyNode): StepResult | undefined {
+  if (node.state !== "draining") {
+    const message = `node ${node.name} is not draining: drain it first, or use force if it is permanently lost`;
+    return refuse("NotDraining", message);
+  }
+  const held = holdingsOf(state, node.id);
+  if (held.length === 0) return undefined;
+  const tables = listTables(held.map(({ table, replicas }) => `${table}: ${replicas} replicas`));
+  return refuse("HoldsReplicas", `node ${node.name} still holds replicas (${tables})`);
+}
+
+function lossFault(
+  state: ClusterState,
+  node: TopologyNode,
+  known: {
+    readonly copies: Observations;
+    readonly isCovered: (placed: PlacedSlot) => boolean;
+    readonly isDamaged: boolean;
+  },
+): StepResult | undefined {
+  const { copies, isCovered, isDamaged } = known;
+  const unsafe = findUnsafeSlots(state, node.id, copies).filter(
+    (placed) => leaderNodeOf(placed.slot) !== node.id || !isCovered(placed),
+  );
+  if (unsafe.length === 0) return majorityFault(state, node, copies);
+  const tables = listTables(countByTable(state, unsafe).map(({ table, slots }) => `${table}: ${slots} slots`));
+  const remedy = isDamaged
+    ? suggestDamageRemedy(state, { node, unsafe }, copies)
+    : "bring it back, wait for its followers, or delete those tables";
+  return refuse(
+    "HoldsReplicas",
+    `node ${node.name} holds replicas that are in sync nowhere else (${tables}): ${remedy}`,
+  );
+}
+
+function majorityFault(state: ClusterState, node: TopologyNode, observed: Observations): StepResult | undefined {
+  const needing = slotsNeedingVote(state, node.id, observed);
+  if (needing.length === 0) return undefined;
+  const tables = listTables(needing.map(({ table, slots }) => `${table}: ${slots} slots`));
+  const message =
+    `without node ${node.name}, slots of consistent tables have no majority in sync (${tables}): ` +
+    `bring nodes back and wait for them, or run \`pika failover ${node.name} --accept-data-loss\` first`;
+  return refuse("HoldsReplicas", message);
+}
+
+function stuckFault(state: ClusterState, node: TopologyNode, observed: Observations): StepResult | undefined {
+  const stuck = slotsWithoutSuccessor(state, node.id, observed);
+  if (stuck.length === 0) return undefined;
+  const tables = listTables(stuck.map(({ table, slots }) => `${table}: ${slots} slots`));
+  const message = `no replica can take over the slots of node ${node.name} (${tables}) until the other nodes that hold them are back`;
+  return refuse("HoldsReplicas", message);
+}
+
+/** The first few of them. */
+function listTables(texts: readonly string[]): string {
+  const more = texts.length - MAX_NAMED;
+  return [...texts.slice(0, MAX_NAMED), ...(more > 0 ? [`${more} more tables`] : [])].join(", ");
+}
+
+function change(
+  state: ClusterState,
+  record: NodeRecord,
+  to: { readonly state: TopologyNode["state"]; readonly drainedBy: string | undefined },
+): StepResult {
+  const next: NodeRecord = { ...record, node: { ...record.node, state: to.state }, drainedBy: to.drainedBy };
+  return { ok: true, state: { ...state, nodes: withEntry(state.nodes, record.node.id, next) } };
+}

@@ -1,0 +1,100 @@
+/**
+ * The moves that make the declared placement true and the nodes even, and what is in their way (docs/decisions/0032-moves.md). Pure.
+ * A node that is away takes nothing, and gives only what it must.
+ */
+
+import { present } from "../../../../node/base/assert.ts";
+import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
+import type { Obstacle } from "../../../../node/meta/api/moves-api.ts";
+import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
+import { isAllowed } from "../../core/table-nodes.ts";
+import { at, Fleet, type MoveView, TableLayout } from "./move-layout.ts";
+import { type PlannedMove, type Shortfall, TableBalance, TOTAL_SLACK } from "./table-balance.ts";
+
+export interface MovePlan {
+  /** In the order in which they are to begin. */
+  readonly moves: readonly PlannedMove[];
+  readonly obstacles: readonly Obstacle[];
+}
+
+export function planMoves(state: ClusterState, view: MoveView): MovePlan {
+  const fleet = new Fleet(state, view);
+  const layouts = [...state.assignments].map(
+    ([id, slots]) => new TableLayout(fleet, present(state.tables.get(id), "a table"), slots),
+  );
+  // Tables that move as one go first, so that the others fill in around them.
+  layouts.sort((a, b) => b.slotsPerUnit - a.slotsPerUnit || a.record.table.id - b.record.table.id);
+  const moves: PlannedMove[] = [];
+  const obstacles = layouts.flatMap((layout) => {
+    const balance = new TableBalance(fleet, layout, moves);
+    balance.comply();
+    // A move for evenness would lead away from the nodes on which a table gathers, and the next plan would undo it.
+    if (!layout.isGathering) balance.even("table");
+    return explain(fleet, layout.record, balance.shortfall);
+  });
+  for (const layout of layouts) {
+    if (isEven(fleet)) break;
+    if (!layout.isGathering) new TableBalance(fleet, layout, moves).even("all");
+  }
+  return {
+    moves: [...moves.filter(({ isNeeded }) => isNeeded), ...moves.filter(({ isNeeded }) => !isNeeded)],
+    obstacles,
+  };
+}
+
+function isEven({ totals, nodes, isUp }: Fleet): boolean {
+  const all = totals.filter((_, node) => isUp[node] && nodes[node]?.state === "active");
+  return Math.max(...all) - Math.min(...all) < 1 + Math.max(1, TOTAL_SLACK * Math.max(...all));
+}
+
+function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount }: Shortfall): Obstacle[] {
+  const { name: table, replicas } = record.table;
+  const allowed = fleet.nodes.filter((node) => isAllowed(record, node));
+  const kept = [...stuck].filter(([node]) => fleet.node(node).state !== "retired");
+  const nodes = kept.map(([node]) => fleet.node(node).name);
+  const count = kept.reduce((sum, [, replicaCount]) => sum + replicaCount, 0);
+  const staying = count === 0 ? "" : `, so ${count} replicas stay on ${listNames(nodes)}`;
+  const obstacles: Obstacle[] = [];
+  const say = (reason: string, text: string) =>
+    obstacles.push({ reason, text: `table ${table}: ${text}`, table, nodes });
+  const [firstFull] = full;
+  if (allowed.length < replicas) {
+    const ways = [
+      "add nodes",
+      ...(record.spec.placement ? ["widen its placement"] : []),
+      ...(allowed.length > 0 ? ["lower its replicas"] : []),
+    ];
+    say(
+      "TooFewNodes",
+      `it wants ${replicas} replicas of each slot and may use ${allowed.length} of the nodes${staying}: ${ways.join(", or ")}`,
+    );
+  } else if (firstFull !== undefined) {
+    const lack = explainRoom(fleet.node(firstFull[0]).name, at(fleet.rooms, firstFull[0]), firstFull[1]);
+    const lacking = lackingCount === 0 ? "" : `, ${count === 0 ? "so" : "and"} ${lackingCount} slots lack a replica`;
+    say("NoRoom", `${lack}${staying}${lacking}: enlarge the volumes, or add nodes`);
+  } else if (count > 0) {
+    const ways = "start them, run `pika handover NODE --undo`, or add nodes";
+    say(
+      "NodeAway",
+      `all possible targets are down, have their leaders evicted, or failed an earlier move${staying}: ${ways}`,
+    );
+  }
+  const zoneCount = new Set(allowed.map(({ zone }) => zone)).size;
+  const empty = record.spec.placement?.zones?.filter((zone) => !allowed.some((node) => node.zone === zone)) ?? [];
+  if (empty.length > 0 && zoneCount < replicas) {
+    const text = `table ${table}: its ${replicas} replicas share ${zoneCount} zones, because it has no usable node in ${listNames(empty)}: add nodes there, or change placement.zones`;
+    obstacles.push({ reason: "TooFewZones", text, table, nodes: [] });
+  }
+  return obstacles;
+}
+
+/** Two digits keep the text the same while the disks change a little. */
+export function explainRoom(node: string, roomBytes: number, neededBytes: number): string {
+  const rough = (bytes: number) =>
+    formatBytes(2 ** 20 * Number(Math.ceil(Math.max(0, bytes) / 2 ** 20).toPrecision(2)));
+  return `${node} has room for ${rough(roomBytes)}, and a move needs ${rough(neededBytes || 1)}`;
+}
+
+export function listNames(names: readonly string[]): string {
+  return names.slice(0, 3).join(", ") + (names.length > 3 ? ` and ${names.length - 3} more` : "");
+}

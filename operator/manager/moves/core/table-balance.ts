@@ -1,0 +1,373 @@
+/**
+ * The moves of one table, made on the planner's working copy. Pure.
+ * Invariant: a move for evenness makes the table more even, or leaves it as even and makes the whole more so, and never raises
+ * a `colocationCost` (locations.ts). So planning ends, and a cluster that is even is left alone.
+ */
+
+import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
+import { SHARED_MACHINE_COST } from "../../core/locations.ts";
+import { at, type Fleet, NO_NODE, type TableLayout } from "./move-layout.ts";
+import { compareHoldings, type Holdings, Ranking } from "./ranking.ts";
+
+export interface PlannedMove {
+  readonly table: TableId;
+  /** So many slots from `slot` on: one, or all of a table that leads together. */
+  readonly slot: number;
+  readonly slotCount: number;
+  readonly from: NodeId;
+  /** Undefined: the replica is only removed. */
+  readonly to: NodeId | undefined;
+  readonly bytes: number;
+  /** The declared state demands it. Other moves are for evenness. */
+  readonly isNeeded: boolean;
+  /** It is needed only because the replica shares a machine or a zone with another one. */
+  readonly isSeparating?: boolean;
+  /** It evens out all tables together, and is a gain only if every move before it in the plan is made. */
+  readonly isForTotals?: boolean;
+}
+
+/** What a table's plan had to leave out. */
+export interface Shortfall {
+  /** Replicas that must go and have no target, by their nodes. */
+  readonly stuck: Map<number, number>;
+  /** Nodes that were passed over, with the bytes that they had no room for. */
+  readonly full: Map<number, number>;
+  /** Slots that lack a replica, because no node has room for it. */
+  lackingCount: number;
+}
+
+/** A node's total is taken to be uncertain by this share, so that its ups and downs move nothing back and forth. */
+export const TOTAL_SLACK = 0.1;
+/** A node that can give nothing to so many of a domain's emptiest nodes gives nothing to that domain. */
+const MAX_TRIES = 8;
+
+const ANY_COST = Number.POSITIVE_INFINITY;
+
+type Scope = "table" | "all";
+
+interface Limits {
+  readonly from: number;
+  readonly weight: number;
+  readonly size: number;
+}
+
+interface Gift {
+  readonly cell: number;
+  readonly to: number;
+}
+
+/** The cells of each node as a ring, which turns while one is looked for. */
+interface Rings {
+  /** By node: the cell that was looked at last, or −1. */
+  readonly last: Int32Array;
+  /** By cell. */
+  readonly next: Int32Array;
+}
+
+export class TableBalance {
+  readonly shortfall: Shortfall = { stuck: new Map(), full: new Map(), lackingCount: 0 };
+  readonly #fleet: Fleet;
+  readonly #layout: TableLayout;
+  readonly #moves: PlannedMove[];
+  readonly #allowed: readonly boolean[];
+  readonly #loads: Float64Array;
+  readonly #slacks: Float64Array;
+  /** The nodes that may take replicas. */
+  readonly #takers: readonly number[];
+  /** For each cell that must move, where its move stands in the plan. Giving that another target costs no further move. */
+  readonly #needed = new Map<number, number>();
+  readonly #holdings: Holdings;
+  #ranked: (Ranking | undefined)[] | undefined;
+
+  /** @param moves takes what is planned. */
+  constructor(fleet: Fleet, layout: TableLayout, moves: PlannedMove[]) {
+    this.#fleet = fleet;
+    this.#layout = layout;
+    this.#moves = moves;
+    this.#allowed = layout.listAllowed();
+    this.#takers = fleet.nodes.map((_, node) => node).filter((node) => this.#allowed[node] && fleet.isUp[node]);
+    this.#loads = new Float64Array(fleet.nodes.length);
+    this.#holdings = { loads: this.#loads, totals: fleet.totals };
+    this.#slacks = new Float64Array(fleet.nodes.length);
+    for (let cell = 0; cell < layout.cells.length; cell++) this.#weigh(cell, 1);
+  }
+
+  /** Removes surplus replicas, and moves those that are on a wrong node, share a machine or zone, or do not fit their disk. */
+  comply(): void {
+    const { cells, width, unitCount, record } = this.#layout;
+    const { ofNode } = this.#fleet.domains;
+    const hasChoice = this.#takers.some((node) => ofNode[node] !== ofNode[this.#takers[0] as number]);
+    const zones = this.#fleet.domains.onePerZone(this.#takers);
+    const short: number[] = [];
+    for (let unit = 0; unit < unitCount; unit++) {
+      let count = 0;
+      let isWrong = false;
+      for (let cell = unit * width; cell < (unit + 1) * width; cell++) {
+        if (cells[cell] === NO_NODE) continue;
+        count++;
+        isWrong ||= !this.#allowed[at(cells, cell)] || (hasChoice && this.#mayGetCheaper(cell, zones));
+      }
+      if (isWrong || count > record.table.replicas) this.#mend(unit, count - record.table.replicas);
+      if (count < record.table.replicas) short.push(unit);
+    }
+    const lacking = new Set(this.#moveOverflows());
+    // A missing replica is added wherever there is room (placement.ts), so one slot tells why they all still lack it.
+    const [first] = short;
+    if (first !== undefined && !this.#takers.some((node) => this.#takes(node, first)))
+      for (const unit of short) lacking.add(unit);
+    this.shortfall.lackingCount = lacking.size * this.#layout.slotsPerUnit;
+  }
+
+  /** Gives the units for whose added replica no other node has room either. */
+  #moveOverflows(): number[] {
+    const { cells, width, moved, record, slotsPerUnit } = this.#layout;
+    const left = new Set<number>();
+    for (const { slot, node } of this.#fleet.view.overflowsOf(record.table.id)) {
+      const unit = Math.floor(slot / slotsPerUnit);
+      const from = this.#fleet.numbers.get(node) ?? NO_NODE;
+      const cell = unit * width + cells.subarray(unit * width, (unit + 1) * width).indexOf(from);
+      if (cell < unit * width || moved[cell] === 1 || left.has(unit)) continue;
+      const to = this.#findTarget(cell, ANY_COST);
+      if (to !== NO_NODE) this.#move(cell, to, "need");
+      else {
+        this.shortfall.full.set(from, this.#layout.diskBytesOf(unit));
+        left.add(unit);
+      }
+    }
+    return [...left];
+  }
+
+  /** The fullest node gives to the emptiest, for as long as that gains something within the table, or over all tables. */
+  even(within: Scope): void {
+    const loads = this.#loads;
+    const leastGap = within === "table" ? 2 : 1;
+    const least = this.#takers.reduce((load, node) => Math.min(load, at(loads, node)), Number.POSITIVE_INFINITY);
+    const givers = this.#takers.filter((node) => at(loads, node) - least >= leastGap);
+    if (givers.length === 0) return;
+    const rings = this.#makeRings();
+    const fullest = new Ranking(givers, this.#holdings, "fullest");
+    const refused = new Map<number, Ranking[]>();
+    for (let from = fullest.first; from !== undefined; from = fullest.first) {
+      const domain = this.#emptiestDomain(refused.get(from));
+      const isHopeless = domain === undefined || this.#limitsOf(from, domain.first as number, within) === undefined;
+      if (isHopeless && !refused.has(from) && this.#slacks[from] === 0 && within === "table") return;
+      const gift = isHopeless ? undefined : this.#findGift(from, domain, { rings, within });
+      if (gift !== undefined) {
+        fullest.remove(gift.to);
+        this.#move(gift.cell, gift.to, within);
+        fullest.update(from);
+      } else if (isHopeless) fullest.remove(from);
+      else refused.set(from, [domain, ...(refused.get(from) ?? [])]);
+    }
+  }
+
+  #compare(a: number, b: number): number {
+    return compareHoldings(this.#holdings, a, b);
+  }
+
+  /** The takers of each domain. */
+  get #domains(): readonly (Ranking | undefined)[] {
+    if (this.#ranked === undefined) {
+      const domains: number[][] = [];
+      for (const node of this.#takers) {
+        domains[at(this.#fleet.domains.ofNode, node)] ??= [];
+        domains[at(this.#fleet.domains.ofNode, node)]?.push(node);
+      }
+      this.#ranked = Array.from(domains, (nodes) => nodes && new Ranking(nodes, this.#holdings, "emptiest"));
+    }
+    return this.#ranked;
+  }
+
+  #emptiestDomain(without: readonly Ranking[] | undefined): Ranking | undefined {
+    let best: Ranking | undefined;
+    for (const domain of this.#domains) {
+      if (domain === undefined || without?.includes(domain)) continue;
+      if (best === undefined || this.#compare(domain.first as number, best.first as number) < 0) best = domain;
+    }
+    return best;
+  }
+
+  /** Cells that must move anyway come first. */
+  #makeRings(): Rings {
+    const { cells, moved } = this.#layout;
+    const last = new Int32Array(this.#loads.length).fill(-1);
+    const next = new Int32Array(cells.length);
+    for (let cell = 0; cell < cells.length; cell++) {
+      const node = at(cells, cell);
+      if (node === NO_NODE) continue;
+      const end = at(last, node);
+      next[cell] = end < 0 ? cell : at(next, end);
+      if (end >= 0) next[end] = cell;
+      if (end < 0 || moved[cell] === 0) last[node] = cell;
+    }
+    return { last, next };
+  }
+
+  #mend(unit: number, surplusCount: number): void {
+    const { stuck } = this.shortfall;
+    for (let left = surplusCount; left > 0; left--) this.#move(this.#worstFirst(unit)[0] as number, NO_NODE, "need");
+    for (const cell of this.#worstFirst(unit)) {
+      const from = at(this.#layout.cells, cell);
+      const to = this.#findTarget(cell, this.#allowed[from] ? this.#costOf(cell) - 1 : ANY_COST);
+      if (to !== NO_NODE) this.#move(cell, to, this.#allowed[from] ? "separate" : "need");
+      else if (!this.#allowed[from]) stuck.set(from, (stuck.get(from) ?? 0) + this.#layout.slotsPerUnit);
+    }
+  }
+
+  /** The unit's replicas, in the order in which they should go. */
+  #worstFirst(unit: number): number[] {
+    const { cells, width, slots } = this.#layout;
+    const { replicas = [], leader } = slots[unit] ?? {};
+    const own = replicas.map((_, i) => unit * width + i).filter((cell) => cells[cell] !== NO_NODE);
+    const isWanted = (cell: number) => Number(this.#allowed[at(cells, cell)]);
+    const isWhole = (cell: number) => Number(this.#fleet.isUp[at(cells, cell)] && !replicas[cell % width]?.isLearner);
+    return own.sort(
+      (a, b) =>
+        isWanted(a) - isWanted(b) ||
+        isWhole(a) - isWhole(b) ||
+        this.#costOf(b) - this.#costOf(a) ||
+        Number(a % width === leader) - Number(b % width === leader) ||
+        this.#compare(at(cells, b), at(cells, a)),
+    );
+  }
+
+  #costOf(cell: number): number {
+    return this.#layout.costIn(cell, at(this.#fleet.domains.ofNode, at(this.#layout.cells, cell)));
+  }
+
+  /** A quick test that spares most cells the search through all domains: it shares a machine, or another zone has fewer replicas. */
+  #mayGetCheaper(cell: number, zones: readonly number[]): boolean {
+    const cost = this.#costOf(cell);
+    if (cost === 0 || cost >= SHARED_MACHINE_COST) return cost > 0;
+    return zones.some((domain) => this.#layout.costIn(cell, domain) % SHARED_MACHINE_COST < cost);
+  }
+
+  /** The emptiest node of the domains with the lowest cost, which is at most `maxCost`. */
+  #findTarget(cell: number, maxCost: number): number {
+    let best = NO_NODE;
+    let bestCost = maxCost;
+    for (let domain = 0; domain < this.#domains.length && maxCost >= 0; domain++) {
+      const cost = this.#layout.costIn(cell, domain);
+      const to =
+        cost > bestCost
+          ? undefined
+          : this.#domains[domain]?.find((node) => this.#takes(node, this.#layout.unitOf(cell)));
+      if (to === undefined || (best !== NO_NODE && cost === bestCost && this.#compare(to, best) > 0)) continue;
+      best = to;
+      bestCost = cost;
+    }
+    return best;
+  }
+
+  /** The most that a unit may weigh if its move is to gain something; undefined where none is light enough. */
+  #limitsOf(from: number, to: number, within: Scope): Limits | undefined {
+    const { totals } = this.#fleet;
+    const gap = at(this.#loads, from) - at(this.#loads, to) - at(this.#slacks, from) - (within === "table" ? 1 : 0);
+    const totalGap = at(totals, from) - at(totals, to) - Math.max(1, TOTAL_SLACK * at(totals, from));
+    const size = within === "table" ? Number.POSITIVE_INFINITY : totalGap;
+    return gap < 1 || size < 1 ? undefined : { from, weight: gap - at(this.#slacks, to), size };
+  }
+
+  #findGift(from: number, domain: Ranking, { rings, within }: { rings: Rings; within: Scope }): Gift | undefined {
+    let gift: Gift | undefined;
+    let tries = 0;
+    domain.find((to) => {
+      const limits = this.#limitsOf(from, to, within);
+      if (limits === undefined || tries >= MAX_TRIES || (gift && this.#compare(gift.to, to) < 0)) return "stop";
+      const cell = this.#findCell(rings, to, limits);
+      if (cell !== undefined) gift = { cell, to };
+      else if (at(this.#fleet.rooms, to) > 0) tries++;
+      return cell !== undefined;
+    });
+    return gift;
+  }
+
+  /** The next cell that may move. Of ranges it is the one that gains most: the nearest to half the gap. */
+  #findCell({ last, next }: Rings, to: number, most: Limits): number | undefined {
+    const layout = this.#layout;
+    const idealWeight = (at(this.#loads, most.from) - at(this.#loads, to)) / 2;
+    let best: number | undefined;
+    let leastMiss = Number.POSITIVE_INFINITY;
+    for (let end = at(last, most.from), cell = -1; cell !== end; ) {
+      cell = at(next, at(last, most.from));
+      last[most.from] = cell;
+      const unit = layout.unitOf(cell);
+      if (layout.moved[cell] === 1 && !this.#mayRedirect(cell, to)) continue;
+      if (layout.weightOf(unit) > most.weight || layout.sizeOf(unit) > most.size) continue;
+      const miss = Math.abs(layout.weightOf(unit) - idealWeight);
+      if (miss >= leastMiss || layout.costIn(cell, at(this.#fleet.domains.ofNode, to)) > this.#costOf(cell)) continue;
+      if (this.#fleet.view.isPinned(layout.record.table.id, unit) || !this.#takes(to, unit)) continue;
+      if (!layout.hasRanges) return cell;
+      best = cell;
+      leastMiss = miss;
+    }
+    return best;
+  }
+
+  #mayRedirect(cell: number, to: number): boolean {
+    const { id } = this.#fleet.node(to);
+    return (
+      this.#needed.has(cell) && !this.#layout.slots[this.#layout.unitOf(cell)]?.replicas.some(({ node }) => node === id)
+    );
+  }
+
+  #takes(node: number, unit: number): boolean {
+    const fleet = this.#fleet;
+    const layout = this.#layout;
+    if (layout.holds(unit, node) || fleet.view.isShunned(layout.record.table.id, unit, fleet.node(node).id))
+      return false;
+    if (layout.diskBytesOf(unit) < at(fleet.rooms, node)) return true;
+    this.shortfall.full.set(node, layout.diskBytesOf(unit));
+    return false;
+  }
+
+  #move(cell: number, to: number, reason: Scope | "need" | "separate"): void {
+    const isNeeded = reason === "need" || reason === "separate";
+    const fleet = this.#fleet;
+    const layout = this.#layout;
+    const slot = layout.unitOf(cell);
+    const from = fleet.node(at(layout.cells, cell)).id;
+    const target = to === NO_NODE ? undefined : fleet.node(to).id;
+    const bytes = to === NO_NODE ? 0 : layout.bytesOf(slot);
+    const place = this.#needed.get(cell) ?? this.#moves.length;
+    const earlier = this.#moves[place];
+    const table = layout.record.table.id;
+    this.#moves[place] = earlier
+      ? { ...earlier, to: target }
+      : {
+          table,
+          slot,
+          slotCount: layout.slotsPerUnit,
+          from,
+          to: target,
+          bytes,
+          isNeeded,
+          isSeparating: reason === "separate",
+          isForTotals: reason === "all",
+        };
+    if (isNeeded) this.#needed.set(cell, place);
+    else this.#needed.delete(cell);
+    this.#count(cell, -1);
+    layout.cells[cell] = to;
+    layout.moved[cell] = 1;
+    if (to === NO_NODE) return;
+    this.#count(cell, 1);
+    fleet.rooms[to] = at(fleet.rooms, to) - layout.diskBytesOf(slot);
+  }
+
+  #count(cell: number, sign: 1 | -1): void {
+    const { domains, totals } = this.#fleet;
+    const node = at(this.#layout.cells, cell);
+    this.#weigh(cell, sign);
+    totals[node] = at(totals, node) + sign * this.#layout.sizeOf(this.#layout.unitOf(cell));
+    this.#ranked?.[at(domains.ofNode, node)]?.update(node);
+  }
+
+  #weigh(cell: number, sign: 1 | -1): void {
+    const node = at(this.#layout.cells, cell);
+    if (node === NO_NODE) return;
+    const unit = this.#layout.unitOf(cell);
+    this.#loads[node] = at(this.#loads, node) + sign * this.#layout.weightOf(unit);
+    this.#slacks[node] = at(this.#slacks, node) + sign * this.#layout.slackOf(unit);
+  }
+}

@@ -1,0 +1,46 @@
+/** How well the data of each node compress: the share of their uncompressed size that they take on its disk. In memory only. */
+
+import type { NodeId } from "../../../node/meta/ids.ts";
+
+/** A node measures its files every 30 s, so a size that it reports is not older than this. */
+const MEASURED_WITHIN_MS = 40_000;
+/** Slots compress differently, and a new copy is not compacted yet. */
+const MARGIN = 1.2;
+
+interface Held {
+  readonly sinceMs: number;
+  /** The least uncompressed bytes since `sinceMs`, and in the period before. */
+  readonly least: number;
+  readonly leastBefore: number;
+}
+
+export class DiskShares {
+  #held = new Map<NodeId, Held>();
+  #shares = new Map<NodeId, number>();
+
+  /**
+   * Data that may have arrived after the node's measurement count uncompressed. So a bulk load never looks smaller than it is.
+   * @param nodes for each, the uncompressed bytes of its replicas, and the size of its files; 0 if that is not known.
+   */
+  note(nodes: Iterable<readonly [NodeId, bytes: number, diskBytes: number]>, nowMs: number): void {
+    const before = this.#held;
+    this.#held = new Map();
+    this.#shares = new Map();
+    for (const [node, bytes, diskBytes] of nodes) {
+      const last = before.get(node) ?? { sinceMs: nowMs, least: bytes, leastBefore: 0 };
+      const held =
+        nowMs - last.sinceMs < MEASURED_WITHIN_MS
+          ? { ...last, least: Math.min(last.least, bytes) }
+          : { sinceMs: nowMs, least: bytes, leastBefore: last.least };
+      this.#held.set(node, held);
+      if (bytes === 0 || diskBytes === 0) continue;
+      const unmeasuredBytes = bytes - Math.min(held.least, held.leastBefore);
+      this.#shares.set(node, Math.min(1, (MARGIN * diskBytes + unmeasuredBytes) / bytes));
+    }
+  }
+
+  /** Above 0, and at most 1, which also stands for unknown. */
+  of(node: NodeId): number {
+    return this.#shares.get(node) ?? 1;
+  }
+}

@@ -1,0 +1,218 @@
+/**
+ * Where replicas are, as a leading manager decides it: gives the pure planner what it needs of time and memory, begins its moves,
+ * and says how far they are. All that must outlive this manager is in the metadata.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import type { Logger } from "../../../node/base/log.ts";
+import type { HeartbeatRequest } from "../../../node/meta/api/manager-api.ts";
+import type { MoveSummary } from "../../../node/meta/api/moves-api.ts";
+import type { NodeId, TableId } from "../../../node/meta/ids.ts";
+import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
+import type { VoterGate } from "../consensus/core/voter-gate.ts";
+import { type ClusterState, usableNodes, withMoves } from "../core/cluster-state.ts";
+import { PLACEMENT_WAIT_MS } from "../core/plan.ts";
+import { type DiskView, diskBytesOf } from "../core/room-ledger.ts";
+import type { FailoverView } from "../failover/core/failover.ts";
+import { Takers } from "../failover/core/hand-overs.ts";
+import type { HeartbeatBook } from "../heartbeats.ts";
+import { bookRooms } from "./core/disk-rooms.ts";
+import { holdMoves } from "./core/held-moves.ts";
+import { holdingsOf } from "./core/holdings.ts";
+import type { MoveView, SlotLoads } from "./core/move-layout.ts";
+import { beginMoves } from "./core/move-marks.ts";
+import { chooseStarts, explainWaits } from "./core/move-starts.ts";
+import { type MovePlan, planMoves } from "./core/plan-moves.ts";
+import type { PlannedMove } from "./core/table-balance.ts";
+import { FailedMoves } from "./failed-moves.ts";
+import { MachineBook } from "./machine-book.ts";
+import { MoveProgress } from "./progress.ts";
+import { RelocationPause } from "./relocation-pause.ts";
+import { RunningMoves } from "./running-moves.ts";
+import { SlotLoadBook } from "./slot-load-book.ts";
+
+export interface MoverDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly heartbeats: HeartbeatBook;
+  readonly viewOf: (state: ClusterState) => FailoverView;
+  readonly gateOf: (committed: ClusterState) => VoterGate;
+}
+
+/** Moves leave this share of a node's disk to its own growth. */
+const SPARE_SHARE = 0.1;
+/** For so long a slot that a person has moved does not move for evenness. */
+const PINNED_MS = 60 * 60 * 1000;
+/** For so long plans count on a node that is up and can be handed nothing. It may just be starting. */
+const UNFIT_MS = 30_000;
+const MAX_OBSTACLES = 20;
+
+export class Mover {
+  /** As of the last plan; undefined while none can be made. */
+  summary: MoveSummary | undefined;
+  readonly failed = new FailedMoves();
+  readonly machines = new MachineBook();
+  readonly progress: MoveProgress;
+  readonly running: RunningMoves;
+  readonly #deps: MoverDeps;
+  readonly #loads = new SlotLoadBook();
+  readonly #relocation = new RelocationPause();
+  readonly #pinnedMs = new Map<string, number>();
+  #unfitMs = new Map<NodeId, number>();
+  /** Since when other nodes are there than the spec asks for, and which. */
+  #unsettled = { key: "", sinceMs: 0 };
+
+  constructor(deps: MoverDeps) {
+    this.#deps = deps;
+    this.progress = new MoveProgress({ ...deps, loads: this.#loads });
+    this.running = new RunningMoves({
+      electedMs: deps.clock.monotonicMs(),
+      progress: this.progress,
+      onFailed: (move) => {
+        deps.logger.warn({ ...move }, "a move failed and was rolled back");
+        this.failed.add(move);
+      },
+    });
+  }
+
+  /** Says whether a copy has ended, so that the next one could begin. */
+  noteHeartbeat(request: HeartbeatRequest, nowMs: number): boolean {
+    this.machines.note(request);
+    this.#loads.note(request, nowMs);
+    return this.progress.note(request);
+  }
+
+  /** The slots' figures as of the last plan, without the average that moves are planned by. */
+  latestLoadsOf(table: TableId): SlotLoads | undefined {
+    return this.#loads.latestOf(table);
+  }
+
+  pin(table: TableId, slot: number): void {
+    this.#pinnedMs.set(`${table}/${slot}`, this.#deps.clock.monotonicMs());
+  }
+
+  /** A person wants everything tried anew. */
+  forget(): void {
+    this.failed.clear();
+    this.#pinnedMs.clear();
+  }
+
+  viewOf(state: ClusterState): FailoverView & MoveView {
+    const view = this.#deps.viewOf(state);
+    return {
+      ...view,
+      isUp: (node) => view.isAlive(node) && !view.isAbsent(node),
+      ...this.#bookRooms(state),
+      loadsOf: (table) => this.#loads.of(table),
+      isShunned: (table, slot, to) =>
+        this.failed.isShunned(table, slot, to) || view.nowMs - (this.#unfitMs.get(to) ?? view.nowMs) >= UNFIT_MS,
+      isPinned: (table, slot) => this.#pinnedMs.size > 0 && this.#pinnedMs.has(`${table}/${slot}`),
+    };
+  }
+
+  /** For adding missing replicas. Rooms are booked only when one is asked for, since most plans add none. */
+  disksOf(committed: ClusterState): DiskView {
+    let rooms: Pick<DiskView, "roomOf"> | undefined;
+    const book = () => {
+      this.#loads.read(committed);
+      rooms ??= this.#bookRooms(committed);
+      return rooms;
+    };
+    return {
+      roomOf: (node) => book().roomOf(node),
+      loadsOf: (table) => {
+        this.#loads.read(committed);
+        return this.#loads.of(table);
+      },
+    };
+  }
+
+  #bookRooms(state: ClusterState): Pick<MoveView, "roomOf" | "overflowsOf"> {
+    return bookRooms(state, {
+      freeBytesOf: (node) => {
+        const { roomBytes = Number.POSITIVE_INFINITY, diskBytes = 0 } = this.#deps.heartbeats.of(node)?.load ?? {};
+        return (1 - SPARE_SHARE) * roomBytes - SPARE_SHARE * diskBytes;
+      },
+      missingBytesOf: (placed, replica) => {
+        const share = diskBytesOf(this.#loads.of(placed.table), placed.index) / (this.progress.bytesOf(placed) || 1);
+        return share * this.progress.missingBytesOf(placed, replica);
+      },
+    });
+  }
+
+  /** @param planned what the other plans have made of `committed`. @param isSettled all nodes that live have been heard. */
+  plan(committed: ClusterState, planned: ClusterState, isSettled: boolean): ClusterState {
+    this.summary = undefined;
+    if (planned.settings.leases === undefined || !isSettled) return planned;
+    this.#loads.read(committed);
+    const view = this.viewOf(planned);
+    this.failed.forgetOld(planned, view.nowMs);
+    for (const [key, ms] of this.#pinnedMs) if (view.nowMs - ms >= PINNED_MS) this.#pinnedMs.delete(key);
+    const takers = new Takers(planned, view).nodes;
+    const unfit = planned.nodes.keys().filter((node) => view.isUp(node) && !takers.has(node));
+    this.#unfitMs = new Map(unfit.map((node) => [node, this.#unfitMs.get(node) ?? view.nowMs]));
+    this.progress.watch(committed, view);
+    this.running.watch(committed, view);
+    const state = this.running.advance(planned, view, this.#deps.gateOf(committed));
+    const plan = planMoves(state, view);
+    const { due, obstacles: holds } = holdMoves(state, plan.moves);
+    const isPaused = this.#relocation.isPaused(state, plan.moves, view);
+    const isPatient = (this.#expectsNodes(state, view) || isPaused) && state.settings.moves?.wish !== "rebalance";
+    const isUrgent = ({ isNeeded, isSeparating }: PlannedMove) => isNeeded && !(isSeparating && isPaused);
+    const starts = new Set(chooseStarts(state, isPatient ? due.filter(isUrgent) : due, view));
+    const pending = due.filter((move) => !starts.has(move));
+    return this.#summarize(beginMoves(state, [...starts]), { ...plan, pending, holds }, view);
+  }
+
+  /** Whether nodes are about to come or go. What is evened out before that would move twice. */
+  #expectsNodes(state: ClusterState, view: FailoverView & MoveView): boolean {
+    const nodes = usableNodes(state);
+    const upCount = nodes.filter(({ id }) => view.isUp(id) && this.#deps.heartbeats.of(id)?.isReady).length;
+    const wantedCount = state.settings.desired?.spec.nodes ?? nodes.length;
+    const drainingCount = [...state.nodes.values()].filter(({ node }) => node.state === "draining").length;
+    const isAsWanted = upCount === nodes.length && upCount <= wantedCount && wantedCount <= upCount + drainingCount;
+    const key = isAsWanted ? "" : `${nodes.length} of ${wantedCount}`;
+    if (key !== this.#unsettled.key) this.#unsettled = { key, sinceMs: view.nowMs };
+    return !isAsWanted && view.nowMs - this.#unsettled.sinceMs < PLACEMENT_WAIT_MS;
+  }
+
+  /** Gives the state with the count that progress is measured against. */
+  #summarize(
+    state: ClusterState,
+    plan: MovePlan & { readonly pending: readonly PlannedMove[]; readonly holds: MovePlan["obstacles"] },
+    view: FailoverView & MoveView,
+  ): ClusterState {
+    const { count: running, missingBytes, missingShare } = this.progress.measure(state);
+    const pending = plan.pending.reduce((sum, { slotCount }) => sum + slotCount, 0);
+    const bytes = plan.pending.reduce((sum, move) => sum + move.bytes, missingBytes);
+    const left = pending + missingShare;
+    const { wish, total: before = 0 } = state.settings.moves ?? {};
+    const total = running + pending === 0 ? undefined : Math.max(before, running + pending);
+    // Nothing is planned for a node that has just come, until the others have links to it.
+    const isJoining = ({ id }: TopologyNode) =>
+      view.isAlive(id) && !view.isUp(id) && holdingsOf(state, id).length === 0;
+    const isBalanced = running + plan.moves.length === 0 && !usableNodes(state).some(isJoining);
+    const obstacles = [
+      ...plan.holds,
+      ...this.failed.explain(state),
+      ...this.progress.explainFailures(state),
+      ...plan.obstacles,
+      ...explainWaits(state, plan.pending, view),
+      ...this.running.explainOverdue(state, view),
+      ...this.running.explainRelieved(state),
+    ].slice(0, MAX_OBSTACLES);
+    const percent = total === undefined ? 100 : Math.min(95, 5 * Math.floor(20 * (1 - left / total)));
+    this.summary = {
+      running,
+      pending,
+      bytes,
+      percent,
+      isBalanced,
+      obstacles,
+      progressedMs: this.progress.progressedMs,
+    };
+    // A cancellation outlasts a node that is away for a moment, although nothing is planned for that one meanwhile.
+    const isOver = isBalanced && usableNodes(state).every(({ id }) => view.isUp(id));
+    return withMoves(state, { total, wish: isOver ? undefined : wish });
+  }
+}

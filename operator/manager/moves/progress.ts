@@ -1,0 +1,130 @@
+/** How far copies and moves are, and when they last got further, from what the nodes report. In memory only. */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { type HeartbeatRequest, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
+import type { CopyReport, Obstacle } from "../../../node/meta/api/moves-api.ts";
+import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import { joiningOf } from "../../../node/meta/topology/slot-moves.ts";
+import type { Replica } from "../../../node/meta/topology/topology.ts";
+import { type ClusterState, type Observations, usableNodes } from "../core/cluster-state.ts";
+import type { PlacedSlot } from "../core/slot-changes.ts";
+import type { HeartbeatBook } from "../heartbeats.ts";
+import { addedTo, findChanging } from "./core/move-marks.ts";
+import { MAX_FAILURES } from "./failed-moves.ts";
+import type { SlotLoadBook } from "./slot-load-book.ts";
+
+export interface MoveProgressDeps {
+  readonly clock: Clock;
+  readonly heartbeats: HeartbeatBook;
+  readonly loads: SlotLoadBook;
+}
+
+/** The progress of the replicas that are moving or being added. */
+interface Measure {
+  readonly count: number;
+  readonly missingBytes: number;
+  /** The sum of the shares that their copies still lack, each from 0 to 1. */
+  readonly missingShare: number;
+}
+
+export class MoveProgress {
+  /** When a copy last got further, ms since 1970. */
+  progressedMs: number | undefined;
+  readonly #deps: MoveProgressDeps;
+  readonly #copies = new Map<NodeId, ReadonlyMap<ReplicaId, CopyReport>>();
+  /** Targets of moves that were not in sync when they were last measured. */
+  #awaited = new Set<ReplicaId>();
+  /** A sum that changes with every step of any copy or move, and when it last did. */
+  #activity = { sum: 0, atMs: 0 };
+
+  constructor(deps: MoveProgressDeps) {
+    this.#deps = deps;
+  }
+
+  /** Says whether the copy of a move has ended, so that the next one could begin. */
+  note({ nodeId, copies = [], positions }: HeartbeatRequest): boolean {
+    const before = this.#copies.get(nodeId);
+    const isFurther = (copy: CopyReport) =>
+      !keepsFailing(copy) && copy.copiedBytes > (before?.get(copy.replica)?.copiedBytes ?? 0);
+    if (copies.some(isFurther)) this.progressedMs = Math.round(this.#deps.clock.wallMs());
+    this.#copies.set(nodeId, new Map(copies.map((copy) => [copy.replica, copy])));
+    return positions.filter(([id, , , state]) => state === REPLICA_IN_SYNC && this.#awaited.delete(id)).length > 0;
+  }
+
+  /** @param state as it is committed. */
+  watch(state: ClusterState, observed: Observations): void {
+    let sum = 0;
+    for (const replica of findChanging(state).flatMap(({ slot }) => slot.replicas)) {
+      if (!observed.isAlive(replica.node)) continue;
+      sum++;
+      if (replica.isLearner)
+        sum += (this.#copyOf(replica)?.copiedBytes ?? 0) + (observed.positionOf(replica.id)?.index ?? 0);
+    }
+    if (sum !== this.#activity.sum) this.#activity = { sum, atMs: this.#deps.clock.monotonicMs() };
+  }
+
+  /** A move has ended or was taken back. */
+  noteStep(): void {
+    this.#activity.atMs = this.#deps.clock.monotonicMs();
+  }
+
+  /** For how long nothing has got further. It is one time for all, because a copy may wait long for its turn. */
+  get idleMs(): number {
+    return this.#deps.clock.monotonicMs() - this.#activity.atMs;
+  }
+
+  bytesOf({ table, index }: PlacedSlot): number {
+    return this.#deps.loads.of(table)?.bytes[index] ?? 0;
+  }
+
+  /** How much of the slot a replica still has to copy; nothing, unless it is a learner. */
+  missingBytesOf(placed: PlacedSlot, replica: ReplicaId | undefined): number {
+    const learner = placed.slot.replicas.find(({ id, isLearner }) => isLearner && id === replica);
+    if (learner === undefined || this.#isInSync(learner.id)) return 0;
+    return Math.max(0, this.bytesOf(placed) - (this.#copyOf(learner)?.copiedBytes ?? 0));
+  }
+
+  /** Why the replica's copy fails again and again; undefined if it does not. */
+  failureOf(replica: Replica): string | undefined {
+    const copy = this.#copyOf(replica);
+    return copy && keepsFailing(copy) ? `${copy.failure?.count} times: ${copy.failure?.reason}` : undefined;
+  }
+
+  measure(state: ClusterState): Measure {
+    const measure = { count: 0, missingBytes: 0, missingShare: 0 };
+    this.#awaited = new Set();
+    for (const placed of findChanging(state)) {
+      const added = addedTo(placed.slot).map(({ id }) => id);
+      const joining = joiningOf(placed.slot);
+      measure.count += added.length + Number(placed.slot.move !== undefined);
+      if (joining !== undefined && !this.#isInSync(joining)) this.#awaited.add(joining);
+      for (const learner of added.concat(joining ?? [])) {
+        const missingBytes = this.missingBytesOf(placed, learner);
+        measure.missingBytes += missingBytes;
+        measure.missingShare += (missingBytes + 1) / (this.bytesOf(placed) + 1);
+      }
+    }
+    return measure;
+  }
+
+  /** Copies that belong to no move go on trying, since their slots lack a replica. */
+  explainFailures(state: ClusterState): Obstacle[] {
+    return usableNodes(state).flatMap(({ id, name }) => {
+      const failing = [...(this.#copies.get(id)?.values() ?? [])].filter(keepsFailing);
+      const text = `${name} keeps failing to copy ${failing.length} slots (${failing[0]?.failure?.reason}): fix the cause, or run \`pika drain ${name}\``;
+      return failing.length === 0 ? [] : [{ reason: "MoveFailed", text, nodes: [] }];
+    });
+  }
+
+  #copyOf({ id, node }: Replica): CopyReport | undefined {
+    return this.#copies.get(node)?.get(id);
+  }
+
+  #isInSync(replica: ReplicaId): boolean {
+    return this.#deps.heartbeats.positionOf(replica)?.state === REPLICA_IN_SYNC;
+  }
+}
+
+function keepsFailing({ failure }: CopyReport): boolean {
+  return (failure?.count ?? 0) >= MAX_FAILURES;
+}

@@ -1,0 +1,240 @@
+/**
+ * Takes the moves that have begun from stage to stage, or back (docs/decisions/0032-moves.md).
+ * What it remembers only delays a step, so a new manager can do without it.
+ */
+
+import { present } from "../../../node/base/assert.ts";
+import type { Obstacle } from "../../../node/meta/api/moves-api.ts";
+import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import { isBarred } from "../../../node/meta/lease-rules.ts";
+import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import type { VoterGate } from "../consensus/core/voter-gate.ts";
+import type { ClusterState } from "../core/cluster-state.ts";
+import { leaderNodeOf, type PlacedSlot } from "../core/slot-changes.ts";
+import { isLed } from "../core/status.ts";
+import { isAllowed } from "../core/table-nodes.ts";
+import { changeGroups, type Group, nodeOf, type SlotChange } from "../core/together.ts";
+import type { FailoverView } from "../failover/core/failover.ts";
+import { isInSyncNow, nameSuccessors } from "../failover/core/hand-overs.ts";
+import { findMoving, finishMove, stageOf, undoMove } from "./core/move-marks.ts";
+import { listNames } from "./core/plan-moves.ts";
+import { type FailedMove, MAX_FAILURES } from "./failed-moves.ts";
+import type { MoveProgress } from "./progress.ts";
+
+export interface RunningMovesDeps {
+  readonly electedMs: number;
+  readonly progress: MoveProgress;
+  readonly onFailed: (move: FailedMove) => void;
+}
+
+/** For so long a move waits for a node that is away. */
+const AWAY_MS = 5 * 60 * 1000;
+/** The old replica stays so much longer, in which time the new one has synced its log under `fsync: everysec`. */
+const LINGER_MS = 1200;
+/** A removal that has waited so long for replicas to catch up is told. */
+const OVERDUE_MS = 60_000;
+/** A node that stops is relieved, too, but is back or away by then. */
+const RELIEF_MS = 10_000;
+
+/** What has been seen of the hand-over and the removal of one move. */
+interface Departure {
+  readonly term: number;
+  /** Terms in which a hand-over was under way. */
+  readonly handOverTerms: Set<number>;
+  /** An epoch in which the move was at its removal. */
+  epoch?: number;
+  /** Where the leader's log ended once it knew that epoch. No later reply has counted on the replica that goes. */
+  index?: number | undefined;
+  sinceMs?: number;
+}
+
+export class RunningMoves {
+  finishedCount = 0;
+  readonly #deps: RunningMovesDeps;
+  /** By the replica that goes. */
+  #departures = new Map<ReplicaId | undefined, Departure>();
+
+  constructor(deps: RunningMovesDeps) {
+    this.#deps = deps;
+  }
+
+  /** @param state as it is committed. */
+  watch(state: ClusterState, view: FailoverView): void {
+    const known = this.#departures;
+    this.#departures = new Map();
+    for (const { slot } of findMoving(state)) {
+      const { term, move } = slot;
+      const before = known.get(move?.from);
+      const departure: Departure =
+        before?.term === term ? before : { term, handOverTerms: before?.handOverTerms ?? new Set() };
+      this.#departures.set(move?.from, departure);
+      if (stageOf(slot) === "handingOver" && slot.successor !== undefined) departure.handOverTerms.add(term);
+      const leader = slot.replicas[slot.leader];
+      if (stageOf(slot) !== "removing" || leader === undefined) continue;
+      departure.epoch ??= state.epoch;
+      departure.sinceMs ??= view.nowMs;
+      const isKnown = isLed(slot, view) && (view.reportOf(leader.node)?.keptEpoch ?? 0) >= departure.epoch;
+      if (isKnown) departure.index ??= view.positionOf(leader.id)?.index;
+    }
+  }
+
+  advance(before: ClusterState, view: FailoverView, gate: VoterGate): ClusterState {
+    const moving = findMoving(before);
+    if (moving.length === 0) return before;
+    const state = changeGroups(before, moving, (group) => {
+      const change = this.#decide(before, group, view);
+      if (change && !group.every((placed) => gate.allows({ ...placed, slot: change(placed.slot) }))) return undefined;
+      if (change === finishMove) this.finishedCount += group.length;
+      return change;
+    });
+    if (state !== before) this.#deps.progress.noteStep();
+    return nameSuccessors(
+      state,
+      { slots: findMoving(state).filter(({ slot }) => stageOf(slot) === "handingOver") },
+      view,
+    );
+  }
+
+  /** The removals that have long been waiting for replicas which live and do not catch up. */
+  explainOverdue(state: ClusterState, view: FailoverView): Obstacle[] {
+    const waiting = findMoving(state).flatMap(({ slot }) => {
+      const { sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
+      if (view.nowMs - sinceMs < OVERDUE_MS || !isLed(slot, view)) return [];
+      const behind = slot.replicas.filter(
+        (one) =>
+          one.id !== slot.move?.from && !one.isLearner && view.isAlive(one.node) && !isInSyncNow(slot, one, view),
+      );
+      return behind.length === 0 ? [] : [{ from: nodeOf(slot, slot.move?.from), behind }];
+    });
+    if (waiting.length === 0) return [];
+    const late = listNames(
+      namesOf(
+        state,
+        waiting.flatMap(({ behind }) => behind.map(({ node }) => node)),
+      ),
+    );
+    const text = `${waiting.length} replicas stay until those on ${late} have caught up: check the links and disks there`;
+    return [
+      {
+        reason: "NodeAway",
+        text,
+        nodes: namesOf(
+          state,
+          waiting.map(({ from }) => from),
+        ),
+      },
+    ];
+  }
+
+  /** The replicas that cannot go because they lead, and all others are on nodes that a person has relieved. */
+  explainRelieved(state: ClusterState): Obstacle[] {
+    if (this.#deps.progress.idleMs < RELIEF_MS) return [];
+    const waiting = findMoving(state)
+      .map(({ slot }) => slot)
+      .filter((slot) => lacksWillingHeir(state, slot));
+    if (waiting.length === 0) return [];
+    const relieved = namesOf(state, waiting.flatMap(heirsOf));
+    const text = `${waiting.length} replicas stay because they lead and ${listNames(relieved)} may not: run \`pika handover ${relieved[0]} --undo\``;
+    return [{ reason: "NodeAway", text, nodes: namesOf(state, waiting.map(leaderNodeOf)) }];
+  }
+
+  #decide(state: ClusterState, group: Group, view: FailoverView): SlotChange | undefined {
+    if (group.some(({ slot }) => slot.successor !== undefined || slot.leader < 0)) return undefined;
+    const [{ table, index, slot }] = group;
+    const record = present(state.tables.get(table), "a table");
+    const from = present(nodeOf(slot, slot.move?.from), "the node that a replica leaves");
+    const to = nodeOf(slot, slot.move?.to);
+    if (to === undefined) {
+      if (slot.replicas.length <= record.table.replicas) return undoMove;
+    } else if (to !== leaderNodeOf(slot)) {
+      const reason = group
+        .map((placed) => this.#failureOf(state, placed.slot, view))
+        .find((text) => text !== undefined);
+      if (reason !== undefined) this.#deps.onFailed({ table, slot: index, from, to, reason, atMs: view.nowMs });
+      const isUnwanted = stageOf(slot) !== "removing" && !isAllowed(record, state.nodes.get(to)?.node);
+      // Without the target too few followers count, and the old replica could take its place again.
+      const isMissed =
+        slot.consensus === undefined &&
+        stageOf(slot) !== "copying" &&
+        view.isAbsent(to) &&
+        record.table.replicas - 1 === record.table.minInSyncReplicas;
+      if (reason !== undefined || isMissed || isUnwanted || this.#isLongAway(to, view)) return undoMove;
+    }
+    return group.every((placed) => this.#mayRemove(state, placed, view)) ? finishMove : undefined;
+  }
+
+  #failureOf(state: ClusterState, slot: SlotAssignment, view: FailoverView): string | undefined {
+    if (lacksWillingHeir(state, slot)) return undefined;
+    const isStalled = stageOf(slot) !== "removing" && this.#deps.progress.idleMs >= AWAY_MS;
+    const areAlive = [leaderNodeOf(slot), nodeOf(slot, slot.move?.to)].every((node) => node && view.isAlive(node));
+    if (isStalled && areAlive) return "no progress for five minutes; check the link between the nodes";
+    const handOverCount = this.#departures.get(slot.move?.from)?.handOverTerms.size ?? 0;
+    if (stageOf(slot) === "handingOver" && handOverCount >= MAX_FAILURES)
+      return `${MAX_FAILURES} times no follower caught up for the hand-over`;
+    const learner = slot.replicas.find(({ id, isLearner }) => isLearner && id === slot.move?.to);
+    return learner && this.#deps.progress.failureOf(learner);
+  }
+
+  #mayRemove(state: ClusterState, { table, slot }: PlacedSlot, view: FailoverView): boolean {
+    const { term, index, sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
+    if (index === undefined || term !== slot.term || view.nowMs - sinceMs < LINGER_MS || !isLed(slot, view))
+      return false;
+    // A leader whose log has only its opening entry reports index 0 once it serves, and 1 before.
+    const hasIndex = ({ id }: Replica) =>
+      id === slot.replicas[slot.leader]?.id || (view.positionOf(id)?.index ?? 0) >= index;
+    // A node that is absent or barred may have died since its last report.
+    const hasAll = (replica: Replica) =>
+      isInSyncNow(slot, replica, view) &&
+      hasIndex(replica) &&
+      !view.isAbsent(replica.node) &&
+      !isBarred(state.settings.leases, replica.node);
+    const whole = slot.replicas
+      .filter((replica) => replica.id !== slot.move?.from && hasAll(replica))
+      .map(({ id }) => id);
+    const { replicas = 1, minInSyncReplicas = 0 } = state.tables.get(table)?.table ?? {};
+    // WAIT may have counted on the replica that goes, so the others must have caught up with it.
+    const isWorthWaiting = slot.replicas.some(({ id, node }) => id === slot.move?.from && view.isAlive(node));
+    const others = slot.replicas.filter(
+      ({ id, node, isLearner }) =>
+        isWorthWaiting && id !== slot.move?.from && !isLearner && !this.#isLongAway(node, view),
+    );
+    const needed = [slot.replicas[slot.leader]?.id, slot.move?.to, ...others.map(({ id }) => id)].filter(
+      (id) => id !== undefined,
+    );
+    const minInSync = slot.consensus === undefined ? minInSyncReplicas : 0;
+    const neededCount = slot.move?.to === undefined ? replicas : Math.min(minInSync + 1, slot.replicas.length - 1);
+    return (
+      whole.length >= neededCount && needed.every((id) => whole.includes(id)) && !this.#mayHaveTail(state, slot, view)
+    );
+  }
+
+  /** Whether the replica that goes may still have to set aside writes that a failover has lost. */
+  #mayHaveTail(state: ClusterState, slot: SlotAssignment, view: FailoverView): boolean {
+    if (slot.consensus !== undefined) return false;
+    const from = present(
+      slot.replicas.find(({ id }) => id === slot.move?.from),
+      "the replica that goes",
+    );
+    if (state.settings.leases?.bars[from.node] === undefined || from.isLearner || isInSyncNow(slot, from, view))
+      return false;
+    const waitedMs = view.nowMs - (this.#departures.get(from.id)?.sinceMs ?? view.nowMs);
+    return waitedMs < AWAY_MS && !this.#isLongAway(from.node, view);
+  }
+
+  #isLongAway(node: NodeId, view: FailoverView): boolean {
+    return view.nowMs - (view.reportOf(node)?.lastHeardMs ?? this.#deps.electedMs) >= AWAY_MS;
+  }
+}
+
+/** The nodes of the replicas that stay. */
+function heirsOf({ replicas, move }: SlotAssignment): NodeId[] {
+  return replicas.filter(({ id }) => id !== move?.from).map(({ node }) => node);
+}
+
+function lacksWillingHeir(state: ClusterState, slot: SlotAssignment): boolean {
+  return stageOf(slot) === "handingOver" && heirsOf(slot).every((node) => state.nodes.get(node)?.isRelieved);
+}
+
+function namesOf(state: ClusterState, nodes: readonly (NodeId | undefined)[]): string[] {
+  return [...new Set(nodes)].flatMap((node) => (node && state.nodes.get(node)?.node.name) ?? []).sort();
+}

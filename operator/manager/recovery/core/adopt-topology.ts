@@ -1,0 +1,406 @@
+/**
+ * What a node knows and the metadata do not, because an older copy of them was put back (docs/operations/restore.md): the
+ * state with all of it that is newer. Pure.
+ *
+ * Invariants
+ * 1. A table is its id and hashSeed, never its name. Data of one are never taken for those of another: where a table of
+ *    the same name has got replicas meanwhile, the found one is there again beside it, under a name that says so.
+ * 2. What was deleted, before the loss or after it, stays deleted.
+ * 3. What was declared since the election is newer than anything that a node knows.
+ * 4. A topology that is part of this history, or was taken before, changes nothing.
+ * 5. Of a slot those replicas stay, the found ones or the known ones, of which one was heard to have most; the known ones only
+ *    where they have data; of equal ones those that were placed last. Whoever leads a slot that was led otherwise here does so
+ *    in a new term.
+ * 6. The slots of a consistent table are taken as they were found, unless a majority of their voters has gone on with this
+ *    history. They get no new term.
+ * 7. The users of ACL SETUSER are those of the later change, even if the table's spec was declared again.
+ */
+
+import { isSameData } from "../../../../node/base/plain-data.ts";
+import { type NodeId, type TableId, tableId } from "../../../../node/meta/ids.ts";
+import type { LeaseRules } from "../../../../node/meta/lease-rules.ts";
+import { MAX_NODES, MAX_TABLES } from "../../../../node/meta/schemas.ts";
+import { splitKeysOf } from "../../../../node/meta/tables/split-keys.ts";
+import { listDeclared, listDynamic } from "../../../../node/meta/tables/table-users.ts";
+import { listFormerTables } from "../../../../node/meta/topology/displaced-tables.ts";
+import { commonGaps, type Gap, isInGap } from "../../../../node/meta/topology/gaps.ts";
+import type {
+  Replica,
+  SlotAssignment,
+  Topology,
+  TopologyNode,
+  TopologyTable,
+} from "../../../../node/meta/topology/topology.ts";
+import { withFoundMarks } from "../../backup/core/marks.ts";
+import { isMajority } from "../../consensus/core/majorities.ts";
+import {
+  type ClusterState,
+  findTable,
+  isRetired,
+  type NodeRecord,
+  type Observations,
+  type ObservedPosition,
+  type TableRecord,
+  withEntry,
+} from "../../core/cluster-state.ts";
+import { isAhead } from "../../core/plan.ts";
+import { leaderNodeOf } from "../../core/slot-changes.ts";
+import { joinUsers } from "../../tables/core/table-users.ts";
+import { type KnownNumbers, riseAboveKnown } from "./numbers.ts";
+import { markStale } from "./stale-wishes.ts";
+
+export interface AdoptionInput {
+  readonly nowMs: number;
+  /** Whether a node was heard of since the election: then it is there. */
+  readonly isHeard: (node: NodeId) => boolean;
+  /** Whether somebody stated since the election what the table of this name should be; undefined: the cluster. */
+  readonly wasWished: (table: string | undefined) => boolean;
+  /** The last position that a replica's node sent. */
+  readonly positionOf: Observations["positionOf"];
+  /** The epoch of the topology on a node's disk. Absent: none is known. */
+  readonly keptEpochOf?: (node: NodeId) => number;
+}
+
+/** No process start has it: a node that is known by others' word alone registers anew. */
+const NO_START = "0".repeat(32);
+/** Nobody owns what was found: the first who wants it does. */
+const NOBODY = { owner: "", generation: 0 };
+
+/** Whether a topology of this epoch knows something that the metadata do not. */
+export function isUnknownEpoch({ epoch, gaps }: Pick<ClusterState, "epoch" | "gaps">, known: number): boolean {
+  return known > epoch || isInGap(gaps.epochs, known);
+}
+
+/** The state with what a node's topology has more. */
+export function adoptTopology(before: ClusterState, found: Topology, input: AdoptionInput): ClusterState {
+  if (!isUnknownEpoch(before, found.epoch)) return before;
+  let state = riseAboveKnown(before, highestNumbers(found), input.nowMs);
+  state = forgetStarts(adoptNodes(state, found, input), found, input);
+  state = freeIds(dropDeleted(state, found), found);
+  for (const table of listFormerTables(found)) state = adoptTable(state, table, { found, input });
+  return closeGaps(markStale(adoptSettings(state, found, input), found, input.wasWished), found);
+}
+
+/** Whether there would be more tables or members than a cluster may have. */
+export function isTooLarge({ tables, nodes }: Pick<ClusterState, "tables" | "nodes">): boolean {
+  const members = [...nodes.values()].filter(({ node }) => node.state !== "retired");
+  return tables.size > MAX_TABLES || members.length > MAX_NODES;
+}
+
+function highestNumbers({ epoch, tables, assignments }: Topology): KnownNumbers {
+  let replica = 0;
+  for (const slots of assignments.values()) for (const slot of slots) replica = Math.max(replica, newestReplica(slot));
+  return { epoch, table: Math.max(0, ...tables.keys()), replica };
+}
+
+/** The id that the next table got there. */
+function nextTableOf({ history, tables }: Topology): number {
+  return history?.nextTable ?? Math.max(0, ...tables.keys()) + 1;
+}
+
+/** Nodes that joined after the copy, and those that were retired after it. */
+function adoptNodes(state: ClusterState, found: Topology, { isHeard }: AdoptionInput): ClusterState {
+  const nodes = new Map(state.nodes);
+  const retire = (record: NodeRecord) =>
+    nodes.set(record.node.id, { ...record, node: { ...record.node, state: "retired" } });
+  const isMember = ({ node }: NodeRecord) => node.state !== "retired";
+  for (const node of found.nodes.values()) {
+    const own = nodes.get(node.id);
+    if (own !== undefined) {
+      if (node.state === "retired" && isMember(own) && !isHeard(node.id)) retire(own);
+      continue;
+    }
+    const namesake = [...nodes.values()].find((record) => isMember(record) && record.node.name === node.name);
+    const isReplaced = node.state !== "retired" && namesake !== undefined && isHeard(namesake.node.id);
+    if (node.state !== "retired" && namesake !== undefined && !isReplaced) retire(namesake);
+    nodes.set(node.id, recordOf(isReplaced ? { ...node, state: "retired" } : node));
+  }
+  return { ...state, nodes };
+}
+
+/** A node that has led in a term which the copy lacks may have restarted since. Its stop records must not count then. */
+function forgetStarts(state: ClusterState, found: Topology, { isHeard }: AdoptionInput): ClusterState {
+  const nodes = new Map(state.nodes);
+  for (const [table, slots] of found.assignments) {
+    for (const [index, slot] of slots.entries()) {
+      const record = nodes.get(leaderNodeOf(slot) as NodeId);
+      const isLater = slot.consensus === undefined && slot.term > (state.assignments.get(table)?.[index]?.term ?? 0);
+      if (isLater && record && !isHeard(record.node.id)) nodes.set(record.node.id, { ...record, startId: NO_START });
+    }
+  }
+  return { ...state, nodes };
+}
+
+function recordOf(node: TopologyNode): NodeRecord {
+  return { node, startId: NO_START, programVersion: "", maxFeatureLevel: 1, drainedBy: undefined };
+}
+
+/** Tables of the copy that were deleted after it. */
+function dropDeleted(state: ClusterState, found: Topology): ClusterState {
+  const { history } = found;
+  // Without a history (of managers of 0.1.0) numbers may have been given twice: an id alone proves nothing then.
+  if (history === undefined) return state;
+  const isDeleted = (id: TableId) => !found.tables.has(id) && id < history.nextTable && !isInGap(history.tables, id);
+  const deleted = [...state.tables.keys()].filter(isDeleted);
+  if (deleted.length === 0) return state;
+  const [tables, assignments] = [new Map(state.tables), new Map(state.assignments)];
+  for (const id of deleted) {
+    tables.delete(id);
+    assignments.delete(id);
+  }
+  return { ...state, tables, assignments };
+}
+
+/**
+ * Tables that were wished since the copy was put back may have got ids that found ones have: where many were made at once, their
+ * ids ran ahead of the time. No replica was placed of them, so they get others.
+ */
+function freeIds(state: ClusterState, found: Topology): ClusterState {
+  let { nextTableId } = state.counters;
+  const tables = new Map(state.tables);
+  const freed: Gap[] = [];
+  for (const [id, record] of state.tables) {
+    const other = found.tables.get(id);
+    if (other === undefined || other.hashSeed === record.table.hashSeed || state.assignments.has(id)) continue;
+    const renewed = tableId(nextTableId++);
+    tables.delete(id);
+    tables.set(renewed, { ...record, table: { ...record.table, id: renewed } });
+    freed.push([id, id]);
+  }
+  if (freed.length === 0) return state;
+  // As if it had never been given here: `adoptTable` takes the found one for new.
+  const gaps = { ...state.gaps, tables: [...state.gaps.tables, ...freed] };
+  return { ...state, tables, gaps, counters: { ...state.counters, nextTableId } };
+}
+
+interface Finding {
+  readonly found: Topology;
+  readonly input: AdoptionInput;
+}
+
+function adoptTable(state: ClusterState, table: TopologyTable, finding: Finding): ClusterState {
+  const own = state.tables.get(table.id);
+  if (own?.table.hashSeed === table.hashSeed) return renewTable(state, own, { table, finding });
+  // Another table has its id (both are of managers of 0.1.0): the nodes keep what they hold of this one, and say so.
+  if (own !== undefined) return state;
+  // An id that was given here and is not there any more was deleted here.
+  return isInGap(state.gaps.tables, table.id) ? addTable(state, table, finding) : state;
+}
+
+function addTable(state: ClusterState, table: TopologyTable, { found, input }: Finding): ClusterState {
+  const slots = found.assignments
+    .get(table.id)
+    ?.map((slot) => (slot.consensus ? slot : inNewTerm(slot, slot.term, input.positionOf)));
+  const namesake = findTable(state, table.name);
+  const tables = new Map(state.tables);
+  if (namesake === undefined) tables.set(table.id, foundRecord(table, found, input));
+  else if (!state.assignments.has(namesake.table.id) && hasSameLayout(namesake.table, table)) {
+    // Who wished it before the nodes were heard meant this one.
+    tables.delete(namesake.table.id);
+    const { id, hashSeed } = table;
+    const record = withFoundUsers({ ...namesake, table: { ...namesake.table, id, hashSeed } }, table, found);
+    tables.set(id, withFoundMarks(record, table));
+  } else tables.set(table.id, foundRecord({ ...table, name: lostNameOf(table) }, found, input));
+  const assignments = slots === undefined ? state.assignments : withEntry(state.assignments, table.id, slots);
+  return { ...state, tables, assignments };
+}
+
+/** Whether every key has the same slot in both. */
+function hasSameLayout(a: TopologyTable, b: TopologyTable): boolean {
+  return a.slots === b.slots && isSameData(a.firstKeys, b.firstKeys);
+}
+
+function foundRecord(table: TopologyTable, found: Topology, { nowMs }: AdoptionInput): TableRecord {
+  const ranges = table.firstKeys && { splitKeys: splitKeysOf(table.firstKeys) };
+  const spec = { ...specFieldsOf(table), slots: table.slots, replicas: table.replicas, ...ranges };
+  const usersEpoch = table.users && found.epoch;
+  return { ...NOBODY, spec, createdMs: nowMs, credentialsEpoch: found.epoch, usersEpoch, table };
+}
+
+/** The mutable fields of the spec that a topology shows. */
+function specFieldsOf(table: TopologyTable) {
+  const { consistency, clientRouting, minInSyncReplicas, leaders, redisVersion, quota, orderedKeys } = table;
+  const declared = listDeclared(table.users).map(({ id: _id, ...user }) => user);
+  const users = declared.length > 0 ? declared : undefined;
+  const passwordHashes = [...table.passwordHashes];
+  return {
+    consistency,
+    clientRouting,
+    minInSyncReplicas,
+    leaders,
+    redisVersion,
+    quota,
+    orderedKeys,
+    users,
+    passwordHashes,
+  };
+}
+
+function withFoundUsers(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
+  const dynamic = listDynamic(table.users);
+  if ((own.usersEpoch ?? 0) > found.epoch || isSameData(dynamic, listDynamic(own.table.users))) return own;
+  const users = joinUsers(listDeclared(own.table.users), dynamic);
+  return { ...own, usersEpoch: found.epoch, table: { ...own.table, users } };
+}
+
+/** With the rest a name that a PikaTable may have, so that one can take it over: at most 40 characters. */
+const MAX_KEPT_NAME = 24;
+
+function lostNameOf({ name, id }: TopologyTable): string {
+  return `${name.slice(0, MAX_KEPT_NAME)}-lost-${id}`;
+}
+
+/** The name that a table had whose data were found when another one had that name; undefined: it has its own. */
+export function nameBeforeLoss(name: string): string | undefined {
+  return /^(.+)-lost-\d+$/.exec(name)?.[1];
+}
+
+/** A table that both know. */
+function renewTable(
+  state: ClusterState,
+  own: TableRecord,
+  { table, finding }: { readonly table: TopologyTable; readonly finding: Finding },
+): ClusterState {
+  const { found, input } = finding;
+  const isWished = input.wasWished(own.table.name) || (own.credentialsEpoch ?? 0) > found.epoch;
+  const record = withFoundMarks(withFoundUsers(isWished ? own : withWish(own, table, found), table, found), table);
+  const tables = record === own ? state.tables : withEntry(state.tables, table.id, record);
+  const theirs = found.assignments.get(table.id);
+  if (theirs === undefined) return { ...state, tables };
+  const ours = state.assignments.get(table.id);
+  if ((ours?.[0]?.consensus ?? theirs[0]?.consensus) !== undefined) {
+    const slots = chooseVoters(state, { ours: ours ?? [], theirs }, finding);
+    // How slots share elections goes with their voters, whatever was wished since.
+    const leaders = slots[0] === ours?.[0] ? own.table.leaders : table.leaders;
+    const kept = { ...record, spec: { ...record.spec, leaders }, table: { ...record.table, leaders } };
+    return {
+      ...state,
+      tables: withEntry(tables, table.id, kept),
+      assignments: withEntry(state.assignments, table.id, slots),
+    };
+  }
+  const isMember = (node: NodeId) => state.nodes.has(node) && !isRetired(state, node);
+  const wasReplaced = (slot: SlotAssignment) =>
+    (state.settings.leases?.bars[leaderNodeOf(slot) ?? ""]?.epoch ?? 0) > found.epoch;
+  const slots = theirs.map((slot, i) => {
+    const own = ours?.[i];
+    // A failover since the restore stands.
+    if (own !== undefined && own.term > slot.term && wasReplaced(slot)) return own;
+    return newerSlot(own, slot, { positionOf: input.positionOf, isMember });
+  });
+  return { ...state, tables, assignments: withEntry(state.assignments, table.id, slots) };
+}
+
+/** The slots of a table that is consistent in one of the two histories. All get the same mark. */
+function chooseVoters(
+  state: ClusterState,
+  { ours, theirs }: Record<"ours" | "theirs", readonly SlotAssignment[]>,
+  { found, input }: Finding,
+): readonly SlotAssignment[] {
+  const hasGoneOn = ({ node }: Replica) => {
+    const keptEpoch = input.keptEpochOf?.(node) ?? 0;
+    return keptEpoch > found.epoch && !isUnknownEpoch(state, keptEpoch);
+  };
+  const standing = ours.map((slot) => (isMajority(slot, hasGoneOn) ? slot : undefined));
+  if (ours[0]?.consensus === theirs[0]?.consensus) return theirs.map((slot, i) => standing[i] ?? slot);
+  if (ours.length > 0 && !standing.includes(undefined)) return ours;
+  return theirs.map((slot, i) =>
+    slot.consensus ? slot : inNewTerm(slot, Math.max(slot.term, ours[i]?.term ?? 0), input.positionOf),
+  );
+}
+
+/** As the newest topology has the table; its owner states it again where that is not what they want. */
+function withWish(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
+  const { replicas } = table;
+  const fields = specFieldsOf(table);
+  const users = joinUsers(listDeclared(table.users), listDynamic(own.table.users));
+  const isSameReplicas = own.spec.replicas === null || own.table.replicas === replicas;
+  return {
+    ...own,
+    credentialsEpoch: found.epoch,
+    spec: { ...own.spec, ...fields, replicas: isSameReplicas ? own.spec.replicas : replicas },
+    table: { ...own.table, ...fields, replicas, users },
+  };
+}
+
+function newerSlot(ours: SlotAssignment | undefined, theirs: SlotAssignment, known: Known): SlotAssignment {
+  if (ours === undefined) return inNewTerm(theirs, theirs.term, known.positionOf);
+  const kept = isKept(ours, theirs, known) ? ours : theirs;
+  const isSameLeader = ours.replicas[ours.leader]?.id === theirs.replicas[theirs.leader]?.id;
+  const term = Math.max(ours.term, theirs.term);
+  if (!isSameLeader) return inNewTerm(kept, term, known.positionOf);
+  return kept.term === term ? kept : { ...kept, term };
+}
+
+/** Above `term` and what its replicas have seen: they raise their own terms while no manager is there, and lead in no older one. */
+function inNewTerm(slot: SlotAssignment, term: number, positionOf: Known["positionOf"]): SlotAssignment {
+  return { ...slot, term: Math.max(term, ...slot.replicas.map(({ id }) => positionOf(id)?.term ?? 0)) + 1 };
+}
+
+interface Known {
+  readonly positionOf: AdoptionInput["positionOf"];
+  readonly isMember: (node: NodeId) => boolean;
+}
+
+/** Whether a slot keeps the replicas that it has here. */
+function isKept(ours: SlotAssignment, theirs: SlotAssignment, { positionOf, isMember }: Known): boolean {
+  const mostOf = ({ replicas }: SlotAssignment): ObservedPosition => {
+    const positions = replicas.map(({ id }) => positionOf(id) ?? NOTHING);
+    // An empty one may have heard of a later term than those that have data.
+    return positions.reduce((a, b) => (b.index > 0 && isAhead(b, a) ? b : a), NOTHING);
+  };
+  const [ourMost, theirMost] = [mostOf(ours), mostOf(theirs)];
+  // Who holds the found ones may be heard next; nothing is lost by waiting for them.
+  if (ourMost.index === 0 && theirs.replicas.some(({ node }) => isMember(node))) return false;
+  // The slot has moved since the copy, to a node that has not said yet what it has.
+  if (theirs.replicas.some(({ id, node }) => id > newestReplica(ours) && isMember(node) && !positionOf(id)))
+    return false;
+  const isSame = !isAhead(ourMost, theirMost) && !isAhead(theirMost, ourMost);
+  return isSame ? newestReplica(ours) > newestReplica(theirs) : isAhead(ourMost, theirMost);
+}
+
+const NOTHING: ObservedPosition = { term: 0, index: 0, state: 0 };
+
+function newestReplica({ replicas }: SlotAssignment): number {
+  return Math.max(0, ...replicas.map(({ id }) => id));
+}
+
+function adoptSettings(state: ClusterState, found: Topology, { wasWished }: AdoptionInput): ClusterState {
+  const settings = { ...state.settings, leases: joinLeases(state.settings.leases, found.leases) };
+  const { adminPasswordHashes, nodeConfig, epoch } = found;
+  const featureLevel = Math.max(settings.featureLevel, found.featureLevel);
+  if (wasWished(undefined)) return { ...state, settings: { ...settings, featureLevel } };
+  const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired").length;
+  const before = settings.desired ?? { ...NOBODY, spec: { nodes: Math.max(1, members), adminPasswordHashes: [] } };
+  const isAdminNewer = (settings.credentialsEpoch ?? 0) > epoch;
+  const isConfigNewer = (settings.configEpoch ?? 0) > epoch;
+  const spec = {
+    ...before.spec,
+    ...(isAdminNewer ? {} : { adminPasswordHashes: [...adminPasswordHashes] }),
+    ...(isConfigNewer ? {} : { nodeConfig: { ...nodeConfig } }),
+    ...(!isConfigNewer && found.external && { external: found.external }),
+  };
+  return { ...state, settings: { ...settings, featureLevel, desired: { ...before, spec } } };
+}
+
+/** The later granters, and the later bar of each node. */
+function joinLeases(ours: LeaseRules | undefined, theirs: LeaseRules | undefined): LeaseRules | undefined {
+  if (ours === undefined || theirs === undefined) return ours ?? theirs;
+  const bars = [...Object.entries(ours.bars), ...Object.entries(theirs.bars)].toSorted(
+    ([, a], [, b]) => a.epoch - b.epoch,
+  );
+  return { ...(ours.sinceEpoch > theirs.sinceEpoch ? ours : theirs), bars: Object.fromEntries(bars) };
+}
+
+/** What that topology's history knows is known now. */
+function closeGaps(state: ClusterState, found: Topology): ClusterState {
+  const beyond = (first: number): Gap => [first, Number.MAX_SAFE_INTEGER];
+  const { epochs = [], tables = [] } = found.history ?? {};
+  return {
+    ...state,
+    gaps: {
+      epochs: commonGaps(state.gaps.epochs, [...epochs, beyond(found.epoch + 1)]),
+      tables: commonGaps(state.gaps.tables, [...tables, beyond(nextTableOf(found))]),
+    },
+  };
+}

@@ -1,0 +1,69 @@
+/**
+ * When and how lost metadata is rebuilt from the newest topology that the nodes have (docs/operations/restore.md). Pure.
+ *
+ * Invariants
+ * 1. A topology is adopted only after each of its members has registered, and none has a newer one. So no table is missing,
+ *    and new terms are above those of every replica.
+ * 2. A node with an empty data directory stands in for the member of its name, as after any lost disk.
+ * 3. Epochs, table ids and replica ids continue above those of the topology, whatever the clock says.
+ */
+
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import { addGap } from "../../../../node/meta/topology/gaps.ts";
+import type { Topology, TopologyNode } from "../../../../node/meta/topology/topology.ts";
+import { type ClusterState, isRetired } from "../../core/cluster-state.ts";
+import { type AdoptionInput, adoptTopology } from "./adopt-topology.ts";
+import { riseAboveKnown } from "./numbers.ts";
+
+const MAX_NAMES = 8;
+
+/**
+ * What the rebuild waits for, with the remedy; undefined if `newest` can be adopted.
+ * @param knownEpochOf the epoch of a node's topology, 0 if it has none. Undefined if this manager has not heard the node.
+ */
+export function findRebuildBlocker(
+  state: ClusterState,
+  newest: Topology,
+  knownEpochOf: (node: NodeId) => number | undefined,
+): string | undefined {
+  const registered = [...state.nodes.values()].map(({ node }) => node).filter(({ id }) => !isRetired(state, id));
+  const ahead = registered.filter(({ id }) => (knownEpochOf(id) ?? 0) > newest.epoch);
+  if (ahead.length > 0) return `waiting for the newer topology of ${nameAll(ahead)}`;
+  const members = [...newest.nodes.values()].filter((node) => node.state !== "retired");
+  const absent = members.filter(
+    ({ id }) => !registered.some((node) => node.id === id && knownEpochOf(id) !== undefined),
+  );
+  const namesakeOf = ({ id, name }: TopologyNode) => registered.find((node) => node.name === name && node.id !== id);
+  const former = absent.flatMap((node) => namesakeOf(node) ?? []).filter(({ id }) => (knownEpochOf(id) ?? 0) > 0);
+  if (former.length > 0) {
+    return `${nameAll(former)} runs on the data directory of a retired node: stop it, and start it on its current directory or an empty one`;
+  }
+  const missing = absent.filter((node) => knownEpochOf(namesakeOf(node)?.id ?? node.id) !== 0);
+  if (missing.length === 0) return undefined;
+  return (
+    `waiting for ${missing.length} of ${members.length} nodes: ${nameAll(missing)}; ` +
+    "if a node's data is lost, start it under the same name with an empty data directory"
+  );
+}
+
+function nameAll(nodes: readonly TopologyNode[]): string {
+  const names = nodes.map(({ name }) => name).toSorted();
+  return `${names.slice(0, MAX_NAMES).join(", ")}${names.length > MAX_NAMES ? ", …" : ""}`;
+}
+
+/** The state with everything that the topology has. It can be repeated on a state that has stored a part of it. */
+export function rebuildFrom(before: ClusterState, newest: Topology, input: AdoptionInput): ClusterState {
+  const table = (newest.history?.nextTable ?? 1) - 1;
+  const risen = riseAboveKnown(before, { epoch: newest.epoch, table, replica: 0 }, input.nowMs);
+  // No node has seen a number of this store, so any that a node knows is from the lost one.
+  const gaps = { epochs: addGap([], 1, risen.epoch), tables: addGap([], 1, risen.counters.nextTableId - 1) };
+  const state = adoptTopology({ ...risen, gaps }, newest, input);
+  const { desired, featureLevel } = state.settings;
+  // The lost spec may have held the level, and a rise cannot be undone.
+  const held = desired && { ...desired, spec: { ...desired.spec, featureLevel } };
+  return { ...state, settings: { ...state.settings, desired: held } };
+}
+
+export function endRebuild(state: ClusterState): ClusterState {
+  return { ...state, settings: { ...state.settings, isRebuilding: undefined } };
+}

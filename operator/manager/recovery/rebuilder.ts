@@ -1,0 +1,140 @@
+/**
+ * Rebuilds lost metadata from the nodes, while the stored settings say `isRebuilding` (docs/operations/restore.md).
+ * Invariant: until it has ended, nothing is planned, no desired state is accepted and no topology is sent. So the nodes carry on
+ * as they do without a manager. The mark is cleared last, and a manager that is elected before that starts over.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import type { Logger } from "../../../node/base/log.ts";
+import type { RegisterRequest, TellTopologyRequest } from "../../../node/meta/api/manager-api.ts";
+import type { ClusterId } from "../../../node/meta/ids.ts";
+import { decodeTopology } from "../../../node/meta/topology/codec.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
+import { type ApiReply, fault } from "../api/api-reply.ts";
+import type { ClusterState } from "../core/cluster-state.ts";
+import type { Executor } from "../executor.ts";
+import type { HeartbeatBook } from "../heartbeats.ts";
+import { endRebuild, findRebuildBlocker, rebuildFrom } from "./core/rebuild.ts";
+
+export interface RebuilderDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly executor: Executor;
+  readonly heartbeats: HeartbeatBook;
+  /** Whether a live node may not have found this manager yet. It may be a member that an older topology lacks. */
+  readonly isEarly: () => boolean;
+}
+
+/** The calls that are answered during a rebuild. Any other answer would describe a cluster without tables. */
+const OPEN_CALLS = [
+  "POST /v1/nodes/register",
+  "POST /v1/nodes/heartbeat",
+  "POST /v1/topology",
+  "GET /v1/status",
+  "POST /v1/etcd/members/{member}/replace",
+];
+
+export class Rebuilder {
+  readonly #deps: RebuilderDeps;
+  #newest: Topology | undefined;
+  /** The cluster of the last caller that belongs to another one. */
+  #otherCluster: string | undefined;
+  #loggedReason = "";
+  #adoption: Promise<void> | undefined;
+
+  constructor(deps: RebuilderDeps) {
+    this.#deps = deps;
+  }
+
+  get isRunning(): boolean {
+    return this.#deps.executor.state?.settings.isRebuilding === true;
+  }
+
+  /** What it waits for, for people; undefined unless it runs. */
+  get reason(): string | undefined {
+    const { state } = this.#deps.executor;
+    if (state === undefined || !this.isRunning) return undefined;
+    return `rebuilding the metadata from the nodes: ${this.#findBlocker(state) ?? "storing it"}`;
+  }
+
+  /** The reply to a call that must wait for the rebuild. @param cluster the caller's, if it is not this one. */
+  refuseCall(call: string, { cluster, from }: Record<"cluster" | "from", string | undefined>): ApiReply | undefined {
+    if (!this.isRunning) return undefined;
+    // `WrongCluster` would end every node because of a mistyped id.
+    if (cluster !== undefined) {
+      this.#otherCluster = cluster;
+      return this.#wait();
+    }
+    if (call === "GET /v1/topology" && Number(from) > (this.#newest?.epoch ?? 0))
+      return fault("EpochAhead", "the metadata is being rebuilt; send the manager that topology", "from");
+    return OPEN_CALLS.includes(call) ? undefined : this.#wait();
+  }
+
+  /** An empty node would join the cluster of this id for good, so it waits until a topology has shown that the id is right. */
+  refuseRegistration({ knownEpoch }: RegisterRequest): ApiReply | undefined {
+    return this.isRunning && knownEpoch === 0 && this.#newest === undefined ? this.#wait() : undefined;
+  }
+
+  /** Keeps a node's topology if it is the newest. */
+  offer({ topology }: TellTopologyRequest, clusterId: ClusterId): ApiReply {
+    const decoded = decodeTopology(topology);
+    if (!decoded.ok) return fault("BadRequest", `topology, ${decoded.path}: ${decoded.message}`, "topology");
+    const found = decoded.value;
+    if (found.clusterId !== clusterId) this.#otherCluster = found.clusterId;
+    else if (found.epoch > (this.#newest?.epoch ?? 0)) this.#newest = found;
+    return this.#wait();
+  }
+
+  /** Adopts the newest topology once nothing blocks that. @throws as `Executor.mutate`. */
+  advance(): Promise<void> {
+    this.#adoption ??= this.#adopt().finally(() => {
+      this.#adoption = undefined;
+    });
+    return this.#adoption;
+  }
+
+  async #adopt(): Promise<void> {
+    const { clock, executor, heartbeats, logger } = this.#deps;
+    let adopted: Topology | undefined;
+    await executor.mutateUnguarded((state) => {
+      const isDue = state.settings.isRebuilding && this.#findBlocker(state) === undefined;
+      adopted = isDue ? this.#newest : undefined;
+      if (adopted === undefined) return state;
+      return rebuildFrom(state, adopted, {
+        nowMs: clock.wallMs(),
+        isHeard: (node) => heartbeats.of(node) !== undefined,
+        positionOf: (replica) => heartbeats.positionOf(replica),
+        wasWished: () => false,
+      });
+    });
+    if (adopted === undefined) return this.#logWait();
+    const { epoch, tables } = await executor.mutateUnguarded(endRebuild);
+    this.#newest = undefined;
+    logger.warn({ found: adopted.epoch, epoch, tables: tables.size }, "rebuilt the metadata from the nodes");
+  }
+
+  #logWait(): void {
+    const { reason } = this;
+    if (reason === undefined || reason === this.#loggedReason) return;
+    this.#loggedReason = reason;
+    this.#deps.logger.warn({}, reason);
+  }
+
+  #findBlocker(state: ClusterState): string | undefined {
+    const { heartbeats, isEarly } = this.#deps;
+    if (this.#newest !== undefined) {
+      const blocker = findRebuildBlocker(state, this.#newest, (node) => heartbeats.of(node)?.knownEpoch);
+      return blocker ?? (isEarly() ? "waiting a few seconds for other nodes" : undefined);
+    }
+    if (this.#otherCluster === undefined)
+      return `waiting for a node of cluster ${state.clusterId} to send its topology`;
+    return (
+      `the nodes that call belong to cluster ${this.#otherCluster}, not ${state.clusterId}; ` +
+      "stop the managers, empty the store again, and rebuild with that id"
+    );
+  }
+
+  #wait(): ApiReply {
+    return fault("ManagerSettling", this.reason ?? "the metadata was just rebuilt; try again");
+  }
+}

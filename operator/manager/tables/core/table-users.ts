@@ -1,0 +1,142 @@
+/**
+ * The users of tables in the metadata: what a spec may declare, and the changes that nodes relay. Pure.
+ *
+ * Invariants
+ * 1. A put of the spec keeps the dynamic users, except those whose name it declares.
+ * 2. No login is the name of a table.
+ * 3. Users have limits in each table and in the cluster, so that a record fits a transaction and a topology fits a request.
+ * 4. A relayed change is applied once, also if it arrives again at another manager.
+ */
+
+import { isSameData } from "../../../../node/base/plain-data.ts";
+import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
+import { declaredRules, findRulesFault } from "../../../../node/meta/acl/rules.ts";
+import type { ChangeUsersRequest } from "../../../../node/meta/api/users-api.ts";
+import {
+  listDeclared,
+  listDynamic,
+  loginOf,
+  MAX_USERS_OF_KIND,
+  measureUsers,
+  sortUsers,
+  type TableUser,
+  USERS_LEVEL,
+} from "../../../../node/meta/tables/table-users.ts";
+import { changeUsers } from "../../../../node/meta/tables/user-changes.ts";
+import { type ClusterState, comingEpoch, findTable, type TableRecord, withEntry } from "../../core/cluster-state.ts";
+import { describeLevelRefusal } from "../../core/field-levels.ts";
+
+/** The limit for one table's declared users. Its record holds them twice. */
+export const MAX_DECLARED_BYTES = 256 * 1024;
+/** The limit for all declared users, and for all dynamic ones. Every node writes them to its disk in each epoch. */
+export const MAX_CLUSTER_BYTES = 1024 * 1024;
+/** How many relayed changes a table remembers. A node has one in flight for each table, and repeats it for a few seconds. */
+export const REMEMBERED_CHANGES = 64;
+
+export interface UsersFault {
+  readonly code: "BadRequest" | "NameInUse" | "NotSupported";
+  readonly message: string;
+  readonly path: string;
+}
+
+/** Why a table cannot declare these users; undefined if it can. */
+export function findDeclaredFault(
+  state: ClusterState,
+  table: string,
+  users: readonly TableUser[] = [],
+): UsersFault | undefined {
+  if (users.length === 0) return undefined;
+  const limit = `${MAX_USERS_OF_KIND} users, of ${formatBytes(MAX_DECLARED_BYTES)} in all`;
+  const tooMany: UsersFault = { code: "NotSupported", message: `spec.users may have ${limit}`, path: "spec.users" };
+  if (users.length > MAX_USERS_OF_KIND || measureUsers(users) > MAX_DECLARED_BYTES) return tooMany;
+  const tableNames = new Set(state.tables.values().map((record) => record.table.name));
+  const before = findTable(state, table)?.table.users;
+  const checked = new Set(listDeclared(before).map(({ rules }) => rules));
+  for (const [index, { name, rules }] of users.entries()) {
+    const refuse = (code: UsersFault["code"], field: string, text: string): UsersFault => {
+      return { code, message: `spec.users: user ${name}: ${text}`, path: `spec.users.${index}.${field}` };
+    };
+    const login = loginOf(table, name);
+    if (tableNames.has(login)) return refuse("NameInUse", "name", `its login ${login} is the name of a table`);
+    if (users.findIndex((other) => other.name === name) < index)
+      return refuse("BadRequest", "name", "another user has this name");
+    const fault = checked.has(rules) ? undefined : findRulesFault(rules);
+    if (fault !== undefined) return refuse("BadRequest", "rules", fault);
+  }
+  const declared = listDeclared(declareUsers(state, before, users));
+  if (measureUsers(declared) > MAX_DECLARED_BYTES) return tooMany;
+  if (hasRoom(state, listDeclared, measureUsers(declared) - measureUsers(listDeclared(before)))) return undefined;
+  const message = `spec.users: the declared users of all tables may take ${formatBytes(MAX_CLUSTER_BYTES)}: remove users, or shorten their rules`;
+  return { code: "NotSupported", message, path: "spec.users" };
+}
+
+/** Why no table can be created under this name; undefined if one can. */
+export function findLoginClash(state: ClusterState, name: string): UsersFault | undefined {
+  const [, table, user] = /^(.+)_([^_]+)$/.exec(name) ?? [];
+  if (table === undefined || !findTable(state, table)?.table.users?.some((one) => one.name === user)) return undefined;
+  const message = `${name} is the login of the user ${user} of table ${table}: choose another name for the table`;
+  return { code: "NameInUse", message, path: "name" };
+}
+
+/** The users of a table that had `before`, once its spec declares `wanted`. */
+export function declareUsers(
+  state: ClusterState,
+  before: readonly TableUser[] | undefined,
+  wanted: readonly TableUser[] = [],
+): readonly TableUser[] | undefined {
+  const known = new Map(listDeclared(before).map((user) => [user.name, user]));
+  const declared = wanted.map(({ name, rules, passwordHashes }): TableUser => {
+    const { id = comingEpoch(state), rules: stored } = known.get(name) ?? {};
+    return { name, rules: rules === stored ? rules : declaredRules(rules), passwordHashes, isDeclared: true, id };
+  });
+  const users = joinUsers(declared, listDynamic(before));
+  return isSameData(users, before) ? before : users;
+}
+
+/** A declared user replaces a dynamic one of its name. */
+export function joinUsers(
+  declared: readonly TableUser[],
+  dynamic: readonly TableUser[],
+): readonly TableUser[] | undefined {
+  const names = new Set(declared.map(({ name }) => name));
+  return sortUsers([...declared, ...dynamic.filter(({ name }) => !names.has(name))]);
+}
+
+/** What shrinks always has room. */
+function hasRoom(state: ClusterState, list: typeof listDeclared, growthBytes: number): boolean {
+  if (growthBytes <= 0) return true;
+  const sizes = state.tables.values().map(({ table }) => measureUsers(list(table.users)));
+  return sizes.reduce((sum, bytes) => sum + bytes, growthBytes) <= MAX_CLUSTER_BYTES;
+}
+
+export type RelayResult =
+  | { readonly ok: true; readonly state: ClusterState; readonly record: TableRecord; readonly deletedCount: number }
+  | { readonly ok: false; readonly code: "NotFound" | "NotSupported" | "UserRefused"; readonly message: string };
+
+/** Applies ACL SETUSER or DELUSER. Its messages are shown to the client. */
+export function relayChange(state: ClusterState, { id, table: tableId, change }: ChangeUsersRequest): RelayResult {
+  if (state.settings.featureLevel < USERS_LEVEL) {
+    const { message } = describeLevelRefusal({ field: "changing users", level: USERS_LEVEL });
+    return { ok: false, code: "NotSupported", message };
+  }
+  const before = state.tables.get(tableId);
+  if (before === undefined) return { ok: false, code: "NotFound", message: "the table was deleted" };
+  const applied = before.userChanges?.find(([known]) => known === id);
+  if (applied !== undefined) return { ok: true, state, record: before, deletedCount: applied[1] };
+  const hasTable = (name: string) => findTable(state, name) !== undefined;
+  const changed = changeUsers(before.table, change, { newId: comingEpoch(state), hasTable });
+  if (typeof changed === "string") return { ok: false, code: "UserRefused", message: changed };
+  const { users, deletedCount } = changed;
+  if (users === before.table.users) return { ok: true, state, record: before, deletedCount };
+  if (!hasRoom(state, listDynamic, measureUsers(listDynamic(users)) - measureUsers(listDynamic(before.table.users)))) {
+    const message = `the users of ACL SETUSER may take at most ${formatBytes(MAX_CLUSTER_BYTES)} in all tables: delete some, or declare this one in spec.users`;
+    return { ok: false, code: "UserRefused", message };
+  }
+  const record: TableRecord = {
+    ...before,
+    table: { ...before.table, users },
+    usersEpoch: comingEpoch(state),
+    userChanges: [...(before.userChanges ?? []).slice(1 - REMEMBERED_CHANGES), [id, deletedCount]],
+  };
+  return { ok: true, state: { ...state, tables: withEntry(state.tables, tableId, record) }, record, deletedCount };
+}

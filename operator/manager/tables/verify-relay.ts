@@ -1,0 +1,89 @@
+/**
+ * Passes the steps of `pika verify` to nodes, which long-poll for them, and passes their results back.
+ * It keeps a step only while its caller waits.
+ */
+
+import { randomHex } from "../../../node/base/auth/mac.ts";
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import {
+  MAX_VERIFY_STEPS,
+  VERIFY_POLL_MS,
+  type VerifyPollReply,
+  type VerifyResultRequest,
+  type VerifyState,
+  type VerifyStep,
+} from "../../../node/meta/api/verify-api.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
+
+/** Above the second in which a node answers, and below the timeout of the managers' client. */
+const RESULT_WAIT_MS = 3000;
+
+interface RelayedStep {
+  readonly step: VerifyStep;
+  readonly answered: AbortController;
+  isSent: boolean;
+  result?: VerifyState;
+}
+
+interface Mailbox {
+  readonly steps: Map<string, RelayedStep>;
+  /** Ends the wait of the node's newest poll. */
+  poll?: AbortController;
+}
+
+export class VerifyRelay {
+  readonly #clock: Clock;
+  readonly #mailboxes = new Map<NodeId, Mailbox>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The node's result; undefined where it does not come in time, or the node has too many steps. */
+  async send(node: NodeId, step: VerifyStep, signal: AbortSignal): Promise<VerifyState | undefined> {
+    const { steps, poll } = this.#mailboxOf(node);
+    if (steps.size >= MAX_VERIFY_STEPS) return undefined;
+    const id = randomHex(16);
+    const relayed: RelayedStep = { step, answered: new AbortController(), isSent: false };
+    steps.set(id, relayed);
+    poll?.abort("step");
+    await this.#wait(RESULT_WAIT_MS, [signal, relayed.answered.signal]);
+    steps.delete(id);
+    return relayed.result;
+  }
+
+  /** The steps that the node has not been sent yet. Waits a while where there are none. */
+  async poll(node: NodeId, signal: AbortSignal): Promise<VerifyPollReply> {
+    const mailbox = this.#mailboxOf(node);
+    const findUnsent = (): [string, RelayedStep][] => [...mailbox.steps].filter(([, { isSent }]) => !isSent);
+    const poll = new AbortController();
+    mailbox.poll = poll;
+    if (findUnsent().length === 0) await this.#wait(VERIFY_POLL_MS, [signal, poll.signal]);
+    // Nobody reads the reply to a poll that the node has given up.
+    const unsent = signal.aborted || mailbox.poll !== poll ? [] : findUnsent();
+    for (const [, relayed] of unsent) relayed.isSent = true;
+    return { steps: unsent.map(([id, { step }]) => ({ id, step })) };
+  }
+
+  noteResult({ nodeId, id, result }: VerifyResultRequest): void {
+    const relayed = this.#mailboxes.get(nodeId)?.steps.get(id);
+    if (relayed === undefined) return;
+    relayed.result = result;
+    relayed.answered.abort("answered");
+  }
+
+  /** Ends all polls, so that the nodes turn to the next leader. */
+  close(): void {
+    for (const { poll } of this.#mailboxes.values()) poll?.abort("closed");
+  }
+
+  #mailboxOf(node: NodeId): Mailbox {
+    const mailbox = this.#mailboxes.get(node) ?? { steps: new Map() };
+    this.#mailboxes.set(node, mailbox);
+    return mailbox;
+  }
+
+  async #wait(delayMs: number, signals: AbortSignal[]): Promise<void> {
+    await delay(this.#clock, delayMs, AbortSignal.any(signals)).catch(() => undefined);
+  }
+}

@@ -1,0 +1,145 @@
+/** The marks, status and metrics of the backup, as a leading manager derives them from the archivers' reports. */
+
+import { expect, test } from "vitest";
+import { Metrics } from "../../../../node/base/metrics.ts";
+import { observeBackup } from "../../../../operator/manager/backup/backup-metrics.ts";
+import { BEHIND_MS, FIRST_REPORT_MS, SILENT_MS } from "../../../../operator/manager/backup/core/backup-status.ts";
+import { ScriptedBackup } from "../../../support/scripted-backup.ts";
+import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+
+const SECOND_RUN = "b".repeat(16);
+const DENIED = { reason: "AccessDenied", message: "check the credentials" };
+const healthOf = ({ status: { backup } }: ScriptedBackup) =>
+  `${backup?.health} ${backup?.problem?.reason ?? ""}`.trim();
+
+test("tables are marked as the spec says, also those that come later", async () => {
+  const cluster = await ScriptedBackup.start();
+  expect(cluster.status.backup).toBeUndefined();
+  expect(cluster.sent()).not.toHaveProperty("isArchived");
+  await cluster.configure({});
+  await cluster.putTable("u");
+  expect([cluster.sent().isArchived, cluster.sent("u").isArchived]).toEqual([true, true]);
+  await cluster.configure({ tables: ["u"] });
+  await cluster.putTable("u", { clientRouting: "Redirect" });
+  await cluster.play.elect();
+  expect([cluster.sent().isArchived, cluster.sent("u").isArchived]).toEqual([undefined, true]);
+  await cluster.configure(undefined);
+  expect(cluster.sent("u")).not.toHaveProperty("isArchived");
+});
+
+test("below feature level 3 nothing is marked, and the status says what it waits for", async () => {
+  const cluster = new ScriptedBackup(await ScriptedNodes.start(2, { slots: 2 }, { backup: {} }));
+  await cluster.skip(SILENT_MS);
+  expect(cluster.sent()).not.toHaveProperty("isArchived");
+  expect(healthOf(cluster)).toBe("starting FeatureLevelTooLow");
+  expect(await cluster.report()).not.toHaveProperty("wanted");
+});
+
+test("restored metadata without the backup ends no archiving and allows no pruning", async () => {
+  const cluster = await ScriptedBackup.start();
+  const restoreMetadata = await cluster.play.copyMetadata();
+  await cluster.configure({});
+  await restoreMetadata();
+  await cluster.play.pass(1000);
+  expect(cluster.sent().isArchived).toBe(true);
+  expect(await cluster.report()).not.toHaveProperty("wanted");
+});
+
+test("a backup starts, is healthy, falls behind and goes silent, and the cluster stays ready", async () => {
+  const cluster = await ScriptedBackup.start({});
+  await cluster.skip(SILENT_MS);
+  expect(healthOf(cluster)).toBe("starting WaitingForArchiver");
+  await cluster.report({ tables: [] });
+  expect(healthOf(cluster)).toBe("starting FirstBaseCopy");
+  const table = cluster.archived();
+  const { fromMs, untilMs } = table.windows[0] ?? {};
+  expect(await cluster.report()).toEqual({ epoch: cluster.play.state.epoch, wanted: [] });
+  expect(cluster.status.backup).toEqual({
+    ...{ health: "healthy", url: "s3://b/p", archiverCount: 1, reportedMs: untilMs, tables: [table], notes: [] },
+    ...{ restorableFromMs: fromMs, restorableUntilMs: untilMs, lastBaseCopyMs: fromMs },
+  });
+  await cluster.skip(BEHIND_MS);
+  expect(healthOf(cluster)).toBe("failing ArchiverSilent");
+  expect(cluster.status).toMatchObject({ isReady: true, backup: { restorableUntilMs: untilMs, archiverCount: 0 } });
+  await cluster.report({ tables: [table] });
+  expect(healthOf(cluster)).toBe("failing ArchiveBehind");
+  await cluster.report({ tables: [table], problem: DENIED });
+  expect(cluster.status.backup?.problem).toEqual(DENIED);
+  await cluster.report({ tables: [cluster.archived("t", { problem: DENIED })] });
+  expect(cluster.status.backup?.problem?.message).toBe("table t: check the credentials");
+});
+
+test("an archiver that never starts, and a name that is no table, are failures", async () => {
+  const cluster = await ScriptedBackup.start({ tables: ["t", "ordres"] });
+  expect(healthOf(cluster)).toBe("failing UnknownTable");
+  expect(cluster.status.backup?.problem?.message).toContain("names table ordres,");
+  await cluster.skip(FIRST_REPORT_MS);
+  expect(healthOf(cluster)).toBe("failing ArchiverSilent");
+});
+
+test("neither a new manager nor a restart of the archiver raises an alarm", async () => {
+  const cluster = await ScriptedBackup.start({});
+  await cluster.report();
+  await cluster.play.elect();
+  await cluster.skip(SILENT_MS - 1000);
+  expect(healthOf(cluster)).toBe("unknown ManagerSettling");
+  await cluster.report();
+  await cluster.skip(1000);
+  await cluster.report({ run: SECOND_RUN, tables: [] });
+  expect(cluster.status.backup).toMatchObject({ health: "healthy", archiverCount: 1, notes: [] });
+  await cluster.play.elect();
+  await cluster.skip(SILENT_MS);
+  expect(healthOf(cluster)).toBe("failing ArchiverSilent");
+});
+
+test("of two archivers the one that works counts, whichever reported last", async () => {
+  const cluster = await ScriptedBackup.start({});
+  const stuck = { run: SECOND_RUN, problem: DENIED, tables: [cluster.archived("t", { problem: DENIED })] };
+  await cluster.report(stuck);
+  for (let round = 0; round < 4; round++) {
+    await cluster.skip(1000);
+    await cluster.report(round % 2 === 0 ? {} : stuck);
+    expect(healthOf(cluster)).toBe("healthy");
+  }
+  expect(cluster.status.backup?.notes).toEqual([
+    "2 archivers are writing to s3://b/p; one is enough",
+    "one archiver fails: check the credentials",
+  ]);
+  await cluster.skip(5000);
+  await cluster.report(stuck);
+  expect(healthOf(cluster)).toBe("failing AccessDenied");
+});
+
+test("a lost span is one incident and shortens the window, which a new table does not", async () => {
+  const cluster = await ScriptedBackup.start({});
+  await cluster.putTable("u");
+  const { nowMs } = cluster;
+  const young = cluster.archived("u", { windows: [{ fromMs: nowMs, untilMs: nowMs }] });
+  const windows = [
+    { fromMs: nowMs - 9000, untilMs: nowMs - 7000 },
+    { fromMs: nowMs - 3000, untilMs: nowMs },
+  ];
+  for (let i = 0; i < 2; i++) await cluster.report({ tables: [cluster.archived("t", { windows }), young] });
+  const { backup, incidents } = cluster.status;
+  const span = `between ${new Date(nowMs - 7000).toISOString()} and ${new Date(nowMs - 3000).toISOString()}`;
+  expect(backup).toMatchObject({ health: "healthy", restorableFromMs: nowMs - 3000, restorableUntilMs: nowMs });
+  expect(backup?.notes).toEqual([expect.stringContaining(span)]);
+  expect(incidents).toEqual([{ kind: "BackupGap", atMs: nowMs - 3000, text: expect.stringContaining(span) }]);
+});
+
+test("the metrics show the window and the health", async () => {
+  const cluster = await ScriptedBackup.start({});
+  const metrics = new Metrics();
+  observeBackup(metrics, () => cluster.play.session);
+  for (const uploadedBytes of [100, 350]) await cluster.report({ uploadedBytes });
+  const lines = (await metrics.text()).split("\n");
+  for (const line of [
+    "is_healthy 1",
+    "is_failing 0",
+    `restorable_until_timestamp_seconds ${cluster.nowMs / 1000}`,
+    "last_gap_timestamp_seconds 0",
+    "uploaded_bytes_total 250",
+  ]) {
+    expect(lines).toContain(`pika_manager_backup_${line}`);
+  }
+});

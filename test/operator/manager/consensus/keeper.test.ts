@@ -1,0 +1,544 @@
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
+import { Prng } from "../../../../node/base/prng.ts";
+import type { FailoverReply } from "../../../../node/meta/api/leadership-api.ts";
+import { REPLICA_CATCHING_UP, type TableReply, type TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import { votersOf } from "../../../../node/meta/topology/voters.ts";
+import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
+import { answerTable } from "../../../../operator/manager/api/answers.ts";
+import { LEAVING_LIMIT_MS } from "../../../../operator/manager/consensus/core/mode-change.ts";
+import { ConsensusKeeper } from "../../../../operator/manager/consensus/keeper.ts";
+import type { ClusterState } from "../../../../operator/manager/core/cluster-state.ts";
+import { changeSlots, findSlots, leaderNodeOf } from "../../../../operator/manager/core/slot-changes.ts";
+import { judgeRestart } from "../../../../operator/manager/core/status.ts";
+import { areTogether } from "../../../../operator/manager/core/together.ts";
+import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
+import { tableSpec } from "../../../support/cluster-states.ts";
+import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
+import { nameVoters } from "../../../support/scripted-elections.ts";
+import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
+
+const CONSISTENT = { consistency: "Consistent" } as const;
+const LAYOUTS = ["Spread", "Together"] as const;
+const ACCEPTED = { acceptsDataLoss: true };
+
+const start = (count: number, table: Partial<TableSpec> = CONSISTENT) =>
+  ScriptedNodes.onMachines(
+    Array.from({ length: count }, (_, number) => `m${number}`),
+    table,
+  );
+const declare = (play: ScriptedNodes, table: Partial<TableSpec>) =>
+  play.session.putTable("t", { owner: "o", generation: 2, spec: tableSpec({ slots: 16, ...table }) });
+const failOver = async (play: ScriptedNodes, number: number, body = {}) =>
+  (await play.post(`/v1/nodes/${nodeIdOf(number)}/failover`, body)) as FailoverReply;
+const marksOf = (play: ScriptedNodes) => [...new Set(play.slots.map(({ consensus }) => consensus))];
+const voterCounts = (play: ScriptedNodes) => [...new Set(play.slots.map((slot) => votersOf(slot).length))];
+const incidentsOf = (play: ScriptedNodes) => play.session.incidents.recent.map(({ text }) => text.slice(25));
+
+function tableOf({ session, state, clock }: ScriptedNodes): TableReply {
+  return answerTable({ session, state, nowMs: clock.monotonicMs(), wallMs: clock.wallMs() }, "t").body as TableReply;
+}
+
+function setPulse(play: ScriptedNodes, pulse: "gone" | "running", numbers: readonly number[]): void {
+  for (const number of numbers) play.node(number).pulse = pulse;
+}
+
+function restore(play: ScriptedNodes, number: number): void {
+  const own = play.slots.flatMap(votersOf).filter(({ node }) => node === nodeIdOf(number));
+  for (const { id } of own) play.node(number).restored.add(id);
+}
+
+async function wipe(play: ScriptedNodes, numbers: readonly number[]): Promise<void> {
+  setPulse(play, "gone", numbers);
+  await play.pass(7500);
+  for (const number of numbers) await play.join(`demo-nodes-${number}`);
+}
+
+/** Checks every epoch against what the scripted leaders have really established, and that the guard never had to step in. */
+function watchEpochs(play: ScriptedNodes): { readonly faults: string[]; changeCount: number } {
+  const seen = { faults: [] as string[], changeCount: 0 };
+  const { follow, guard } = ConsensusKeeper.prototype;
+  let last = play.state;
+  vi.spyOn(ConsensusKeeper.prototype, "follow").mockImplementation(function (this: ConsensusKeeper, state) {
+    for (const { table, index, slot: before } of findSlots(last, ({ consensus }) => consensus !== undefined)) {
+      const slot = present(state.assignments.get(table)?.[index], "a slot");
+      const fail = (what: string) => seen.faults.push(`epoch ${state.epoch}, slot ${index}: ${what}`);
+      if (slot.term < before.term) fail("the term went back");
+      if (slot.consensus === undefined && before.consensus !== "leaving") fail("the mark was dropped");
+      if (nameVoters(slot) === nameVoters(before) || (slot.acceptsLoss && slot.term > before.term)) continue;
+      seen.changeCount++;
+      const [old, now] = [before, slot].map((one) => new Set(votersOf(one).map(({ id }) => id)));
+      if (old?.symmetricDifference(now ?? old).size !== 1) fail("several voters changed");
+      if (play.elections.established.get(`${table}/${index}`) !== nameVoters(before)) fail("no settled leader");
+      if (!votersOf(slot).some(({ node }) => node === leaderNodeOf(slot))) fail("the leader lost its vote");
+    }
+    last = state;
+    follow.call(this, state);
+  });
+  vi.spyOn(ConsensusKeeper.prototype, "guard").mockImplementation(function (this: ConsensusKeeper, committed, next) {
+    const allowed = guard.call(this, committed, next);
+    if (allowed !== next) seen.faults.push(`epoch ${committed.epoch}: a plan did not ask the gate`);
+    return allowed;
+  });
+  return seen;
+}
+
+afterEach(() => vi.restoreAllMocks());
+
+describe("a consistent table", () => {
+  test.each(LAYOUTS)("is placed with three voters, and then rests: %s", async (leaders) => {
+    const play = await start(3, { ...CONSISTENT, leaders });
+    const { epoch } = play.state;
+    await play.pass(STEADY_MS + 2000);
+    expect([marksOf(play), voterCounts(play), play.state.epoch, incidentsOf(play)]).toEqual([["on"], [3], epoch, []]);
+    expect(tableOf(play)).toMatchObject({ isReady: true, replicas: 3, notes: [], slots: { withLeader: 16 } });
+  });
+
+  test("waits for a node for each replica, however long", async () => {
+    const play = await start(2);
+    await play.pass(61_000);
+    expect([play.slots, tableOf(play).notes]).toEqual([[], [expect.stringContaining("each of its 3 replicas")]]);
+    await play.join();
+    await play.pass(1000);
+    expect(tableOf(play).isReady).toBe(true);
+  });
+
+  test("is refused below feature level 3, and keeps its layout of leaders", async () => {
+    const refusals = [
+      await declare(await ScriptedNodes.start(3), CONSISTENT),
+      await declare(await start(3), { leaders: "Together" }),
+    ];
+    expect(refusals.map(({ body }) => body)).toMatchObject([
+      { error: { code: "NotSupported", path: "spec.consistency" } },
+      { error: { code: "NotSupported", path: "spec.leaders" } },
+    ]);
+  });
+
+  test("gets no leader, term or bar from the manager, which only records elections", async () => {
+    const play = await start(3);
+    const { slots } = play;
+    play.elections.isElecting = false;
+    await play.restart(1);
+    play.node(1).isStarting = false;
+    setPulse(play, "gone", [0]);
+    await play.pass(5000);
+    expect([play.slots, play.state.settings.leases?.bars]).toEqual([slots, {}]);
+    expect(tableOf(play)).toMatchObject({ slots: { withLeader: 10 }, notes: [expect.stringContaining("electing")] });
+    play.elections.isElecting = true;
+    await play.pass(100);
+    expect([play.leads[0], tableOf(play).slots.withLeader, play.session.consensus.electionCount]).toEqual([0, 16, 6]);
+    expect(incidentsOf(play)[0]).toContain("elected new leaders in place of demo-nodes-0");
+    setPulse(play, "running", [0]);
+    await play.pass(STEADY_MS + 2000);
+    expect([play.leads.toSorted(), play.session.consensus.electionCount]).toEqual([[5, 5, 6], 6]);
+  });
+
+  test.each(LAYOUTS)("hands over on request, and stays ready meanwhile: %s", async (leaders) => {
+    const play = await start(3, { ...CONSISTENT, leaders });
+    const [count] = play.leads;
+    play.check = () => expect(tableOf(play).isReady).toBe(true);
+    expect(await failOver(play, 0, { to: nodeIdOf(2) })).toMatchObject({ moved: count, left: 0 });
+    expect([play.leads[0], play.session.shown.handedCount, incidentsOf(play)]).toEqual([0, count, []]);
+  });
+
+  test("gives up a hand-over without a new term", async () => {
+    const play = await start(3);
+    const { slots } = play;
+    play.node(0).stepsDown = false;
+    expect(await failOver(play, 0)).toMatchObject({ moved: 0, left: 6, reason: expect.stringContaining("catching") });
+    await play.pass(20_000);
+    expect(play.slots.slice(0, 6)).toEqual(slots.slice(0, 6));
+  });
+
+  test("allows no restart and no retirement that takes the majority away", async () => {
+    const play = await start(3);
+    const isSafe = (number: number) => judgeRestart(play.state, nodeIdOf(number), play.session.shown).isSafe;
+    expect([0, 1, 2].map(isSafe)).toEqual([true, true, true]);
+    setPulse(play, "gone", [0]);
+    await play.pass(3000);
+    expect([0, 1, 2].map(isSafe)).toEqual([true, false, false]);
+    setPulse(play, "gone", [1]);
+    await play.pass(8000);
+    expect(await play.post("/v1/nodes/demo-nodes-0/retire", { isForced: true })).toMatchObject({
+      error: { code: "HoldsReplicas", message: expect.stringContaining("no majority") },
+    });
+  });
+
+  test("keeps the voters that nodes know when the metadata is restored", async () => {
+    const play = await start(3, {});
+    const putBack = await play.copyMetadata();
+    await declare(play, CONSISTENT);
+    await play.pass(3000);
+    const { slots } = play;
+    await putBack();
+    await play.pass(3000);
+    expect([play.slots, tableOf(play).spec.consistency, tableOf(play).isReady]).toEqual([slots, "Consistent", true]);
+  });
+});
+
+describe.each(LAYOUTS)("the voters of a table with leaders: %s", (leaders) => {
+  const spec = { ...CONSISTENT, leaders };
+
+  test("follow the number of replicas one at a time", async () => {
+    const play = await start(5, spec);
+    const seen = watchEpochs(play);
+    for (const replicas of [5, 1, 3]) {
+      await declare(play, { ...spec, replicas });
+      await play.pass(15_000);
+      expect([voterCounts(play), tableOf(play).isReady, seen.faults]).toEqual([[replicas], true, []]);
+    }
+  });
+
+  test("do not change again until the leader has established them, also under a new manager", async () => {
+    const play = await start(5, spec);
+    for (const number of [0, 1, 2, 3, 4]) play.node(number).writesTopology = false;
+    await declare(play, { ...spec, replicas: 5 });
+    await play.pass(3000);
+    await play.elect();
+    await play.pass(3000);
+    expect(voterCounts(play)).toEqual([4]);
+    for (const number of [0, 1, 2, 3, 4]) play.node(number).writesTopology = true;
+    await play.pass(1000);
+    expect(voterCounts(play)).toEqual([5]);
+  });
+
+  test("leave a node that is drained", async () => {
+    const play = await start(4, spec);
+    const seen = watchEpochs(play);
+    await play.post("/v1/nodes/demo-nodes-0/drain", { owner: "o", isDraining: true });
+    await play.pass(10_000);
+    expect([play.holds, voterCounts(play), seen.faults, incidentsOf(play)]).toEqual([[0, 16, 16, 16], [3], [], []]);
+  });
+
+  test("replace one that lost its disk", async () => {
+    const play = await start(3, spec);
+    const seen = watchEpochs(play);
+    await wipe(play, [0]);
+    await play.pass(3000);
+    expect([play.holds, voterCounts(play), seen.faults]).toEqual([[0, 16, 16, 16], [3], []]);
+  });
+
+  test("take a restored one back only as a learner", async () => {
+    const play = await start(3, spec);
+    const seen = watchEpochs(play);
+    play.node(0).copying = { copiedBytes: 0 };
+    restore(play, 0);
+    await play.pass(2000);
+    expect([voterCounts(play), tableOf(play).slots.underReplicated]).toEqual([[2], 16]);
+    play.node(0).copying = undefined;
+    await play.pass(2000);
+    expect([voterCounts(play), tableOf(play).isReady, seen.faults]).toEqual([[3], true, []]);
+  });
+
+  test("are replaced after the loss of their majority only when a person accepts the loss", async () => {
+    const play = await start(3, spec);
+    setPulse(play, "gone", [0, 1]);
+    await play.pass(10_000);
+    const { slots } = play;
+    const remedy = expect.stringMatching(/down: demo-nodes-0, demo-nodes-1.*failover demo-nodes-0 --accept-data-loss/);
+    expect(tableOf(play)).toMatchObject({ slots: { withLeader: 0, withoutMajority: 16 }, notes: [remedy] });
+    expect(await failOver(play, 0)).toMatchObject({ moved: 0, left: 16, reason: remedy });
+    expect([play.slots, voterCounts(play)]).toEqual([slots, [3]]);
+    expect(await failOver(play, 0, ACCEPTED)).toMatchObject({ moved: 16, left: 0 });
+    await play.pass(500);
+    expect([voterCounts(play), play.leads, tableOf(play).slots.withLeader]).toEqual([[1], [0, 0, 16], 16]);
+    expect(play.slots.every(({ term, acceptsLoss }) => term > 1000 && !acceptsLoss)).toBe(true);
+    expect(incidentsOf(play)).toEqual([
+      expect.stringContaining("lost the majority"),
+      expect.stringContaining("may be lost"),
+    ]);
+    setPulse(play, "running", [0, 1]);
+    await play.pass(3000);
+    expect([voterCounts(play), tableOf(play).isReady]).toEqual([[3], true]);
+  });
+
+  test("are not replaced while only the manager misses them", async () => {
+    const play = await start(3, spec);
+    for (const number of [0, 1]) play.node(number).reachesManager = false;
+    await play.pass(5000);
+    const { reason } = await failOver(play, 0, ACCEPTED);
+    expect([reason, voterCounts(play)]).toEqual([expect.stringContaining("other nodes still reach"), [3]]);
+  });
+
+  test("go on from the best replica when all were restored", async () => {
+    const play = await start(3, spec);
+    for (const number of [0, 1, 2]) restore(play, number);
+    play.node(1).index++;
+    await play.pass(1000);
+    expect(tableOf(play).notes[0]).toContain("restored from an old volume");
+    await failOver(play, 0, ACCEPTED);
+    await play.pass(3000);
+    expect([play.leads, voterCounts(play), tableOf(play).isReady]).toEqual([[0, 16, 0], [3], true]);
+  });
+
+  test.each([[[0, 1]], [[0, 1, 2]]])("come back by accept-loss after the disks of %j are lost", async (numbers) => {
+    const play = await start(3, spec);
+    await wipe(play, numbers);
+    await play.pass(3000);
+    expect(tableOf(play).slots).toMatchObject({ withoutMajority: 16, lost: numbers.length === 3 ? 16 : 0 });
+    await play.post("/v1/tables/t/accept-loss");
+    await play.pass(3000);
+    expect([marksOf(play), voterCounts(play), tableOf(play).isReady]).toEqual([["on"], [3], true]);
+    expect(areTogether(play.slots) || leaders === "Spread").toBe(true);
+  });
+});
+
+describe("a failover that accepts a loss", () => {
+  const add = async (play: ScriptedNodes, name: string, table: Partial<TableSpec>) => {
+    await play.session.putTable(name, { owner: "o", generation: 1, spec: tableSpec({ slots: 6, ...table }) });
+    await play.pass(2000);
+  };
+
+  test.each<[string, Partial<TableSpec>]>([
+    ["consistent", CONSISTENT],
+    ["asynchronous", {}],
+    ["unreplicated", { replicas: 1 }],
+  ])("leaves a running node its healthy %s slots when it replaces a majority", async (_, healthy) => {
+    const play = await start(3);
+    for (const number of [0, 1]) restore(play, number);
+    await add(play, "u", healthy);
+    const before = play.slots.slice(16);
+    expect(before.map(leaderNodeOf)).toContain(nodeIdOf(0));
+    const reply = await failOver(play, 0, ACCEPTED);
+    await play.pass(1000);
+    expect(play.slots.slice(16)).toEqual(before);
+    expect(reply).toMatchObject({ moved: 16, left: 0, majorities: { replaced: 16, left: 0 } });
+  });
+
+  test("counts the majorities apart from the other slots of a dead node", async () => {
+    const play = await start(3);
+    await add(play, "u", { replicas: 1 });
+    setPulse(play, "gone", [0, 1]);
+    await play.pass(10_000);
+    expect(await failOver(play, 0, ACCEPTED)).toMatchObject({
+      moved: 16,
+      left: 2,
+      majorities: { replaced: 16, left: 0 },
+    });
+  });
+
+  test("is a hand-over while no majority is missing", async () => {
+    const play = await start(3);
+    const reply = await failOver(play, 0, ACCEPTED);
+    expect([reply, play.leads[0]]).toEqual([{ ...reply, moved: 6, left: 0, majorities: undefined }, 0]);
+  });
+});
+
+describe.each(LAYOUTS)("an election with leaders: %s", (leaders) => {
+  const kindsOf = (play: ScriptedNodes) => [...new Set(play.session.incidents.recent.map(({ kind }) => kind))];
+  const restart = async (play: ScriptedNodes, number: number) => {
+    await play.restart(number);
+    Object.assign(play.node(number), { isStarting: false, pulse: "running" }).heardMs.clear();
+  };
+
+  test.each([
+    ["the same manager", false],
+    ["a new manager", true],
+  ])("is no failover after a restart of all nodes under %s", async (_, isNew) => {
+    const play = await start(3, { ...CONSISTENT, leaders });
+    setPulse(play, "gone", [0, 1, 2]);
+    await play.pass(500);
+    if (isNew) await play.elect();
+    for (const number of [1, 2]) await restart(play, number);
+    await play.pass(500);
+    expect([play.leads[0], kindsOf(play)]).toEqual([0, ["Election"]]);
+  });
+
+  test.each<[string, number[], string]>([
+    ["no failover if no node has failed", [], "Election"],
+    ["no failover if all nodes are back from a restart", [0, 1, 2], "Election"],
+    ["a failover if only the leader is back from a restart", [0], "Failover"],
+  ])("is %s", async (_, restarted, kind) => {
+    const play = await start(3, { ...CONSISTENT, leaders });
+    for (const number of restarted) await restart(play, number);
+    play.elections.depose(nodeIdOf(0));
+    await play.pass(500);
+    expect([play.leads[0], kindsOf(play)]).toEqual([0, [kind]]);
+  });
+
+  test("is a failover if the leader fails together with the manager, and later elections do not displace it", async () => {
+    const play = await start(3, { ...CONSISTENT, leaders });
+    setPulse(play, "gone", [0]);
+    await play.elect();
+    await play.pass(500);
+    expect(kindsOf(play)).toEqual(["Failover"]);
+    for (let round = 0; round < 12; round++) {
+      play.elections.depose(nodeIdOf(1 + (round % 2)));
+      await play.pass(200);
+    }
+    expect(kindsOf(play)).toEqual(["Failover", "Election"]);
+  });
+});
+
+test("the executor commits no change of voters that the gate forbids", async () => {
+  const play = await start(5, { ...CONSISTENT, replicas: 5 });
+  const { slots } = play;
+  const changes: ((slot: (typeof slots)[0]) => (typeof slots)[0])[] = [
+    (slot) => ({ ...slot, replicas: slot.replicas.slice(0, 3) }),
+    (slot) => ({ ...slot, replicas: slot.replicas.slice(1), leader: -1 }),
+    (slot) => ({ ...slot, consensus: "leaving" }),
+    ({ consensus: _, ...slot }) => slot,
+  ];
+  for (const change of changes) {
+    const changed = (state: ClusterState) =>
+      changeSlots(state, findSlots(state, () => true).slice(0, 1), ({ slot }) => change(slot));
+    await play.session.step((state) => ({ ok: true, state: changed(state) }));
+    expect(play.slots).toEqual(slots);
+  }
+});
+
+describe.each(LAYOUTS)("a change of mode with leaders: %s", (leaders) => {
+  /** Records each new mark with the counts of voters that the table has then. */
+  function trace(play: ScriptedNodes): string[] {
+    const { follow } = ConsensusKeeper.prototype;
+    const all: string[] = [];
+    vi.spyOn(ConsensusKeeper.prototype, "follow").mockImplementation(function (this: ConsensusKeeper, state) {
+      const step = `${marksOf(play).map((mark) => mark ?? "off")} ${Math.min(...voterCounts(play))}`;
+      if (all.at(-1) !== step) all.push(step);
+      follow.call(this, state);
+    });
+    return all;
+  }
+
+  test("adds the third replica first, removes it last, and keeps the leaders", async () => {
+    const play = await start(3, { leaders });
+    const before = play.slots.map(leaderNodeOf);
+    const steps = trace(play);
+    await declare(play, { ...CONSISTENT, leaders });
+    expect(tableOf(play)).toMatchObject({ presentConsistency: "Asynchronous", isReady: false });
+    await play.pass(2000);
+    expect([tableOf(play).presentConsistency, play.slots.map(leaderNodeOf)]).toEqual([undefined, before]);
+    await declare(play, { leaders, replicas: 2 });
+    expect(tableOf(play)).toMatchObject({ presentConsistency: "Consistent", replicas: 3 });
+    await play.pass(5000);
+    expect(steps).toEqual(["off 2", "off 3", "joining 3", "on 3", "leaving 3", "off 3", "off 2"]);
+    expect([tableOf(play).isReady, incidentsOf(play)]).toEqual([true, []]);
+  });
+
+  test("says what it waits for", async () => {
+    const play = await start(3, { leaders, replicas: 3 });
+    setPulse(play, "gone", [2]);
+    await play.pass(3000);
+    await declare(play, { ...CONSISTENT, leaders });
+    await play.pass(1000);
+    expect([marksOf(play), tableOf(play).notes]).toEqual([
+      [undefined],
+      ["is changing to Consistent: waits until the replicas on demo-nodes-2 are in sync"],
+    ]);
+  });
+
+  test("fails over a former leader that is down", async () => {
+    const play = await start(3, { leaders, replicas: 3 });
+    await declare(play, { ...CONSISTENT, leaders });
+    setPulse(play, "gone", [0]);
+    await play.pass(5000);
+    expect([marksOf(play), tableOf(play).slots.withLeader, play.leads[0]]).toEqual([["on"], 16, 0]);
+    expect([voterCounts(play), play.isBarred(0)]).toEqual([[3], false]);
+  });
+
+  test("leaves that failover to a person in mode Manual, who need not accept a loss", async () => {
+    const play = await start(3, { leaders, replicas: 3 });
+    const failover = { mode: "Manual", detectionSeconds: 2 } as const;
+    await play.session.putCluster({ owner: "o", generation: 2, spec: { nodes: 3, adminPasswordHashes: [], failover } });
+    const [moved] = play.leads;
+    await declare(play, { ...CONSISTENT, leaders });
+    setPulse(play, "gone", [0]);
+    await play.pass(10_000);
+    expect([marksOf(play), play.leads[0]]).toEqual([["joining"], moved]);
+    expect(play.session.leadership.findings(play.state).map(describeFinding).join()).toContain(
+      "Manual: run `pika failover demo-nodes-0`",
+    );
+    expect(await failOver(play, 0)).toMatchObject({ moved, left: 0 });
+    await play.pass(3000);
+    expect([marksOf(play), tableOf(play).slots.withLeader]).toEqual([["on"], 16]);
+  });
+
+  test.each<[string, (play: ScriptedNodes) => unknown]>([
+    ["returns", (play) => setPulse(play, "running", [0])],
+    ["is replaced", (play) => wipe(play, [0])],
+    ["is given up", (play) => failOver(play, 0, ACCEPTED)],
+  ])("waits for a former leader whose followers are behind, until it %s", async (_, resolve) => {
+    const play = await start(3, { leaders, replicas: 3 });
+    const [count] = play.leads;
+    await declare(play, { ...CONSISTENT, leaders });
+    setPulse(play, "gone", [0]);
+    for (const number of [1, 2]) play.node(number).followerState = REPLICA_CATCHING_UP;
+    await play.pass(5000);
+    expect([marksOf(play), play.leads[0], play.isBarred(0)]).toEqual([["joining"], count, false]);
+    expect(tableOf(play).notes[0]).toContain("waits for their former leader (demo-nodes-0)");
+    await resolve(play);
+    await play.pass(3000);
+    expect([marksOf(play), tableOf(play).slots.withLeader]).toEqual([["on"], 16]);
+  });
+
+  test.each<[string, (play: ScriptedNodes) => unknown, number]>([
+    ["a voter goes down", (play) => setPulse(play, "gone", [2]), 1000],
+    ["a voter cannot write the mark", () => {}, LEAVING_LIMIT_MS + 1000],
+    ["the spec is changed back", (play) => declare(play, { ...CONSISTENT, leaders }), 100],
+  ])("stays consistent when %s", async (_, disturb, durationMs) => {
+    const play = await start(3, { ...CONSISTENT, leaders });
+    play.node(2).writesTopology = false;
+    const steps = trace(play);
+    await declare(play, { leaders });
+    await play.pass(1000);
+    await disturb(play);
+    await play.pass(durationMs);
+    expect(steps).toEqual(["on 3", "leaving 3", "on 3"]);
+  });
+});
+
+describe("under random faults and wishes", { timeout: hangLimitMs() }, () => {
+  const NODE_COUNT = 5;
+
+  async function disturb(
+    play: ScriptedNodes,
+    random: Prng,
+    { live, leaders }: { live: number[]; leaders: TableSpec["leaders"] },
+  ) {
+    const place = random.nextBelow(NODE_COUNT);
+    const number = live[place] as number;
+    const [node, path] = [play.node(number), `/v1/nodes/${nodeIdOf(number)}`];
+    const isOn = random.nextBelow(3) > 0;
+    const replace = async () => {
+      setPulse(play, "gone", [number]);
+      await play.pass(7500);
+      live[place] = play.holds.length;
+      await play.join(`demo-nodes-${place}`);
+    };
+    const wish = { leaders, replicas: [1, 3, 3, 4, 5][random.nextBelow(5)] ?? 3 };
+    const steps = [
+      () => setPulse(play, isOn ? "running" : "gone", [number]),
+      () => Object.assign(node, { writesTopology: isOn }),
+      () => Object.assign(node, { copying: isOn ? undefined : { copiedBytes: 0 } }),
+      () => declare(play, { ...wish, ...CONSISTENT }),
+      () => declare(play, { ...wish, ...(isOn && CONSISTENT) }),
+      () => play.post(`${path}/drain`, { owner: "o", isDraining: !isOn }),
+      () => play.post(`${path}/hand-over`, { isRelieved: !isOn }),
+      () => play.post("/v1/moves/cancel").then(() => play.post("/v1/moves/rebalance")),
+      () => failOver(play, number, { acceptsDataLoss: !isOn }),
+      () => marksOf(play)[0] === "on" && restore(play, number),
+      () => (isOn ? play.elect() : replace()),
+    ];
+    await steps[random.nextBelow(steps.length)]?.();
+  }
+
+  test.each(seeds({ first: 1, count: 6 }))(
+    "no epoch changes several voters, or one without a settled leader: seed %i",
+    async (seed) => {
+      const random = new Prng(seed);
+      const leaders = LAYOUTS[seed % 2];
+      const play = await start(NODE_COUNT, { ...CONSISTENT, leaders });
+      const seen = watchEpochs(play);
+      const live = Array.from({ length: NODE_COUNT }, (_, number) => number);
+      await declare(play, { ...CONSISTENT, leaders, replicas: 5 });
+      await play.pass(700);
+      for (let round = 0; round < 30; round++) {
+        await disturb(play, random, { live, leaders });
+        await play.pass(random.nextBelow(3) === 0 ? 2500 : 50 * random.nextBelow(6));
+      }
+      expect(seen.faults).toEqual([]);
+      expect(seen.changeCount).toBeGreaterThan(0);
+    },
+  );
+});

@@ -1,0 +1,120 @@
+/** The cluster has started without node 0, so no follower has been in sync with it since its own start. */
+
+import { describe, expect, test } from "vitest";
+import { REPLICA_CATCHING_UP, type TableSpec } from "../../../../../node/meta/api/manager-api.ts";
+import type { NodeId } from "../../../../../node/meta/ids.ts";
+import { type ClusterState, toTopology } from "../../../../../operator/manager/core/cluster-state.ts";
+import { withLevel } from "../../../../../operator/manager/core/feature-level.ts";
+import { planState } from "../../../../../operator/manager/core/plan.ts";
+import { raiseTerms, recordStart } from "../../../../../operator/manager/core/registration.ts";
+import { findSlots } from "../../../../../operator/manager/core/slot-changes.ts";
+import { judgeCover } from "../../../../../operator/manager/failover/core/complete-followers.ts";
+import { explainObstacle } from "../../../../../operator/manager/failover/core/failover.ts";
+import { type NodeReport, planLeases } from "../../../../../operator/manager/failover/core/leases.ts";
+import type { LossView } from "../../../../../operator/manager/failover/core/loss-window.ts";
+import { retireNode } from "../../../../../operator/manager/moves/core/node-steps.ts";
+import { adoptTopology } from "../../../../../operator/manager/recovery/core/adopt-topology.ts";
+import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/cluster-states.ts";
+import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
+
+const ABSENT = nodeIdOf(0);
+const SYNCHRONOUS = { replicas: 3, minInSyncReplicas: 1 };
+const NEXT_START = registerRequest(0, { startId: "6".repeat(32) });
+
+interface Scene {
+  readonly table?: Partial<TableSpec>;
+  /** What all other nodes report for all their replicas. */
+  readonly evidence?: "record" | "intact";
+  readonly suspect?: number;
+  readonly down?: number;
+  readonly isSettled?: boolean;
+  readonly change?: (state: ClusterState) => ClusterState;
+}
+
+function setUp({ table, evidence, suspect, down, isSettled = true, change = (state) => state }: Scene) {
+  const leased = planLeases(withLevel(clusterWith(["", "", ""]), 3), { reportOf: () => undefined } as never);
+  const state = change(planState(withTable(leased, "t", { slots: 6, replicas: 2, ...table }), planContext()));
+  const slots = findSlots(state, () => true).map(({ slot }) => slot);
+  const isAlive = (node: NodeId) => node !== ABSENT && node !== nodeIdOf(down ?? 0);
+  const reportOf = (node: NodeId): NodeReport | undefined => {
+    const replicas = new Set(
+      slots.flatMap((slot) => slot.replicas.flatMap((one) => (one.node === node ? one.id : []))),
+    );
+    const report = {
+      ...{ lastHeardMs: 0, readySinceMs: 0, peers: [], keptEpoch: state.epoch, promises: new Map() },
+      ...(evidence === "record" && { stopRecords: new Map([[ABSENT, { startId: "5".repeat(32), replicas }]]) }),
+      ...(evidence === "intact" && { intactReplicas: replicas }),
+      ...(node === nodeIdOf(suspect ?? 0) && { suspectReplicas: replicas }),
+    };
+    return isAlive(node) ? report : undefined;
+  };
+  const view: LossView = {
+    ...{ nowMs: 0, isSettled, isAlive, reportOf, isAbsent: (node) => !isAlive(node), grantedUntilMs: () => 0 },
+    goneSinceMs: () => undefined,
+    historyOf: () => undefined,
+    positionOf: (id) => {
+      const slot = slots.find(({ replicas }) => replicas.some((one) => one.id === id && isAlive(one.node)));
+      const isLed = slot?.replicas[slot.leader]?.node !== ABSENT;
+      return slot && { term: 1, index: 5, state: isLed ? 0 : REPLICA_CATCHING_UP };
+    },
+  };
+  return { state, view };
+}
+
+/** Why the damaged node is not replaced. */
+function refusalOf(scene: Scene): string | undefined {
+  const { state, view } = setUp(scene);
+  const result = retireNode(state, ABSENT, {
+    request: { expectedEpoch: state.epoch, isForced: true, damage: "EIO" },
+    observed: view,
+    isCovered: judgeCover(state, { view, isPresent: view.isAlive }),
+    mayBeAlive: () => false,
+  });
+  return result.ok ? undefined : result.fault.message;
+}
+
+function restoreFromBeforeRestart(state: ClusterState): ClusterState {
+  const later = { ...recordStart(raiseTerms(state, NEXT_START), NEXT_START), epoch: state.epoch + 2 };
+  const input = {
+    nowMs: 0,
+    isHeard: (node: NodeId) => node !== ABSENT,
+    wasWished: () => false,
+    positionOf: () => undefined,
+  };
+  return adoptTopology(state, toTopology(later, []), input);
+}
+
+describe("a leader that does not return", () => {
+  test.each<[string, Scene]>([
+    ["its followers have a stop record", { evidence: "record" }],
+    ["its slots lead together", { evidence: "record", table: { leaders: "Together", replicas: 3 } }],
+    ["enough followers are intact, at feature level 3", { evidence: "intact", table: SYNCHRONOUS }],
+  ])("is replaced if %s", (_, scene) => {
+    const { state, view } = setUp(scene);
+    expect(findSlots(state, (slot) => slot.replicas[slot.leader]?.node === ABSENT)).not.toEqual([]);
+    expect([explainObstacle(state, { node: ABSENT }, view), refusalOf(scene)]).toEqual([undefined, undefined]);
+  });
+
+  test.each<[string, Scene]>([
+    ["it has left no record", {}],
+    ["it has registered since", { evidence: "record", change: (state) => recordStart(state, NEXT_START) }],
+    ["restored metadata lack a start that a node knows of", { evidence: "record", change: restoreFromBeforeRestart }],
+    ["a node may still report a newer topology", { evidence: "record", isSettled: false }],
+    ["intact followers belong to a table without minInSyncReplicas", { evidence: "intact", table: { replicas: 3 } }],
+    ["one of the intact followers is suspect", { evidence: "intact", table: SYNCHRONOUS, suspect: 1 }],
+    ["one of the followers with a record is suspect", { evidence: "record", table: SYNCHRONOUS, suspect: 1 }],
+    ["followers do not say that they are intact", { table: SYNCHRONOUS }],
+  ])("keeps its slots and its data if %s", (_, scene) => {
+    const { state, view } = setUp(scene);
+    const remedy = "pika failover demo-nodes-0 --accept-data-loss";
+    expect(explainObstacle(state, { node: ABSENT }, view)?.remedy).toContain(remedy);
+    expect(refusalOf(scene)).toContain(remedy);
+  });
+});
+
+test.each<[Scene, string]>([
+  [{ evidence: "record", down: 1 }, "start or repair demo-nodes-1, and then restart demo-nodes-0"],
+  [{ table: { replicas: 1 } }, "restart it with an empty one, and run `pika accept-loss t`"],
+])("a damaged node that is not replaced is told what helps: %j", (scene, remedy) => {
+  expect(refusalOf(scene)).toContain(remedy);
+});

@@ -1,0 +1,67 @@
+import { expect, test } from "vitest";
+import { REPLICA_CATCHING_UP } from "../../../../../node/meta/api/manager-api.ts";
+import { describeFinding } from "../../../../../operator/diagnosis/finding.ts";
+import { explainObstacle } from "../../../../../operator/manager/failover/core/failover.ts";
+import type { LossView } from "../../../../../operator/manager/failover/core/loss-window.ts";
+import { explainWaitingLeaders } from "../../../../../operator/manager/failover/core/waiting-leaders.ts";
+import { ScriptedNodes } from "../../../../support/scripted-nodes.ts";
+
+/** Node 0 is dead, and node 1 has just restarted. The second view says that its machine lost power. */
+async function restartBesideDeath(): Promise<[ScriptedNodes, LossView, LossView]> {
+  const failover = { mode: "Manual", detectionSeconds: 2 } as const;
+  const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, { failover });
+  play.node(0).pulse = "gone";
+  await play.restart(1);
+  await play.pass(3000);
+  const view = play.session.leadership.viewOf(play.state);
+  const suspectReplicas = new Set(play.slots.flatMap(({ replicas }) => replicas.map(({ id }) => id)));
+  const reportOf: LossView["reportOf"] = (node) => {
+    const report = view.reportOf(node);
+    return report && node === play.node(1).nodeId ? { ...report, suspectReplicas } : report;
+  };
+  return [play, view, { ...view, reportOf }];
+}
+
+test("a suspect leader that waits for a dead node is named, with the command that ends the wait", async () => {
+  const [{ state }, trusting, suspecting] = await restartBesideDeath();
+  expect(explainWaitingLeaders(state, trusting)).toEqual([]);
+  expect(explainWaitingLeaders(state, suspecting).map(describeFinding)).toEqual([
+    expect.stringMatching(
+      /5 slots.*only on demo-nodes-0.*pika failover demo-nodes-1 --to demo-nodes-1 --accept-data-loss/,
+    ),
+  ]);
+});
+
+test("a suspect follower does not count as heard when a dead leader is replaced", async () => {
+  const [play, trusting, suspecting] = await restartBesideDeath();
+  const replacement = { node: play.node(0).nodeId };
+  expect(explainObstacle(play.state, replacement, trusting)).toBeUndefined();
+  expect(explainObstacle(play.state, replacement, suspecting)?.remedy).toContain("demo-nodes-0 --accept-data-loss");
+});
+
+test.each([
+  ["keeps its other slots", true, { moved: 3, left: 0 }],
+  ["hands its other slots over", false, { moved: 5, left: 0 }],
+])("a leader that is told to stop waiting %s, and the reply is a success", async (_, isStaying, reply) => {
+  const play = await ScriptedNodes.start(3);
+  const { nodeId } = play.node(1);
+  const waiting = play.slots
+    .flatMap(({ replicas, leader }) => (replicas[leader]?.node === nodeId ? replicas : []))
+    .slice(0, 6);
+  const { leadership } = play.session;
+  const viewOf = leadership.viewOf.bind(leadership);
+  // Three of its slots are not led in their present term, and their followers have no stream.
+  leadership.viewOf = (state) => {
+    const view = viewOf(state);
+    const positionOf: LossView["positionOf"] = (id) => {
+      const position = view.positionOf(id);
+      const replica = waiting.find((one) => one.id === id);
+      const isWaiting = replica && (replica.node !== nodeId || position?.term === 1);
+      return position && isWaiting ? { ...position, state: REPLICA_CATCHING_UP } : position;
+    };
+    return { ...view, positionOf };
+  };
+  const request = { acceptsDataLoss: true, ...(isStaying && { to: nodeId }) };
+  expect(await play.post("/v1/nodes/demo-nodes-1/failover", request)).toMatchObject(reply);
+  expect(play.leads[1]).toBe(isStaying ? 5 : 3);
+});

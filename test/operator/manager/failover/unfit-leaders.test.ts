@@ -1,0 +1,105 @@
+/** What the manager does with nodes that report a full disk or a wrong clock. */
+
+import { describe, expect, test } from "vitest";
+import type { FitnessReports } from "../../../../node/meta/reports/fitness.ts";
+import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
+import { tableSpec } from "../../../support/cluster-states.ts";
+import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+
+const FULL = { disk: { state: "Full", sizeBytes: 1e10, availableBytes: 1e8 } };
+const FULL_TO_THE_BYTE = { disk: { ...FULL.disk, availableBytes: 0 } };
+const AHEAD = { clock: { offsetMs: 600_000, machines: 3, isWrong: true } };
+const CONSISTENT = { consistency: "Consistent", replicas: 3 } as const;
+const MACHINES = ["a", "b", "c"];
+
+describe.each<[string, FitnessReports]>([
+  ["a full disk", FULL],
+  ["a wrong clock", AHEAD],
+])("a node with %s", (_, health) => {
+  test.each([
+    ["an asynchronous", {}],
+    ["a consistent", CONSISTENT],
+    ["a Together", { leaders: "Together" } as const],
+  ])("hands over the slots of %s table, and gets none until it has recovered", async (_, table) => {
+    const play = await ScriptedNodes.onMachines(MACHINES, table);
+    const before = play.leads;
+    play.node(0).health = health;
+    await play.pass(1500);
+    expect([Number(before[0]) > 0, play.leads[0]]).toEqual([true, 0]);
+    await play.pass(STEADY_MS);
+    const { assignments } = play.state;
+    await play.pass(STEADY_MS);
+    expect([play.leads[0], play.state.assignments]).toEqual([0, assignments]);
+    play.node(0).health = {};
+    await play.pass(2000);
+    expect(play.leads.toSorted()).toEqual(before.toSorted());
+  });
+
+  test.each([
+    ["as many writes as another", 0, false],
+    ["more writes than the other", 1, true],
+  ])("is chosen in a failover by its log first: with %s", async (_, more, isChosen) => {
+    const play = await ScriptedNodes.start(3, { replicas: 3 });
+    play.node(0).health = health;
+    await play.pass(1500);
+    for (const number of [0, 1]) play.node(number).index += more;
+    await play.pass(50);
+    play.node(1).pulse = "gone";
+    while (play.leads[1] !== 0) await play.pass(50);
+    expect(play.leads[0] !== 0).toBe(isChosen);
+  });
+
+  test("leads no slot of a new table", async () => {
+    const play = await ScriptedNodes.start(3);
+    play.node(0).health = health;
+    await play.pass(1500);
+    await play.session.putTable("u", { owner: "o", generation: 1, spec: tableSpec({ slots: 16 }) });
+    expect([play.slots.length, play.leads[0]]).toEqual([32, 0]);
+  });
+
+  test("is refused as the target of `pika failover`, with the reason", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 3 });
+    play.node(0).health = health;
+    await play.pass(1500);
+    expect(await play.post("/v1/nodes/demo-nodes-1/failover", { to: play.node(0).nodeId })).toMatchObject({
+      moved: 0,
+      reason: expect.stringContaining("a full disk or a wrong clock"),
+    });
+  });
+
+  test.each([
+    [3, false],
+    [2, true],
+  ])("takes over from a node that stops only as the last resort (%i replicas)", async (replicas, isNeeded) => {
+    const play = await ScriptedNodes.start(3, { replicas });
+    play.node(0).health = health;
+    await play.pass(1500);
+    await play.post("/v1/nodes/demo-nodes-1/hand-over");
+    await play.pass(1500);
+    expect([play.leads[1], play.leads[0] !== 0]).toEqual([0, isNeeded]);
+  });
+});
+
+test.each<[string, FitnessReports[], object]>([
+  ["all disks are full", [FULL, FULL, FULL], {}],
+  ["the others have wrong clocks", [FULL, AHEAD, AHEAD], {}],
+  ["only two machines compare their clocks", [{ clock: { ...AHEAD.clock, machines: 2 } }], {}],
+  ["disk space is only low", [{ disk: { ...FULL.disk, state: "Low" } }], {}],
+  ["no majority could log its votes", [FULL_TO_THE_BYTE, FULL_TO_THE_BYTE], CONSISTENT],
+])("no leader changes when %s", async (_, healths, table) => {
+  const play = await ScriptedNodes.onMachines(MACHINES, table);
+  await play.pass(STEADY_MS);
+  const { assignments } = play.state;
+  for (const [number, health] of healths.entries()) play.node(number).health = health;
+  await play.pass(STEADY_MS);
+  expect(play.state.assignments).toBe(assignments);
+});
+
+test("a hand-over that the unfit leader never finishes is not tried again at once", async () => {
+  const play = await ScriptedNodes.start(2);
+  Object.assign(play.node(0), { health: { disk: { ...FULL.disk, state: "WriteFailed" } }, stepsDown: false });
+  await play.pass(1000);
+  expect(play.slots.filter(({ successor }) => successor)).toHaveLength(8);
+  await play.pass(11_000);
+  expect(play.slots.filter(({ successor }) => successor)).toEqual([]);
+});

@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import { tableId } from "../../../../../node/meta/ids.ts";
+import { beginWishedMove } from "../../../../../operator/manager/moves/core/wished-move.ts";
+import { planContext } from "../../../../support/cluster-states.ts";
+import { ALL_WELL, placedCluster, withNodes } from "../../../../support/planned-clusters.ts";
+import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
+
+const state = withNodes(placedCluster([..."ab"], [{ slots: 1, replicas: 2, placement: { zones: ["a", "b"] } }]), [
+  ..."abc",
+]);
+const view = {
+  ...ALL_WELL,
+  ...planContext(),
+  isAbsent: () => false,
+  reportOf: () => undefined,
+  grantedUntilMs: () => 0,
+};
+const wish = (to: number) => ({
+  table: tableId(1),
+  slot: 0,
+  slotCount: 1,
+  expectedEpoch: 0,
+  from: nodeIdOf(0),
+  to: nodeIdOf(to),
+});
+
+test.each([
+  [3, "zone b has a replica already"],
+  [4, "placement does not allow"],
+])("what the next plan would take back is refused: %i, %s", (to, text) => {
+  expect(beginWishedMove(state, wish(to), view)).toMatchObject({ fault: { message: expect.stringContaining(text) } });
+});
+
+test("a move that is asked for again, at an old epoch, changes nothing", () => {
+  const first = beginWishedMove(state, wish(2), view);
+  const begun = { ...(first.ok ? first.state : state), epoch: 1 };
+  expect(beginWishedMove(begun, wish(2), view)).toEqual({ ok: true, state: begun });
+});

@@ -1,0 +1,497 @@
+import { describe, expect, test } from "vitest";
+import { REPLICA_CATCHING_UP, type TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import { DEFAULT_PLACEMENT } from "../../../../node/meta/api/moves-api.ts";
+import { uncountedOf } from "../../../../node/meta/topology/slot-moves.ts";
+import { areTogether } from "../../../../operator/manager/core/together.ts";
+import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
+import { tableSpec } from "../../../support/cluster-states.ts";
+import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
+
+const MiB = 2 ** 20;
+const MANUAL = { placement: { ...DEFAULT_PLACEMENT, rebalance: "Manual" } } as const;
+const summaryOf = (play: ScriptedNodes) => play.session.mover.summary;
+const drain = (play: ScriptedNodes, number: number, isDraining = true) =>
+  play.post(`/v1/nodes/demo-nodes-${number}/drain`, { owner: "o", isDraining });
+const declare = (play: ScriptedNodes, table: Partial<TableSpec>, name = "t") =>
+  play.session.putTable(name, { owner: "o", generation: 2, spec: tableSpec({ slots: 16, ...table }) });
+
+async function scale(play: ScriptedNodes, nodes: number) {
+  await play.session.putCluster({
+    owner: "o",
+    generation: 2,
+    spec: { adminPasswordHashes: [], ...play.state.settings.desired?.spec, nodes },
+  });
+  while (play.holds.length < nodes) await play.join();
+}
+
+/** A fourth node has come, and is half through its copies. */
+async function amidCopies(table: Partial<TableSpec> = {}) {
+  const play = await ScriptedNodes.start(3, table);
+  play.slotBytes = 100 * MiB;
+  await play.pass(500);
+  const before = play.slots;
+  await scale(play, 4);
+  play.node(3).copying = { copiedBytes: 50 * MiB };
+  await play.pass(2000);
+  return { play, before };
+}
+
+describe("the declared state", () => {
+  test.each([1, 2, 3])("3 → 4 → 3 nodes with %i replicas moves the new node's share and no more", async (replicas) => {
+    const play = await ScriptedNodes.start(3, { replicas });
+    play.check = () =>
+      expect(
+        play.slots.every((slot) => slot.replicas.filter(({ id }) => id !== uncountedOf(slot)).length === replicas),
+      ).toBe(true);
+    await scale(play, 4);
+    await play.pass(STEADY_MS + 4000);
+    expect([play.holds, play.leads]).toEqual([Array(4).fill(4 * replicas), [4, 4, 4, 4]]);
+    expect(play.session.mover.running.finishedCount).toBe(4 * replicas);
+    await scale(play, 3);
+    await drain(play, 3);
+    await play.pass(8000);
+    expect([play.holds[3], summaryOf(play)]).toMatchObject([0, { isBalanced: true, percent: 100, obstacles: [] }]);
+    const { state } = play;
+    await play.pass(3000);
+    expect(play.state).toBe(state);
+  });
+
+  test("a replica goes although the leader of its empty slot reports index 1 and then 0", async () => {
+    const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
+    const leader = play.node(play.leads.indexOf(1));
+    leader.index = 1;
+    await declare(play, { slots: 1, replicas: 1 });
+    await play.pass(1100);
+    expect(play.slots[0]?.move).toBeDefined();
+    leader.index = 0;
+    await play.pass(5000);
+    expect(play.slots[0]?.replicas.map(({ node }) => node)).toEqual([leader.nodeId]);
+  });
+
+  test("a replica that is to go and has taken the lead from a relieved node says what it waits for", async () => {
+    const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
+    const leader = `demo-nodes-${play.leads.indexOf(1)}`;
+    const relieve = (isRelieved: boolean) => play.post(`/v1/nodes/${leader}/hand-over`, { isRelieved });
+    await declare(play, { slots: 1, replicas: 1 });
+    await play.pass(600);
+    await relieve(true);
+    await play.pass(12_000);
+    expect(summaryOf(play)?.obstacles.map(({ text }) => text)).toEqual([
+      `1 replicas stay because they lead and ${leader} may not: run \`pika handover ${leader} --undo\``,
+    ]);
+    await relieve(false);
+    await play.pass(4000);
+    expect([play.slots[0]?.replicas.length, summaryOf(play)]).toMatchObject([1, { isBalanced: true, obstacles: [] }]);
+  });
+
+  test("large slots move two at a time, and a new manager goes on with the same copies and percent", async () => {
+    const { play } = await amidCopies();
+    const { slots } = play;
+    await play.elect();
+    await play.pass(2000);
+    expect([play.slots, summaryOf(play)]).toMatchObject([
+      slots,
+      { running: 2, pending: 6, percent: 10, bytes: 700 * MiB },
+    ]);
+  });
+
+  test("only a copy that gets further is progress", async () => {
+    const { play } = await amidCopies();
+    const { progressedMs = 0 } = summaryOf(play) ?? {};
+    await play.pass(2000);
+    expect(summaryOf(play)?.progressedMs).toBe(progressedMs);
+    play.node(3).copying = { copiedBytes: 51 * MiB };
+    await play.pass(2000);
+    expect(summaryOf(play)?.progressedMs).toBeGreaterThan(progressedMs);
+  });
+
+  test("a table keeps to its nodes", async () => {
+    const play = await ScriptedNodes.start(3);
+    await declare(play, { placement: { nodes: ["demo-nodes-0", "demo-nodes-2"] } });
+    await play.pass(6000);
+    expect(play.holds).toEqual([16, 0, 16]);
+  });
+
+  test("the second of two nodes goes with the default replicas, but not while another table needs it", async () => {
+    const play = await ScriptedNodes.start(2);
+    await declare(play, { slots: 1, replicas: 2 }, "u");
+    await scale(play, 1);
+    await drain(play, 1);
+    await play.pass(6000);
+    expect(play.holds).toEqual([17, 17]);
+    expect(summaryOf(play)?.obstacles).toContainEqual(
+      expect.objectContaining({ reason: "TooFewNodes", table: "u", nodes: ["demo-nodes-1"] }),
+    );
+    await declare(play, { slots: 1, replicas: 1 }, "u");
+    await play.pass(6000);
+    expect(play.holds).toEqual([17, 0]);
+  });
+
+  test("a drain whose only taker has handed over names the command that ends that", async () => {
+    const play = await ScriptedNodes.start(3);
+    const relieve = (isRelieved: boolean) => play.post("/v1/nodes/demo-nodes-1/hand-over", { isRelieved });
+    await relieve(true);
+    await play.pass(31_000);
+    await drain(play, 2);
+    await play.pass(4000);
+    expect(summaryOf(play)?.obstacles).toContainEqual(
+      expect.objectContaining({ reason: "NodeAway", text: expect.stringContaining("`pika handover NODE --undo`") }),
+    );
+    await relieve(false);
+    await play.pass(12_000);
+    expect(play.holds).toEqual([16, 16, 0]);
+  });
+
+  test("a node that is dead can be drained, after a wait for the writes that only it may have", async () => {
+    const play = await ScriptedNodes.start(3);
+    play.node(2).pulse = "gone";
+    await drain(play, 2);
+    await play.pass(10_000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([{ reason: "NodeAway", nodes: ["demo-nodes-2"] }]);
+    await play.pass(300_000);
+    expect(play.holds).toEqual([16, 16, 0]);
+  });
+});
+
+describe("a replica is removed", () => {
+  test.each([
+    ["the leader knows that it must not count on it", { writesTopology: false }, { writesTopology: true }, [0, 1, 2]],
+    ["the new one has what the leader had", { index: 9, stepsDown: false }, { index: 10 }, [3]],
+  ])("only when %s", async (_, before, after, numbers) => {
+    const play = await ScriptedNodes.start(3, {}, MANUAL);
+    await scale(play, 4);
+    await play.pass(1000);
+    for (const number of numbers) Object.assign(play.node(number), before);
+    await play.post("/v1/tables/t/slots/0/move", { from: play.slots[0]?.replicas[1]?.node, to: nodeIdOf(3) });
+    await play.pass(4000);
+    expect(play.slots[0]?.replicas).toHaveLength(3);
+    for (const number of numbers) Object.assign(play.node(number), after);
+    await play.pass(2000);
+    expect(play.slots[0]?.replicas.map(({ node }) => node)).toEqual([nodeIdOf(0), nodeIdOf(3)]);
+  });
+});
+
+describe("people", () => {
+  test("cancel: the slots are as they were, also under the next manager, until a rebalance", async () => {
+    const { play, before } = await amidCopies();
+    expect(await play.post("/v1/moves/cancel")).toMatchObject({ cancelled: 8, finishing: 0 });
+    await play.elect();
+    await play.pass(3000);
+    expect(play.slots).toEqual(before);
+    expect(summaryOf(play)).toMatchObject({ isBalanced: false, pending: 0, obstacles: [{ reason: "Cancelled" }] });
+    expect(await play.post("/v1/moves/rebalance")).toMatchObject({
+      count: 8,
+      bytes: 800 * MiB,
+      summary: { running: 2 },
+    });
+  });
+
+  test("the old number of nodes takes back a scale-out and a scale-in", async () => {
+    const { play, before } = await amidCopies();
+    await scale(play, 3);
+    await drain(play, 3);
+    expect(play.slots).toEqual(before);
+    for (const number of [0, 1]) play.node(number).copying = { copiedBytes: 0 };
+    await drain(play, 2);
+    expect(summaryOf(play)?.running).toBe(2);
+    await drain(play, 2, false);
+    expect(play.slots).toEqual(before);
+  });
+
+  test("Manual evens out once for each rebalance", async () => {
+    const play = await ScriptedNodes.start(3, {}, MANUAL);
+    await scale(play, 4);
+    await play.pass(5000);
+    expect(play.holds[3]).toBe(0);
+    await play.post("/v1/moves/rebalance");
+    await play.pass(5000);
+    await scale(play, 5);
+    await play.pass(5000);
+    expect(play.holds).toEqual([8, 8, 8, 8, 0]);
+  });
+
+  test.each([
+    [3, 0, "demo-nodes-3 has no replica"],
+    [0, 1, "has a replica already"],
+    [0, 3, "demo-nodes-3 has room for 9 MiB, and a move needs 100 MiB"],
+  ])("a move from %i to %i is refused: %s", async (from, to, text) => {
+    const play = await ScriptedNodes.start(3, { replicas: 3 }, MANUAL);
+    await scale(play, 4);
+    play.slotBytes = 100 * MiB;
+    play.node(3).roomBytes = 10 * MiB;
+    await play.pass(1000);
+    const reply = await play.post("/v1/tables/t/slots/0/move", { from: nodeIdOf(from), to: nodeIdOf(to) });
+    expect(reply).toMatchObject({ error: { code: "MoveRefused", message: expect.stringContaining(text) } });
+  });
+});
+
+describe("faults", () => {
+  test("copies that fail three times are taken back and told, and the trying ends", async () => {
+    const { play, before } = await amidCopies();
+    play.node(3).copying = { copiedBytes: 0, failure: { count: 3, reason: "bad block" } };
+    await play.pass(5000);
+    expect(play.slots).toEqual(before);
+    expect(summaryOf(play)?.obstacles).toMatchObject([
+      { reason: "MoveFailed", text: expect.stringContaining("bad block") },
+    ]);
+  });
+
+  test("a copy holds up no failover under minInSyncReplicas", async () => {
+    const { play } = await amidCopies({ replicas: 3, minInSyncReplicas: 1 });
+    play.node(0).pulse = "gone";
+    await play.pass(2000);
+    expect([play.leads[0], summaryOf(play)?.running]).toEqual([0, 2]);
+  });
+
+  test("a slot with one replica waits for its leader, also while a move gives it a second", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1 });
+    play.node(0).stepsDown = false;
+    await drain(play, 0);
+    await play.pass(2000);
+    play.node(0).pulse = "gone";
+    await play.pass(4000);
+    expect(play.leads[0]).toBe(6);
+  });
+
+  test("a replica stays while a third one lacks what it has", async () => {
+    const play = await ScriptedNodes.start(3, { slots: 1 }, MANUAL);
+    const [leader = 0, follower = 0] = play.slots[0]?.replicas.map(({ node }) => Number.parseInt(node, 16)) ?? [];
+    Object.assign(play.node(follower), { index: 1, followerState: REPLICA_CATCHING_UP });
+    await drain(play, leader);
+    await play.pass(6000);
+    expect(play.holds).toEqual([1, 1, 1]);
+  });
+
+  test("a drain goes round a node that can be handed nothing", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1 });
+    await play.post("/v1/nodes/demo-nodes-1/hand-over");
+    await drain(play, 0);
+    await play.pass(40_000);
+    expect(play.holds).toEqual([0, 5, 11]);
+  });
+
+  test("more replicas go to nodes that live", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1 }, MANUAL);
+    play.node(2).pulse = "gone";
+    await play.pass(3000);
+    await declare(play, { replicas: 2 });
+    expect(play.holds[2]).toBe(5);
+  });
+
+  test("moves that wait for slots without a leader say so", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1 }, MANUAL);
+    play.node(2).pulse = "gone";
+    await play.pass(8000);
+    await play.join("demo-nodes-2");
+    await play.pass(4000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([
+      { text: expect.stringContaining("5 slots that have no leader") },
+    ]);
+  });
+
+  test("a removal that waits for a follower which does not catch up says so", async () => {
+    const play = await ScriptedNodes.start(3, { slots: 1 }, MANUAL);
+    const [leader = 0, follower = 0] = play.slots[0]?.replicas.map(({ node }) => Number.parseInt(node, 16)) ?? [];
+    Object.assign(play.node(follower), { index: 1, followerState: REPLICA_CATCHING_UP });
+    await drain(play, leader);
+    await play.pass(70_000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([
+      { nodes: [`demo-nodes-${leader}`], text: expect.stringContaining(`demo-nodes-${follower}`) },
+    ]);
+  });
+
+  test("copies that stand still are given up and told", async () => {
+    const { play } = await amidCopies();
+    await play.pass(301_000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([{ text: expect.stringContaining("no progress") }]);
+  });
+
+  test("a target that is away keeps its copies for five minutes", async () => {
+    const { play } = await amidCopies();
+    play.node(3).pulse = "gone";
+    await play.pass(290_000);
+    expect(play.holds[3]).toBe(2);
+    await play.pass(15_000);
+    expect(play.holds[3]).toBe(0);
+  });
+});
+
+describe("replicas that are added", () => {
+  /** Each of the 16 slots has 100 MiB. A node reports so much room that the manager may fill it with `counts[number]` more. */
+  async function withRoom(play: ScriptedNodes, counts: Record<number, number>) {
+    play.slotBytes = 100 * MiB;
+    for (const [number, count] of Object.entries(counts)) {
+      const roomBytes = Math.round(((count + 0.5) * 100 * MiB) / 0.9);
+      Object.assign(play.node(Number(number)), { roomBytes, copying: { copiedBytes: 0 } });
+    }
+    await play.pass(1000);
+  }
+
+  test("by a higher count go where there is room, are shown as progress, and the rest is told", async () => {
+    const play = await ScriptedNodes.start(4, { replicas: 1 }, MANUAL);
+    await withRoom(play, { 0: 1, 1: 1, 2: 1, 3: 3 });
+    await declare(play, { replicas: 2 });
+    await play.pass(1000);
+    expect([play.holds, summaryOf(play)]).toMatchObject([[5, 5, 5, 7], { running: 6, bytes: 600 * MiB, percent: 0 }]);
+    const text = /room for 5\d MiB, and a move needs 100 MiB, so 10 slots lack a replica: enlarge/;
+    expect(summaryOf(play)?.obstacles).toMatchObject([{ reason: "NoRoom", text: expect.stringMatching(text) }]);
+    for (const number of [0, 1, 2, 3]) Object.assign(play.node(number), { roomBytes: undefined });
+    for (const number of [0, 1, 2, 3]) play.node(number).copying = { copiedBytes: 50 * MiB };
+    await play.pass(1000);
+    expect(summaryOf(play)).toMatchObject({ running: 16, percent: 45, isBalanced: false, obstacles: [] });
+  });
+
+  test("to a table that leads together go to a node with room for all of it", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1, leaders: "Together" });
+    await withRoom(play, { 1: 15, 2: 16 });
+    await declare(play, { replicas: 2, leaders: "Together" });
+    await play.pass(1000);
+    expect(play.holds).toEqual([16, 0, 16]);
+  });
+
+  test("need room only for their compressed size, and so do moves", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1, leaders: "Together" }, MANUAL);
+    play.node(0).diskBytes = 160 * MiB;
+    await withRoom(play, { 1: 1, 2: 2 });
+    await play.pass(45_000);
+    await declare(play, { replicas: 2, leaders: "Together" });
+    await play.pass(1000);
+    expect([play.holds, summaryOf(play)?.obstacles]).toEqual([[16, 0, 16], []]);
+    play.node(2).copying = undefined;
+    await drain(play, 2);
+    await play.pass(5000);
+    expect(summaryOf(play)?.obstacles).toMatchObject([{ text: expect.stringContaining("a move needs 190 MiB") }]);
+    await withRoom(play, { 1: 2 });
+    await play.pass(1000);
+    expect(play.holds[1]).toBe(16);
+  });
+
+  test("for a lost disk are there at once without room, and move on when another node has some", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, MANUAL);
+    await withRoom(play, {});
+    play.node(2).pulse = "gone";
+    await play.pass(8000);
+    play.check = () => expect(play.slots.every(({ replicas }) => replicas.length >= 3)).toBe(true);
+    await play.join("demo-nodes-2");
+    await withRoom(play, { 3: 10 });
+    expect([play.holds, summaryOf(play)?.obstacles]).toMatchObject([
+      [16, 16, 0, 16],
+      [{ reason: "NoRoom", text: expect.stringContaining("6 slots lack a replica") }],
+    ]);
+    await play.join();
+    await play.pass(10_000);
+    expect(play.holds).toEqual([16, 16, 0, 10, 6]);
+  });
+
+  test("on a node that is away say what they wait for", async () => {
+    const play = await ScriptedNodes.start(3, {}, MANUAL);
+    play.node(2).pulse = "gone";
+    await play.pass(4000);
+    await declare(play, { replicas: 3 });
+    expect(summaryOf(play)?.obstacles).toMatchObject([
+      { reason: "NodeAway", text: expect.stringContaining("nodes-2") },
+    ]);
+  });
+});
+
+test.each([2, 3])(
+  "a node of a table of %d replicas that returns with an empty disk needs no command",
+  async (replicas) => {
+    const play = await ScriptedNodes.start(3, { replicas });
+    play.keysPerSlot = 10;
+    await play.pass(500);
+    const advice = new Set<string>();
+    play.check = () => {
+      for (const { text } of summaryOf(play)?.obstacles ?? []) advice.add(text);
+    };
+    play.node(2).pulse = "gone";
+    await play.pass(8000);
+    await play.join("demo-nodes-2");
+    // DNS still gives the old pod's address.
+    for (const other of [0, 1]) play.cut(3, other);
+    await play.pass(8000);
+    for (const number of [0, 1, 3]) play.node(number).cutFrom.clear();
+    await play.pass(15_000);
+    expect(play.holds[3]).toBeGreaterThan(0);
+    expect(summaryOf(play)?.obstacles).toEqual([]);
+    expect([...advice].filter((text) => text.includes("retire"))).toEqual([]);
+  },
+);
+
+describe("leaders: Together", () => {
+  test("is made true, and taken back", async () => {
+    const play = await ScriptedNodes.start(4);
+    await declare(play, { leaders: "Together" });
+    await play.pass(10_000);
+    expect(areTogether(play.slots)).toBe(true);
+    await declare(play, { leaders: "Spread" });
+    await play.pass(15_000);
+    expect([play.holds, play.leads]).toEqual([
+      [8, 8, 8, 8],
+      [4, 4, 4, 4],
+    ]);
+  });
+
+  test("gives the slots one successor while some still have the learner of an earlier move", async () => {
+    const play = await ScriptedNodes.start(2, {}, MANUAL);
+    await scale(play, 3);
+    play.node(2).copying = { copiedBytes: 1 };
+    await play.pass(1000);
+    await play.post("/v1/nodes/demo-nodes-1/hand-over", { isRelieved: true });
+    await play.pass(1000);
+    await play.post("/v1/tables/t/slots/3/move", { from: nodeIdOf(0), to: nodeIdOf(2) });
+    await declare(play, { leaders: "Together" });
+    await play.post("/v1/nodes/demo-nodes-1/hand-over", { isRelieved: false });
+    await play.pass(1000);
+    expect([play.leads[0], play.holds[2]]).toEqual([16, 1]);
+    Object.assign(play.node(2), { copying: undefined, index: 11 });
+    play.node(0).pulse = "gone";
+    await play.pass(1000);
+    expect(play.leads).toEqual([0, 16, 0]);
+  });
+
+  test("gives the slots of a lost disk to the follower, though the target of a move is ahead", async () => {
+    const play = await ScriptedNodes.start(
+      3,
+      { leaders: "Together" },
+      { failover: { mode: "Manual", detectionSeconds: 2 } },
+    );
+    const [leader, target] = [play.leads.indexOf(16), play.holds.indexOf(0)];
+    const follower = 3 - leader - target;
+    Object.assign(play.node(target), { followerState: REPLICA_CATCHING_UP, index: 11 });
+    await drain(play, leader);
+    await play.pass(1000);
+    expect(play.holds).toEqual([16, 16, 16]);
+    play.node(leader).pulse = "gone";
+    await play.pass(8000);
+    await play.join(`demo-nodes-${leader}`);
+    await play.pass(2000);
+    expect(play.leads[follower]).toBe(16);
+  });
+
+  test("holds at every moment of a drain, other replica counts, a hand-over, a failover and a lost disk", async () => {
+    const play = await ScriptedNodes.start(5, { leaders: "Together", replicas: 2 });
+    play.check = () => expect(areTogether(play.slots)).toBe(true);
+    const changes = [
+      (leader: number) => drain(play, leader),
+      async () => {
+        await declare(play, { leaders: "Together", replicas: 3 });
+        await play.pass(2000);
+        await play.post("/v1/tables/t/slots/5/failover");
+      },
+      (leader: number) => Object.assign(play.node(leader), { pulse: "gone" }),
+    ];
+    let leader = 0;
+    for (const change of changes) {
+      leader = play.leads.indexOf(16);
+      await change(leader);
+      await play.pass(8000);
+      expect(play.leads[leader]).toBe(0);
+    }
+    await play.join(`demo-nodes-${leader}`);
+    await declare(play, { leaders: "Together", replicas: 1 });
+    await play.pass(8000);
+    expect(play.holds.filter(Boolean)).toEqual([16]);
+  });
+});

@@ -1,0 +1,261 @@
+import { describe, expect, test } from "vitest";
+import { keepDisplaced } from "../../../../../node/meta/topology/displaced-tables.ts";
+import type { SlotAssignment, Topology, TopologyTable } from "../../../../../node/meta/topology/topology.ts";
+import { type ClusterState, findTable, toTopology } from "../../../../../operator/manager/core/cluster-state.ts";
+import { deleteTable, putCluster, putTable } from "../../../../../operator/manager/core/desired-state.ts";
+import { withLevel } from "../../../../../operator/manager/core/feature-level.ts";
+import { planState } from "../../../../../operator/manager/core/plan.ts";
+import { recordStart } from "../../../../../operator/manager/core/registration.ts";
+import {
+  adoptTopology,
+  isTooLarge,
+  isUnknownEpoch,
+  nameBeforeLoss,
+} from "../../../../../operator/manager/recovery/core/adopt-topology.ts";
+import { beginNumbers, NUMBERS_BEGIN_MS } from "../../../../../operator/manager/recovery/core/numbers.ts";
+import { MetadataKeys } from "../../../../../operator/manager/store/keys.ts";
+import { diffStates } from "../../../../../operator/manager/store/state-diff.ts";
+import { relayChange } from "../../../../../operator/manager/tables/core/table-users.ts";
+import { clusterWith, planContext, registerRequest, tableSpec } from "../../../../support/cluster-states.ts";
+import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
+
+const HOUR_MS = 3600 * 1000;
+const PASSWORDS = { old: ["1".repeat(64)], new: ["2".repeat(64)] };
+let seeds = 0;
+
+/** As a manager that was elected at some hour has it: its first change. */
+const elected = (state: ClusterState, hour: number) => beginNumbers(state, NUMBERS_BEGIN_MS + hour * HOUR_MS);
+const plan = (state: ClusterState) => planState({ ...state, epoch: state.epoch + 1 }, planContext());
+
+function put(state: ClusterState, name: string, over: Parameters<typeof tableSpec>[0] = {}): ClusterState {
+  const request = { owner: "o", generation: 1, spec: tableSpec({ slots: 2, replicas: 1, ...over }) };
+  const hashSeed = (++seeds).toString(16).padStart(16, "0");
+  const result = putTable(state, { name, request, nowMs: 0, hashSeed });
+  if (!result.ok) throw new Error(result.fault.message);
+  return { ...result.state, epoch: state.epoch + 1 };
+}
+
+function remove(state: ClusterState, name: string): ClusterState {
+  const result = deleteTable(state, name, { owner: "o", generation: 1 });
+  if (!result.ok) throw new Error(result.fault.message);
+  return { ...result.state, epoch: state.epoch + 1 };
+}
+
+function adopt(state: ClusterState, found: Topology, over: Partial<Parameters<typeof adoptTopology>[2]> = {}) {
+  return adoptTopology(state, found, {
+    nowMs: NUMBERS_BEGIN_MS + 9 * HOUR_MS,
+    isHeard: () => false,
+    wasWished: () => false,
+    positionOf: () => undefined,
+    ...over,
+  });
+}
+
+const identityOf = (state: ClusterState, name: string) => findTable(state, name)?.table.hashSeed;
+
+const withOtherLeader = (slot: SlotAssignment): SlotAssignment => ({ ...slot, leader: 1 - slot.leader });
+
+/** A copy that has a table; what became of it after that; and the copy as it goes on after it was put back. */
+function lose(change: (state: ClusterState) => ClusterState) {
+  const copy = plan(put(elected(clusterWith(["", ""]), 1), "old", { passwordHashes: PASSWORDS.old }));
+  const lost = plan(change(elected(copy, 2)));
+  return { lost, found: toTopology(lost, []), restored: elected(copy, 3) };
+}
+
+describe("what a node knows and the metadata do not", () => {
+  test("is taken over: tables with their replicas, in a new term", () => {
+    const { lost, found, restored } = lose((state) => put(state, "alpha"));
+    expect(isUnknownEpoch(restored, found.epoch)).toBe(true);
+    const state = adopt(restored, found);
+    expect(identityOf(state, "alpha")).toBe(identityOf(lost, "alpha"));
+    const id = findTable(lost, "alpha")?.table.id as never;
+    const before = lost.assignments.get(id) ?? [];
+    expect(state.assignments.get(id)).toEqual(before.map((slot) => ({ ...slot, term: slot.term + 1 })));
+    expect(isUnknownEpoch(state, found.epoch)).toBe(false);
+    // Who owns it says so, without a proof.
+    expect(findTable(put(state, "alpha"), "alpha")).toMatchObject({ owner: "o" });
+  });
+
+  test("is the table that was wished anew before the nodes were heard, with the wish's password", () => {
+    const { lost, found, restored } = lose((state) => put(state, "alpha", { passwordHashes: PASSWORDS.old }));
+    const wished = put(restored, "alpha", { passwordHashes: PASSWORDS.new });
+    const state = adopt(wished, found, { wasWished: (name) => name === "alpha" });
+    expect(state.tables.size).toBe(2);
+    expect(findTable(state, "alpha")?.table).toMatchObject({
+      hashSeed: identityOf(lost, "alpha"),
+      passwordHashes: PASSWORDS.new,
+    });
+  });
+
+  test.each(["old", "alpha"])("has the users of ACL SETUSER of %s, though its spec was declared again", (name) => {
+    const declared = (user: string) => ({ users: [{ name: user, rules: "", passwordHashes: [] }] });
+    const { found, restored } = lose((state) => {
+      const before = put(withLevel(state, 3), name, declared("removed"));
+      const table = findTable(before, name)?.table.id as never;
+      const change = { action: "set", name: "job", words: [] } as const;
+      const result = relayChange(before, { id: "", table, knownEpoch: 0, change });
+      return result.ok ? result.state : expect.unreachable(result.message);
+    });
+    const state = adopt(put(withLevel(restored, 3), name, declared("added")), found, { wasWished: () => true });
+    expect(findTable(state, name)?.table.users?.map((user) => user.name)).toEqual(["added", "job"]);
+  });
+
+  test.each([
+    ["has replicas already", (state: ClusterState) => plan(put(state, "alpha"))],
+    ["has other slots", (state: ClusterState) => put(state, "alpha", { slots: 4 })],
+  ])("is there under a name that says so where another table of that name %s", (_what, change) => {
+    const { lost, found, restored } = lose((state) => put(state, "alpha"));
+    const wished = change(restored);
+    const state = adopt(wished, found);
+    expect(identityOf(state, "alpha")).toBe(identityOf(wished, "alpha"));
+    const { id, hashSeed } = findTable(lost, "alpha")?.table ?? {};
+    expect(identityOf(state, `alpha-lost-${id}`)).toBe(hashSeed);
+    expect(nameBeforeLoss(`alpha-lost-${id}`)).toBe("alpha");
+  });
+
+  test("also where a restored copy had given its id to another table: once that is gone, too", () => {
+    const { lost, found, restored } = lose((state) => put(state, "alpha"));
+    const alpha = findTable(lost, "alpha")?.table;
+    const id = alpha?.id as never;
+    // What managers of 0.1.0 made of it.
+    const other = { ...alpha, name: "beta", hashSeed: "f".repeat(16) } as TopologyTable;
+    const doubled = { ...found, epoch: found.epoch + 1, tables: new Map(found.tables).set(id, other) };
+    const holder = found.assignments.get(id)?.[0]?.replicas[0]?.node as never;
+    const state = adopt(restored, keepDisplaced(found, doubled, holder));
+    expect(findTable(state, "alpha")?.table).toEqual(alpha);
+    const nodesOf = (topology: Pick<Topology, "assignments">) =>
+      topology.assignments.get(id)?.map(({ replicas }) => replicas.map(({ node }) => node));
+    expect(nodesOf(state)).toEqual(nodesOf(found));
+    // Somebody leads again.
+    expect(
+      plan(state)
+        .assignments.get(id)
+        ?.map(({ leader }) => leader),
+    ).toEqual([0, 0]);
+  });
+
+  test("does not bring back what was deleted, before the loss or after it", () => {
+    const deletedBefore = lose((state) => remove(put(state, "alpha"), "old"));
+    expect([...adopt(deletedBefore.restored, deletedBefore.found).tables.values()]).toMatchObject([
+      { table: { name: "alpha" } },
+    ]);
+    const deletedAfter = lose((state) => put(state, "alpha"));
+    const state = adopt(remove(deletedAfter.restored, "old"), deletedAfter.found);
+    expect([...state.tables.values()].map(({ table }) => table.name)).toEqual(["alpha"]);
+  });
+
+  test("has later passwords and replicas of tables that both know, unless somebody wished others since", () => {
+    const change = (state: ClusterState) => put(state, "old", { passwordHashes: PASSWORDS.new, replicas: 2 });
+    const { lost, found, restored } = lose(change);
+    const id = findTable(lost, "old")?.table.id as never;
+    const state = adopt(restored, found);
+    expect(findTable(state, "old")).toMatchObject({
+      spec: { passwordHashes: PASSWORDS.new, replicas: 2 },
+      table: { passwordHashes: PASSWORDS.new, replicas: 2 },
+    });
+    expect(state.assignments.get(id)).toEqual(lost.assignments.get(id));
+    const wished = adopt(restored, found, { wasWished: (name) => name === "old" });
+    expect(findTable(wished, "old")?.table.passwordHashes).toEqual(PASSWORDS.old);
+  });
+
+  test("replicas that were placed since, and have data, stay", () => {
+    const { lost, found, restored } = lose((state) => put(state, "old", { replicas: 2 }));
+    const placed = plan(put(restored, "old", { replicas: 2 }));
+    const id = findTable(lost, "old")?.table.id as never;
+    const replicasOf = (state: ClusterState) => state.assignments.get(id)?.map(({ replicas }) => replicas);
+    const all = () => ({ term: 2, index: 9, state: 0 });
+    expect(replicasOf(adopt(placed, found, { positionOf: all }))).toEqual(replicasOf(placed));
+    // Who holds the found ones may not have been heard yet.
+    expect(replicasOf(adopt(placed, found))).toEqual(replicasOf(lost));
+    // Of those that were placed last, only the found ones got all that was written.
+    const second = new Set(lost.assignments.get(id)?.map(({ replicas }) => replicas[1]?.id));
+    const positionOf = (replica: never) => ({ term: 2, index: second.has(replica) ? 9 : 0, state: 0 });
+    expect(replicasOf(adopt(placed, found, { positionOf }))).toEqual(replicasOf(lost));
+  });
+
+  test("nodes: one that took over a name retires the one that had it, unless that is there", () => {
+    const twin = registerRequest(7, { name: "demo-nodes-0" });
+    const { found, restored } = lose((state) => recordStart(state, twin));
+    const stateOf = (state: ClusterState, number: number) => state.nodes.get(nodeIdOf(number))?.node.state;
+    const state = adopt(restored, found);
+    expect([stateOf(state, 0), stateOf(state, 7)]).toEqual(["retired", "active"]);
+    const heard = adopt(restored, found, { isHeard: (id) => id === nodeIdOf(0) });
+    expect([stateOf(heard, 0), stateOf(heard, 7)]).toEqual(["active", "retired"]);
+  });
+
+  test("the administrator's password, though nobody stated the cluster yet", () => {
+    const spec = { nodes: 2, adminPasswordHashes: PASSWORDS.new, nodeConfig: { maxClients: "9" } };
+    const { found, restored } = lose((state) => {
+      const result = putCluster(state, { owner: "o", generation: 2, spec });
+      return result.ok ? { ...result.state, epoch: state.epoch + 1 } : state;
+    });
+    const empty = { ...restored, settings: { featureLevel: 1, desired: undefined } };
+    for (const state of [restored, empty]) expect(adopt(state, found).settings.desired?.spec).toEqual(spec);
+  });
+
+  test("counts as known once all of it is stored: who has it would drop the rest", () => {
+    const names = Array.from({ length: 130 }, (_, i) => `t-${i}`);
+    const { found, restored } = lose((state) => names.reduce((all, name) => put(all, name), state));
+    const adopted = adopt(restored, found);
+    const drafts = diffStates(restored, adopted, new MetadataKeys("/p"));
+    const isKnown = drafts.map(({ state }) => !isUnknownEpoch(state, found.epoch));
+    expect(isKnown).toEqual([...drafts.slice(1).map(() => false), true]);
+    expect(drafts.length).toBeGreaterThan(1);
+    expect(drafts.at(-1)?.state.gaps).toEqual(adopted.gaps);
+    // A manager that died in the middle is told once more.
+    const again = adopt(drafts[0]?.state ?? restored, found);
+    expect(new Set(again.tables.keys())).toEqual(new Set(adopted.tables.keys()));
+    expect(again.assignments.size).toBe(adopted.assignments.size);
+  });
+
+  test("is led in terms that no replica has seen: nodes raised them while no manager was there", () => {
+    const { found, restored } = lose((state) => plan(put(put(state, "alpha"), "old", { replicas: 2 })));
+    const placed = plan(put(restored, "old", { replicas: 2 }));
+    const moved = new Map([...placed.assignments].map(([id, slots]) => [id, slots.map(withOtherLeader)]));
+    const positionOf = () => ({ term: 9, index: 5, state: 0 });
+    const { assignments } = adopt({ ...placed, assignments: moved }, found, { positionOf });
+    expect([...assignments.values()].map((slots) => slots.map(({ term }) => term))).toEqual([
+      [10, 10],
+      [10, 10],
+    ]);
+  });
+
+  test("has its place beside any number of nodes that were retired", () => {
+    const { found, restored } = lose((state) => put(state, "alpha"));
+    const [record] = restored.nodes.values();
+    if (record === undefined) throw new Error("it has nodes");
+    const withMore = (state: "active" | "retired") => {
+      const more = Array.from({ length: 1100 }, (_, i) => nodeIdOf(100 + i));
+      const nodes = more.map((id) => [id, { ...record, node: { ...record.node, id, state } }] as const);
+      return adopt({ ...restored, nodes: new Map([...restored.nodes, ...nodes]) }, found);
+    };
+    expect([isTooLarge(withMore("retired")), isTooLarge(withMore("active"))]).toEqual([false, true]);
+  });
+
+  test("changes nothing where it is part of the same history, or was taken over", () => {
+    const { found, restored } = lose((state) => put(state, "alpha"));
+    const state = adopt(restored, found);
+    expect(adopt(state, found)).toBe(state);
+    expect(adopt(state, { ...found, epoch: found.epoch - 1 })).toBe(state);
+    expect(adopt(state, toTopology(restored, []))).toBe(state);
+  });
+});
+
+test("metadata from an old copy take over the nodes' external addresses", () => {
+  const copy = plan(withLevel(clusterWith([""]), 3));
+  const external = { port: 9224, addresses: { n: { host: "lb", port: 6379 } } };
+  const found = { ...toTopology(copy, []), epoch: copy.epoch + 1, external };
+  expect(toTopology(adopt(elected(copy, 1), found), []).external).toEqual(external);
+});
+
+test.each([
+  ["the same ranges", { splitKeys: ["g"] }, "r"],
+  ["other ranges", { splitKeys: ["h"] }, "r-lost"],
+  ["as many hashed slots", { slots: 2 }, "r-lost"],
+])("a found Range table becomes the one that was declared meanwhile only with its ranges: %s", (_what, spec, name) => {
+  const { lost, found, restored } = lose((state) => put(withLevel(state, 3), "r", { splitKeys: ["g"] }));
+  const state = adopt(put(withLevel(restored, 3), "r", spec), found);
+  const record = [...state.tables.values()].find(({ table }) => table.hashSeed === identityOf(lost, "r"));
+  expect(record?.table.name.replace(/-\d+$/, "")).toBe(name);
+  expect(record).toMatchObject({ spec: { splitKeys: ["g"] }, table: { firstKeys: ["", "Zw=="], orderedKeys: true } });
+});

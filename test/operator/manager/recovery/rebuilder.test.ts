@@ -1,0 +1,73 @@
+import { afterEach, expect, test } from "vitest";
+import { HastyClock } from "../../../support/hasty-clock.ts";
+import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../../support/managers.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const playground = new Playground();
+afterEach(() => playground.stop());
+
+/** A cluster of two nodes with a table, whose manager and second node have stopped. */
+async function loseMetadata() {
+  const { manager } = await playground.manager(await playground.embedded());
+  const { url } = await waitForLeader([manager]);
+  const client = playground.client([{ url }]);
+  const [first, second] = [await playground.node([url], { name: "a" }), await playground.node([url], { name: "b" })];
+  await client.putCluster(putClusterRequest(2));
+  await client.putTable("orders", putTableRequest({ slots: 2 }));
+  await waitFor(() => [first, second].every(({ agent }) => agent.keeper.kept?.assignments.size === 1));
+  const { clusterId } = await client.status();
+  await manager.stop();
+  await second.agent.stop();
+  // The wait for other nodes is seven seconds of this clock.
+  const start = async (rebuildClusterId: string, store?: Awaited<ReturnType<Playground["embedded"]>>) => {
+    const options = { port: Number(new URL(url).port), rebuildClusterId, clock: new HastyClock(5), leaseTtlMs: 60_000 };
+    return await playground.manager(store ?? (await playground.embedded()), options);
+  };
+  const says = (text: string) =>
+    expect.poll(async () => (await client.status()).notes.join(), { timeout: 20_000 }).toContain(text);
+  return { url, client, first, second, clusterId, start, says };
+}
+
+test("sends and accepts nothing while a member is missing, also after a change of manager", async () => {
+  const { url, client, first, second, clusterId, start, says } = await loseMetadata();
+  const before = first.agent.current();
+  const { manager, store } = await start(clusterId);
+  await says("waiting for 1 of 2 nodes: b");
+  await manager.stop();
+  await start(clusterId, store);
+  await says("waiting for 1 of 2 nodes: b");
+  const refusal = { code: "ManagerSettling", message: expect.stringContaining("rebuilding the metadata") };
+  await expect(client.putTable("orders", putTableRequest({ slots: 2 }))).rejects.toMatchObject(refusal);
+  await expect(client.tables()).rejects.toMatchObject(refusal);
+  await expect(client.topology()).rejects.toMatchObject(refusal);
+  expect(await client.status()).toMatchObject({ isReady: false, isSettling: true });
+  expect(first.agent.current()).toBe(before);
+
+  // Its disk is lost, so an empty node takes its name.
+  const replacement = await playground.node([url], { name: "b" });
+  const after = await waitFor(() => replacement.agent.current());
+  expect(after.tables).toEqual(before?.tables);
+  expect((await client.node(second.nodeId)).state).toBe("retired");
+  expect(first.fatal).toEqual([]);
+});
+
+test("a mistyped id ends no node, binds no empty node, and is named", async () => {
+  const { url, first, clusterId, start, says } = await loseMetadata();
+  await start("f".repeat(32));
+  const empty = await playground.node([url], { name: "c" });
+  await empty.agent.admitted;
+  await says(`the nodes that call belong to cluster ${clusterId}, not ${"f".repeat(32)}`);
+  expect([first.fatal, empty.clusterId]).toEqual([[], undefined]);
+});
+
+test("a store that has a cluster is used as it is, and one of another cluster is refused", async () => {
+  const store = await playground.embedded();
+  const { manager } = await playground.manager(store);
+  const { clusterId = "" } = await waitForLeader([manager]);
+  await manager.stop();
+  await expect(playground.manager(store, { rebuildClusterId: "f".repeat(32) })).rejects.toMatchObject({
+    code: "WrongCluster",
+  });
+  const again = await waitForLeader([(await playground.manager(store, { rebuildClusterId: clusterId })).manager]);
+  expect(await playground.client([again]).putCluster(putClusterRequest(1))).toMatchObject({ clusterId });
+});

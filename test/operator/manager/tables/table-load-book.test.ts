@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+
+const keysOf = (play: ScriptedNodes) => [...play.session.loads().values()][0]?.keys;
+
+async function startFilled(): Promise<ScriptedNodes> {
+  const play = await ScriptedNodes.start(3);
+  play.keysPerSlot = 10;
+  await play.pass(1000);
+  return play;
+}
+
+test("a dead node's slots count once, before and after their failover", async () => {
+  const play = await startFilled();
+  play.node(0).pulse = "gone";
+  const seen = new Set<number | undefined>();
+  for (let ms = 0; ms < 5000; ms += 50) {
+    await play.pass(50);
+    seen.add(keysOf(play));
+  }
+  expect([play.leads[0], ...seen]).toEqual([0, 160]);
+});
+
+test("the figures stay while slots are between two leaders, and fall once all are led", async () => {
+  const play = await startFilled();
+  play.node(0).stepsDown = false;
+  await play.post("/v1/nodes/demo-nodes-0/hand-over");
+  play.keysPerSlot = 0;
+  await play.pass(1000);
+  expect(keysOf(play)).toBe(160);
+  play.node(0).stepsDown = true;
+  await play.pass(1000);
+  expect([play.leads[0], keysOf(play)]).toEqual([0, 0]);
+});
