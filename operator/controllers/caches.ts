@@ -23,9 +23,9 @@ import {
   STATEFUL_SETS,
 } from "../resources/kinds.ts";
 import type { OperatorRuntime } from "../runtime/operator-runtime.ts";
+import type { LiveBackup } from "./backup/core/named-backups.ts";
 import { type Claim, type LiveCluster, type Pod, trimPod } from "./core/cluster-observation.ts";
-import type { LiveBackup } from "./core/named-backups.ts";
-import type { LiveTable } from "./core/table-observation.ts";
+import type { LiveTable } from "./table/core/table-observation.ts";
 
 /** The kinds of children; a Secret's values are read in full, since all of these are ours. */
 const CHILD_KINDS: readonly Resource[] = [

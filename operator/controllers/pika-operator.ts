@@ -9,16 +9,16 @@ import { keyOf, namespaceOf } from "../kube/core/api-object.ts";
 import { ManagerClient } from "../manager/api/client.ts";
 import type { Controller } from "../runtime/controller.ts";
 import { OperatorRuntime, type OperatorRuntimeDeps } from "../runtime/operator-runtime.ts";
-import { BackupReconciler, type BackupReconcilerDeps } from "./backup-reconciler.ts";
+import { BackupReconciler, type BackupReconcilerDeps } from "./backup/reconciler.ts";
 import { Caches } from "./caches.ts";
-import { ClusterMetrics } from "./cluster-metrics.ts";
-import { ClusterObserver, clusterAsker } from "./cluster-observer.ts";
-import { ClusterReconciler } from "./cluster-reconciler.ts";
-import { MachineZoneReader } from "./machine-zones.ts";
+import { ClusterObserver, clusterAsker } from "./cluster/observer.ts";
+import { ClusterReconciler } from "./cluster/reconciler.ts";
 import { ManagerLooks } from "./manager-looks.ts";
 import { type ConnectManager, ManagerConnections } from "./manager-port.ts";
-import { OrphanVolumes } from "./orphan-volumes.ts";
-import { TableReconciler } from "./table-reconciler.ts";
+import { MachineZoneReader } from "./pods/machine-zones.ts";
+import { ClusterMetrics } from "./status/cluster-metrics.ts";
+import { TableReconciler } from "./table/reconciler.ts";
+import { OrphanVolumes } from "./volumes/orphan-volumes.ts";
 
 export interface PikaOperatorOptions {
   /** None: all. */

@@ -14,7 +14,7 @@ import { nodeOptions } from "../../node/options/node-options.ts";
 import { customResourceDefinitions } from "../../operator/api/v1alpha1/custom-resources.ts";
 import { readManifest } from "../../operator/api/v1alpha1/manifest.ts";
 import { nameOfTable } from "../../operator/api/v1alpha1/pika-table.ts";
-import { judgeMemory } from "../../operator/controllers/core/judge-memory.ts";
+import { judgeMemory } from "../../operator/controllers/status/core/judge-memory.ts";
 import { CHART, hasHelm, readObjects as readRendered, render } from "../chart/helm.ts";
 import { canRun } from "../support/not-run.ts";
 import { RedisServer } from "../support/redis-server.ts";

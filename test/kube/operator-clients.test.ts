@@ -1,7 +1,7 @@
 /** The operator on a real API server, with the chart's rights: TLS for clients, and the Secrets that applications connect by. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { textsOf } from "../../operator/controllers/certificate-reader.ts";
+import { textsOf } from "../../operator/controllers/tls/certificate-reader.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { base64 } from "../support/cluster-observations.ts";
 import { waitFor } from "../support/wait-for.ts";

@@ -2,7 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { sha256 } from "../../node/base/auth/mac.ts";
-import { textsOf } from "../../operator/controllers/certificate-reader.ts";
+import { textsOf } from "../../operator/controllers/tls/certificate-reader.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { base64 } from "../support/cluster-observations.ts";
 import { waitFor } from "../support/wait-for.ts";

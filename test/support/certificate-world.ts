@@ -10,7 +10,7 @@ import type {
   KnownAuthority,
   KnownCertificate,
   RoleFacts,
-} from "../../operator/controllers/core/certificate-facts.ts";
+} from "../../operator/controllers/tls/core/certificate-facts.ts";
 import {
   AUTHORITY_LIFE_MS,
   type AuthorityStep,
@@ -18,7 +18,7 @@ import {
   BACKDATED_MS,
   planCertificates,
   type RoleStep,
-} from "../../operator/controllers/core/plan-certificates.ts";
+} from "../../operator/controllers/tls/core/plan-certificates.ts";
 import type { CertificateRole } from "../../operator/resources/child-names.ts";
 
 const ROLES: readonly CertificateRole[] = ["etcd", "manager", "node", "operator"];

@@ -5,10 +5,10 @@ import type { MoveSummary } from "../../node/meta/api/moves-api.ts";
 import type { ClusterId } from "../../node/meta/ids.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { clusterSpec } from "../../operator/api/v1alpha1/pika-cluster.ts";
-import { type CertificateObservation, joinNames } from "../../operator/controllers/core/certificate-facts.ts";
 import type { ClusterObservation, LeadingManager, Pod } from "../../operator/controllers/core/cluster-observation.ts";
-import { AUTHORITY_LIFE_MS, CERTIFICATE_LIFE_MS } from "../../operator/controllers/core/plan-certificates.ts";
 import type { OperatorSettings } from "../../operator/controllers/core/settings.ts";
+import { type CertificateObservation, joinNames } from "../../operator/controllers/tls/core/certificate-facts.ts";
+import { AUTHORITY_LIFE_MS, CERTIFICATE_LIFE_MS } from "../../operator/controllers/tls/core/plan-certificates.ts";
 import { certificateNames, certificateRoles } from "../../operator/resources/certificates.ts";
 
 export const CLUSTER_ID = "0123456789abcdef0123456789abcdef";

@@ -1,14 +1,14 @@
 /** The pure half of consecutive reconciles of one PikaCluster whose pods are all ready: each sees the status of the last. */
 
+import { type ClusterPlan, planCluster } from "../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation, ClusterStatus } from "../../operator/controllers/core/cluster-observation.ts";
-import { reportCluster, type StatusInput } from "../../operator/controllers/core/cluster-status.ts";
-import { newsOfCluster } from "../../operator/controllers/core/news.ts";
-import { type ClusterPlan, planCluster } from "../../operator/controllers/core/plan-cluster.ts";
-import type { TablePlan } from "../../operator/controllers/core/plan-table.ts";
 import type { OperatorSettings } from "../../operator/controllers/core/settings.ts";
-import type { TableObservation, TableStatus } from "../../operator/controllers/core/table-observation.ts";
-import { reportTable } from "../../operator/controllers/core/table-status.ts";
 import { firstUnfinished } from "../../operator/controllers/core/task.ts";
+import { reportCluster, type StatusInput } from "../../operator/controllers/status/core/cluster-status.ts";
+import { newsOfCluster } from "../../operator/controllers/status/core/news.ts";
+import type { TablePlan } from "../../operator/controllers/table/core/plan-table.ts";
+import type { TableObservation, TableStatus } from "../../operator/controllers/table/core/table-observation.ts";
+import { reportTable } from "../../operator/controllers/table/core/table-status.ts";
 import { type Condition, withTransitionTimes } from "../../operator/kube/core/status-change.ts";
 import { base64, hashPassword, observe, readyPods, settings } from "./cluster-observations.ts";
 

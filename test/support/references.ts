@@ -17,7 +17,7 @@ import { nodeOptions } from "../../node/options/node-options.ts";
 import { observeNode } from "../../node/status/node-metrics.ts";
 import { observeQuotas } from "../../node/status/quota-metrics.ts";
 import { crdDocuments } from "../../operator/cli/crds.ts";
-import { ClusterMetrics } from "../../operator/controllers/cluster-metrics.ts";
+import { ClusterMetrics } from "../../operator/controllers/status/cluster-metrics.ts";
 import { Manager } from "../../operator/manager/manager.ts";
 import { managerOptions } from "../../operator/manager-options.ts";
 import { operatorOptions } from "../../operator/operator-options.ts";

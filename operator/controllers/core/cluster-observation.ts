@@ -19,8 +19,8 @@ import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
 import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
-import type { CertificateObservation } from "./certificate-facts.ts";
-import type { ClientTlsObservation, Issuance } from "./client-certificate-facts.ts";
+import type { CertificateObservation } from "../tls/core/certificate-facts.ts";
+import type { ClientTlsObservation, Issuance } from "../tls/core/client-certificate-facts.ts";
 import type { Unfinished } from "./task.ts";
 
 export type ClusterSpec = PikaCluster["spec"];

@@ -6,9 +6,9 @@ import { renderCommands } from "../../../diagnosis/commands.ts";
 import type { PreviousFinding } from "../../../diagnosis/facts.ts";
 import { describeFinding } from "../../../diagnosis/finding.ts";
 import { readFindings, readTableFindings } from "../../../diagnosis/read-findings.ts";
+import type { TableObservation } from "../../table/core/table-observation.ts";
 import type { ClusterObservation } from "../cluster-observation.ts";
 import type { ResourceKind } from "../reasons/condition-types.ts";
-import type { TableObservation } from "../table-observation.ts";
 import type { ReportedStatus } from "./notices.ts";
 import { type Route, routeFinding } from "./routing.ts";
 

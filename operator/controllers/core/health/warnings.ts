@@ -3,11 +3,11 @@
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { REASONS, rowOf } from "../../../diagnosis/reasons.ts";
 import { findSoleLeader } from "../../../diagnosis/rules/load.ts";
+import type { TableObservation } from "../../table/core/table-observation.ts";
 import type { ClusterObservation } from "../cluster-observation.ts";
 import { makeCondition, SUSPENDED } from "../conditions.ts";
 import { CONDITIONS, isConditionType } from "../reasons/condition-types.ts";
 import { reportedReason, reportedType } from "../reasons/reported-reason.ts";
-import type { TableObservation } from "../table-observation.ts";
 import { findingsOfCondition, formatFinding, formatFindings, type Health, type ShownFinding } from "./health.ts";
 import { joinReports, keepConditions, type Notice, type Report, type ReportedStatus } from "./notices.ts";
 import { DEGRADED } from "./routing.ts";

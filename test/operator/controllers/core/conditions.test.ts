@@ -10,8 +10,8 @@ import {
   type ProgressInput,
   progressConditions,
 } from "../../../../operator/controllers/core/conditions.ts";
-import { judgeRefusal } from "../../../../operator/controllers/core/plan-table.ts";
 import { retry } from "../../../../operator/controllers/core/task.ts";
+import { judgeRefusal } from "../../../../operator/controllers/table/core/plan-table.ts";
 import { type Condition, withTransitionTimes } from "../../../../operator/kube/core/status-change.ts";
 
 const brief = { kind: "Away", isBrief: true };

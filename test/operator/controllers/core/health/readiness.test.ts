@@ -3,9 +3,9 @@
 import { describe, expect, test } from "vitest";
 import type { NodeReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
-import { planTable } from "../../../../../operator/controllers/core/plan-table.ts";
-import type { TableObservation } from "../../../../../operator/controllers/core/table-observation.ts";
 import { firstUnfinished, retry } from "../../../../../operator/controllers/core/task.ts";
+import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
+import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
 import {
   CLUSTER_ID,
   hashPassword,

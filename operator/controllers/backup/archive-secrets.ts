@@ -1,0 +1,71 @@
+/** Reads the Secrets that open an archive, and checks them before a pod is started with them. */
+
+import { sha256 } from "../../../node/base/auth/mac.ts";
+import { type ArchiveLocation, CREDENTIAL_KEYS, OPTIONAL_CREDENTIAL_KEYS } from "../../api/v1alpha1/backup.ts";
+import type { KubeObject } from "../../kube/core/api-object.ts";
+import type { SecretReader } from "../../kube/secret-reader.ts";
+import { type Unfinished, waitFor } from "../core/task.ts";
+import { findPemFault } from "../tls/core/pem-fault.ts";
+
+interface SecretsCall {
+  /** The PikaCluster or PikaTable whose pod gets them. */
+  readonly owner: KubeObject;
+  /** Where the location is in a spec, for messages. */
+  readonly field: string;
+  readonly secrets: Pick<SecretReader, "read">;
+  readonly signal: AbortSignal;
+}
+
+interface Needed {
+  readonly field: string;
+  readonly name: string | undefined;
+  readonly keys: readonly string[];
+  readonly optionalKeys?: readonly string[];
+  readonly findFault: (text: string) => string | undefined;
+}
+
+/** A hash of the values that the pod gets, or what is wrong with them. Throws as the client does. */
+export async function hashArchiveSecrets(
+  { credentialsSecretRef, caSecretRef }: ArchiveLocation,
+  { owner, field, secrets, signal }: SecretsCall,
+): Promise<string | Unfinished> {
+  const { namespace = "", uid = "" } = owner.metadata;
+  const needed: Needed[] = [
+    {
+      field: `${field}.credentialsSecretRef`,
+      name: credentialsSecretRef?.name,
+      keys: CREDENTIAL_KEYS,
+      optionalKeys: OPTIONAL_CREDENTIAL_KEYS,
+      findFault: findCredentialFault,
+    },
+    {
+      field: `${field}.caSecretRef`,
+      name: caSecretRef?.name,
+      keys: [caSecretRef?.key ?? ""],
+      findFault: (text) => findPemFault(text, "certificate"),
+    },
+  ];
+  // The UID salts the hash, which everybody who can read the pod sees.
+  const values = [uid];
+  for (const { field, name, keys, optionalKeys = [], findFault } of needed) {
+    if (name === undefined) continue;
+    const secret = await secrets.read(namespace, name, { signal });
+    if (!secret) return waitFor("SecretNotFound", `${field}: there is no Secret ${name}`);
+    for (const key of [...keys, ...optionalKeys]) {
+      const value = secret.data?.[key] ?? "";
+      values.push(value);
+      if (value === "" && optionalKeys.includes(key)) continue;
+      if (value === "") return waitFor("SecretNotFound", `${field}: Secret ${name} has no value for the key ${key}`);
+      const fault = findFault(Buffer.from(value, "base64").toString("latin1"));
+      if (fault) return waitFor("SecretInvalid", `${field}: the value of ${key} in Secret ${name} ${fault}`);
+    }
+  }
+  return sha256(values.join("\n")).slice(0, 32);
+}
+
+/** The store would only answer that the signature is wrong. */
+function findCredentialFault(text: string): string | undefined {
+  return /[\n\r\0]/.test(text)
+    ? "has a line break or a null byte: write it with `printf %s` or --from-literal"
+    : undefined;
+}

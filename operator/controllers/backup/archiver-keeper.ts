@@ -1,0 +1,131 @@
+/**
+ * Keeps a cluster's archiver running, and declares its PikaBackups to the managers. Whatever stands in the way is
+ * returned for the backup's own conditions: it never stops the rest of a reconcile, and never affects `Ready`.
+ * An archiver that runs is left as it is while its Secrets are missing or invalid.
+ */
+
+import { messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { BACKUP_SINCE, type BackupSpec } from "../../api/v1alpha1/backup.ts";
+import { statusOf } from "../../kube/api-error.ts";
+import { controllerUidOf, keyOf } from "../../kube/core/api-object.ts";
+import { archiverChildren } from "../../resources/archiver.ts";
+import { nameOf } from "../../resources/child-names.ts";
+import { type ClusterBlueprint, runsAtLeast } from "../../resources/cluster-blueprint.ts";
+import { inheritedOf } from "../../resources/inherited-metadata.ts";
+import { DEPLOYMENTS, PIKA_BACKUPS, SERVICE_ACCOUNTS } from "../../resources/kinds.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
+import { applyChildren, ownerOf, refusalOf } from "../child-applier.ts";
+import type { ClusterObservation } from "../core/cluster-observation.ts";
+import { retry, type Unfinished, waitFor } from "../core/task.ts";
+import { describeForbidden } from "../forbidden.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import { podsOf } from "../pods/core/node-sets.ts";
+import { hashArchiveSecrets } from "./archive-secrets.ts";
+import type { ArchiverFacts, Deployment } from "./core/backup-status.ts";
+import { planHolds } from "./core/named-backups.ts";
+
+export interface ArchiverCall {
+  readonly runtime: Pick<OperatorRuntime, "children" | "isLeading">;
+  readonly caches: NamespaceCaches;
+  /** Undefined while the cluster's spec is refused. */
+  readonly blueprint: ClusterBlueprint | undefined;
+  readonly connect: () => ManagerPort | undefined;
+  readonly signal: AbortSignal;
+}
+
+const NO_DEFINITION: Unfinished = {
+  kind: "Wait",
+  reason: "DefinitionMissing",
+  message: "the CustomResourceDefinition pikabackups.pika.io is not installed: apply the output of `pika crds`",
+};
+
+/** Undefined for a cluster without `spec.backup`. */
+export async function keepArchiver(
+  observation: ClusterObservation,
+  call: ArchiverCall,
+): Promise<ArchiverFacts | undefined> {
+  const { live, spec } = observation;
+  const { caches } = call;
+  const { namespace, name = "" } = live.metadata;
+  const { backup } = spec;
+  const fault = await (backup ? run(observation, backup, call) : remove(observation, call)).catch(describeFailure);
+  if (!backup) return undefined;
+  return {
+    fault,
+    holdFault: await hold(observation, call),
+    deployment: caches.children.get(DEPLOYMENTS.plural)?.get(namespace, nameOf(name, "archiver")) as
+      | Deployment
+      | undefined,
+    pods: podsOf({ pods: caches.pods.byIndex(BY_CLUSTER, keyOf(live)) }, "archiver"),
+  };
+}
+
+function describeFailure(error: unknown): Unfinished {
+  if (!(error instanceof OperatingError)) throw error;
+  return refusalOf(error) ?? retry("Failed", messageOf(error));
+}
+
+async function run(
+  { live }: ClusterObservation,
+  backup: BackupSpec,
+  call: ArchiverCall,
+): Promise<Unfinished | undefined> {
+  const { runtime, caches, blueprint, signal } = call;
+  if (!blueprint || !runtime.isLeading) return undefined;
+  if (!runsAtLeast(blueprint, BACKUP_SINCE)) {
+    const message = `spec.backup needs version ${BACKUP_SINCE}, and the cluster runs ${blueprint.version}: set spec.version`;
+    return waitFor("NotSupported", message);
+  }
+  const store = caches.children.get(DEPLOYMENTS.plural);
+  const forbidden = store && describeForbidden(DEPLOYMENTS, store);
+  if (forbidden) return forbidden;
+  const hash = await hashArchiveSecrets(backup, { owner: live, field: "spec.backup", secrets: caches.secrets, signal });
+  if (typeof hash !== "string") return hash;
+  // Until a manager has led, the Secrets that the pod mounts may not exist.
+  if (live.status?.epoch === undefined) return undefined;
+  const { trouble } = await applyChildren(archiverChildren(blueprint, backup, hash), {
+    writer: runtime.children,
+    caches,
+    owner: ownerOf(live),
+    inherited: inheritedOf(blueprint.spec),
+    isOwnerThere: async () => true,
+    signal,
+  });
+  return trouble;
+}
+
+/** Looks only at the caches, so a cluster that never had an archiver costs no request. */
+async function remove(
+  { live }: ClusterObservation,
+  { runtime, caches, blueprint, signal }: ArchiverCall,
+): Promise<undefined> {
+  if (!blueprint || !runtime.isLeading) return;
+  for (const resource of [DEPLOYMENTS, SERVICE_ACCOUNTS]) {
+    const store = caches.children.get(resource.plural);
+    const child = store?.get(blueprint.namespace, nameOf(blueprint.name, "archiver"));
+    if (!store || !child || controllerUidOf(child) !== live.metadata.uid || child.metadata.deletionTimestamp) continue;
+    await runtime.children.remove(child, { owner: ownerOf(live), resource, store, signal }).catch((error) => {
+      // It has changed meanwhile, which comes as an event.
+      if (statusOf(error) !== 409) throw error;
+    });
+  }
+}
+
+/** Why PikaBackups do not work, if they do not. */
+async function hold({ live, manager }: ClusterObservation, call: ArchiverCall): Promise<Unfinished | undefined> {
+  const { backups } = call.caches;
+  const forbidden = describeForbidden(PIKA_BACKUPS, backups);
+  // An empty list would release the backups of objects that the operator cannot see.
+  if (forbidden) return { ...forbidden, message: `retention is paused, because ${forbidden.message}` };
+  const isListed = backups.hasSynced || backups.isUndefined;
+  const known =
+    manager.kind === "Leads" && manager.cluster.clusterId === live.status?.clusterID ? manager.backups : undefined;
+  const wanted = isListed && known && planHolds(backups.byIndex(BY_CLUSTER, keyOf(live)), live, known);
+  try {
+    if (wanted && call.runtime.isLeading) await call.connect()?.holdBackups(wanted);
+  } catch (error) {
+    return describeFailure(error);
+  }
+  return backups.isUndefined ? NO_DEFINITION : undefined;
+}

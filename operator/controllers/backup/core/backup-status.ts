@@ -1,0 +1,119 @@
+/** `status.backup` of a PikaCluster and its conditions, from the manager's word and the archiver's pod. Pure. */
+
+import type { V1Deployment } from "@kubernetes/client-node";
+import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import type { BackupStatus } from "../../../../node/meta/api/backup-api.ts";
+import type { KubeObject, Wire } from "../../../kube/core/api-object.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import { findRefusalOf } from "../../cluster/core/spec-parts.ts";
+import type { ClusterObservation, ClusterStatus, Pod } from "../../core/cluster-observation.ts";
+import { makeCondition, SUSPENDED, type Why } from "../../core/conditions.ts";
+import { findingsOfCondition, formatFindings, healthOfCluster } from "../../core/health/health.ts";
+import { reportedReason } from "../../core/reasons/reported-reason.ts";
+import type { Unfinished } from "../../core/task.ts";
+import { diagnosePod } from "../../pods/core/diagnose-pods.ts";
+
+export const BACKUP_HEALTHY = "BackupHealthy";
+export const NAMED_BACKUPS_DISABLED = "NamedBackupsDisabled";
+
+export type Deployment = KubeObject & Pick<Wire<V1Deployment>, "status">;
+
+export interface ArchiverFacts {
+  /** Why the archiver cannot be created or updated. */
+  readonly fault: Unfinished | undefined;
+  /** Why PikaBackups do not work. */
+  readonly holdFault: Unfinished | undefined;
+  readonly deployment: Deployment | undefined;
+  readonly pods: readonly Pod[];
+}
+
+/** The window's end moves all the time, and each move would be a write. */
+const WINDOW_STEP_MS = 60_000;
+
+export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatus, "backup"> {
+  const before = observation.live.status?.backup;
+  if (!observation.spec.backup) return {};
+  const said = saidOf(observation);
+  if (!said) return dropAbsent({ backup: before });
+  const { restorableFromMs, restorableUntilMs, lastBaseCopyMs } = said;
+  // Rounded inwards, so that both times can be restored.
+  const fromMs = Math.ceil((restorableFromMs ?? Number.NaN) / 1000) * 1000;
+  const untilMs = Math.floor((restorableUntilMs ?? Number.NaN) / 1000) * 1000;
+  const isNear = (nowMs: number, written = ""): boolean => {
+    const movedMs = nowMs - Date.parse(written);
+    return movedMs >= 0 && movedMs < WINDOW_STEP_MS;
+  };
+  const isKept = isNear(fromMs, before?.restorableFrom) && isNear(untilMs, before?.restorableUntil);
+  const window = isKept
+    ? { restorableFrom: before?.restorableFrom, restorableUntil: before?.restorableUntil }
+    : fromMs <= untilMs && { restorableFrom: timeText(fromMs), restorableUntil: timeText(untilMs) };
+  const backup = dropAbsent({
+    ...window,
+    lastBaseCopyTime: lastBaseCopyMs === undefined ? undefined : timeText(lastBaseCopyMs),
+  });
+  return Object.keys(backup).length === 0 ? {} : { backup };
+}
+
+/** RFC 3339, in whole seconds. */
+export function timeText(timeMs: number): string {
+  return `${new Date(timeMs).toISOString().slice(0, 19)}Z`;
+}
+
+/** Undefined while no manager knows. */
+function saidOf({ manager }: ClusterObservation): BackupStatus | undefined {
+  const said = manager.kind === "Leads" ? manager.status.backup : undefined;
+  return said?.health === "unknown" ? undefined : said;
+}
+
+export function backupConditions(observation: ClusterObservation, facts: ArchiverFacts | undefined): Condition[] {
+  if (!observation.spec.backup) return [];
+  const disabled = facts?.holdFault && makeCondition(NAMED_BACKUPS_DISABLED, true, facts.holdFault);
+  return [judgeHealth(observation, facts), ...(disabled ? [disabled] : [])];
+}
+
+function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | undefined): Condition {
+  const { live, spec, manager } = observation;
+  const condition = (status: Condition["status"], why: Why) => makeCondition(BACKUP_HEALTHY, status, why);
+  if (spec.suspend) return condition("Unknown", { reason: SUSPENDED, message: "the cluster is suspended" });
+  const fault = facts?.fault ?? findRefusalOf(observation.refused, "backup");
+  if (fault) return condition("False", fault);
+  const said = saidOf(observation);
+  // The released reasons of this condition are the archiver's codes, so findings decide only while it reports no problem.
+  const findings = said?.problem ? [] : findingsOfCondition(healthOfCluster(observation), BACKUP_HEALTHY);
+  if (findings[0])
+    return condition("False", { reason: reportedReason(findings[0].reason), message: formatFindings(findings) });
+  if (said?.health === "healthy")
+    return condition("True", { reason: "Archiving", message: `archiving to ${spec.backup?.url}` });
+  const broken = facts && diagnoseArchiver(facts);
+  if (broken) return condition("False", broken);
+  if (said?.problem) {
+    const { reason, message } = said.problem;
+    const why = { reason: reportedReason(reason), message };
+    return condition(said.health === "failing" ? "False" : "Unknown", why);
+  }
+  const before = live.status?.conditions?.find(({ type }) => type === BACKUP_HEALTHY);
+  if (manager.kind === "Away") {
+    return (
+      (manager.isBrief && before) || condition("Unknown", { reason: "ManagerUnavailable", message: manager.message })
+    );
+  }
+  const isSettling = manager.status.backup !== undefined;
+  return (
+    (isSettling && before) ||
+    condition("Unknown", { reason: "Applying", message: "the managers have not applied spec.backup yet" })
+  );
+}
+
+function diagnoseArchiver({ deployment, pods }: ArchiverFacts): Why | undefined {
+  const refusal = deployment?.status?.conditions?.find(
+    ({ type, status }) => type === "ReplicaFailure" && status === "True",
+  );
+  if (refusal) {
+    return {
+      reason: "PodsRefused",
+      message: `Deployment ${deployment?.metadata.name} cannot create its pod: ${refusal.message}`,
+    };
+  }
+  const staying = pods.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+  return staying.map(diagnosePod).find((diagnosis) => diagnosis !== undefined);
+}

@@ -1,0 +1,122 @@
+/** PikaBackups: which of them the managers must hold, and the status of each. Pure. */
+
+import type { z } from "zod";
+import { isSameData } from "../../../../node/base/plain-data.ts";
+import {
+  type BackupRequest,
+  MAX_NAMED_BACKUPS,
+  type NamedBackup,
+  type NamedBackupsReply,
+} from "../../../../node/meta/api/backup-api.ts";
+import { namedBackupSpec, type namedBackupStatus } from "../../../api/v1alpha1/pika-backup.ts";
+import type { KubeObject } from "../../../kube/core/api-object.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import type { LiveCluster } from "../../core/cluster-observation.ts";
+import { progressConditions } from "../../core/conditions.ts";
+import { strangeSpec } from "../../core/spec-fault.ts";
+import { fail, retry, type Unfinished, waitFor } from "../../core/task.ts";
+import { sizeText } from "../../status/core/usage.ts";
+import { BACKUP_HEALTHY } from "./backup-status.ts";
+
+type BackupStatus = Omit<z.infer<typeof namedBackupStatus>, "conditions"> & {
+  readonly conditions?: readonly Condition[];
+};
+
+export interface LiveBackup extends KubeObject {
+  readonly spec: { readonly clusterRef?: { readonly name?: string }; readonly tables?: string[] };
+  readonly status?: BackupStatus;
+}
+
+/** Whether it was taken of an earlier cluster of the name. It stays in that cluster's archive, which nobody prunes. */
+export function isOfOtherCluster({ status }: LiveBackup, cluster: LiveCluster | undefined): boolean {
+  return status?.clusterID !== undefined && status.clusterID !== cluster?.status?.clusterID;
+}
+
+/** The backups that the cluster holds: the oldest, up to the managers' limit. */
+function listHeld(backups: readonly LiveBackup[], cluster: LiveCluster): LiveBackup[] {
+  const ageOf = ({ metadata }: LiveBackup): string => `${metadata.creationTimestamp} ${metadata.uid}`;
+  return backups
+    .filter((backup) => !isOfOtherCluster(backup, cluster))
+    .toSorted((a, b) => (ageOf(a) < ageOf(b) ? -1 : 1))
+    .slice(0, MAX_NAMED_BACKUPS);
+}
+
+/** The complete list to declare; undefined if the managers have it. */
+export function planHolds(
+  backups: readonly LiveBackup[],
+  cluster: LiveCluster,
+  known: NamedBackupsReply,
+): BackupRequest[] | undefined {
+  const wanted = listHeld(backups, cluster).map(({ metadata: { uid = "", name = "" }, spec: { tables } }) => ({
+    id: uid,
+    name,
+    ...(tables && { tables }),
+  }));
+  const idsOf = (list: readonly BackupRequest[]): string[] => list.map(({ id }) => id).toSorted();
+  const isDeclared =
+    known.isHeldKnown && isSameData(idsOf(wanted), idsOf(known.backups.filter(({ isHeld }) => isHeld)));
+  return isDeclared ? undefined : wanted;
+}
+
+export interface BackupObservation {
+  readonly live: LiveBackup;
+  readonly cluster: LiveCluster | undefined;
+  /** The PikaBackups of the cluster, including this one. */
+  readonly siblings: readonly LiveBackup[];
+  /** What the cluster's managers say of it, if they answer and know it. */
+  readonly known: NamedBackup | undefined;
+  readonly deadlineMs: number;
+  readonly nowMs: number;
+}
+
+export function backupStatusOf(observation: BackupObservation): BackupStatus {
+  const { live, cluster, known, deadlineMs, nowMs } = observation;
+  const { conditions: before, observedGeneration: _, ...previous } = live.status ?? {};
+  const generation = live.metadata.generation ?? 0;
+  const { state, timeMs, sizeBytes = 0 } = known ?? {};
+  const facts =
+    state === "ready" && timeMs !== undefined
+      ? {
+          time: new Date(timeMs).toISOString(),
+          clusterID: cluster?.status?.clusterID,
+          sizeBytes,
+          size: sizeText(sizeBytes),
+        }
+      : previous;
+  // A backup is in the archive whether or not its cluster runs. Only the archiver can say that it is lost.
+  const unfinished = findFailure(observation) ?? (facts.time === undefined ? findWait(observation) : undefined);
+  const done = { reason: "Ready", message: `the moment ${facts.time} can be restored` } as const;
+  // A first base copy takes as long as the data need.
+  const isCopying = findHealth(cluster)?.reason === "FirstBaseCopy";
+  const progress = { before, generation, unfinished, nowMs, deadlineMs, progressedMs: isCopying ? nowMs : 0, done };
+  return { observedGeneration: generation, ...facts, conditions: progressConditions(progress) };
+}
+
+function findHealth(cluster: LiveCluster | undefined): Condition | undefined {
+  return cluster?.status?.conditions?.find(({ type }) => type === BACKUP_HEALTHY);
+}
+
+function findFailure({ live, known }: BackupObservation): Unfinished | undefined {
+  const parsed = namedBackupSpec.safeParse(live.spec);
+  if (!parsed.success) return strangeSpec(parsed.error);
+  if (known?.state === "failed") return fail("BackupFailed", known.problem?.message ?? "the archiver's log says why");
+  const earlier = live.status?.conditions?.find(({ reason }) => reason === "BackupFailed");
+  return earlier && known?.state !== "ready" ? fail("BackupFailed", earlier.message) : undefined;
+}
+
+function findWait({ live, cluster, siblings, known }: BackupObservation): Unfinished {
+  const name = live.spec.clusterRef?.name;
+  if (!cluster) return waitFor("ClusterNotFound", `spec.clusterRef.name: there is no PikaCluster ${name}`);
+  if ((cluster.spec as { readonly backup?: unknown }).backup === undefined) {
+    return waitFor(
+      "BackupNotConfigured",
+      `PikaCluster ${name} has no spec.backup: set it, so that there is an archive`,
+    );
+  }
+  if (!listHeld(siblings, cluster).some(({ metadata }) => metadata.uid === live.metadata.uid)) {
+    return waitFor("TooManyBackups", `a cluster can have ${MAX_NAMED_BACKUPS} PikaBackups: delete older ones`);
+  }
+  const health = findHealth(cluster);
+  const cause = known?.problem?.message ?? (health && health.status !== "True" ? health.message : undefined);
+  return retry("WaitingForArchive", cause ?? "waiting for the archive to reach this moment");
+}

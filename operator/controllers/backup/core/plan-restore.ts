@@ -1,0 +1,186 @@
+/**
+ * `spec.restore` of a PikaTable: whether the table may be created for it, what becomes of its Job, and its progress.
+ * The managers say when a restore has finished, and the status remembers it. Either keeps it from running again, so the
+ * Job's own state decides nothing. Pure.
+ */
+
+import type { V1Job } from "@kubernetes/client-node";
+import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import type { RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { archiveOfRestore, NO_ARCHIVE_FAULT } from "../../../api/v1alpha1/backup.ts";
+import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
+import type { KubeObject, Wire } from "../../../kube/core/api-object.ts";
+import { INPUT_HASH } from "../../../resources/child-names.ts";
+import type { Pod } from "../../core/cluster-observation.ts";
+import { fail, retry, type Unfinished } from "../../core/task.ts";
+import { diagnosePod, lastLineOf, MISSING_MS } from "../../pods/core/diagnose-pods.ts";
+import { endOf } from "../../pods/core/pod-ends.ts";
+import {
+  awaitsRestore,
+  type LiveTable,
+  type TableObservation,
+  type TableStatus,
+} from "../../table/core/table-observation.ts";
+import { timeText } from "./backup-status.ts";
+
+export type Job = KubeObject & Pick<Wire<V1Job>, "status">;
+
+export const RESTORING = "Restoring";
+const RESTORE_FAILED = "RestoreFailed";
+/** The exit code of `pika restore` if the same command cannot succeed. */
+const PERMANENT_FAILURE = 2;
+/** Each poll may write the progress. */
+const PROGRESS_POLL_MS = 2000;
+/** The Job stays this long after the restore, for its log. */
+const KEEP_JOB_MS = 600_000;
+/** A Job that has ended is replaced if the managers have not seen the restore finish after this time. */
+const ENDED_JOB_MS = 30_000;
+
+/** Whether the operator has to run a restore, or go on running it. */
+export function isRestoreDue({ live }: TableObservation, known: TableReply | undefined): boolean {
+  return awaitsRestore(live) && known?.restore?.state !== "restored";
+}
+
+/** The field for the managers. They close only a new table, and one that is created again after its restore stays open. */
+export function restoreMarkOf(
+  { live, spec }: TableObservation,
+  known: TableReply | undefined,
+): { readonly restore?: true } {
+  const isMarked = known
+    ? spec.restore !== undefined && (known.spec.restore === true || isRebuilt(live, known))
+    : awaitsRestore(live);
+  return isMarked ? { restore: true } : {};
+}
+
+/** Whether the managers found the table on the nodes after they had lost their metadata, and its restore had begun before. */
+function isRebuilt({ status }: LiveTable, known: TableReply): boolean {
+  return known.owner === "" && status?.restore !== undefined;
+}
+
+/** Why the spec must not be sent to the managers. */
+export function findRestoreFault(observation: TableObservation, known: TableReply | undefined): Unfinished | undefined {
+  const { live, spec, cluster } = observation;
+  if (!spec.restore || !awaitsRestore(live)) return undefined;
+  if (known && isOtherTable(observation, known)) {
+    const message = `spec.restore: the cluster already has a table ${known.name}, and a restore only fills a new one: use another table name, or remove spec.restore to adopt the table as it is`;
+    return fail("Immutable", message);
+  }
+  const parsed = specInForce(cluster);
+  const lacksArchive = parsed && isRestoreDue(observation, known) && !archiveOfRestore(spec.restore, parsed.backup);
+  return lacksArchive ? fail("InvalidSpec", `spec.restore.url ${NO_ARCHIVE_FAULT}`) : undefined;
+}
+
+/** Whether an existing table is not what this restore makes. A PikaTable that is created again adopts its own result. */
+function isOtherTable({ live, spec }: TableObservation, known: TableReply): boolean {
+  if (known.restore === undefined) return known.spec.restore !== true && !isRebuilt(live, known);
+  if (known.restore.state === "restoring" || known.owner === live.metadata.uid) return false;
+  const { time } = spec.restore ?? {};
+  const restoredMs = known.restore.progress?.timeMs;
+  return time !== undefined && restoredMs !== undefined && Date.parse(time) !== restoredMs;
+}
+
+export interface JobFacts {
+  readonly job: Job | undefined;
+  /** Also those of an earlier Job. */
+  readonly pods: readonly Pod[];
+}
+
+export function planJob({ job, pods }: JobFacts, wanted: KubeObject, nowMs: number): "create" | "remove" | undefined {
+  // The pod of an earlier Job may still write.
+  if (!job)
+    return pods.every(({ status }) => status?.phase === "Succeeded" || status?.phase === "Failed")
+      ? "create"
+      : undefined;
+  if (job.metadata.annotations?.[INPUT_HASH] !== wanted.metadata.annotations?.[INPUT_HASH]) return "remove";
+  const end = job.status?.conditions?.find(({ type, status }) => /^(Complete|Failed)$/.test(type) && status === "True");
+  return end && nowMs - Date.parse(end.lastTransitionTime ?? "") > ENDED_JOB_MS ? "remove" : undefined;
+}
+
+/** Whether the Job of a restore that is no longer due can be deleted. */
+export function isJobSpent({ live, spec, nowMs }: TableObservation): boolean {
+  return !spec.restore || nowMs - Date.parse(live.status?.restore?.completionTime ?? "") > KEEP_JOB_MS;
+}
+
+/** What a restore that is due waits for. */
+export function judgeRestore(said: RestoreStatus | undefined, { job, pods }: JobFacts, nowMs: number): Unfinished {
+  const running = (message: string) => retry(RESTORING, message, PROGRESS_POLL_MS);
+  if (!job)
+    return running(
+      pods.length > 0 ? `waiting for the earlier pod ${pods[0]?.metadata.name} to stop` : "creating the Job",
+    );
+  const createdMs = Date.parse(job.metadata.creationTimestamp ?? "");
+  // What an earlier Job reported may be why this one replaced it.
+  const { progress, reportedMs = 0 } =
+    said && (said.reportedMs ?? 0) >= createdMs ? said : ({} as Partial<RestoreStatus>);
+  const pod = pods.findLast(({ metadata }) => metadata.deletionTimestamp === undefined);
+  const { state, lastState } = mainStatusOf(pod) ?? {};
+  const ended = state?.terminated ?? lastState?.terminated;
+  const hasResumed = state?.running !== undefined && reportedMs > Date.parse(ended?.finishedAt ?? "") + 1000;
+  const failure = pod && ended && ended.exitCode !== 0 && !hasResumed ? describeEnd(pod, ended.message) : undefined;
+  const cause = progress?.problem?.message ?? failure;
+  if (cause !== undefined) {
+    const message = `Job ${job.metadata.name} failed and is retried: ${cause}`;
+    return ended?.exitCode === PERMANENT_FAILURE
+      ? fail(RESTORE_FAILED, message)
+      : retry(RESTORE_FAILED, message, PROGRESS_POLL_MS);
+  }
+  const diagnosis = pod && diagnosePod(pod);
+  if (diagnosis) return retry(diagnosis.reason, diagnosis.message, PROGRESS_POLL_MS);
+  if (pods.length === 0 && !progress && nowMs - createdMs > MISSING_MS) {
+    const { name } = job.metadata;
+    return retry("PodsRefused", `Job ${name} has no pod: kubectl describe job ${name} says why`, PROGRESS_POLL_MS);
+  }
+  if (progress?.timeMs === undefined) return running(`Job ${job.metadata.name} is starting`);
+  return running(`restoring the moment ${new Date(progress.timeMs).toISOString()}; status.restore shows the progress`);
+}
+
+function mainStatusOf(pod: Pod | undefined) {
+  return pod?.status?.containerStatuses?.find(({ name }) => name === "restore");
+}
+
+function describeEnd(pod: Pod, output = ""): string {
+  const status = mainStatusOf(pod);
+  return (status && endOf(pod, status)?.message) || lastLineOf(output) || `the log of ${pod.metadata.name} says why`;
+}
+
+/** A restore that somebody started with `pika restore` closes the table, too. */
+export function findOtherRestore(known: TableReply | undefined): Unfinished | undefined {
+  if (known?.restore?.state !== "restoring") return undefined;
+  const message = "the table is closed until a `pika restore` that the operator does not run has completed";
+  return retry(RESTORING, message, PROGRESS_POLL_MS);
+}
+
+/** @param known undefined unless the managers have the table for this PikaTable. */
+export function restorePartOf(
+  { live, spec, nowMs }: TableObservation,
+  known: TableReply | undefined,
+  unfinished: Unfinished | undefined,
+): Pick<TableStatus, "restore"> {
+  const before = live.status?.restore;
+  if (before?.completionTime !== undefined) return { restore: before };
+  if (!spec.restore) return {};
+  if (!known?.restore) return dropAbsent({ restore: before });
+  const { state, progress, finishedMs = nowMs } = known.restore;
+  const time = progress?.timeMs === undefined ? before?.time : new Date(progress.timeMs).toISOString();
+  const keys = progress?.keyCount ?? before?.keys;
+  if (state === "restored") {
+    return {
+      restore: dropAbsent({
+        phase: "Completed",
+        time,
+        percent: 100,
+        keys,
+        completionTime: timeText(finishedMs),
+      } as const),
+    };
+  }
+  const isFailing = unfinished?.reason === RESTORE_FAILED;
+  const isRunning = !isFailing && progress?.timeMs !== undefined && progress.problem === undefined;
+  const percent = progress?.totalBytes
+    ? Math.min(99, Math.floor((100 * progress.doneBytes) / progress.totalBytes))
+    : before?.percent;
+  const rate = isRunning && { bytesPerSecond: progress.bytesPerSecond, secondsLeft: progress.secondsLeft };
+  const phase = isFailing ? "Failing" : isRunning ? "Running" : "Pending";
+  return { restore: dropAbsent({ phase, time, percent, keys, ...rate } as const) };
+}

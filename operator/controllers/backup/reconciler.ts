@@ -1,0 +1,82 @@
+/**
+ * Writes the status of a PikaBackup from what the managers say. The cluster's reconciler declares the backups to them.
+ * A PikaBackup has no finalizer: deleting it only lets retention delete the backup.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
+import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
+import { type KubeObject, keyOf, namespaceOf, objectKey } from "../../kube/core/api-object.ts";
+import type { ObjectStore } from "../../kube/object-store.ts";
+import { PIKA_BACKUPS } from "../../resources/kinds.ts";
+import type { ReconcileResult, Reconciler } from "../../runtime/controller.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import { BY_CLUSTER, type Caches } from "../caches.ts";
+import type { ClusterObserver } from "../cluster/observer.ts";
+import type { LiveCluster } from "../core/cluster-observation.ts";
+import { POLL_MS } from "../core/task.ts";
+import type { ManagerLooks } from "../manager-looks.ts";
+import { newsOfProgress } from "../status/core/news.ts";
+import { tableDeadlineMs } from "../table/core/table-status.ts";
+import { backupStatusOf, isOfOtherCluster, type LiveBackup } from "./core/named-backups.ts";
+
+export interface BackupReconcilerDeps {
+  readonly runtime: OperatorRuntime;
+  readonly caches: Caches;
+  readonly observer: ClusterObserver;
+  readonly looks: ManagerLooks;
+  readonly clock: Clock;
+}
+
+/** A backup that is ready or has failed rarely changes. */
+const FINISHED_POLL_MS = 60_000;
+
+export class BackupReconciler implements Reconciler {
+  readonly #deps: BackupReconcilerDeps;
+
+  constructor(deps: BackupReconcilerDeps) {
+    this.#deps = deps;
+  }
+
+  async reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
+    const { runtime, caches, looks, clock } = this.#deps;
+    const { backups, clusters } = caches.of(namespaceOf(key));
+    const live = backups.byKey(key);
+    if (!live || live.metadata.deletionTimestamp !== undefined) return {};
+    const clusterKey = objectKey(live.metadata.namespace, live.spec.clusterRef?.name ?? "");
+    const cluster = clusters.byKey(clusterKey);
+    const known = cluster && (await this.#ask(live, cluster, signal));
+    const siblings = live.status?.time === undefined ? backups.byIndex(BY_CLUSTER, clusterKey) : [];
+    const deadlineMs = tableDeadlineMs(cluster);
+    const status = backupStatusOf({ live, cluster, siblings, known, deadlineMs, nowMs: clock.wallMs() });
+    const store = backups as unknown as ObjectStore<KubeObject>;
+    const result = await runtime.status.write(live, status, { resource: PIKA_BACKUPS, store, signal });
+    if ("retryAfterMs" in result) return { requeueAfterMs: result.retryAfterMs };
+    if (result.kind === "Written") {
+      for (const news of newsOfProgress(live.status, status)) {
+        runtime.events.record({ resource: PIKA_BACKUPS, object: live, ...news });
+      }
+    }
+    const restMs = looks.restMs(clusterKey);
+    if (status.time !== undefined || known?.state === "failed") return { requeueAfterMs: FINISHED_POLL_MS + restMs };
+    const isStalled = status.conditions?.some(({ type }) => type === "Stalled");
+    return { requeueAfterMs: cluster && !isStalled ? POLL_MS : restMs };
+  }
+
+  /** Undefined also while no manager answers, which the cluster's status reports. */
+  async #ask(live: LiveBackup, cluster: LiveCluster, signal: AbortSignal): Promise<NamedBackup | undefined> {
+    const { observer, looks } = this.#deps;
+    const spec = specInForce(cluster);
+    if (!spec?.backup || spec.suspend || cluster.status?.epoch === undefined || isOfOtherCluster(live, cluster))
+      return undefined;
+    try {
+      const port = await observer.reach(cluster, spec, signal);
+      const look = port && (await looks.look(port, { cluster: keyOf(cluster), object: "PikaBackup" }));
+      return look?.backups?.backups.find(({ id }) => id === live.metadata.uid);
+    } catch (error) {
+      if (error instanceof OperatingError) return undefined;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * Runs the Job of a PikaTable's `spec.restore`, and deletes it afterwards. The PikaTable owns the Job. A Job is never
+ * changed: one with other inputs is deleted, and its successor resumes the restore.
+ */
+
+import { X509Certificate } from "node:crypto";
+import { archiveOfRestore, type RestoreSpec } from "../../api/v1alpha1/backup.ts";
+import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
+import { statusOf } from "../../kube/api-error.ts";
+import type { ChildCall } from "../../kube/child-writer.ts";
+import { controllerUidOf, objectKey, type Resource } from "../../kube/core/api-object.ts";
+import { SECRETS } from "../../kube/secret-reader.ts";
+import { secretNames, TABLE_LABEL } from "../../resources/child-names.ts";
+import { inheritedOf } from "../../resources/inherited-metadata.ts";
+import { JOBS, PIKA_TABLES } from "../../resources/kinds.ts";
+import { restoreJob, restoreJobName, type TargetTls } from "../../resources/restore-job.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
+import { CONFLICT_RETRY_MS, ownerOf, refusalOf } from "../child-applier.ts";
+import { SUSPENDED } from "../core/conditions.ts";
+import { fail, retry, type Unfinished, waitFor } from "../core/task.ts";
+import { describeForbidden } from "../forbidden.ts";
+import type { TablePlan } from "../table/core/plan-table.ts";
+import { type TableObservation, tableNameOf } from "../table/core/table-observation.ts";
+import { textsOf } from "../tls/certificate-reader.ts";
+import { findPemFault } from "../tls/core/pem-fault.ts";
+import { hashArchiveSecrets } from "./archive-secrets.ts";
+import {
+  findOtherRestore,
+  isJobSpent,
+  isRestoreDue,
+  type Job,
+  type JobFacts,
+  judgeRestore,
+  planJob,
+  RESTORING,
+} from "./core/plan-restore.ts";
+
+export interface RestoreDeps {
+  readonly runtime: Pick<OperatorRuntime, "children" | "reader" | "isLeading">;
+  readonly caches: NamespaceCaches;
+  readonly omitsUserIds?: boolean | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** The plan, which stays unfinished while the table is closed for a restore. */
+export async function keepRestore(
+  observation: TableObservation,
+  plan: TablePlan,
+  deps: RestoreDeps,
+): Promise<TablePlan> {
+  const isDue = isRestoreDue(observation, plan.known);
+  let wait = isDue ? undefined : findOtherRestore(plan.known);
+  try {
+    const keeper = new RestoreKeeper(observation, deps);
+    if (isDue) wait = await keeper.run(plan);
+    else if (isJobSpent(observation)) await keeper.removeJob();
+  } catch (error) {
+    const refusal = statusOf(error) === 409 ? retry(RESTORING, "the Job has just changed") : refusalOf(error);
+    if (!refusal) throw error;
+    // A Job that is left over does not make the table less ready.
+    if (isDue) wait = { ...refusal, message: `spec.restore: ${refusal.message}` };
+  }
+  // Followers fall behind now and then while the restore writes.
+  const isMinor = plan.unfinished === undefined || plan.unfinished.reason === "ReplicasBehind";
+  return wait && isMinor ? { ...plan, unfinished: wait } : plan;
+}
+
+class RestoreKeeper {
+  readonly #observation: TableObservation;
+  readonly #deps: RestoreDeps;
+  readonly #namespace: string;
+
+  constructor(observation: TableObservation, deps: RestoreDeps) {
+    this.#observation = observation;
+    this.#deps = deps;
+    this.#namespace = observation.live.metadata.namespace ?? "";
+  }
+
+  /** What the restore waits for. */
+  async run({ known, isSaid }: TablePlan): Promise<Unfinished> {
+    const { spec, manager, nowMs } = this.#observation;
+    if (manager.kind === "Away" && manager.reason === SUSPENDED) {
+      await this.removeJob();
+      return waitFor(SUSPENDED, `${manager.message}; the restore resumes with it`);
+    }
+    const isServed = isSaid && known !== undefined && known.slots.withLeader === known.slots.total;
+    const fault =
+      isServed && spec.restore && this.#deps.runtime.isLeading ? await this.#keepJob(spec.restore) : undefined;
+    return fault ?? judgeRestore(known?.restore, this.#facts(), nowMs);
+  }
+
+  async removeJob(): Promise<void> {
+    const job = this.#job();
+    if (!job || job.metadata.deletionTimestamp !== undefined || !this.#deps.runtime.isLeading) return;
+    await this.#deps.runtime.children.remove(job, this.#call(JOBS));
+  }
+
+  async #keepJob(restore: RestoreSpec): Promise<Unfinished | undefined> {
+    const { live, spec, cluster, clusterDomain, nowMs } = this.#observation;
+    const { runtime, caches, omitsUserIds, signal } = this.#deps;
+    const forbidden = describeForbidden(JOBS, this.#call(JOBS).store);
+    if (forbidden) return { ...forbidden, message: `spec.restore: ${forbidden.message}` };
+    const ofCluster = specInForce(cluster);
+    const location = ofCluster && archiveOfRestore(restore, ofCluster.backup);
+    const image = ofCluster?.image || cluster?.status?.images?.pika;
+    if (!ofCluster || !location || !image) return undefined;
+    const field = restore.url === undefined ? "spec.backup" : "spec.restore";
+    const credentialsHash = await hashArchiveSecrets(location, { owner: live, field, secrets: caches.secrets, signal });
+    if (typeof credentialsHash !== "string") return credentialsHash;
+    const uncertified = await this.#checkClientCertificate(restore, ofCluster.tls.clientCertificates !== undefined);
+    if (uncertified) return uncertified;
+    const place = {
+      namespace: this.#namespace,
+      name: spec.clusterRef.name,
+      spec: ofCluster,
+      image,
+      clusterDomain,
+      omitsUserIds,
+    };
+    const table = {
+      objectName: live.metadata.name ?? "",
+      tableName: tableNameOf(live),
+      password: spec.passwordSecretRef,
+    };
+    const wanted = restoreJob(place, { ...table, restore, location, credentialsHash, tls: await this.#readTls() });
+    const step = planJob(this.#facts(), wanted, nowMs);
+    if (step === "remove") {
+      await this.removeJob();
+      return retry(RESTORING, `replacing Job ${wanted.metadata.name}`);
+    }
+    if (step !== "create") return undefined;
+    const result = await runtime.children.apply(wanted, { ...this.#call(JOBS), inherited: inheritedOf(ofCluster) });
+    return result.kind === "FieldConflict"
+      ? retry("FieldConflict", `spec.restore: ${result.message}`, CONFLICT_RETRY_MS)
+      : undefined;
+  }
+
+  /** A Job without a certificate would be refused by the nodes again and again. */
+  async #checkClientCertificate(
+    { clientCertificateSecretRef: ref }: RestoreSpec,
+    isRequired: boolean,
+  ): Promise<Unfinished | undefined> {
+    const field = "spec.restore.clientCertificateSecretRef";
+    if (!ref) {
+      const message = `${field} is needed, because the cluster requires client certificates: name a Secret with tls.crt and tls.key`;
+      return isRequired ? fail("InvalidSpec", message) : undefined;
+    }
+    const { caches, signal } = this.#deps;
+    const secret = await caches.secrets.read(this.#namespace, ref.name, { signal });
+    if (!secret) return waitFor("SecretNotFound", `${field}: there is no Secret ${ref.name}`);
+    const { "tls.crt": cert = "", "tls.key": key = "" } = textsOf(secret);
+    const [certFault, keyFault] = [findPemFault(cert, "certificate"), findPemFault(key, "private key")];
+    const fault = certFault ? `tls.crt ${certFault}` : keyFault && `tls.key ${keyFault}`;
+    return fault ? waitFor("SecretInvalid", `${field}: in Secret ${ref.name} ${fault}`) : undefined;
+  }
+
+  /** Undefined for plain TCP. Where TLS is optional, it is used only if the certificate is sure to verify. */
+  async #readTls(): Promise<TargetTls | undefined> {
+    const { spec, cluster } = this.#observation;
+    const { mode = "Disabled", host } = cluster?.status?.tls?.clients ?? {};
+    if (mode === "Disabled") return undefined;
+    const scope = { namespace: this.#namespace, name: secretNames.clients(spec.clusterRef.name) };
+    const secret = await this.#deps.runtime.reader.read(scope, this.#call(SECRETS));
+    const { "ca.crt": ca, "tls.crt": chain } = secret ? textsOf(secret) : {};
+    const certificate = chain ? new X509Certificate(chain) : undefined;
+    const isSelfSigned = certificate !== undefined && certificate.issuer === certificate.subject;
+    const caKey = ca ? "ca.crt" : isSelfSigned ? "tls.crt" : undefined;
+    // A certificate for a name outside Kubernetes covers no name of the Service.
+    const serverName = host ?? /DNS:([-\w.*]+)/.exec(certificate?.subjectAltName ?? "")?.[1]?.replace("*", "restore");
+    return mode === "Required" || (caKey && serverName) ? { caKey, serverName } : undefined;
+  }
+
+  #job(): Job | undefined {
+    const { name = "", uid } = this.#observation.live.metadata;
+    const job = this.#deps.caches.children.get(JOBS.plural)?.get(this.#namespace, restoreJobName(name));
+    return job && controllerUidOf(job) === uid ? job : undefined;
+  }
+
+  #facts(): JobFacts {
+    const { live, spec } = this.#observation;
+    const pods = this.#deps.caches.pods.byIndex(BY_CLUSTER, objectKey(this.#namespace, spec.clusterRef.name));
+    return {
+      job: this.#job(),
+      pods: pods.filter(({ metadata }) => metadata.labels?.[TABLE_LABEL] === live.metadata.name),
+    };
+  }
+
+  #call(resource: Resource): ChildCall {
+    const store = this.#deps.caches.children.get(resource.plural);
+    if (!store) throw new Error(`there is no cache of ${resource.plural}`);
+    const owner = ownerOf(this.#observation.live, PIKA_TABLES);
+    // Blocking the owner's deletion would need one more permission.
+    return { owner, resource, store, signal: this.#deps.signal, blocksOwner: false };
+  }
+}

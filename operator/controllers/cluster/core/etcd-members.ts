@@ -1,0 +1,116 @@
+/**
+ * What the members of the cluster's own etcd say of their volumes, and what that means. A member whose volume is empty
+ * though the metadata exist says so in the report of its first container, and is exchanged by the managers while a
+ * quorum of the others lives. Pure.
+ */
+
+import { findRefusal } from "../../../manager/core/store-refusal.ts";
+import { decodeReport } from "../../../manager/member/member-report.ts";
+import { MEMBER_CONTAINER, nameOf } from "../../../resources/child-names.ts";
+import type { ClusterObservation, Pod } from "../../core/cluster-observation.ts";
+import { COMPLETE, fail, retry, type TaskResult, waitFor } from "../../core/task.ts";
+import { podsOf } from "../../pods/core/node-sets.ts";
+
+interface LostMember {
+  readonly pod: string;
+  readonly message: string;
+}
+
+/** Members that wait because their data are gone. */
+function lostMembers(observation: ClusterObservation): LostMember[] {
+  return podsOf(observation, "etcd").flatMap((pod) => {
+    const message = whyLost(pod, observation.nowMs);
+    return message === undefined ? [] : [{ pod: pod.metadata.name ?? "", message }];
+  });
+}
+
+/** Over a volume that has data the first container ends within a second or two. */
+const ASKING_MS = 30_000;
+
+function whyLost(pod: Pod, nowMs: number): string | undefined {
+  const { state, lastState, restartCount = 0 } = memberStatus(pod) ?? {};
+  // It ended well: the member was exchanged.
+  if (state?.terminated?.exitCode === 0) return undefined;
+  const ended = state?.terminated ?? lastState?.terminated;
+  const report = decodeReport(ended?.message ?? "");
+  if (report) return report.message;
+  // The report is made once, and Kubernetes may lose it: a kill or a reboot overwrites it, and the kubelet collects the
+  // ended container if its successor is created but not started yet. That the successor keeps running then tells the same.
+  const hasFailed = restartCount > 0 && ended?.exitCode !== 0;
+  const isAsking = hasFailed && nowMs - Date.parse(state?.running?.startedAt ?? "") >= ASKING_MS;
+  return isAsking ? `the log of its container ${MEMBER_CONTAINER} says what it waits for` : undefined;
+}
+
+function memberStatus(pod: Pod) {
+  return pod.status?.initContainerStatuses?.find(({ name }) => name === MEMBER_CONTAINER);
+}
+
+/** @param otherwise what is said where no member lost its volume. */
+export function judgeMembers(observation: ClusterObservation, memberCount: number, otherwise: TaskResult): TaskResult {
+  const lost = lostMembers(observation);
+  const [first] = lost;
+  if (first === undefined) return otherwise;
+  const quorum = Math.floor(memberCount / 2) + 1;
+  if (memberCount - lost.length >= quorum) {
+    return waitFor(
+      "EtcdMemberLost",
+      `${first.pod} lost its volume, and the managers are replacing it: ${first.message}`,
+    );
+  }
+  const names = lost.map(({ pod }) => pod);
+  const cluster = observation.live.metadata.name ?? "";
+  const kept = Array.from({ length: memberCount }, (_, index) => `${nameOf(cluster, "etcd")}-${index}`).filter(
+    (pod) => !names.includes(pod),
+  );
+  const volumes = [...kept.map((pod) => `data-${pod}`), `data-${nameOf(cluster, "node")}-*`].join(", ");
+  const text =
+    `${lost.length} of ${memberCount} etcd members lost their volumes (${names.join(", ")}), and ${quorum} are needed: ` +
+    "the cluster's metadata cannot be read or changed, and will not be re-created automatically. Nodes keep serving with the last topology; " +
+    `do not change them. Restore the lost volumes, and keep ${volumes}. ` +
+    "If they are gone for good, rebuild the metadata from the nodes: docs/operations/restore.md#all-metadata-is-lost";
+  return fail("EtcdQuorumLost", text);
+}
+
+const FULL_RETRY_MS = 5000;
+
+/** What the managers say of the store that they keep everything in, whoever's it is. */
+export function judgeStore(observation: ClusterObservation): TaskResult {
+  const { manager } = observation;
+  if (manager.kind === "Leads") {
+    const { storeFault } = manager.status;
+    return storeFault === undefined ? COMPLETE : retry("EtcdNoSpace", storeFault, FULL_RETRY_MS);
+  }
+  const refusal = refusalOf(observation);
+  if (refusal?.refusal === "WrongCluster") return waitFor("AdoptionMismatch", refusal.message);
+  if (refusal?.refusal === "MetadataLost") return fail("MetadataLost", refusal.message);
+  if (manager.code === "StoreUnavailable") return retry("EtcdUnavailable", manager.message);
+  return COMPLETE;
+}
+
+/** What a manager ended with that found metadata which it must not work on. It does so at each start, so lost words come again. */
+function refusalOf(observation: ClusterObservation) {
+  for (const { status } of podsOf(observation, "manager")) {
+    for (const { state, lastState } of status?.containerStatuses ?? []) {
+      if (state?.running !== undefined) continue;
+      const found = findRefusal((state?.terminated ?? lastState?.terminated)?.message ?? "");
+      if (found) return found;
+    }
+  }
+  return undefined;
+}
+
+/** So often etcd may have ended before its pod is made again. */
+const MAX_CRASHES = 3;
+
+/**
+ * A member that cannot start on its volume: what runs before it looks only once in a pod's life, and something happened
+ * to the volume since. In a new pod it looks again.
+ */
+export function stuckMember(observation: ClusterObservation): Pod | undefined {
+  return podsOf(observation, "etcd").find((pod) => {
+    if (pod.metadata.deletionTimestamp !== undefined) return false;
+    if (memberStatus(pod)?.state?.terminated?.exitCode !== 0) return false;
+    const etcd = pod.status?.containerStatuses?.find(({ name }) => name === "etcd");
+    return etcd?.state?.waiting?.reason === "CrashLoopBackOff" && etcd.restartCount >= MAX_CRASHES;
+  });
+}

@@ -1,0 +1,185 @@
+/**
+ * The addresses that nodes announce to external clients (docs/operations/external-access.md): which nodes have a Service, and
+ * which address each Service and pod give. It all follows from what is observed, so nothing here is remembered. Pure.
+ */
+
+import { isSameData } from "../../../../node/base/plain-data.ts";
+import { hostSchema } from "../../../../node/meta/schemas.ts";
+import {
+  type ClientAddress,
+  EXTERNAL_ACCESS_LEVEL,
+  type ExternalAccess,
+} from "../../../../node/meta/topology/external-access.ts";
+import {
+  expandTemplate,
+  findAnnounceFault,
+  isHostName,
+  type TemplateValues,
+} from "../../../api/v1alpha1/cluster/announce.ts";
+import { findStoredAnnounceFault } from "../../../api/v1alpha1/cluster/stored-spec.ts";
+import { PORTS } from "../../../resources/child-names.ts";
+import { templateValuesOf } from "../../../resources/node-services.ts";
+import { growSpread, type NodePlace, type NodeSpread } from "../../../resources/node-spread.ts";
+import type { ClusterObservation, Pod, Service } from "../../core/cluster-observation.ts";
+import { placeOf, podNameOf } from "../../pods/core/node-places.ts";
+import { podsOf } from "../../pods/core/node-sets.ts";
+import { currentSpread } from "../../pods/core/plan-spread.ts";
+
+/** A node's address, or what it waits for. */
+export type Resolution =
+  | { readonly pod: string; readonly address: ClientAddress }
+  | { readonly pod: string; readonly address?: undefined; readonly awaits: "service" | "load balancer" | "machine" };
+
+/** The nodes that have a Service. One that leaves keeps its own until its pod is gone. */
+export function listAnnounced(observation: ClusterObservation, spread: NodeSpread): NodePlace[] {
+  if (!observation.spec.service.announce) return [];
+  const running = podsOf(observation, "node").flatMap(
+    ({ metadata }) => placeOf(observation, metadata.name ?? "") ?? [],
+  );
+  return [...placesIn(spread), ...running.filter(({ zone, ordinal }) => ordinal >= (spread.get(zone) ?? 0))];
+}
+
+function placesIn(spread: NodeSpread): NodePlace[] {
+  return [...spread].flatMap(([zone, count]) => Array.from({ length: count }, (_, ordinal) => ({ zone, ordinal })));
+}
+
+function valuesOf({ live }: Pick<ClusterObservation, "live">, place: NodePlace): TemplateValues {
+  return templateValuesOf({ namespace: live.metadata.namespace ?? "", name: live.metadata.name ?? "" }, place);
+}
+
+/** What is wrong with `spec.service.announce`. A template must also work for a second node, so a scale-out cannot break it. */
+export function findSpecFault(observation: Pick<ClusterObservation, "live" | "spec">): string | undefined {
+  const { live, spec } = observation;
+  if (!spec.service.announce) return undefined;
+  const zones = spec.nodes.zones.map(({ name }) => name);
+  const spread = growSpread(new Map(), zones, Math.max(spec.nodes.replicas, 2 * Math.max(1, zones.length)));
+  const nodes = placesIn(spread).map((place) => valuesOf(observation, place));
+  return findStoredAnnounceFault(live.spec) ?? findAnnounceFault(spec.service.announce, nodes);
+}
+
+/** The addresses that the managers have, by pod. While none leads, those of the status. */
+export function announcedAddresses({ live, manager }: ClusterObservation): ReadonlyMap<string, ClientAddress> {
+  if (manager.kind === "Leads") return new Map(Object.entries(manager.cluster.spec?.external?.addresses ?? {}));
+  return new Map(live.status?.externalAddresses?.map(({ node, host, port }) => [node, { host, port }]));
+}
+
+export function resolveAddresses(observation: ClusterObservation, spread: NodeSpread): Resolution[] {
+  const byName = <T extends Pod | Service>(objects: readonly T[] = []) =>
+    new Map(objects.map((object) => [object.metadata.name, object]));
+  const [services, pods] = [byName(observation.services), byName(podsOf(observation, "node"))];
+  const announced = announcedAddresses(observation);
+  return listAnnounced(observation, spread).map((place) => {
+    const name = podNameOf(observation, place);
+    const found = { service: services.get(name), pod: pods.get(name), before: announced.get(name) };
+    return resolveAddress(observation, valuesOf(observation, place), found);
+  });
+}
+
+interface Found {
+  readonly service: Service | undefined;
+  readonly pod: Pod | undefined;
+  readonly before: ClientAddress | undefined;
+}
+
+function resolveAddress(observation: ClusterObservation, values: TemplateValues, found: Found): Resolution {
+  const { type, hostTemplate } = observation.spec.service.announce ?? {};
+  const { service, before } = found;
+  const { pod } = values;
+  if (!service || service.metadata.deletionTimestamp !== undefined) return { pod, awaits: "service" };
+  const nodePort = service.spec?.ports?.find(({ port }) => port === PORTS.client)?.nodePort;
+  // The last address of a node port works while the pod is replaced, and while its Service gets a load balancer.
+  const kept = before !== undefined && before.port === nodePort ? { pod, address: before } : undefined;
+  if (type === "LoadBalancer") {
+    const [ingress] = ingressHostsOf(service);
+    if (ingress === undefined) return kept ?? { pod, awaits: "load balancer" };
+    return {
+      pod,
+      address: { host: hostTemplate ? expandTemplate(hostTemplate, values) : ingress, port: PORTS.client },
+    };
+  }
+  if (nodePort === undefined) return { pod, awaits: "service" };
+  const machine = found.pod?.spec?.nodeName;
+  const host = hostTemplate
+    ? expandTemplate(hostTemplate, { ...values, machine })
+    : machineAddressOf(observation, found.pod, kept !== undefined);
+  if (!isUsable(host)) return kept ?? { pod, awaits: "machine" };
+  return { pod, address: { host, port: nodePort } };
+}
+
+/** @param hasAddress whether the node has one to keep while its Kubernetes node cannot be read. */
+function machineAddressOf(
+  { machineAddresses }: ClusterObservation,
+  pod: Pod | undefined,
+  hasAddress: boolean,
+): string | undefined {
+  const hostIP = pod?.status?.hostIP;
+  if (hostIP === undefined) return undefined;
+  const machine = pod?.spec?.nodeName;
+  const external = machineAddresses && machine !== undefined ? machineAddresses.get(machine) : [];
+  if (external === undefined && hasAddress) return undefined;
+  // The Service has the address family that comes first in the cluster, like the pod's hostIP.
+  return external?.find((address) => address.includes(":") === hostIP.includes(":")) ?? hostIP;
+}
+
+function ingressHostsOf({ spec, status }: Service): string[] {
+  const entries = spec?.type === "LoadBalancer" ? (status?.loadBalancer?.ingress ?? []) : [];
+  return entries.map(({ hostname, ip }) => hostname || ip).filter(isUsable);
+}
+
+/** The managers would refuse the whole spec for one bad host. */
+function isUsable(host: string | undefined): host is string {
+  return hostSchema.safeParse(host).success;
+}
+
+/** What the managers are sent; undefined without the field, or if the leading manager would drop it. */
+export function planExternalAccess(observation: ClusterObservation, spread: NodeSpread): ExternalAccess | undefined {
+  const { spec, manager } = observation;
+  const isKnown = manager.kind === "Leads" && (manager.status.maxFeatureLevel ?? 1) >= EXTERNAL_ACCESS_LEVEL;
+  if (!spec.service.announce || !isKnown) return undefined;
+  const entries = resolveAddresses(observation, spread).flatMap(({ pod, address }) =>
+    address ? [[pod, address]] : [],
+  );
+  return { port: PORTS.external, addresses: Object.fromEntries(entries) };
+}
+
+/** Whether every node has taken over `access`. */
+export function isApplied({ manager }: ClusterObservation, access: ExternalAccess | undefined): boolean {
+  return (
+    manager.kind === "Leads" &&
+    manager.status.featureLevel >= EXTERNAL_ACCESS_LEVEL &&
+    isSameData(manager.cluster.spec?.external, access) &&
+    (manager.status.behind?.config.length ?? 0) === 0
+  );
+}
+
+/**
+ * Whether the cluster's own Service leads to the external port. It does if it is reachable from outside, from the time
+ * when all nodes listen there and have an address to give.
+ */
+export function isServiceExternal(observation: ClusterObservation): boolean {
+  const { spec, manager } = observation;
+  if (!spec.service.announce || spec.service.type === "ClusterIP") return false;
+  if (ownService(observation)?.spec?.ports?.some(({ targetPort }) => targetPort === PORTS.external)) return true;
+  const access = manager.kind === "Leads" ? manager.cluster.spec?.external : undefined;
+  return Object.keys(access?.addresses ?? {}).length > 0 && isApplied(observation, access);
+}
+
+function ownService({ live, services }: ClusterObservation): Service | undefined {
+  return services?.find(({ metadata }) => metadata.name === live.metadata.name);
+}
+
+/** The external hosts that a certificate for clients needs. A template's names are known before their Services exist. */
+export function listCertifiedHosts(observation: ClusterObservation): string[] {
+  const { spec } = observation;
+  const { announce } = spec.service;
+  if (!announce) return [];
+  const zones = spec.nodes.zones.map(({ name }) => name);
+  const template = findSpecFault(observation) === undefined ? announce.hostTemplate : undefined;
+  const places = template ? placesIn(growSpread(currentSpread(observation), zones, spec.nodes.replicas)) : [];
+  const expected = places.map((place) => expandTemplate(template ?? "", valuesOf(observation, place)));
+  const service = ownService(observation);
+  const announced = [...announcedAddresses(observation).values()].map(({ host }) => host);
+  return [
+    ...new Set([...expected.filter(isHostName), ...announced, ...(service ? ingressHostsOf(service) : [])]),
+  ].sort();
+}

@@ -1,0 +1,120 @@
+/**
+ * Which cluster this is: the id from status, else that of the volumes that are there, else a new one. Written to status
+ * before anything else. Pure.
+ */
+
+import { etcdReplicas } from "../../../resources/addresses.ts";
+import { CLUSTER_ID, COMPONENT_LABEL, MEMBERS, ZONE_LABEL } from "../../../resources/child-names.ts";
+import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
+import { COMPLETE, type TaskResult, waitFor } from "../../core/task.ts";
+import { type VolumeRole, wasBound } from "../../volumes/core/unbound-claims.ts";
+
+export interface Identity {
+  /** Undefined where it cannot be told yet. */
+  readonly clusterId: string | undefined;
+  readonly result: TaskResult;
+}
+
+/** @param newId 32 random hex digits. */
+export function identify(observation: ClusterObservation, newId: string): Identity {
+  const { live, claims } = observation;
+  const known = live.status?.clusterID;
+  if (known !== undefined) return checkVolumes(observation, known);
+  const ids = new Set(claims.map(idOf).filter((id) => id !== ""));
+  const going = claims.find((claim) => isGoing(observation, claim));
+  if (going) {
+    const message = `the volume ${going.metadata.name} of an earlier cluster of this name is being deleted`;
+    return { clusterId: undefined, result: waitFor("WaitingForVolumes", message) };
+  }
+  if (ids.size > 1) return { clusterId: undefined, result: waitFor("AdoptionMismatch", severalClusters(ids)) };
+  const misfit = findMisfit(observation);
+  if (misfit) return { clusterId: undefined, result: waitFor("AdoptionMismatch", misfit) };
+  const [adopted] = ids;
+  return { clusterId: adopted ?? newId, result: COMPLETE };
+}
+
+function checkVolumes({ claims }: ClusterObservation, clusterId: string): Identity {
+  const other = claims.find((claim) => idOf(claim) !== "" && idOf(claim) !== clusterId);
+  if (!other) return { clusterId, result: COMPLETE };
+  const message =
+    `the volume ${other.metadata.name} belongs to the cluster ${idOf(other)}, but this one is ${clusterId}: ` +
+    "remove or rename it; the operator does not change it";
+  return { clusterId, result: waitFor("AdoptionMismatch", message) };
+}
+
+function severalClusters(ids: ReadonlySet<string>): string {
+  return `the volumes of this name belong to several clusters (${[...ids].join(", ")}): keep those of one`;
+}
+
+/** Where the spec and the volumes that it would go on with do not agree on what can never be changed later. */
+function findMisfit(observation: ClusterObservation): string | undefined {
+  const { nodes, etcd } = observation.spec;
+  // Claims that were never bound are replaced (unbound-claims.ts).
+  const withData = (role: VolumeRole) => (wasBound(observation, role) ? adoptedClaims(observation, role) : []);
+  const members = etcd?.external ? [] : withData("etcd");
+  const held = withData("node");
+  return (
+    findOtherSize(members, String(etcdReplicas(observation))) ??
+    findOtherZoning(held, nodes.zones.length > 0) ??
+    findOtherClass(held, "spec.nodes.storage", nodes.storage.storageClassName) ??
+    findOtherClass(members, "spec.etcd.managed.storage", etcd?.managed?.storage.storageClassName)
+  );
+}
+
+const MAKE_AGAIN = "delete this PikaCluster (its volumes are kept) and create it again with";
+
+/** The members that there were make the quorum, whatever the spec says. */
+function findOtherSize(members: readonly Claim[], size: string): string | undefined {
+  const other = members.find(({ metadata }) => (metadata.annotations?.[MEMBERS] ?? size) !== size);
+  const before = other?.metadata.annotations?.[MEMBERS];
+  const what = `the volume ${other?.metadata.name} belongs to an etcd of ${before} members`;
+  return other && `${what}, spec.etcd.managed.replicas is ${size}: ${MAKE_AGAIN} ${before}`;
+}
+
+/** Zones may come and go, but a cluster has them from the beginning or never. */
+function findOtherZoning(claims: readonly Claim[], hasZones: boolean): string | undefined {
+  const other = claims.find(({ metadata }) => ((metadata.labels?.[ZONE_LABEL] ?? "") !== "") !== hasZones);
+  if (!other) return undefined;
+  const [before, now] = hasZones
+    ? ["no zone", "not empty"]
+    : [`zone "${other.metadata.labels?.[ZONE_LABEL]}"`, "empty"];
+  return `the volume ${other.metadata.name} has ${before}, but spec.nodes.zones is ${now}: ${MAKE_AGAIN} ${hasZones ? "none" : "its zones"}`;
+}
+
+function findOtherClass(claims: readonly Claim[], field: string, wanted: string | undefined): string | undefined {
+  const other = claims.find(({ spec }) => (spec?.storageClassName ?? wanted) !== wanted);
+  if (wanted === undefined || !other) return undefined;
+  const what = `the volume ${other.metadata.name} has StorageClass "${other.spec?.storageClassName}"`;
+  return `${what}, ${field}.storageClassName is "${wanted}": set it to the class of the volumes`;
+}
+
+/** Whether it is being deleted, or will be: the garbage collector takes along what an earlier PikaCluster owned. */
+function isGoing({ live }: ClusterObservation, { metadata }: Claim): boolean {
+  const owners = metadata.ownerReferences ?? [];
+  const isOthers = owners.some(({ kind, uid }) => kind === "PikaCluster" && uid !== live.metadata.uid);
+  return metadata.deletionTimestamp !== undefined || isOthers;
+}
+
+function idOf({ metadata }: Claim): string {
+  return metadata.annotations?.[CLUSTER_ID] ?? "";
+}
+
+/** Volumes of a role that are older than the PikaCluster and stay: it was deleted and made again. */
+export function adoptedClaims(observation: ClusterObservation, role: "node" | "etcd"): readonly Claim[] {
+  const made = Date.parse(observation.live.metadata.creationTimestamp ?? "");
+  return observation.claims.filter((claim) => {
+    const { labels, creationTimestamp = "" } = claim.metadata;
+    const isOlder = labels?.[COMPONENT_LABEL] === role && Date.parse(creationTimestamp) < made;
+    return isOlder && !isGoing(observation, claim);
+  });
+}
+
+/** Whether the metadata exist already: managers then refuse an empty store. */
+export function isBootstrapped(observation: ClusterObservation, clusterId: string): boolean {
+  const { live, managerConfig, manager } = observation;
+  if (managerConfig?.PIKA_CLUSTER_ID === clusterId) return true;
+  if (manager.kind === "Leads" && manager.cluster.clusterId === clusterId) return true;
+  // A manager has answered before; the ConfigMap that says so may have been deleted meanwhile.
+  if (live.status?.epoch !== undefined) return true;
+  return adoptedClaims(observation, "node").length > 0;
+}

@@ -1,0 +1,440 @@
+/**
+ * The plan of one reconcile of a PikaCluster (docs/operator.md, "Flow"): what the tasks say, the objects that shall be,
+ * the call to the manager. Pure; it remembers nothing: killed between any two writes, the next operator plans the same.
+ */
+
+import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
+import { BACKUP_LEVEL } from "../../../../node/meta/api/backup-api.ts";
+import { MACHINES_SINCE } from "../../../../node/meta/api/machines-api.ts";
+import type { PutClusterRequest } from "../../../../node/meta/api/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import { failoverOf } from "../../../api/v1alpha1/cluster/failover.ts";
+import { HELD_LEVEL_SINCE, heldLevelOf } from "../../../api/v1alpha1/cluster/held-level.ts";
+import { findConfigFault, liveConfigOf, startFlagsOf } from "../../../api/v1alpha1/cluster/node-config.ts";
+import { clusterPlacementOf } from "../../../api/v1alpha1/table/placement.ts";
+import { etcdReplicas } from "../../../resources/addresses.ts";
+import { certificateNames } from "../../../resources/certificates.ts";
+import { MEMORY_LIMITED, nameOf, QUOTA_SIZE, type Role } from "../../../resources/child-names.ts";
+import { clusterChildren } from "../../../resources/children.ts";
+import { type ClusterBlueprint, etcdIsManaged, type PlannedChild } from "../../../resources/cluster-blueprint.ts";
+import { DISRUPTION_BUDGETS, STATEFUL_SETS } from "../../../resources/kinds.ts";
+import { nodeMemoryBytes } from "../../../resources/node-memory.ts";
+import { totalOf } from "../../../resources/node-spread.ts";
+import { inputHash } from "../../../resources/pod-inputs.ts";
+import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
+import { isServing } from "../../core/conditions.ts";
+import { healthOfCluster } from "../../core/health/health.ts";
+import { judgeReadiness } from "../../core/health/readiness.ts";
+import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
+import type { OperatorSettings } from "../../core/settings.ts";
+import {
+  BLOCKED_RETRY_MS,
+  COMPLETE,
+  CONVERTING_ENGINE,
+  POLL_MS,
+  retry,
+  type TaskName,
+  type TaskOutcome,
+  type TaskResult,
+  type Unfinished,
+  waitFor,
+  waitForLevel,
+} from "../../core/task.ts";
+import { diagnosePods } from "../../pods/core/diagnose-pods.ts";
+import { mayLoseNode } from "../../pods/core/node-budget.ts";
+import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "../../pods/core/node-sets.ts";
+import { chooseEngine, describeConverting, findConverting } from "../../pods/core/plan-engine.ts";
+import { planSpread, type SpreadPlan } from "../../pods/core/plan-spread.ts";
+import { outdatedPods, planUpdate, type RenewStep, type UpdatePlan } from "../../pods/core/plan-update.ts";
+import { findEngineWait } from "../../status/core/engine-status.ts";
+import { judgeExternalAccess } from "../../status/core/external-status.ts";
+import { joinNames } from "../../tls/core/certificate-facts.ts";
+import { findClientTlsFault, planClientCertificate, tlsConfigOf } from "../../tls/core/client-tls.ts";
+import { type CertificatePlan, planCertificates } from "../../tls/core/plan-certificates.ts";
+import {
+  type ClaimChange,
+  hasSmallEtcdVolume,
+  judgeClaims,
+  planClaimRemovals,
+  planClaims,
+} from "../../volumes/core/plan-claims.ts";
+import { isHeld, planUnbound, type UnboundPlan } from "../../volumes/core/unbound-claims.ts";
+import { readAdminPasswords } from "./admin-passwords.ts";
+import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
+import { isServiceExternal, listAnnounced, planExternalAccess } from "./external-addresses.ts";
+import { identify, isBootstrapped } from "./identity.ts";
+import { judgeRebuild } from "./metadata-rebuild.ts";
+import { hasSince, releaseOf } from "./release.ts";
+import { validateCluster } from "./validate-cluster.ts";
+
+/** What a plan may need that is random: used only where nothing is there yet. */
+export interface FreshValues {
+  /** 32 random hex digits. */
+  readonly clusterId: string;
+  /** Base64. */
+  readonly clusterSecret: string;
+  readonly adminSecret: string;
+}
+
+export interface PlanInput {
+  readonly observation: ClusterObservation;
+  readonly settings: OperatorSettings;
+  readonly fresh: FreshValues;
+  /** SHA-256 of a password in hex. */
+  readonly hashPassword: (password: string) => string;
+  /** Why the pod that an earlier plan on the same observation would renew may not go. */
+  readonly hold?: Unfinished;
+}
+
+export interface ClusterPlan {
+  readonly outcomes: readonly TaskOutcome[];
+  /** Undefined where the cluster's identity cannot be told. */
+  readonly clusterId: string | undefined;
+  /** Undefined where nothing may be written. */
+  readonly blueprint: ClusterBlueprint | undefined;
+  /** In the order in which they are applied. */
+  readonly children: readonly PlannedChild[];
+  /** What the manager shall be told; undefined where it knows it, or none leads. */
+  readonly desired: PutClusterRequest | undefined;
+  readonly spread: SpreadPlan | undefined;
+  readonly update: UpdatePlan | undefined;
+  /** A pod to make again, because it cannot get on as it is. */
+  readonly remade: RenewStep | undefined;
+  readonly claims: readonly ClaimChange[];
+  /** Volumes of nodes that went, to be deleted. */
+  readonly removals: readonly Claim[];
+  /** Claims that were never bound and their StatefulSets, to be replaced. */
+  readonly unbound?: UnboundPlan;
+  /** What is due of the inner certificates; undefined where nothing may be written. */
+  readonly certificates: CertificatePlan | undefined;
+}
+
+export function planCluster(input: PlanInput): ClusterPlan {
+  const { observation, settings, fresh } = input;
+  const validity = validateCluster(observation, settings);
+  const identity = identify(observation, fresh.clusterId);
+  const outcomes: TaskOutcome[] = [
+    { task: "validate", result: validity.result },
+    { task: "identity", result: identity.result },
+  ];
+  const { clusterId } = identity;
+  const isFirst = observation.live.status?.clusterID === undefined;
+  const isSound = validity.isUsable && identity.result.kind === "Complete";
+  const nothing: ClusterPlan = {
+    outcomes,
+    clusterId,
+    blueprint: undefined,
+    children: [],
+    desired: undefined,
+    spread: undefined,
+    update: undefined,
+    remade: undefined,
+    claims: [],
+    removals: [],
+    certificates: undefined,
+  };
+  const needsUpkeep = !isFirst && observation.sets.length > 0;
+  if (clusterId === undefined || !(isSound || needsUpkeep)) return nothing;
+  if (isFirst) {
+    outcomes.push({ task: "secrets", result: retry("Creating", "the cluster is being created", 0) });
+    return nothing;
+  }
+  const blueprint = resolve(input, clusterId);
+  const certificates = judgeCertificates(observation, blueprint);
+  const older = judgeAge(observation);
+  if (older) {
+    outcomes.push({ task: "desired state", result: older });
+    // Each is written to the version that it was planned on.
+    return { ...nothing, certificates };
+  }
+  const spread = planSpread(observation);
+  const update = planUpdate(observation, blueprint, input.hold);
+  const planned = planChildren(input, blueprint, { spread, update });
+  const forClients = isSound || observation.clientTls?.kept ? planClientCertificate(observation) : [];
+  if (!isSound) {
+    const children = [...forClients, ...planned.filter(isUpkeep)];
+    return { ...nothing, certificates, children, desired: planPasswordOnly(input, clusterId) };
+  }
+  const unbound = planUnbound(observation);
+  outcomes.push({ task: "secrets", result: certificates.result }, { task: "storage class", result: unbound.result });
+  const desired = planDesired(input, clusterId, spread);
+  const removals = planClaimRemovals(observation, clusterId);
+  outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals }));
+  // Pods start with certificates, and what etcd's are renewed for is told by what its Secret has.
+  const isDue = ({ resource, object }: PlannedChild): boolean =>
+    resource !== STATEFUL_SETS || (certificates.isInPlace && !isHeld(unbound, object));
+  const children = [...forClients, ...planned.filter(isDue)];
+  const claims = planClaims(observation, clusterId, spread);
+  const stuck = stuckMember(observation);
+  const remade: RenewStep | undefined = stuck && { pod: stuck, role: "etcd", isBroken: true };
+  const volumes = { claims, removals, unbound };
+  return { outcomes, clusterId, blueprint, children, desired, spread, update, remade, certificates, ...volumes };
+}
+
+/** What goes on for what runs, whatever the spec says, and whatever lies beside it: certificates, and budgets that follow the slots. */
+function isUpkeep({ resource }: PlannedChild): boolean {
+  return resource === DISRUPTION_BUDGETS;
+}
+
+function judgeCertificates(observation: ClusterObservation, blueprint: ClusterBlueprint): CertificatePlan {
+  return planCertificates({
+    ...observation.certificates,
+    namesOf: (role) => joinNames(certificateNames(blueprint, role)),
+    isBundleLoaded: outdatedPods(observation, "etcd", inputHash(blueprint, "etcd")).length === 0,
+    nowMs: observation.nowMs,
+  });
+}
+
+/** What an operator sees that has an old list, or was deposed and does not know it: nothing is made of that. */
+function judgeAge({ live, manager }: ClusterObservation): TaskResult | undefined {
+  if (manager.kind === "Away") return undefined;
+  const { owner, generation } = manager.cluster;
+  const seen = live.metadata.generation ?? 0;
+  if (owner !== live.metadata.uid || generation <= seen) return undefined;
+  const remedy = "if the API server was restored from a backup, edit the spec until its generation is higher";
+  const message = `the managers already have generation ${generation}, but this operator sees ${seen}: ${remedy}`;
+  return retry("Outdated", message);
+}
+
+function resolve({ observation, settings }: PlanInput, clusterId: string): ClusterBlueprint {
+  const { live, spec, userSecrets } = observation;
+  const { version, images } = releaseOf(observation, settings);
+  const etcdTls = userSecrets.get(spec.etcd?.external?.tlsSecretRef?.name ?? "");
+  // Raised only when all volumes have grown, and never lowered: what is stored may be more by then.
+  const [etcd] = hasSmallEtcdVolume(observation, clusterId) ? setsOf(observation, "etcd") : [];
+  return {
+    namespace: live.metadata.namespace ?? "",
+    name: live.metadata.name ?? "",
+    spec,
+    clusterId,
+    isBootstrapped: isBootstrapped(observation, clusterId),
+    isRebuilding: judgeRebuild(observation, settings)?.status === "True",
+    hasRestores: observation.hasRestores,
+    isServiceExternal: isServiceExternal(observation),
+    version,
+    image: spec.image || images.pika,
+    etcdImage: spec.etcd?.managed?.image || images.etcd,
+    clusterDomain: settings.clusterDomain,
+    etcdAuthorities: authoritiesOfEtcd(observation),
+    hasEtcdCertificate: Boolean(etcdTls?.["tls.crt"] && etcdTls["tls.key"]),
+    etcdUser: userSecrets.get(spec.etcd?.external?.authSecretRef?.name ?? "")?.username,
+    etcdQuotaSize: etcd?.metadata.annotations?.[QUOTA_SIZE],
+    nodeMemoryBytes: memoryOf(observation, settings),
+    omitsUserIds: settings.omitsUserIds,
+    reportsMachine: hasSince(observation, settings, MACHINES_SINCE),
+    engine: chooseEngine(observation),
+    nodeFlags: startFlagsOf(spec.nodes.config, settings.nodeOptions),
+  };
+}
+
+/**
+ * Nodes of a cluster that was made by an operator which set no limit have none: another one changes nothing of theirs. A wrong
+ * option is refused elsewhere.
+ */
+function memoryOf(observation: ClusterObservation, { nodeOptions }: OperatorSettings): number | undefined {
+  const sets = setsOf(observation, "node");
+  const hasLimit = sets.length === 0 || sets.some(({ metadata }) => metadata.annotations?.[MEMORY_LIMITED] === "true");
+  const { config } = observation.spec.nodes;
+  return hasLimit && !findConfigFault(config, nodeOptions) ? nodeMemoryBytes(config, nodeOptions) : undefined;
+}
+
+function authoritiesOfEtcd({ certificates }: ClusterObservation): readonly string[] | undefined {
+  const facts = certificates.roles.find(({ role }) => role === "etcd");
+  return facts?.kind === "Known" ? facts.bundle?.map(({ fingerprint }) => fingerprint) : undefined;
+}
+
+function planChildren(
+  { observation, fresh }: PlanInput,
+  blueprint: ClusterBlueprint,
+  { spread: plan, update }: { readonly spread: SpreadPlan; readonly update: UpdatePlan },
+): PlannedChild[] {
+  const { spec, secretVersions } = observation;
+  const ownsAdmin = spec.auth?.adminSecretRef === undefined;
+  const memberCounts: Readonly<Record<Role, number>> = {
+    etcd: etcdReplicas(blueprint),
+    manager: spec.manager.replicas,
+    node: totalOf(plan.spread),
+  };
+  const { openSets } = update;
+  const choose = (role: Role) =>
+    setChoice(observation, setsOf(observation, role)[0], { members: memberCounts[role], openSets });
+  return clusterChildren(blueprint, {
+    secrets: {
+      cluster: { value: observation.clusterSecret ?? fresh.clusterSecret, version: secretVersions.cluster },
+      admin: ownsAdmin
+        ? { value: observation.adminSecret ?? fresh.adminSecret, version: secretVersions.admin }
+        : undefined,
+    },
+    etcd: choose("etcd"),
+    manager: choose("manager"),
+    nodes: nodeChoices(observation, plan, openSets),
+    announced: listAnnounced(observation, plan.spread),
+    memberCounts,
+    mayLoseNode: mayLoseNode(observation),
+  });
+}
+
+/** Nothing that is wrong elsewhere delays a new administrator password, because the old one may have leaked. */
+function planPasswordOnly({ observation, hashPassword }: PlanInput, clusterId: string): PutClusterRequest | undefined {
+  const { live, manager } = observation;
+  if (manager.kind === "Away") return undefined;
+  const { spec, owner, generation, clusterId: adopt } = manager.cluster;
+  const adminPasswordHashes = readAdminPasswords(observation)?.passwords?.map((password) => hashPassword(password));
+  if (!spec || !owner || owner !== live.metadata.uid || adopt !== clusterId || !adminPasswordHashes) return undefined;
+  if (isSameData(spec.adminPasswordHashes, adminPasswordHashes)) return undefined;
+  return { owner, generation, adopt, spec: { ...spec, adminPasswordHashes } };
+}
+
+function planDesired(
+  { observation, settings, hashPassword }: PlanInput,
+  clusterId: string,
+  { spread }: SpreadPlan,
+): PutClusterRequest | undefined {
+  const { live, spec, manager } = observation;
+  if (manager.kind === "Away") return undefined;
+  const { passwords, fault } = readAdminPasswords(observation) ?? {};
+  const adminPasswordHashes = fault
+    ? manager.cluster.spec?.adminPasswordHashes
+    : passwords?.map((password) => hashPassword(password));
+  if (adminPasswordHashes === undefined) return undefined;
+  const owner = live.metadata.uid ?? "";
+  const generation = live.metadata.generation ?? 0;
+  const level = hasSince(observation, settings, HELD_LEVEL_SINCE) ? heldLevelOf(spec) : {};
+  // A manager that drops these fields would be told again and again.
+  const newer = (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? levelTwoFields(spec) : {};
+  const backup = (manager.status.maxFeatureLevel ?? 1) >= BACKUP_LEVEL ? spec.backup : undefined;
+  const external = planExternalAccess(observation, spread);
+  const wanted = {
+    nodes: spec.nodes.replicas,
+    adminPasswordHashes,
+    nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
+    ...level,
+    ...newer,
+    ...(backup && { backup: { ...dropAbsent({ tables: backup.tables }), expectsHeld: true as const } }),
+    ...(observation.machineZones && { machineZones: observation.machineZones }),
+    ...(external && { external }),
+  };
+  const known = manager.cluster;
+  if (known.clusterId !== clusterId) return undefined;
+  const isKnown =
+    known.owner === owner &&
+    known.generation === generation &&
+    known.spec?.nodes === wanted.nodes &&
+    known.spec.featureLevel === level.featureLevel &&
+    isSameData(known.spec.failover, wanted.failover) &&
+    isSameData(known.spec.placement, wanted.placement) &&
+    isSameData(known.spec.backup, wanted.backup) &&
+    isSameData(known.spec.machineZones, wanted.machineZones) &&
+    isSameData(known.spec.external, wanted.external) &&
+    isSameData(known.spec.adminPasswordHashes, wanted.adminPasswordHashes) &&
+    isSameData(known.spec.nodeConfig ?? {}, wanted.nodeConfig);
+  return isKnown ? undefined : { owner, generation, adopt: known.clusterId, spec: wanted };
+}
+
+function levelTwoFields(spec: ClusterObservation["spec"]) {
+  return { ...failoverOf(spec), ...clusterPlacementOf(spec) };
+}
+
+interface Judged {
+  readonly spread: SpreadPlan;
+  readonly desired: PutClusterRequest | undefined;
+  readonly update: UpdatePlan;
+  readonly removals: readonly Claim[];
+}
+
+function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, judged: Judged): TaskOutcome[] {
+  const { spec, manager } = observation;
+  if (spec.suspend) {
+    const left = observation.pods.length;
+    const result = left === 0 ? COMPLETE : waitFor("Suspending", `${left} pods have not stopped yet`);
+    return [{ task: "nodes", result }];
+  }
+  const etcd = etcdIsManaged(blueprint) ? judgeEtcd(observation, etcdReplicas(blueprint)) : COMPLETE;
+  const managers = judgeRole(observation, "manager", spec.manager.replicas);
+  const away = manager.kind === "Away" ? retry("ManagerUnavailable", manager.message) : COMPLETE;
+  const isStrange = manager.kind === "Leads" && manager.cluster.clusterId !== blueprint.clusterId;
+  const strange = `the metadata belong to the cluster ${manager.kind === "Leads" ? manager.cluster.clusterId : ""}, this one is ${blueprint.clusterId}`;
+  const hasStarted = isServing(observation.live.status?.conditions);
+  const { harm, wait } = judgeReadiness(healthOfCluster(observation), hasStarted);
+  // While a manager leads, a missing etcd member or manager only reduces redundancy. Missing nodes cost more.
+  const isSpare = (result: TaskResult): boolean => hasStarted && manager.kind === "Leads" && result.kind !== "Fail";
+  const results: [TaskName, TaskResult][] = [
+    ["etcd", isSpare(etcd) ? COMPLETE : etcd],
+    ["etcd", judgeStore(observation)],
+    ["managers", isSpare(managers) ? COMPLETE : managers],
+    ["managers", isStrange ? waitFor("AdoptionMismatch", strange) : away],
+    ["nodes", judgeRole(observation, "node", totalOf(judged.spread.spread))],
+    ["clients", harm ?? COMPLETE],
+    ["etcd", isSpare(etcd) ? etcd : COMPLETE],
+    ["managers", isSpare(managers) ? managers : COMPLETE],
+    ["update", judged.update.result],
+    ["desired state", judged.desired ? retry("Applying", "sending the spec to the managers") : COMPLETE],
+    ["storage", judgeClaims(observation, blueprint.clusterId, judged.spread.spread)],
+    ["scale in", judgeScaleIn(judged)],
+    ["slots", wait ?? (harm ? COMPLETE : judgeCounts(observation))],
+    ["client certificate", findClientTlsFault(observation) ?? COMPLETE],
+    ["external access", judgeExternalAccess(observation, judged.spread.spread)],
+    ["feature level", judgeLevel(observation)],
+  ];
+  return results.map(([task, result]) => ({ task, result }));
+}
+
+const WORDS: Readonly<Record<Role, readonly [reason: ReadyReason, noun: string]>> = {
+  etcd: ["EtcdUnavailable", "etcd members"],
+  manager: ["ManagerUnavailable", "managers"],
+  node: ["WaitingForNodes", "nodes"],
+};
+
+function judgeRole(observation: ClusterObservation, role: Role, wanted: number): TaskResult {
+  const ready = podsOf(observation, role).filter(isReady).length;
+  if (ready >= wanted) return COMPLETE;
+  const [reason, noun] = WORDS[role];
+  const why = diagnosePods(observation, role);
+  const counts = `${ready} of ${wanted} ${noun} are ready`;
+  if (why) return waitFor(why.reason, `${counts}: ${why.message}`);
+  const converting = role === "node" ? findConverting(observation) : [];
+  if (ready + converting.length >= wanted) {
+    const which = converting.map(describeConverting).join(", ");
+    return waitFor(CONVERTING_ENGINE, `${counts}: ${which}; the pod's /readyz shows the progress`);
+  }
+  return waitFor(reason, `${counts} (${nameOf(observation.live.metadata.name ?? "", role)})`);
+}
+
+function judgeEtcd(observation: ClusterObservation, memberCount: number): TaskResult {
+  return judgeMembers(observation, memberCount, judgeRole(observation, "etcd", memberCount));
+}
+
+function judgeScaleIn({ spread, removals }: Judged): TaskResult {
+  const { blocked, progress, steps } = spread;
+  if (blocked)
+    return retry(
+      "DrainBlocked",
+      `${blocked.pod} cannot go: ${blocked.why}`,
+      steps.length > 0 ? POLL_MS : BLOCKED_RETRY_MS,
+    );
+  if (progress !== undefined) return retry("ScalingIn", progress);
+  const [claim] = removals;
+  if (claim) return retry("ScalingIn", `the volume ${claim.metadata.name} of a removed node is being deleted`);
+  return steps.length > 0 ? retry("ScalingOut", "cancelling the removal of nodes") : COMPLETE;
+}
+
+/** The findings cover these. The counts guard against replies from different moments, and against managers with an older spec. */
+function judgeCounts({ manager, spec }: ClusterObservation): TaskResult {
+  if (manager.kind === "Away") return COMPLETE;
+  const { nodes, tables, behind } = manager.status;
+  if (nodes.ready < spec.nodes.replicas)
+    return retry("WaitingForNodes", `the managers know of ${nodes.ready} of ${spec.nodes.replicas} ready nodes`);
+  if (tables.ready < tables.total)
+    return retry("TablesNotReady", `${tables.ready} of ${tables.total} tables are ready`);
+  const [late] = [...(behind?.config ?? []), ...(behind?.credentials ?? [])];
+  return late === undefined
+    ? COMPLETE
+    : retry("Applying", `${late} has not applied the current options and passwords yet`);
+}
+
+function judgeLevel(observation: ClusterObservation): TaskResult {
+  const { manager, spec } = observation;
+  const isTooLow = manager.kind === "Leads" && manager.status.featureLevel < FAILOVER_LEVEL;
+  const [field] = Object.keys(levelTwoFields(spec));
+  return isTooLow && field ? waitForLevel(`spec.${field}`, FAILOVER_LEVEL) : (findEngineWait(observation) ?? COMPLETE);
+}

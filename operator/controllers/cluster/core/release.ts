@@ -1,0 +1,72 @@
+/**
+ * Which release of Pika a cluster runs: its version, and the images that this means. The operator's release and a cluster's
+ * are apart: what a cluster was resolved to is in its status and stays, whatever an operator that comes later would choose,
+ * until `spec.version` says another one. Before its managers ever led nothing is kept, the version neither, so that an image
+ * that the operator names wrong is put right there, by an upgrade too. Pure.
+ * Refuses to go to a version that is newer than the operator, which cannot know what that needs. One that runs already goes
+ * on, as after a rollback of the operator.
+ */
+
+import { releaseOfLevel } from "../../../../node/meta/protocol-version.ts";
+import { isNewer } from "../../../resources/version-order.ts";
+import type { ClusterObservation, LiveCluster } from "../../core/cluster-observation.ts";
+import type { OperatorSettings } from "../../core/settings.ts";
+
+export interface Release {
+  readonly version: string;
+  /** What they are where the spec names none. */
+  readonly images: { readonly pika: string; readonly etcd: string };
+}
+
+type Observed = Pick<ClusterObservation, "live" | "spec">;
+
+export function releaseOf({ live, spec }: Observed, settings: OperatorSettings): Release {
+  const { status } = live;
+  const led = status?.epoch === undefined ? undefined : status;
+  const version = spec.version || led?.version || settings.programVersion;
+  const kept = version === led?.version ? led.images : undefined;
+  const images = {
+    pika: kept?.pika ?? imageOfVersion(settings, version),
+    etcd: kept?.etcd ?? etcdImageOf(status, settings),
+  };
+  return { version, images };
+}
+
+/** Whether the cluster's programs have what came with the version `since`. */
+export function hasSince(observed: Observed, settings: OperatorSettings, since: string): boolean {
+  return !isNewer(since, releaseOf(observed, settings).version);
+}
+
+/** An etcd does not start over the data of a newer one: a cluster that led never goes back, as with an older operator. */
+function etcdImageOf(status: LiveCluster["status"], { etcdImage }: OperatorSettings): string {
+  const had = status?.epoch === undefined ? undefined : status.images?.etcd;
+  if (had === undefined) return etcdImage;
+  const [before, next] = [had, etcdImage].map((image) => /:v?(\d+[.]\d+[^@:/]*)(@|$)/.exec(image)?.[1]);
+  return before !== undefined && next !== undefined && isNewer(before, next) ? had : etcdImage;
+}
+
+/** Why the version that the spec names is not gone to, if it is not. */
+export function findVersionFault({ live, spec }: Observed, { programVersion }: OperatorSettings): string | undefined {
+  const { version } = spec;
+  if (version === "" || version === live.status?.version) return undefined;
+  const level = Number(live.status?.featureLevel ?? 1);
+  const oldest = releaseOfLevel(level);
+  // A level that this operator does not know needs a version that is newer than the operator.
+  if (level > 1 && (oldest === undefined ? !isNewer(version, programVersion) : isNewer(oldest, version))) {
+    return `spec.version: ${version} cannot run a cluster at feature level ${live.status?.featureLevel}, and the level cannot be lowered: remove this field`;
+  }
+  if (!isNewer(version, programVersion)) return undefined;
+  return (
+    `spec.version: ${version} is newer than this operator, which is ${programVersion}: ` +
+    `upgrade the operator first, remove this field, or set a version up to ${programVersion}`
+  );
+}
+
+/** The image of a version: the operator's own repository with that tag. */
+function imageOfVersion(settings: OperatorSettings, version: string): string {
+  if (version === settings.programVersion) return settings.image;
+  const [name = ""] = settings.image.split("@");
+  const colon = name.lastIndexOf(":");
+  const repository = colon > name.lastIndexOf("/") ? name.slice(0, colon) : name;
+  return `${repository}:${version}`;
+}

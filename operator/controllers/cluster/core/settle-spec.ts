@@ -1,0 +1,47 @@
+/** Finds the spec that a reconcile of a PikaCluster works with: the stored one, without the edits that are refused. Pure. */
+
+import { storedClusterSpec } from "../../../api/v1alpha1/cluster/stored-spec.ts";
+import type { ClusterSpec, LiveCluster, RefusedPart } from "../../core/cluster-observation.ts";
+import type { OperatorSettings } from "../../core/settings.ts";
+import { isOfNewerCrd, strangeSpec } from "../../core/spec-fault.ts";
+import type { Unfinished } from "../../core/task.ts";
+import { fallBack, partOf, type SpecFault } from "./spec-parts.ts";
+import { findFieldFault } from "./validate-cluster.ts";
+
+export interface SettledSpec {
+  /** Its `spec` has the accepted values of the refused parts. */
+  readonly live: LiveCluster;
+  /** It can still have a fault for which there was nothing to fall back to. */
+  readonly spec: ClusterSpec;
+  readonly refused: readonly RefusedPart[];
+}
+
+/** Returns the fault instead if the spec cannot even be read. */
+export function settleSpec(
+  live: LiveCluster,
+  settings: OperatorSettings,
+  refused: readonly RefusedPart[] = [],
+): SettledSpec | Unfinished {
+  const parsed = storedClusterSpec.safeParse(live.spec);
+  if (parsed.success) {
+    const settled = { live, spec: parsed.data, refused };
+    const fault = findFieldFault(settled, settings);
+    return (fault && settleWithout(settled, fault, settings)) ?? settled;
+  }
+  const unfinished = strangeSpec(parsed.error);
+  // An unknown field can change what the known ones mean.
+  if (isOfNewerCrd(parsed.error)) return unfinished;
+  const fault = { unfinished, suspects: [partOf(parsed.error.issues[0]?.path ?? [])] };
+  return settleWithout({ live, refused }, fault, settings) ?? unfinished;
+}
+
+/** The spec without the edit that caused `fault`. Undefined if no edit did. */
+export function settleWithout(
+  { live, refused }: Pick<SettledSpec, "live" | "refused">,
+  fault: SpecFault,
+  settings: OperatorSettings,
+): SettledSpec | undefined {
+  const fallback = fallBack(live, fault);
+  const next = fallback && settleSpec(fallback.live, settings, [...refused, fallback.refused]);
+  return next && "spec" in next ? next : undefined;
+}

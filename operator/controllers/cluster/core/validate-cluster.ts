@@ -1,0 +1,205 @@
+/**
+ * What of a PikaCluster cannot be done: what its version or feature level lacks is `NotSupported` with the field, a version that the
+ * operator cannot know is `UnsupportedVersion`, a wrong option is `InvalidSpec`, a Secret that is missing or malformed is
+ * waited for. Each fault names the fields whose edit can have caused it. Pure.
+ */
+
+import { EXTERNAL_ACCESS_LEVEL } from "../../../../node/meta/topology/external-access.ts";
+import { ANNOUNCE_FIELD, ANNOUNCE_SINCE } from "../../../api/v1alpha1/cluster/announce.ts";
+import { CLIENT_CERTIFICATES_SINCE, hasCertificateSource } from "../../../api/v1alpha1/cluster/client-tls.ts";
+import { findHeldBelow } from "../../../api/v1alpha1/cluster/held-level.ts";
+import { findLevelFaults } from "../../../api/v1alpha1/cluster/level-faults.ts";
+import { addedOptions, findConfigFault } from "../../../api/v1alpha1/cluster/node-config.ts";
+import { ENGINE_FIELD, ENGINE_SINCE } from "../../../api/v1alpha1/cluster/storage-engines.ts";
+import { findPasswordFault } from "../../../api/v1alpha1/secret.ts";
+import { secretNames } from "../../../resources/child-names.ts";
+import { ADMIN_KEY } from "../../../resources/configuration.ts";
+import type { ClusterObservation, ClusterSpec, UserSecret } from "../../core/cluster-observation.ts";
+import type { OperatorSettings } from "../../core/settings.ts";
+import { COMPLETE, fail, type TaskResult, type Unfinished, waitFor } from "../../core/task.ts";
+import { findClientTlsBlocker } from "../../tls/core/client-tls.ts";
+import { findPemFault } from "../../tls/core/pem-fault.ts";
+import { readAdminPasswords } from "./admin-passwords.ts";
+import { findSpecFault } from "./external-addresses.ts";
+import { findVersionFault, hasSince, releaseOf } from "./release.ts";
+import { describeRefused, type SpecFault } from "./spec-parts.ts";
+
+type Declared = Pick<ClusterObservation, "live" | "spec">;
+
+/** The fields that name Secrets which the cluster needs. */
+export const SECRET_FIELDS = ["auth", "tls", "etcd"];
+
+/** The first fault that shows in the spec itself. */
+export function findFieldFault(declared: Declared, settings: OperatorSettings): SpecFault | undefined {
+  const { spec } = declared;
+  const blame = (reason: Parameters<typeof fail>[0], message: string | undefined, suspects: readonly string[]) =>
+    message === undefined ? undefined : { unfinished: fail(reason, message), suspects };
+  const [held] = findLevelFaults(spec);
+  const lacksCertificate = spec.tls.mode !== "Disabled" && !hasCertificateSource(spec.tls);
+  const noCertificate = `spec.tls.mode: ${spec.tls.mode} needs a certificate: set spec.tls.secretRef or spec.tls.certManager`;
+  return (
+    (held && blame("NotSupported", `spec.${held.field}: ${held.reason}`, [held.field, "version"])) ??
+    blame("NotSupported", findTlsTooNew(declared, settings), ["tls", "version"]) ??
+    blame("NotSupported", findClientCertificatesTooNew(declared, settings), ["tls", "version"]) ??
+    blame("NotSupported", findEngineTooNew(declared, settings), [ENGINE_FIELD, "version"]) ??
+    blame("NotSupported", findAnnounceTooNew(declared, settings), ["service.announce", "version"]) ??
+    blame("UnsupportedVersion", findVersionFault(declared, settings), ["version"]) ??
+    blame("InvalidSpec", findWrongOption(declared, settings), ["nodes.config", "version"]) ??
+    blame("InvalidSpec", findSpecFault(declared), ["service.announce", "nodes.zones", "nodes.replicas"]) ??
+    blame("InvalidSpec", lacksCertificate ? noCertificate : undefined, ["tls"])
+  );
+}
+
+/** The first Secret that the spec names and that cannot be used. The administrator's comes last, because no pod needs it. */
+export function findSecretFault(observation: ClusterObservation): SpecFault | undefined {
+  const blame = (unfinished: Unfinished | undefined, field: string) => unfinished && { unfinished, suspects: [field] };
+  return (
+    blame(findClientTlsBlocker(observation), "tls") ??
+    blame(findEtcdSecretFault(observation), "etcd") ??
+    blame(findAdminSecretFault(observation), "auth")
+  );
+}
+
+export interface Validity {
+  readonly result: TaskResult;
+  /** Whether the observation's spec can be applied. The result may still name a part that is left as it was. */
+  readonly isUsable: boolean;
+}
+
+export function validateCluster(observation: ClusterObservation, settings: OperatorSettings): Validity {
+  const fault = findFieldFault(observation, settings) ?? findSecretFault(observation);
+  // Managers that have led keep the administrator's last password.
+  const isUsable = !fault || (fault.suspects.includes("auth") && observation.live.status?.epoch !== undefined);
+  const refused = describeRefused(observation.refused);
+  return { result: (isUsable ? (refused ?? fault?.unfinished) : fault?.unfinished) ?? COMPLETE, isUsable };
+}
+
+const CLIENT_TLS_SINCE = "0.2.0";
+
+function findTlsTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
+  const { tls } = observation.spec;
+  const isUnused = tls.mode === "Disabled" && !hasCertificateSource(tls);
+  if (isUnused || hasSince(observation, settings, CLIENT_TLS_SINCE)) return undefined;
+  const field = tls.mode !== "Disabled" ? "mode" : tls.certManager ? "certManager" : "secretRef";
+  const { version } = releaseOf(observation, settings);
+  return `spec.tls.${field}: TLS for clients came with version ${CLIENT_TLS_SINCE}, and nodes of ${version} have none: set spec.version, or leave it out`;
+}
+
+function findClientCertificatesTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
+  if (!observation.spec.tls.clientCertificates || hasSince(observation, settings, CLIENT_CERTIFICATES_SINCE))
+    return undefined;
+  const { version } = releaseOf(observation, settings);
+  return `spec.tls.clientCertificates came with version ${CLIENT_CERTIFICATES_SINCE}, and nodes of ${version} cannot check them: set spec.version, or leave it out`;
+}
+
+function findEngineTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
+  if (observation.spec.nodes.storage.engine === undefined || hasSince(observation, settings, ENGINE_SINCE))
+    return undefined;
+  const { version } = releaseOf(observation, settings);
+  return `spec.${ENGINE_FIELD}: the choice of an engine came with version ${ENGINE_SINCE}, and nodes of ${version} have only LevelDB: set spec.version, or leave it out`;
+}
+
+function findAnnounceTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
+  const { service, featureLevel } = observation.spec;
+  if (!service.announce) return undefined;
+  if (!hasSince(observation, settings, ANNOUNCE_SINCE)) {
+    const { version } = releaseOf(observation, settings);
+    return `${ANNOUNCE_FIELD} came with version ${ANNOUNCE_SINCE}, and nodes of ${version} have no external addresses: set spec.version, or leave it out`;
+  }
+  const held = findHeldBelow(EXTERNAL_ACCESS_LEVEL, featureLevel);
+  return held && `${ANNOUNCE_FIELD}: ${held}`;
+}
+
+function findWrongOption(observation: Declared, settings: OperatorSettings): string | undefined {
+  const { config } = observation.spec.nodes;
+  const fault = findConfigFault(config, settings.nodeOptions);
+  if (fault) return `spec.nodes.config.${fault.option} ${fault.message}`;
+  const unknown = addedOptions(config).find(({ since }) => !hasSince(observation, settings, since));
+  if (!unknown) return undefined;
+  const { version } = releaseOf(observation, settings);
+  return (
+    `spec.nodes.config.${unknown.option} came with version ${unknown.since}, and nodes of ${version} do not start with it: ` +
+    "set spec.version, or leave it out"
+  );
+}
+
+interface Needed {
+  readonly field: string;
+  readonly name: string;
+  readonly keys: readonly string[];
+}
+
+/** The Secrets that the spec names, with the keys that they must have. */
+export function neededSecrets(spec: ClusterSpec): Needed[] {
+  const { auth, etcd } = spec;
+  const needed: Needed[] = [];
+  const admin = auth?.adminSecretRef;
+  if (admin) needed.push({ field: "spec.auth.adminSecretRef", name: admin.name, keys: [admin.key] });
+  const tls = etcd?.external?.tlsSecretRef;
+  if (tls) needed.push({ field: "spec.etcd.external.tlsSecretRef", name: tls.name, keys: ["ca.crt"] });
+  const login = etcd?.external?.authSecretRef;
+  if (login) {
+    needed.push({ field: "spec.etcd.external.authSecretRef", name: login.name, keys: ["username", "password"] });
+  }
+  return needed;
+}
+
+function findMissingSecret({ spec, userSecrets }: ClusterObservation, part: string): Unfinished | undefined {
+  for (const { field, name, keys } of neededSecrets(spec).filter(({ field }) => field.startsWith(`spec.${part}.`))) {
+    const secret = userSecrets.get(name);
+    if (secret === undefined) return waitFor("SecretNotFound", `${field}: there is no Secret ${name}`);
+    const missing = keys.find((key) => (secret[key] ?? "") === "");
+    if (missing) return waitFor("SecretNotFound", `${field}: Secret ${name} has no value for the key ${missing}`);
+  }
+  return undefined;
+}
+
+function findEtcdSecretFault(observation: ClusterObservation): Unfinished | undefined {
+  const missing = findMissingSecret(observation, "etcd");
+  const tls = observation.spec.etcd?.external?.tlsSecretRef;
+  if (missing || !tls) return missing;
+  const torn = findTlsFault(observation.userSecrets.get(tls.name) ?? {});
+  return torn ? waitFor("SecretInvalid", `spec.etcd.external.tlsSecretRef: in Secret ${tls.name} ${torn}`) : undefined;
+}
+
+function findAdminSecretFault(observation: ClusterObservation): Unfinished | undefined {
+  if (!observation.spec.auth?.adminSecretRef) return findOwnPasswordFault(observation);
+  const fault = readAdminPasswords(observation)?.fault;
+  return (
+    findMissingSecret(observation, "auth") ??
+    (fault && waitFor(fault.reason, `spec.auth.adminSecretRef: ${fault.message}`))
+  );
+}
+
+/** The administrator's password that the operator made may be changed by hand. */
+function findOwnPasswordFault(observation: ClusterObservation): Unfinished | undefined {
+  const { live, adminSecret } = observation;
+  if (adminSecret === undefined) return undefined;
+  const where = `the value of ${ADMIN_KEY} in Secret ${secretNames.admin(live.metadata.name ?? "")} (delete it to get a new one)`;
+  const fault = findPasswordFault(Buffer.from(adminSecret, "base64").toString("utf8"));
+  const message = fault ? `${where} ${fault}` : readAdminPasswords(observation)?.fault?.message;
+  return message === undefined ? undefined : waitFor("SecretInvalid", message);
+}
+
+/** A manager that were started with it would end, one that runs would not take it. */
+function findTlsFault(secret: NonNullable<UserSecret>): string | undefined {
+  const texts = ["ca.crt", "tls.crt", "tls.key"].map((key) =>
+    Buffer.from(secret[key] ?? "", "base64").toString("latin1"),
+  );
+  const [ca = "", certificate = "", key = ""] = texts;
+  if ((certificate === "") !== (key === "")) {
+    const [lacking, given] = certificate === "" ? ["tls.crt", "tls.key"] : ["tls.key", "tls.crt"];
+    return `${lacking} is missing: it is required together with ${given}`;
+  }
+  const faults = [
+    ["ca.crt", findPemFault(ca, "certificate")],
+    ...(certificate === ""
+      ? []
+      : [
+          ["tls.crt", findPemFault(certificate, "certificate")],
+          ["tls.key", findPemFault(key, "private key")],
+        ]),
+  ];
+  const [name, fault] = faults.find(([, found]) => found !== undefined) ?? [];
+  return fault && `${name} ${fault}`;
+}

@@ -1,0 +1,41 @@
+/** Sends the planned patches of inherited labels and annotations to pods and claims. */
+
+import { messageOf } from "../../../node/base/errors.ts";
+import { isOtherUid, statusOf } from "../../kube/api-error.ts";
+import { keyOf } from "../../kube/core/api-object.ts";
+import { PODS } from "../../resources/kinds.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import type { NamespaceCaches } from "../caches.ts";
+import { retry, type Unfinished } from "../core/task.ts";
+import type { InheritanceChange } from "./core/plan-inheritance.ts";
+
+/** A person has to change the role or the admission policy. */
+const REFUSED_RETRY_MS = 10_000;
+
+/**
+ * Returns the first refusal. An object that has changed or gone is skipped, since its event starts another reconcile.
+ * @throws if the API server does not answer.
+ */
+export async function patchMetadata(
+  changes: readonly InheritanceChange[],
+  call: { readonly runtime: OperatorRuntime; readonly caches: NamespaceCaches; readonly signal: AbortSignal },
+): Promise<Unfinished | undefined> {
+  const { runtime, caches, signal } = call;
+  let trouble: Unfinished | undefined;
+  for (const { resource, object, patch } of changes) {
+    if (!runtime.isLeading) break;
+    const { namespace = "", name = "", uid, resourceVersion } = object.metadata;
+    const body = { metadata: { ...patch, uid, resourceVersion } };
+    try {
+      const written = await runtime.client.merge(resource, { scope: { namespace, name }, body, signal });
+      (resource === PODS ? caches.pods : caches.claims).put(written);
+    } catch (error) {
+      const status = statusOf(error);
+      if (status === 404 || status === 409 || isOtherUid(error)) continue;
+      if (status !== 400 && status !== 403 && status !== 422) throw error;
+      const message = `spec.inheritedMetadata: cannot patch ${resource.kind} ${keyOf(object)}: ${messageOf(error)}`;
+      trouble ??= retry("Forbidden", message, REFUSED_RETRY_MS);
+    }
+  }
+  return trouble;
+}

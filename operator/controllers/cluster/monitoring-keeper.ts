@@ -1,0 +1,143 @@
+/**
+ * Keeps the objects of `spec.monitoring`, and deletes them when their field is switched off. Whatever stands in the way is
+ * returned for the condition `MonitoringApplied`: it never stops the rest of a reconcile.
+ * The Prometheus operator's objects are read by name and never watched. So a cluster without these fields causes no
+ * request, and needs neither the CRDs nor a permission.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { messageOf, OperatingError } from "../../../node/base/errors.ts";
+import type { MonitoringStatus } from "../../api/v1alpha1/cluster/monitoring.ts";
+import { statusOf } from "../../kube/api-error.ts";
+import type { ChildCall } from "../../kube/child-writer.ts";
+import { controllerUidOf, keyOf } from "../../kube/core/api-object.ts";
+import { ObjectStore } from "../../kube/object-store.ts";
+import { inheritedOf } from "../../resources/inherited-metadata.ts";
+import { type MonitoringChild, monitoringChildren } from "../../resources/monitoring/monitoring-children.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import type { NamespaceCaches } from "../caches.ts";
+import { ownerOf, refusalOf } from "../child-applier.ts";
+import type { ClusterObservation } from "../core/cluster-observation.ts";
+import type { OperatorSettings } from "../core/settings.ts";
+import { isRightMissing } from "../forbidden.ts";
+import type { MonitoringFacts, MonitoringFault } from "../status/core/monitoring-status.ts";
+
+export interface MonitoringKeeperDeps {
+  readonly runtime: Pick<OperatorRuntime, "children" | "reader">;
+  readonly caches: { of(namespace: string): Pick<NamespaceCaches, "children"> };
+  readonly settings: Pick<OperatorSettings, "runbookBaseUrl">;
+  readonly clock: Clock;
+}
+
+type Cluster = Pick<ClusterObservation, "live" | "spec">;
+
+/** A cluster is reconciled every few seconds. Unless its spec changes, these objects are compared only this often. */
+export const MONITORING_POLL_MS = 30_000;
+const FAULT_RETRY_MS = 10_000;
+/** An admission webhook checks PrometheusRules, and may hang. The cluster's status waits meanwhile. */
+const TIMEOUT_MS = 5000;
+
+interface Checked {
+  readonly uid: string | undefined;
+  readonly generation: number | undefined;
+  readonly dueMs: number;
+  readonly facts: MonitoringFacts;
+}
+
+interface Outcome {
+  /** Whether an object of ours may exist afterwards. */
+  readonly mayExist: boolean;
+  readonly fault?: MonitoringFault;
+}
+
+export class MonitoringKeeper {
+  readonly #deps: MonitoringKeeperDeps;
+  /** By the key of the PikaCluster. */
+  readonly #checked = new Map<string, Checked>();
+
+  constructor(deps: MonitoringKeeperDeps) {
+    this.#deps = deps;
+  }
+
+  /** What the API server refuses or fails to answer is returned, and not thrown. */
+  async keep(cluster: Cluster, signal: AbortSignal): Promise<MonitoringFacts | undefined> {
+    const { live } = cluster;
+    // No child exists before the cluster has its identity.
+    if (live.status?.clusterID === undefined) return undefined;
+    const { clock } = this.#deps;
+    const { uid, generation } = live.metadata;
+    const found = this.#checked.get(keyOf(live));
+    const last = found?.uid === uid ? found : undefined;
+    if (last && last.generation === generation && clock.monotonicMs() < last.dueMs) return last.facts;
+    // The status with the last check's names may not have been written yet.
+    const facts = await this.#check(cluster, { ...live.status.monitoring, ...last?.facts.names }, signal);
+    const dueMs = clock.monotonicMs() + (facts.faults.length > 0 ? FAULT_RETRY_MS : MONITORING_POLL_MS);
+    this.#checked.set(keyOf(live), { uid, generation, dueMs, facts });
+    return facts;
+  }
+
+  forget(key: string): void {
+    this.#checked.delete(key);
+  }
+
+  async #check({ live, spec }: Cluster, known: MonitoringStatus, signal: AbortSignal): Promise<MonitoringFacts> {
+    const { namespace = "", name = "" } = live.metadata;
+    const { caches, settings } = this.#deps;
+    const names: MonitoringStatus = {};
+    const applied: string[] = [];
+    const faults: MonitoringFault[] = [];
+    for (const child of monitoringChildren({ namespace, name, spec }, settings.runbookBaseUrl ?? "")) {
+      const { resource, statusField } = child;
+      // With an empty store, the reader asks the API server.
+      const store = caches.of(namespace).children.get(resource.plural) ?? new ObjectStore();
+      const cached = store.get(namespace, child.name);
+      const isKnown = statusField ? known[statusField] !== undefined : cached !== undefined;
+      if (!child.build && !isKnown) continue;
+      const call = {
+        owner: ownerOf(live),
+        resource,
+        store,
+        inherited: inheritedOf(spec),
+        signal,
+        timeoutMs: TIMEOUT_MS,
+      };
+      const { mayExist, fault } = await this.#settle(child, namespace, call).catch((error: unknown) => {
+        if (!(error instanceof OperatingError)) throw error;
+        return describeFailure(error, child, isKnown);
+      });
+      if (mayExist && statusField) names[statusField] = child.name;
+      if (fault) faults.push({ ...fault, message: `spec.monitoring.${child.field}: ${fault.message}` });
+      else if (child.build) applied.push(`${resource.kind} ${child.name}`);
+    }
+    return { names, applied, faults };
+  }
+
+  async #settle({ name, build }: MonitoringChild, namespace: string, call: ChildCall): Promise<Outcome> {
+    const { children, reader } = this.#deps.runtime;
+    if (!build) {
+      const found = await reader.read({ namespace, name }, call);
+      const isOurs = found && controllerUidOf(found) === call.owner.uid;
+      if (isOurs && found.metadata.deletionTimestamp === undefined) await children.remove(found, call);
+      return { mayExist: false };
+    }
+    const result = await children.apply(build(), call);
+    if ("object" in result) return { mayExist: true };
+    if (result.kind === "FieldConflict") {
+      return { mayExist: false, fault: { reason: "FieldConflict", message: result.message } };
+    }
+    const message = `${call.resource.kind} ${name} is being deleted`;
+    return { mayExist: true, fault: { reason: "Terminating", message } };
+  }
+}
+
+function describeFailure(error: OperatingError, { resource, statusField }: MonitoringChild, isKnown: boolean): Outcome {
+  if (statusField && statusOf(error) === 404) {
+    const message = `the CustomResourceDefinition ${resource.plural}.${resource.group} is not installed: install the Prometheus operator, or switch the field off`;
+    return { mayExist: false, fault: { reason: "DefinitionMissing", message } };
+  }
+  const refusal = refusalOf(error);
+  // A request without an answer may have created the object.
+  if (!refusal) return { mayExist: true, fault: { reason: "Failed", message: messageOf(error) } };
+  const remedy = statusField && isRightMissing(error) ? "; set the chart value rbac.monitoring to true" : "";
+  return { mayExist: isKnown, fault: { reason: refusal.reason, message: `${refusal.message}${remedy}` } };
+}

@@ -1,0 +1,285 @@
+/** Gathers what a reconcile of a PikaCluster is decided from. Reads only. */
+
+import { secretIdOf, splitSecrets } from "../../../node/base/auth/cluster-secret.ts";
+import type { Clock } from "../../../node/base/clock.ts";
+import { messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { decodeText } from "../../../node/base/text/encoding.ts";
+import type { TlsMaterial } from "../../../node/base/tls/credentials.ts";
+import { previousKeyOf } from "../../api/v1alpha1/passwords.ts";
+import { controllerUidOf, type KubeObject, keyOf, type Resource } from "../../kube/core/api-object.ts";
+import type { ObjectReader } from "../../kube/object-reader.ts";
+import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
+import { managerUrls } from "../../resources/addresses.ts";
+import { certificateRoles, sourceSecretName } from "../../resources/certificates.ts";
+import { nameOf, nodeSetName, secretNames } from "../../resources/child-names.ts";
+import { ADMIN_KEY, CLUSTER_SECRET_KEY } from "../../resources/configuration.ts";
+import { CONFIG_MAPS, DISRUPTION_BUDGETS, SERVICES, STATEFUL_SETS } from "../../resources/kinds.ts";
+import { BY_CLUSTER, type Caches } from "../caches.ts";
+import type {
+  ClusterObservation,
+  ClusterSpec,
+  LiveCluster,
+  ManagerView,
+  Pod,
+  StatefulSet,
+  UserSecret,
+} from "../core/cluster-observation.ts";
+import type { Asker, ManagerLook, ManagerLooks } from "../manager-looks.ts";
+import type { ManagerConnections, ManagerPort } from "../manager-port.ts";
+import { isBackupPod, isReady, podsOf } from "../pods/core/node-sets.ts";
+import type { MachineZoneReader } from "../pods/machine-zones.ts";
+import { awaitsRestore, tableNameOf } from "../table/core/table-observation.ts";
+import { CertificateReader, textsOf } from "../tls/certificate-reader.ts";
+import { ClientCertificateReader } from "../tls/client-certificate-reader.ts";
+import { announcedAddresses } from "./core/external-addresses.ts";
+import { neededSecrets } from "./core/validate-cluster.ts";
+
+export interface ClusterObserverDeps {
+  readonly caches: Caches;
+  readonly reader: ObjectReader;
+  readonly connections: ManagerConnections;
+  readonly looks: ManagerLooks;
+  readonly machineZones?: MachineZoneReader | undefined;
+  readonly clock: Clock;
+  readonly clusterDomain: string;
+}
+
+/** The parts that need no manager. */
+type Still = Omit<ClusterObservation, "manager">;
+
+export class ClusterObserver {
+  readonly #deps: ClusterObserverDeps;
+  readonly #certificates = new CertificateReader();
+  readonly #clientCertificates = new ClientCertificateReader();
+
+  constructor(deps: ClusterObserverDeps) {
+    this.#deps = deps;
+  }
+
+  async observe(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<ClusterObservation> {
+    const still = await this.#observeStill(live, spec, signal);
+    // A PikaTable that is created or deleted while the managers answer counts as present.
+    const before = this.#declaredTables(live);
+    const { manager, tables } = await this.#askManager(still);
+    const after = this.#declaredTables(live);
+    const orphanedTables = before && after && tables?.filter(({ name }) => !before.has(name) && !after.has(name));
+    const seen = { ...still, manager, orphanedTables };
+    const machineZones = await this.#deps.machineZones?.read(seen, signal);
+    return { ...seen, machineZones, ...(spec.service.announce && this.#observeExternal(seen, tables)) };
+  }
+
+  /** What only `spec.service.announce` needs. */
+  #observeExternal(seen: ClusterObservation, tables: ManagerLook["tables"] | undefined): Partial<ClusterObservation> {
+    const { live, clientTls } = seen;
+    const store = this.#deps.caches.of(live.metadata.namespace ?? "").children.get(SERVICES.plural);
+    const services = store?.byIndex(BY_CLUSTER, keyOf(live)) ?? [];
+    const hosts = new Set([...announcedAddresses(seen).values()].map(({ host }) => host));
+    return {
+      services: services.filter((service) => controllerUidOf(service) === live.metadata.uid),
+      machineAddresses: this.#deps.machineZones?.externalAddresses(),
+      openTables: tables?.filter(({ spec }) => spec.passwordHashes.length === 0).map(({ name }) => name),
+      uncertifiedHosts: clientTls?.kept && this.#clientCertificates.findUncovered(clientTls.kept.secret, [...hosts]),
+    };
+  }
+
+  /** Undefined while the PikaTables cannot be listed. */
+  #declaredTables(live: LiveCluster): ReadonlySet<string> | undefined {
+    const { tables } = this.#deps.caches.of(live.metadata.namespace ?? "");
+    if (!tables.hasSynced || tables.forbidden !== undefined) return undefined;
+    return new Set(tables.byIndex(BY_CLUSTER, keyOf(live)).map(tableNameOf));
+  }
+
+  /** The cluster's managers; undefined until what proves the operator to them is there. */
+  connect(live: LiveCluster, spec: ClusterSpec, clusterSecret: string | undefined): ManagerPort | undefined {
+    if (clusterSecret === undefined) return undefined;
+    const { namespace = "", name = "" } = live.metadata;
+    const [secret] = splitSecrets(decodeText(Buffer.from(clusterSecret, "base64")));
+    if (secret === undefined) return undefined;
+    const tls = this.#ownCertificate(live);
+    if (!tls) return undefined;
+    const place = { namespace, name, spec, clusterDomain: this.#deps.clusterDomain };
+    return this.#deps.connections.of(keyOf(live), { managers: managerUrls(place), secret, tls });
+  }
+
+  /** The same for who did not observe the cluster: what proves the operator is read first. */
+  async reach(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<ManagerPort | undefined> {
+    const { name = "" } = live.metadata;
+    const names = [secretNames.cluster(name), secretNames.certificate(name, "operator"), secretNames.authority(name)];
+    const [secret] = await Promise.all(names.map((each) => this.#ownSecret(live, each, signal)));
+    return this.connect(live, spec, secret?.data?.[CLUSTER_SECRET_KEY]);
+  }
+
+  /** What managers are shown and known by; undefined where it is not there or not right. */
+  #ownCertificate(live: LiveCluster): TlsMaterial | undefined {
+    const { namespace = "", name = "" } = live.metadata;
+    const store = this.#deps.caches.of(namespace).children.get(SECRETS.plural);
+    const secret = store?.get(namespace, secretNames.certificate(name, "operator")) as Secret | undefined;
+    const beside = store?.get(namespace, secretNames.authority(name)) as Secret | undefined;
+    const facts = this.#certificates.role("operator", secret, { owner: live, beside });
+    if (!secret || facts.kind !== "Known") return undefined;
+    const issuer = facts.bundle?.find(({ fingerprint }) => fingerprint === facts.certificate?.issuer);
+    if (!issuer) return undefined;
+    const { "ca.crt": ca = "", "tls.crt": cert = "", "tls.key": key = "" } = textsOf(secret);
+    return { ca, cert, key };
+  }
+
+  async #observeStill(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<Still> {
+    const { namespace = "", name = "" } = live.metadata;
+    const caches = this.#deps.caches.of(namespace);
+    const key = keyOf(live);
+    const sets = await this.#observeSets(live, spec, signal);
+    const config = await this.#child(live, { resource: CONFIG_MAPS, name: nameOf(name, "manager") }, signal);
+    const budget = caches.children.get(DISRUPTION_BUDGETS.plural)?.get(namespace, nameOf(name, "node"));
+    const userSecrets = new Map<string, UserSecret>();
+    for (const needed of neededSecrets(spec)) {
+      const secret = await caches.secrets.read(namespace, needed.name, { signal });
+      userSecrets.set(needed.name, secret && (secret.data ?? {}));
+    }
+    const isNew = live.status?.clusterID === undefined;
+    const ownSecret = async (secret: string) => (isNew ? undefined : this.#ownSecret(live, secret, signal));
+    const [cluster, admin, certificates] = await Promise.all([
+      ownSecret(secretNames.cluster(name)),
+      // Where the user gives a password there is none of ours, and that would be asked of the API server each time.
+      spec.auth?.adminSecretRef ? undefined : ownSecret(secretNames.admin(name)),
+      this.#observeCertificates(live, spec, async (secret) => {
+        return isNew ? undefined : ((await this.#find(live, { resource: SECRETS, name: secret }, signal)) as Secret);
+      }),
+    ]);
+    return {
+      live,
+      spec,
+      sets,
+      pods: caches.pods.byIndex(BY_CLUSTER, key).filter((pod) => !isBackupPod(pod)),
+      hasRestores: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsRestore),
+      isNodeBudgetOpen: (budget as { spec?: { maxUnavailable?: number } } | undefined)?.spec?.maxUnavailable === 1,
+      claims: caches.claims.byIndex(BY_CLUSTER, key),
+      managerConfig: (config as { data?: Record<string, string> } | undefined)?.data,
+      clusterSecret: cluster?.data?.[CLUSTER_SECRET_KEY],
+      adminSecret: admin?.data?.[ADMIN_KEY],
+      previousAdminSecret: admin?.data?.[previousKeyOf(ADMIN_KEY)],
+      secretVersions: { cluster: cluster?.metadata.resourceVersion, admin: admin?.metadata.resourceVersion },
+      secretIds: splitSecrets(decodeText(Buffer.from(cluster?.data?.[CLUSTER_SECRET_KEY] ?? "", "base64"))).map(
+        secretIdOf,
+      ),
+      ...certificates,
+      userSecrets,
+      clientTls: await this.#observeClientTls(live, spec, signal),
+      nowMs: this.#deps.clock.wallMs(),
+    };
+  }
+
+  /**
+   * Also those that lost the label by which the cache has them: what they are decides what may be written to them. Before a
+   * manager led there may be none yet.
+   */
+  async #observeSets(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<readonly StatefulSet[]> {
+    const { namespace = "", name = "", uid } = live.metadata;
+    const store = this.#deps.caches.of(namespace).children.get(STATEFUL_SETS.plural);
+    const cached = (store?.byIndex(BY_CLUSTER, keyOf(live)) ?? []).filter((set) => controllerUidOf(set) === uid);
+    const zones = live.status?.nodes?.zones?.filter(({ nodes = 0 }) => nodes > 0).map((zone) => zone.name) ?? [""];
+    const names = [
+      ...(spec.etcd?.external ? [] : [nameOf(name, "etcd")]),
+      nameOf(name, "manager"),
+      ...zones.map((zone) => nodeSetName(name, zone)),
+    ];
+    const missing = names.filter((each) => !cached.some(({ metadata }) => metadata.name === each));
+    const isSettled = live.status?.epoch !== undefined;
+    const found = await Promise.all(
+      (isSettled ? missing : []).map((each) => this.#child(live, { resource: STATEFUL_SETS, name: each }, signal)),
+    );
+    // What the API server gives of that kind is a StatefulSet.
+    return [...cached, ...found.filter((set) => set !== undefined)] as readonly StatefulSet[];
+  }
+
+  async #observeCertificates(
+    live: LiveCluster,
+    spec: ClusterSpec,
+    find: (name: string) => Promise<Secret | undefined>,
+  ): Promise<Pick<ClusterObservation, "certificates" | "certificateSecrets">> {
+    const { name = "" } = live.metadata;
+    const authority = secretNames.authority(name);
+    const roles = certificateRoles({ spec });
+    const names = [authority, ...roles.map((role) => secretNames.certificate(name, role))];
+    const found = await Promise.all(names.map(async (secret) => [secret, await find(secret)] as const));
+    const secrets = new Map(found.flatMap(([secret, value]) => (value ? [[secret, value] as const] : [])));
+    const beside = secrets.get(authority);
+    const certificates = {
+      authority: this.#certificates.authority(beside, live),
+      roles: roles.map((role) =>
+        this.#certificates.role(role, secrets.get(secretNames.certificate(name, role)), { owner: live, beside }),
+      ),
+    };
+    return { certificates, certificateSecrets: secrets };
+  }
+
+  /** Nothing is asked for a cluster without TLS: an operator with rights to named Secrets would be refused. */
+  async #observeClientTls(live: LiveCluster, { tls }: ClusterSpec, signal: AbortSignal): Promise<Still["clientTls"]> {
+    const { namespace = "", name = "" } = live.metadata;
+    const source = sourceSecretName(name, tls);
+    if (source === undefined && live.status?.tls?.clients === undefined) return undefined;
+    const { caches, clusterDomain } = this.#deps;
+    const read = (secret: Secret) => this.#clientCertificates.read(secret, { namespace, name, clusterDomain });
+    const readNamed = (secret: string) => caches.of(namespace).secrets.read(namespace, secret, { signal });
+    const given = source === undefined ? undefined : await readNamed(source);
+    const ref = tls.clientCertificates?.caSecretRef;
+    const authorities = ref && this.#clientCertificates.readAuthorities(await readNamed(ref.name), ref);
+    const secret = await this.#ownSecret(live, secretNames.clients(name), signal);
+    return { given: given && read(given), kept: secret && { secret, certificate: read(secret) }, authorities };
+  }
+
+  /** A value that is there must never be replaced by a new one: where the cache has none, the API server is asked. */
+  async #ownSecret(live: LiveCluster, name: string, signal: AbortSignal): Promise<Secret | undefined> {
+    return (await this.#child(live, { resource: SECRETS, name }, signal)) as Secret | undefined;
+  }
+
+  /** Undefined too where it is somebody else's, or of an earlier cluster of the name: nothing is taken from that. */
+  async #child(
+    live: LiveCluster,
+    child: { readonly resource: Resource; readonly name: string },
+    signal: AbortSignal,
+  ): Promise<KubeObject | undefined> {
+    const found = await this.#find(live, child, signal);
+    return found && controllerUidOf(found) === live.metadata.uid ? found : undefined;
+  }
+
+  /** What has the name, whoever's it is. */
+  async #find(
+    { metadata: { namespace = "" } }: LiveCluster,
+    { resource, name }: { readonly resource: Resource; readonly name: string },
+    signal: AbortSignal,
+  ): Promise<KubeObject | undefined> {
+    const { caches, reader } = this.#deps;
+    const store = caches.of(namespace).children.get(resource.plural);
+    return store && reader.read({ namespace, name }, { resource, store, signal });
+  }
+
+  async #askManager(still: Still): Promise<{ readonly manager: ManagerView; readonly tables?: ManagerLook["tables"] }> {
+    // One that runs and is not ready says what is in its way.
+    if (!podsOf(still, "manager").some((pod) => isReady(pod) || isRunning(pod))) return { manager: AWAY };
+    const port = this.connect(still.live, still.spec, still.clusterSecret);
+    if (!port)
+      return { manager: { kind: "Away", message: "the operator's credentials for the managers do not exist yet" } };
+    const asker = clusterAsker(keyOf(still.live));
+    try {
+      const said = await this.#deps.looks.look(port, asker);
+      const isOwn = said.cluster.clusterId === still.live.status?.clusterID;
+      return { manager: { kind: "Leads", ...said }, ...(isOwn && { tables: said.tables }) };
+    } catch (error) {
+      const code = error instanceof OperatingError ? { code: error.code } : {};
+      const isBrief = this.#deps.looks.isBrief(asker.cluster, error);
+      return { manager: { kind: "Away", message: messageOf(error), isBrief, ...code } };
+    }
+  }
+}
+
+/** A PikaCluster as one that asks its managers. */
+export function clusterAsker(key: string): Asker {
+  return { cluster: key, object: "PikaCluster" };
+}
+
+function isRunning({ metadata, status }: Pod): boolean {
+  if (metadata.deletionTimestamp !== undefined) return false;
+  return status?.containerStatuses?.some(({ state }) => state?.running !== undefined) ?? false;
+}
+
+const AWAY: ManagerView = { kind: "Away", message: "no manager is ready" };

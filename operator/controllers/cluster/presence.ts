@@ -1,0 +1,16 @@
+/** What a PikaCluster is at this moment, by the API server: a cache may be behind, and must not be believed before some writes. */
+
+import type { KubeObject } from "../../kube/core/api-object.ts";
+import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+
+/** Undefined where it is gone, being deleted, or another one of its name. Throws as the client does. */
+export async function readNow(
+  { metadata }: KubeObject,
+  runtime: Pick<OperatorRuntime, "client">,
+  signal: AbortSignal,
+): Promise<KubeObject | undefined> {
+  const { namespace = "", name = "", uid } = metadata;
+  const now = await runtime.client.get(PIKA_CLUSTERS, { namespace, name }, { signal });
+  return now?.metadata.uid === uid && now?.metadata.deletionTimestamp === undefined ? now : undefined;
+}

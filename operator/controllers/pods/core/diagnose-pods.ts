@@ -1,0 +1,150 @@
+/** Why pods of a role are not ready, from what Kubernetes says of them and of their volumes. Pure. */
+
+import { COMPONENT_LABEL, type Role } from "../../../resources/child-names.ts";
+import type { Claim, ClusterObservation, Pod, StatefulSet } from "../../core/cluster-observation.ts";
+import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
+import { CLASS_FIELDS, type VolumeRole, wasBound } from "../../volumes/core/unbound-claims.ts";
+import { isReady, podsOf, setsOf } from "./node-sets.ts";
+import { endOf } from "./pod-ends.ts";
+
+export interface Diagnosis {
+  readonly reason: ReadyReason;
+  readonly message: string;
+}
+
+const PULL_REASONS: ReadonlySet<string> = new Set([
+  "ErrImagePull",
+  "ImagePullBackOff",
+  "InvalidImageName",
+  "ErrImageNeverPull",
+]);
+const CRASH_REASONS: ReadonlySet<string> = new Set([
+  "CrashLoopBackOff",
+  "CreateContainerConfigError",
+  "RunContainerError",
+]);
+
+/** The first thing that is wrong; undefined where pods are only on their way. */
+export function diagnosePods(observation: ClusterObservation, role: Role): Diagnosis | undefined {
+  const unready = podsOf(observation, role).filter((pod) => !isReady(pod));
+  const found = unready.map(diagnosePod).find((diagnosis) => diagnosis !== undefined);
+  const pending = observation.claims.find(({ metadata, status }) => {
+    const isOfRole = metadata.labels?.[COMPONENT_LABEL] === role && status?.phase === "Pending";
+    // One whose pod is not there waits for nothing but the pod.
+    return isOfRole && unready.some((pod) => isPending(pod) && metadata.name?.endsWith(`-${pod.metadata.name}`));
+  });
+  const unbound = pending && role !== "manager" ? describeUnbound(observation, role, pending) : undefined;
+  if (found?.reason === "PodUnschedulable" && unbound !== undefined) {
+    if (UNBOUND_CLAIM.test(found.message)) return { reason: "WaitingForVolumes", message: unbound };
+    const name = pending?.spec?.storageClassName;
+    return name ? { ...found, message: `${found.message} (its claim of StorageClass "${name}" is not bound)` } : found;
+  }
+  if (found) return found;
+  const unreachable = unready.map((pod) => findUnreachable(pod, observation.nowMs)).find((one) => one !== undefined);
+  if (unreachable) return unreachable;
+  return unbound === undefined ? missingPods(observation, role) : { reason: "WaitingForVolumes", message: unbound };
+}
+
+/** The scheduler says this too where the claim's StorageClass does not exist. */
+const UNBOUND_CLAIM = /unbound immediate PersistentVolumeClaims/;
+/** Kubernetes sets this on a claim once it has found the StorageClass. The operator has no right to read classes. */
+const PROVISIONER = "volume.kubernetes.io/storage-provisioner";
+
+function describeUnbound(observation: ClusterObservation, role: VolumeRole, { metadata, spec }: Claim): string {
+  const name = spec?.storageClassName;
+  const provisioner = metadata.annotations?.[PROVISIONER];
+  let cause = `StorageClass "${name}" does not exist or provisions no volume (kubectl get storageclass)`;
+  if (name === undefined) cause = "it names no StorageClass, and Kubernetes has no default one";
+  else if (name === "") cause = "its StorageClass is empty, and no PersistentVolume matches it";
+  else if (provisioner !== undefined) {
+    cause = `the provisioner ${provisioner} of StorageClass "${name}" has not created a volume yet (kubectl describe pvc)`;
+  }
+  const remedy = wasBound(observation, role) ? "" : `. ${CLASS_FIELDS[role]} can still be changed`;
+  return `the claim ${metadata.name} is not bound: ${cause}${remedy}`;
+}
+
+function isPending({ status }: Pod): boolean {
+  return status?.phase === "Pending";
+}
+
+function statusesOf({ status }: Pod) {
+  return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
+}
+
+/** What is wrong with one pod that is not ready; undefined where it is only on its way. */
+export function diagnosePod(pod: Pod): Diagnosis | undefined {
+  const name = pod.metadata.name ?? "";
+  const scheduled = pod.status?.conditions?.find(({ type }) => type === "PodScheduled");
+  if (scheduled?.status === "False" && scheduled.reason === "Unschedulable") {
+    return { reason: "PodUnschedulable", message: `${name}: ${scheduled.message ?? "no Kubernetes node fits"}` };
+  }
+  for (const status of statusesOf(pod)) {
+    const { state, lastState, image } = status;
+    const waiting = state?.waiting;
+    if (waiting?.reason === undefined) continue;
+    if (PULL_REASONS.has(waiting.reason))
+      return { reason: "ImagePullFailed", message: `${name}: ${image}: ${waiting.reason}` };
+    if (CRASH_REASONS.has(waiting.reason)) {
+      const said = lastLineOf(lastState?.terminated?.message ?? "") || "its log says why";
+      return { reason: "PodCrashing", message: `${name}: ${waiting.reason}; ${endOf(pod, status)?.message ?? said}` };
+    }
+  }
+  return undefined;
+}
+
+/** Beyond the time that it has to end in: its Kubernetes node does not say that it has ended. */
+const STUCK_MS = 30_000;
+
+/**
+ * A pod on a Kubernetes node that is lost or cut off. Nodes are not read (no right to them is needed), but the pod tells: its kubelet
+ * said last that all containers are ready, and Kubernetes itself that the pod is not, without a reason of the kubelet's.
+ */
+function findUnreachable({ metadata, spec, status }: Pod, nowMs: number): Diagnosis | undefined {
+  const node = `the Kubernetes node ${spec?.nodeName}`;
+  const condition = (wanted: string) => status?.conditions?.find(({ type }) => type === wanted);
+  const ready = condition("Ready");
+  const isUntold = ready?.status === "False" && (ready.reason ?? "") === "";
+  const isStuck = nowMs - Date.parse(metadata.deletionTimestamp ?? "") > STUCK_MS;
+  if (!isStuck && !(isUntold && condition("ContainersReady")?.status === "True")) return undefined;
+  const what = isStuck
+    ? `is being deleted, and ${node} has not confirmed that it stopped`
+    : `runs on ${node}, which is unreachable`;
+  return { reason: "PodUnreachable", message: `${metadata.name} ${what}; the pod recovers when that node does` };
+}
+
+/** The last line of a container's output. The kubelet keeps the end of its log. */
+export function lastLineOf(text: string): string {
+  return text.trimEnd().split("\n").at(-1)?.slice(0, 500) ?? "";
+}
+
+/** For so long a pod that is missing is only on its way. */
+export const MISSING_MS = 10_000;
+
+/** Fewer pods than a StatefulSet wants, for a while, and its controller has seen it: quota or Pod Security refuses them. */
+function missingPods(observation: ClusterObservation, role: Role): Diagnosis | undefined {
+  const sets = setsOf(observation, role);
+  const wordsOf = ({ metadata }: StatefulSet) => observation.refusals?.get(metadata.name ?? "");
+  const refused = sets.find((set) => wordsOf(set) !== undefined) ?? sets.find((set) => isRefused(observation, set));
+  if (!refused) return undefined;
+  const { name } = refused.metadata;
+  const why = wordsOf(refused) ?? `kubectl describe statefulset ${name} says why`;
+  return { reason: "PodsRefused", message: `StatefulSet ${name} cannot create its pods: ${why}` };
+}
+
+export function isRefused(observation: ClusterObservation, set: StatefulSet): boolean {
+  const { live, nowMs } = observation;
+  const find = (wanted: string) => live.status?.conditions?.find(({ type }) => type === wanted);
+  // What is Ready has lost a pod just now, which is being made again. An edit is no reason to wait: it may be the cure.
+  const isWaiting = find("Reconciling") !== undefined || find("Stalled") !== undefined;
+  const sinceMs = isWaiting ? Date.parse(find("Ready")?.lastTransitionTime ?? "") : Number.NaN;
+  return nowMs - sinceMs >= MISSING_MS && isShort(observation, set);
+}
+
+/** One whose pod is being renewed misses it on purpose; so does one with a pod that is ending. */
+function isShort({ pods, nowMs }: ClusterObservation, { metadata, spec, status }: StatefulSet): boolean {
+  if (status?.observedGeneration !== metadata.generation || spec?.updateStrategy?.type === "OnDelete") return false;
+  if (nowMs - Date.parse(metadata.creationTimestamp ?? "") < MISSING_MS) return false;
+  const there = pods.filter(({ metadata: pod }) => pod.ownerReferences?.some(({ uid }) => uid === metadata.uid));
+  const isEnding = there.some(({ metadata: pod }) => pod.deletionTimestamp !== undefined);
+  return !isEnding && there.length < (spec?.replicas ?? 0);
+}

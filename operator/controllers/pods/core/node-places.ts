@@ -1,0 +1,61 @@
+/** Which node a name means: its zone's StatefulSet and its ordinal there. Pure. */
+
+import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
+import { DATA_CLAIM, MEMBERS, nodeSetName, ZONE_LABEL } from "../../../resources/child-names.ts";
+import type { NodePlace } from "../../../resources/node-spread.ts";
+import type { ClusterObservation } from "../../core/cluster-observation.ts";
+import { setsOf } from "./node-sets.ts";
+
+export function podNameOf({ live }: ClusterObservation, { zone, ordinal }: NodePlace): string {
+  return `${nodeSetName(live.metadata.name ?? "", zone)}-${ordinal}`;
+}
+
+/** The claim of a pod's data. */
+export function claimNameOf(pod: string): string {
+  return `${DATA_CLAIM}-${pod}`;
+}
+
+/** The place of a pod's name; undefined where it is none of ours. */
+export function placeOf(observation: ClusterObservation, pod: string): NodePlace | undefined {
+  const [, set = "", digits] = /^(.+)-(\d+)$/.exec(pod) ?? [];
+  const zone = zoneOfSet(observation, set);
+  return zone === undefined ? undefined : { zone, ordinal: Number(digits) };
+}
+
+function zoneOfSet(observation: ClusterObservation, set: string): string | undefined {
+  const cluster = observation.live.metadata.name ?? "";
+  return zonesOf(observation).find((candidate) => nodeSetName(cluster, candidate) === set);
+}
+
+function zonesOf({ live, spec, sets, claims, manager }: ClusterObservation): string[] {
+  const labelled = [...sets, ...claims].map(({ metadata }) => metadata.labels?.[ZONE_LABEL] ?? "");
+  const known = manager.kind === "Leads" ? manager.nodes.map(({ zone }) => zone ?? "") : [];
+  const told = live.status?.nodes?.zones ?? [];
+  return [...new Set(["", ...[...spec.nodes.zones, ...told].map(({ name }) => name), ...labelled, ...known])];
+}
+
+/** How many nodes the StatefulSet of each zone has, those that are there alone. */
+export function liveMembers(observation: ClusterObservation): Map<string, number> {
+  const members = new Map<string, number>();
+  for (const { metadata, spec } of setsOf(observation, "node")) {
+    const count = Number(metadata.annotations?.[MEMBERS] ?? spec?.replicas ?? 0);
+    members.set(zoneOfSet(observation, metadata.name ?? "") ?? "", count);
+  }
+  return members;
+}
+
+/** The member that has a pod's name, as the manager has it. */
+export function memberNamed({ manager }: ClusterObservation, pod: string): NodeReply | undefined {
+  if (manager.kind === "Away") return undefined;
+  return manager.nodes.find(({ name, state }) => name === pod && state !== "retired");
+}
+
+/** Members that the manager knows and that are of this cluster's StatefulSets, with their places. */
+export function placedMembers(observation: ClusterObservation): { node: NodeReply; place: NodePlace }[] {
+  const { manager } = observation;
+  if (manager.kind === "Away") return [];
+  return manager.nodes.flatMap((node) => {
+    const place = node.state === "retired" ? undefined : placeOf(observation, node.name);
+    return place === undefined ? [] : [{ node, place }];
+  });
+}

@@ -1,0 +1,89 @@
+/** The StatefulSets of the nodes as they are, and what each shall be. Pure. */
+
+import {
+  COMPONENT_LABEL,
+  type Component,
+  nameOf,
+  nodeSetName,
+  RESTARTED_AT,
+  RESTARTS_SINCE,
+  type Role,
+} from "../../../resources/child-names.ts";
+import type { NodeSpread } from "../../../resources/node-spread.ts";
+import type { SetChoice } from "../../../resources/stateful-sets.ts";
+import type { ClusterObservation, Pod, StatefulSet } from "../../core/cluster-observation.ts";
+
+/** By their names, which nobody can change, as labels can. */
+export function setsOf({ live, sets }: ClusterObservation, role: Role): readonly StatefulSet[] {
+  const first = nameOf(live.metadata.name ?? "", role);
+  return sets.filter(({ metadata: { name = "" } }) => name === first || name.startsWith(`${first}-`));
+}
+
+export function podsOf(observation: Pick<ClusterObservation, "pods">, role: Component): readonly Pod[] {
+  return observation.pods.filter(({ metadata }) => metadata.labels?.[COMPONENT_LABEL] === role);
+}
+
+export function isBackupPod({ metadata }: Pod): boolean {
+  return ["archiver", "restore"].includes(metadata.labels?.[COMPONENT_LABEL] ?? "");
+}
+
+export function isReady(pod: Pod): boolean {
+  if (pod.metadata.deletionTimestamp !== undefined) return false;
+  return pod.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True") ?? false;
+}
+
+/** Milliseconds since 1970; 0 for a pod that is not ready. */
+export function becameReadyMs(pod: Pod): number {
+  const ready = pod.status?.conditions?.find(({ type, status }) => type === "Ready" && status === "True");
+  return ready?.lastTransitionTime === undefined ? 0 : Date.parse(ready.lastTransitionTime);
+}
+
+/** What each zone's StatefulSet shall be; none is made while nobody says which nodes there are, and what they hold. */
+export function nodeChoices(
+  observation: ClusterObservation,
+  { spread, unfilled }: { readonly spread: NodeSpread; readonly unfilled: ReadonlySet<string> },
+  openSets: ReadonlySet<string>,
+): ReadonlyMap<string, SetChoice> {
+  const choices = new Map<string, SetChoice>();
+  for (const [zone, members] of spread) {
+    const set = setsOf(observation, "node").find(
+      ({ metadata }) => metadata.name === nodeSetName(observation.live.metadata.name ?? "", zone),
+    );
+    if (!set && observation.manager.kind === "Away") continue;
+    choices.set(zone, { ...setChoice(observation, set, { members, openSets }), isUnfilled: unfilled.has(zone) });
+  }
+  return choices;
+}
+
+/** The choices for one StatefulSet. Its claim template stays as it is, since it cannot be changed. */
+export function setChoice(
+  { spec }: ClusterObservation,
+  set: StatefulSet | undefined,
+  { members, openSets }: { readonly members: number; readonly openSets: ReadonlySet<string> },
+): SetChoice {
+  const [claim] = set?.spec?.volumeClaimTemplates ?? [];
+  const claimSize = claim?.spec?.resources?.requests?.storage;
+  const claimAnnotations = claim?.metadata?.annotations;
+  const restartsSince = set?.metadata.annotations?.[RESTARTS_SINCE] ?? restartOf(set);
+  return {
+    replicas: spec.suspend ? 0 : members,
+    members,
+    isRenewing: openSets.has(set?.metadata.name ?? ""),
+    ...(claimSize === undefined ? {} : { claimSize }),
+    ...(claimAnnotations === undefined ? {} : { claimAnnotations }),
+    ...(restartsSince === undefined ? {} : { restartsSince }),
+  };
+}
+
+/** The restart that was last asked for of a set's pods. */
+function restartOf(set: StatefulSet | undefined): string | undefined {
+  return set?.spec?.template.metadata?.annotations?.[RESTARTED_AT];
+}
+
+/** Whether `kubectl rollout restart` was asked for since this pod was made from its set's template. */
+export function awaitsRestart(pod: Pod, set: StatefulSet | undefined): boolean {
+  const since = set?.metadata.annotations?.[RESTARTS_SINCE];
+  const wanted = restartOf(set);
+  if (since === undefined || wanted === undefined || wanted === since) return false;
+  return pod.metadata.annotations?.[RESTARTED_AT] !== wanted;
+}

@@ -1,0 +1,78 @@
+/**
+ * Which engine the nodes' pods are started with, and which pods are converting their data (docs/operator.md, "Storage
+ * engines"). Pure. The flag is an input of the pods, so an ordinary rolling update does the conversion.
+ */
+
+import { engineOf } from "../../../../node/meta/reports/engine-report.ts";
+import { STORAGE_ENGINES, type StorageEngine } from "../../../../node/meta/storage-engine.ts";
+import { LEVEL_OF_ENGINE, membersOf } from "../../../api/v1alpha1/cluster/storage-engines.ts";
+import { ENGINE } from "../../../resources/child-names.ts";
+import type { ClusterObservation, ClusterStatus, Pod } from "../../core/cluster-observation.ts";
+import { CONVERTING_ENGINE } from "../../core/task.ts";
+import { diagnosePod } from "./diagnose-pods.ts";
+import { memberNamed } from "./node-places.ts";
+import { isReady, podsOf, setsOf } from "./node-sets.ts";
+
+export const ENGINE_APPLIED = "EngineApplied";
+
+/** A container that has ended this often is failing, even while it runs again. */
+const FAILING_RESTART_COUNT = 3;
+
+/**
+ * RocksDB is named only once the level allows it and a node needs it. A new cluster gets RocksDB without the flag, and is
+ * therefore not restarted. The template records the choice, so it stays after the conversion and while no manager answers.
+ */
+export function chooseEngine(observation: ClusterObservation): StorageEngine | undefined {
+  const { spec, manager } = observation;
+  const wanted = spec.nodes.storage.engine;
+  if (wanted !== "RocksDB") return wanted;
+  const current = renderedEngineOf(observation);
+  if (manager.kind === "Away" || manager.status.featureLevel < LEVEL_OF_ENGINE[wanted]) return current;
+  const isNeeded = current !== undefined || membersOf(manager.nodes).some(({ load }) => engineOf(load) === "LevelDB");
+  return isNeeded ? wanted : undefined;
+}
+
+/** By the templates, or by the pods if their StatefulSets were deleted without them. */
+function renderedEngineOf(observation: ClusterObservation): StorageEngine | undefined {
+  const templates = setsOf(observation, "node").flatMap(({ spec }) => spec?.template ?? []);
+  const sources = templates.length > 0 ? templates : podsOf(observation, "node");
+  return STORAGE_ENGINES.find((engine) => sources.some(({ metadata }) => metadata?.annotations?.[ENGINE] === engine));
+}
+
+/**
+ * The names of the pods that are converting. A node converts before it registers, so this is inferred: its pod runs with
+ * one engine's flag and is not ready, and the node last reported the other engine.
+ */
+export function findConverting(observation: ClusterObservation): string[] {
+  return podsOf(observation, "node")
+    .filter((pod) => isStartingUp(pod) && hasOtherEngine(observation, pod))
+    .map(({ metadata }) => metadata.name ?? "")
+    .toSorted();
+}
+
+function isStartingUp(pod: Pod): boolean {
+  const { metadata, status } = pod;
+  if (status?.phase !== "Running" || metadata.deletionTimestamp !== undefined) return false;
+  const isFailing = status.containerStatuses?.some(({ restartCount }) => restartCount >= FAILING_RESTART_COUNT);
+  return !isReady(pod) && !isFailing && diagnosePod(pod) === undefined;
+}
+
+function hasOtherEngine(observation: ClusterObservation, { metadata: { name = "", annotations } }: Pod): boolean {
+  const requested = annotations?.[ENGINE];
+  if (requested === undefined) return false;
+  const member = memberNamed(observation, name);
+  if (member?.load) return (engineOf(member.load) ?? requested) !== requested;
+  // A manager that was elected meanwhile has never heard the node, so the status is the only record.
+  return member?.isAlive !== true && wasConverting(observation.live.status, name);
+}
+
+function wasConverting(status: ClusterStatus | undefined, pod: string): boolean {
+  const names = status?.nodes?.converting;
+  if (names) return names.includes(pod);
+  // An operator of 0.3.0 recorded only that some node was converting.
+  return status?.conditions?.some(({ type, reason }) => type === "Ready" && reason === CONVERTING_ENGINE) ?? false;
+}
+
+export function describeConverting(pod: string): string {
+  return `${pod} is converting its data`;
+}

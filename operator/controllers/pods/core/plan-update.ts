@@ -1,0 +1,238 @@
+/**
+ * Which pod is renewed next (docs/operator.md, "Rolling updates"): one at a time, etcd before managers before
+ * nodes, of a role a broken one first, and a whole one only while its own role and those before it are as they should be.
+ * The StatefulSet of the pod whose turn it is gives new pods the newest revision until the new one is there; all others keep
+ * the old one.
+ * Pure; it remembers nothing: what the turn is, is read from pods and StatefulSets.
+ */
+
+import { INPUT_HASH, type Role } from "../../../resources/child-names.ts";
+import { type ClusterBlueprint, etcdIsManaged } from "../../../resources/cluster-blueprint.ts";
+import { inputHash } from "../../../resources/pod-inputs.ts";
+import { type ClusterObservation, type Pod, type StatefulSet, weakSlots } from "../../core/cluster-observation.ts";
+import { COMPLETE, retry, type TaskResult, type Unfinished, waitFor } from "../../core/task.ts";
+import { diagnosePod, isRefused } from "./diagnose-pods.ts";
+import { claimNameOf, memberNamed } from "./node-places.ts";
+import { awaitsRestart, isReady, podsOf, setsOf } from "./node-sets.ts";
+import { describeConverting, findConverting } from "./plan-engine.ts";
+
+/** In the order in which they are renewed. */
+const ROLES: readonly Role[] = ["etcd", "manager", "node"];
+/** One that is made or started again gets ready within this time, or is broken. */
+const START_MS = 60_000;
+/** Kubernetes' own, on each pod of a StatefulSet. */
+const REVISION_LABEL = "controller-revision-hash";
+
+export interface RenewStep {
+  readonly pod: Pod;
+  readonly role: Role;
+  /** It serves nothing and does not get there: nobody need be asked. */
+  readonly isBroken: boolean;
+  /** The cluster has a disruption budget for this role, because the role has several pods. */
+  readonly hasBudget?: boolean;
+  /** Whose newest template the next pod is made from; absent while that is not known yet. */
+  readonly set?: StatefulSet;
+}
+
+export interface UpdatePlan {
+  readonly result: TaskResult;
+  /** StatefulSets whose new pods get the newest revision. */
+  readonly openSets: ReadonlySet<string>;
+  /** The pod whose turn it is: may it go, its StatefulSet is opened. */
+  readonly turn?: RenewStep;
+  /** The same, once it is to be evicted. */
+  readonly next?: RenewStep;
+  /** Pods that run older inputs than they should. */
+  readonly outdatedCount: number;
+}
+
+/**
+ * @param hold why the pod whose turn it is may not go. Its StatefulSet is not opened then, since that may last: any other
+ * pod that is made again meanwhile would get the newest revision.
+ */
+export function planUpdate(
+  observation: ClusterObservation,
+  blueprint: ClusterBlueprint,
+  hold?: Unfinished,
+): UpdatePlan {
+  const openSets = new Set(
+    observation.sets.filter((set) => isOnDelete(set) && hasGap(observation, set)).map(nameOfSet),
+  );
+  const roles = etcdIsManaged(blueprint) ? ROLES : ROLES.slice(1);
+  const outdated = roles.map((role) => ({ role, pods: outdatedPods(observation, role, inputHash(blueprint, role)) }));
+  const outdatedCount = outdated.reduce((sum, { pods }) => sum + pods.length, 0);
+  const turn = outdated.find(({ pods }) => pods.length > 0);
+  const { suspend, update } = observation.spec;
+  if (!suspend && !update.paused) for (const set of findRefused(observation, blueprint, roles)) openSets.add(set);
+  if (!turn || suspend || update.paused) return { result: COMPLETE, openSets, outdatedCount };
+  const wait = (why: string) => waitFor("Updating", `${outdatedCount} pods need a restart: ${why}`);
+  const hash = inputHash(blueprint, turn.role);
+  const broken = turn.pods.find((pod) => !isReady(pod));
+  const obstacle = broken ? findDoubt(observation, { ...turn, hash, broken }) : findUnrest(observation, turn.role);
+  if (obstacle) return { result: retry("Updating", wait(obstacle).message), openSets, outdatedCount };
+  // A draining node comes last: it may be gone by then.
+  const isStaying = ({ metadata }: Pod) => memberNamed(observation, metadata.name ?? "")?.state !== "draining";
+  const pod = broken ?? turn.pods.findLast(isStaying) ?? turn.pods.at(-1);
+  const dying = pod && findDyingVolume(observation, pod);
+  if (dying) return { result: wait(dying), openSets, outdatedCount };
+  const set = pod && setOfPod(observation, turn.role, pod);
+  if (!pod || !set) return { result: COMPLETE, openSets, outdatedCount };
+  if (hold) return { result: hold, openSets, outdatedCount };
+  openSets.add(nameOfSet(set));
+  const step = {
+    pod,
+    role: turn.role,
+    isBroken: broken !== undefined && !isStarting(broken, observation.nowMs),
+    hasBudget: podsOf(observation, turn.role).length > 1,
+    ...(hashOfTemplate(set) === hash ? { set } : {}),
+  };
+  const result = wait(`${pod.metadata.name} is next`);
+  return { result, openSets, outdatedCount, turn: step, ...(isOpen(set, hash) ? { next: step } : {}) };
+}
+
+/** Pods of other inputs than these, or that shall start anew, in the order of zones and ordinals. */
+export function outdatedPods(observation: ClusterObservation, role: Role, hash: string): Pod[] {
+  return podsOf(observation, role)
+    .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
+    .filter((pod) => !isCurrent(observation, pod, { role, hash }) || isLeftBehind(observation, role, pod))
+    .toSorted((a, b) => ordinalOf(a) - ordinalOf(b) || (setNameOf(a) < setNameOf(b) ? -1 : 1));
+}
+
+/** Whether a pod was made from the inputs of now, and after the last restart that somebody asked for. */
+export function isCurrent(
+  observation: ClusterObservation,
+  pod: Pod,
+  { role, hash }: { readonly role: Role; readonly hash: string },
+): boolean {
+  return hashOf(pod) === hash && !awaitsRestart(pod, setOfPod(observation, role, pod));
+}
+
+function setOfPod(observation: ClusterObservation, role: Role, pod: Pod): StatefulSet | undefined {
+  return setsOf(observation, role).find((set) => nameOfSet(set) === setNameOf(pod));
+}
+
+function ordinalOf({ metadata }: Pod): number {
+  return Number(/\d+$/.exec(metadata.name ?? "")?.[0] ?? 0);
+}
+
+function setNameOf({ metadata }: Pod): string {
+  return (metadata.name ?? "").replace(/-\d+$/, "");
+}
+
+function nameOfSet({ metadata }: StatefulSet): string {
+  return metadata.name ?? "";
+}
+
+function isOnDelete({ spec }: StatefulSet): boolean {
+  return spec?.updateStrategy?.type === "OnDelete";
+}
+
+/** Its controller has seen the newest template and gives it to pods that are made. */
+function isOpen(set: StatefulSet, hash: string): boolean {
+  const isSeen = set.status?.observedGeneration === set.metadata.generation;
+  return isSeen && isOnDelete(set) && hashOfTemplate(set) === hash;
+}
+
+function hashOfTemplate({ spec }: StatefulSet): string | undefined {
+  return spec?.template.metadata?.annotations?.[INPUT_HASH];
+}
+
+function hasGap({ pods }: ClusterObservation, set: StatefulSet): boolean {
+  const own = pods.filter((pod) => setNameOf(pod) === nameOfSet(set));
+  const there = own.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+  return there.length < (set.spec?.replicas ?? 0) || there.length < own.length;
+}
+
+function hashOf({ metadata }: Pod): string | undefined {
+  return metadata.annotations?.[INPUT_HASH];
+}
+
+/** One that cannot run, and would be made from a newer template now: whatever that changes may be what it lacks. */
+function isLeftBehind(observation: ClusterObservation, role: Role, pod: Pod): boolean {
+  if (isReady(pod) || diagnosePod(pod) === undefined) return false;
+  const status = setOfPod(observation, role, pod)?.status;
+  const revision = pod.metadata.labels?.[REVISION_LABEL];
+  return status?.updateRevision !== undefined && revision !== undefined && revision !== status.updateRevision;
+}
+
+/** StatefulSets whose pods Kubernetes refuses to make as they were, while there is a newer template. */
+function findRefused(observation: ClusterObservation, blueprint: ClusterBlueprint, roles: readonly Role[]): string[] {
+  return roles.flatMap((role) => {
+    const hash = inputHash(blueprint, role);
+    const isDoubtful = podsOf(observation, role).some(
+      (pod) => hashOf(pod) === hash && diagnosePod(pod) && !isReady(pod),
+    );
+    if (isDoubtful) return [];
+    const refused = setsOf(observation, role).filter((set) => isRefused(observation, set));
+    return refused.filter(({ status }) => status?.currentRevision !== status?.updateRevision).map(nameOfSet);
+  });
+}
+
+/**
+ * Why even a broken pod is not renewed now. Where what is wanted does not work either the rollout stands still, and a pod
+ * that is made again meanwhile keeps what it runs. But a renewed one that is only on its way may wait for this one, as a
+ * member of etcd for its quorum: then none that runs the same works.
+ */
+function findDoubt(
+  observation: ClusterObservation,
+  { role, hash, broken }: { readonly role: Role; readonly hash: string; readonly broken: Pod },
+): string | undefined {
+  const gap = setsOf(observation, role).find((set) => hasGap(observation, set));
+  if (gap) return `a pod of ${nameOfSet(gap)} is being re-created`;
+  // The broken node would convert too, and stay down for as long.
+  const converting = role === "node" ? findConverting(observation) : [];
+  const other = converting.includes(broken.metadata.name ?? "") ? undefined : converting[0];
+  if (other !== undefined) return describeConverting(other);
+  const all = podsOf(observation, role);
+  const isNew = (pod: Pod) => isCurrent(observation, pod, { role, hash });
+  const isOldGood = all.some((pod) => hashOf(pod) === hashOf(broken) && isNew(pod) === isNew(broken) && isReady(pod));
+  const failed = all.find(
+    (pod) =>
+      isNew(pod) &&
+      !isReady(pod) &&
+      !isLeftBehind(observation, role, pod) &&
+      (isOldGood || diagnosePod(pod) !== undefined),
+  );
+  return failed && `${failed.metadata.name}, which was updated, is not ready`;
+}
+
+/** It is not ready yet, and nothing says that it will not be: what it served waits for it. */
+function isStarting(pod: Pod, nowMs: number): boolean {
+  const ready = pod.status?.conditions?.find(({ type }) => type === "Ready");
+  const sinceMs = Date.parse(ready?.lastTransitionTime ?? pod.metadata.creationTimestamp ?? "");
+  return diagnosePod(pod) === undefined && nowMs - sinceMs < START_MS;
+}
+
+/** A volume that was deleted lives as long as its pod does. */
+function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): string | undefined {
+  const name = claimNameOf(metadata.name ?? "");
+  const isDying = claims.some(
+    (claim) => claim.metadata.name === name && claim.metadata.deletionTimestamp !== undefined,
+  );
+  if (!isDying) return undefined;
+  return `the volume ${name} was deleted and will be lost when ${metadata.name} stops: delete that pod when you no longer need its data`;
+}
+
+/**
+ * Why no pod that works may be taken away now. Roles that come later do not matter: theirs may be broken until this edit
+ * reaches them, and they go on without those before them for a while.
+ */
+function findUnrest(observation: ClusterObservation, role: Role): string | undefined {
+  const roles = ROLES.slice(0, ROLES.indexOf(role) + 1);
+  const gap = roles.flatMap((each) => setsOf(observation, each)).find((set) => hasGap(observation, set));
+  if (gap) return `a pod of ${nameOfSet(gap)} is being re-created`;
+  const unready = roles.flatMap((each) => podsOf(observation, each)).find((pod) => !isReady(pod));
+  if (unready) return `${unready.metadata.name} is not ready`;
+  return role === "node" ? findWeakSlots(observation) : undefined;
+}
+
+function findWeakSlots(observation: ClusterObservation): string | undefined {
+  const { manager } = observation;
+  if (manager.kind === "Away") return manager.message;
+  if (manager.status.nodes.ready < podsOf(observation, "node").length) {
+    return "not all nodes have reported to the managers as ready yet";
+  }
+  const { leaderless, behind } = weakSlots(manager.status.slots);
+  if (leaderless > 0) return `${leaderless} slots have no leader`;
+  return behind > 0 ? `${behind} slots have a replica that is not in sync` : undefined;
+}

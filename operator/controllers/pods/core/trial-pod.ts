@@ -1,0 +1,88 @@
+/**
+ * The pod that a StatefulSet would make, for asking the API server whether it would take it, and what a quota's refusal
+ * means where another pod leaves first. Pure.
+ */
+
+import type { V1PodSpec } from "@kubernetes/client-node";
+import { apiVersionOf, type KubeObject, type Wire } from "../../../kube/core/api-object.ts";
+import { nanosOf } from "../../../kube/core/quantity.ts";
+import { STATEFUL_SETS } from "../../../resources/kinds.ts";
+import type { StatefulSet } from "../../core/cluster-observation.ts";
+
+type PodSpec = Wire<V1PodSpec>;
+type Container = PodSpec["containers"][number];
+
+/** As the StatefulSet's controller makes it from the newest template. */
+export function trialPod({ metadata, spec, status }: StatefulSet, name: string): KubeObject {
+  const { template, volumeClaimTemplates = [], serviceName } = spec ?? {};
+  const claims = volumeClaimTemplates.map((claim) => {
+    const volume = claim.metadata?.name ?? "";
+    return { name: volume, persistentVolumeClaim: { claimName: `${volume}-${name}` } };
+  });
+  const others = (template?.spec?.volumes ?? []).filter(({ name: own }) => !claims.some((claim) => claim.name === own));
+  const labels = {
+    ...template?.metadata?.labels,
+    "statefulset.kubernetes.io/pod-name": name,
+    "apps.kubernetes.io/pod-index": name.slice(name.lastIndexOf("-") + 1),
+    ...(status?.updateRevision === undefined ? {} : { "controller-revision-hash": status.updateRevision }),
+  };
+  const owner = { apiVersion: apiVersionOf(STATEFUL_SETS), kind: STATEFUL_SETS.kind, name: metadata.name ?? "" };
+  const pod = {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: {
+      namespace: metadata.namespace ?? "",
+      name,
+      labels,
+      annotations: template?.metadata?.annotations ?? {},
+      ownerReferences: [{ ...owner, uid: metadata.uid ?? "", controller: true }],
+    },
+    spec: {
+      ...template?.spec,
+      hostname: name,
+      subdomain: serviceName,
+      volumes: [...others, ...claims],
+    },
+  };
+  return pod;
+}
+
+/** `exceeded quota: q, requested: limits.memory=2Gi, used: limits.memory=5Gi, limited: limits.memory=6Gi` */
+const QUOTA_WORDS = /exceeded quota: [^,]+, requested: (\S+), used: (\S+), limited: (\S+)/;
+
+/**
+ * Whether what a quota refused fits once another pod has left, which the quota still counts. False for all other refusals.
+ * Kubernetes names one quota that is exceeded: of several in a namespace the others are not judged.
+ */
+export function fitsOnceGone(refusal: string, leaving: PodSpec): boolean {
+  const [, ...parts] = QUOTA_WORDS.exec(refusal) ?? [];
+  const [requested, used, limited] = parts.map(readAmounts);
+  if (!requested || !used || !limited) return false;
+  return [...requested].every(([resource, wanted]) => {
+    const left = (used.get(resource) ?? 0n) - usageOf(leaving, resource);
+    return left + wanted <= (limited.get(resource) ?? 0n);
+  });
+}
+
+function readAmounts(text: string): ReadonlyMap<string, bigint> {
+  const pairs = text.split(",").map((pair) => pair.split("="));
+  return new Map(pairs.map(([resource = "", amount = ""]) => [resource, nanosOf(amount) ?? 0n]));
+}
+
+const ONE = 1_000_000_000n;
+
+/** What a quota counts of a pod for one of its resources, in billionths. Source: Kubernetes, "Resource Quotas". */
+function usageOf({ containers, initContainers = [], overhead }: PodSpec, resource: string): bigint {
+  if (resource === "pods" || resource === "count/pods") return ONE;
+  const [, kind = "requests", name = ""] = /^(?:(requests|limits)\.)?(.+)$/.exec(resource) ?? [];
+  const amountOf = ({ resources }: Container): bigint => {
+    const amounts = resources?.[kind === "limits" ? "limits" : "requests"] as
+      | Readonly<Record<string, string>>
+      | undefined;
+    return nanosOf(amounts?.[name] ?? "0") ?? 0n;
+  };
+  const sum = containers.reduce((total, container) => total + amountOf(container), 0n);
+  // Init containers that end before the others start need their resources only until then.
+  const most = initContainers.reduce((max, container) => (amountOf(container) > max ? amountOf(container) : max), sum);
+  return most + (nanosOf((overhead as Readonly<Record<string, string>> | undefined)?.[name] ?? "0") ?? 0n);
+}

@@ -1,0 +1,104 @@
+/**
+ * Reads the zone labels and external addresses of the Kubernetes nodes that a cluster's pods run on. The right to get Nodes is
+ * optional: without it neither is known, and nothing else changes. Nodes are read by name, so the operator needs no cache of all of them.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import { messageOf } from "../../../node/base/errors.ts";
+import type { Logger } from "../../../node/base/log.ts";
+import { MACHINES_LEVEL, type MachineZones } from "../../../node/meta/api/machines-api.ts";
+import { statusOf } from "../../kube/api-error.ts";
+import type { KubeObject, Resource } from "../../kube/core/api-object.ts";
+import type { KubeClient } from "../../kube/kube-client.ts";
+import type { ClusterObservation } from "../core/cluster-observation.ts";
+import { podsOf } from "./core/node-sets.ts";
+
+const NODES: Resource = { group: "", version: "v1", plural: "nodes", kind: "Node", isNamespaced: false };
+const ZONE_LABEL = "topology.kubernetes.io/zone";
+/** How long an answer or a refusal is reused. Zone labels rarely change. */
+export const REREAD_MS = 5 * 60_000;
+const RETRY_MS = 30_000;
+/** A slow API server must not hold up the rest of a reconcile. */
+const TIMEOUT_MS = 3000;
+
+interface Reading {
+  /** "" if the Node has no label or may not be read; undefined if the Node is gone or the call failed. */
+  readonly zone: string | undefined;
+  /** Empty if it has none or may not be read; undefined if the Node is gone or the call failed. */
+  readonly externalIps?: readonly string[] | undefined;
+  readonly untilMs: number;
+}
+
+interface KubeNode extends KubeObject {
+  readonly status?: { readonly addresses?: readonly { readonly type: string; readonly address: string }[] };
+}
+
+export interface MachineZoneDeps {
+  readonly client: Pick<KubeClient, "get">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class MachineZoneReader {
+  readonly #deps: MachineZoneDeps;
+  readonly #readings = new Map<string, Reading>();
+  #isForbidden = false;
+
+  constructor(deps: MachineZoneDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * The zones to send to the managers; undefined if none is known, or if the leading manager would drop them.
+   * A machine whose Node cannot be read now keeps the zone that the managers have.
+   */
+  async read(observation: ClusterObservation, signal: AbortSignal): Promise<MachineZones | undefined> {
+    const { manager } = observation;
+    if (manager.kind === "Away" || (manager.status.maxFeatureLevel ?? 1) < MACHINES_LEVEL) return undefined;
+    const nowMs = this.#deps.clock.monotonicMs();
+    for (const [name, { untilMs }] of this.#readings) if (untilMs <= nowMs) this.#readings.delete(name);
+    // A node whose pod is being replaced still counts as being on its old machine.
+    const reported = manager.nodes.filter(({ state }) => state !== "retired").map(({ machine }) => machine);
+    const scheduled = podsOf(observation, "node").map(({ spec }) => spec?.nodeName);
+    const names = [...new Set([...reported, ...scheduled])].filter((name) => name !== undefined).sort();
+    const known = new Map(Object.entries(manager.cluster.spec?.machineZones ?? {}));
+    const entries = await Promise.all(
+      names.map(async (name) => {
+        const reading = this.#readings.get(name) ?? (await this.#readNode(name, signal));
+        this.#readings.set(name, reading);
+        return [name, reading.zone ?? known.get(name) ?? ""] as const;
+      }),
+    );
+    const labelled = entries.filter(([, zone]) => zone !== "");
+    return labelled.length === 0 ? undefined : Object.fromEntries(labelled);
+  }
+
+  /** The addresses of the type ExternalIP, by machine, as `read` found them. */
+  externalAddresses(): ReadonlyMap<string, readonly string[] | undefined> {
+    return new Map([...this.#readings].map(([name, { externalIps }]) => [name, externalIps]));
+  }
+
+  async #readNode(name: string, signal: AbortSignal): Promise<Reading> {
+    const { client, clock, logger } = this.#deps;
+    const untilMs = clock.monotonicMs() + REREAD_MS;
+    try {
+      const node: KubeNode | undefined = await client.get(NODES, { name }, { signal, timeoutMs: TIMEOUT_MS });
+      this.#isForbidden = false;
+      if (!node) return { zone: undefined, untilMs };
+      const external = node.status?.addresses?.filter(({ type }) => type === "ExternalIP") ?? [];
+      const externalIps = external.map(({ address }) => address);
+      return { zone: node.metadata.labels?.[ZONE_LABEL] ?? "", externalIps, untilMs };
+    } catch (error) {
+      signal.throwIfAborted();
+      if (statusOf(error) !== 403) {
+        logger.warn({ node: name, error: messageOf(error) }, "cannot read the zone label of a Kubernetes node");
+        return { zone: undefined, untilMs: clock.monotonicMs() + RETRY_MS };
+      }
+      const text =
+        "the operator may not get Nodes, so placement ignores their zone labels (chart value rbac.readNodes)";
+      if (!this.#isForbidden) logger.info({}, text);
+      this.#isForbidden = true;
+      return { zone: "", externalIps: [], untilMs };
+    }
+  }
+}

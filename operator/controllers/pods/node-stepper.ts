@@ -1,0 +1,92 @@
+/**
+ * Asks the manager to drain nodes, to let them stay, or to retire them, as planned. Each is compare-and-set on the epoch
+ * that the plan was made at, or on what the step before made of it. Moves change the epoch many times a second, so a step
+ * is repeated at a later one while the node and the spec are as they were. Any other change is looked at again.
+ */
+
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import type { NodeStepReply } from "../../../node/meta/api/manager-api.ts";
+import type { KubeObject } from "../../kube/core/api-object.ts";
+import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import { retry, type Unfinished } from "../core/task.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import { DRAIN_OWNER, type NodeStep } from "./core/plan-spread.ts";
+
+export interface StepCall {
+  readonly runtime: Pick<OperatorRuntime, "isLeading" | "events">;
+  readonly port: ManagerPort;
+  readonly cluster: KubeObject;
+  /** The epoch of the cluster that was planned on. */
+  readonly epoch: number;
+}
+
+const MAX_TRIES = 5;
+
+/** What a manager refused, if anything. */
+export async function stepNodes(steps: readonly NodeStep[], call: StepCall): Promise<Unfinished | undefined> {
+  let { epoch } = call;
+  for (const step of steps) {
+    // Only who leads says who goes: a deposed operator has an older spec.
+    if (!call.runtime.isLeading) return undefined;
+    try {
+      const reply = await askWhileDue(step, call, epoch);
+      epoch = reply.epoch;
+      tell(step, reply, call);
+    } catch (error) {
+      if (!(error instanceof OperatingError)) throw error;
+      return retry("ScalingIn", `${step.node.name}: ${messageOf(error)}`);
+    }
+  }
+  return undefined;
+}
+
+async function askWhileDue(step: NodeStep, call: StepCall, plannedEpoch: number): Promise<NodeStepReply> {
+  let epoch = plannedEpoch;
+  for (let tries = 1; ; tries++) {
+    try {
+      return await ask(step, call.port, epoch);
+    } catch (error) {
+      const mayRepeat = codeOf(error) === "EpochChanged" && tries < MAX_TRIES;
+      const later = mayRepeat ? await findEpochIfDue(step, call) : undefined;
+      if (later === undefined) throw error;
+      epoch = later;
+    }
+  }
+}
+
+/** The epoch is read first, so the node is judged at that epoch or the step is refused. */
+async function findEpochIfDue({ node }: NodeStep, { port, cluster, runtime }: StepCall): Promise<number | undefined> {
+  const { epoch, generation } = await port.cluster();
+  const now = await port.node(node.id);
+  const isSame = now.state === node.state && now.drainedBy === node.drainedBy && now.isAlive === node.isAlive;
+  const isDue = isSame && !now.isSettling && generation === cluster.metadata.generation;
+  return isDue && runtime.isLeading ? epoch : undefined;
+}
+
+/** By its id: whoever has the name next is another one. */
+function ask({ kind, node }: NodeStep, port: ManagerPort, expectedEpoch: number): Promise<NodeStepReply> {
+  if (kind === "retire") return port.retire(node.id, { expectedEpoch, isForced: false });
+  return port.drain(node.id, { expectedEpoch, isDraining: kind === "drain", owner: DRAIN_OWNER });
+}
+
+function tell({ kind, node }: NodeStep, reply: NodeStepReply, { runtime, cluster }: StepCall): void {
+  const held = reply.node.replicas;
+  const news = {
+    drain: [
+      "Draining",
+      `${node.name} is being removed: it gets no new replicas${held > 0 ? `, and holds ${held}` : ""}`,
+    ],
+    undrain: ["Undrained", `${node.name} is no longer being removed and takes replicas again`],
+    retire: ["Retired", `${node.name} has left the cluster permanently`],
+  } as const;
+  const [reason, message] = news[kind];
+  runtime.events.record({
+    resource: PIKA_CLUSTERS,
+    object: cluster,
+    type: "Normal",
+    reason,
+    action: "Scale",
+    message,
+  });
+}

@@ -1,0 +1,162 @@
+/**
+ * Evicts the next pod of a rolling update. It uses the Eviction API, so that the operator and `kubectl drain` share one budget.
+ * The managers and the budget are asked before the pod's StatefulSet is opened, and again just before the eviction.
+ * If the restart would interrupt slots, the spec decides.
+ */
+
+import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import type { RestartSafetyReply } from "../../../node/meta/api/manager-api.ts";
+import { statusOf } from "../../kube/api-error.ts";
+import type { KubeObject } from "../../kube/core/api-object.ts";
+import { PIKA_CLUSTERS, PODS } from "../../resources/kinds.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import { readNow } from "../cluster/presence.ts";
+import type { ClusterSpec } from "../core/cluster-observation.ts";
+import { POLL_MS, retry, type Unfinished } from "../core/task.ts";
+import { forbiddenOf, isRightMissing } from "../forbidden.ts";
+import { mayPass } from "../manager-looks.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import type { RenewStep } from "./core/plan-update.ts";
+import { findRefusal } from "./pod-refusals.ts";
+
+export interface RenewCall {
+  readonly runtime: OperatorRuntime;
+  readonly port: ManagerPort | undefined;
+  readonly cluster: KubeObject;
+  readonly spec: ClusterSpec;
+  readonly signal: AbortSignal;
+}
+
+/** A refusing webhook or a second budget needs a person, so these are retried slowly. */
+const REFUSED_RETRY_MS = 10_000;
+
+/**
+ * Why the pod may not go now, if it may not: managers, budgets, or that Kubernetes would not take its successor. Changes
+ * nothing; what cannot be found out holds this pod, and nothing else.
+ */
+export async function findHold(step: RenewStep, call: RenewCall): Promise<Unfinished | undefined> {
+  try {
+    const { hold } = await judgeRestart(step, call);
+    return hold ?? (await evict(step, call, true)).hold ?? (await foreseeRefusal(step, call));
+  } catch (error) {
+    return retry("Failed", messageOf(error), REFUSED_RETRY_MS);
+  }
+}
+
+async function foreseeRefusal(
+  { pod, set }: RenewStep,
+  { runtime, signal }: RenewCall,
+): Promise<Unfinished | undefined> {
+  if (!set) return undefined;
+  const { name = "" } = pod.metadata;
+  const words = await findRefusal({ set, name, leaving: pod }, { client: runtime.client, signal });
+  if (words === undefined) return undefined;
+  return retry(
+    "PodsRefused",
+    `${name} is not restarted, because Kubernetes would refuse its replacement: ${words}`,
+    REFUSED_RETRY_MS,
+  );
+}
+
+/** Why it was not evicted, if it was not. */
+export async function renewPod(step: RenewStep, call: RenewCall): Promise<Unfinished | undefined> {
+  const { runtime, cluster, signal } = call;
+  const name = step.pod.metadata.name ?? "";
+  const { hold, interrupted } = await judgeRestart(step, call);
+  if (hold) return hold;
+  // An old list would have pods renewed back to what was wanted once: a renewal is rare.
+  const now = await readNow(cluster, runtime, signal);
+  if (now?.metadata.generation !== cluster.metadata.generation) {
+    return retry("Updating", "the PikaCluster was changed meanwhile");
+  }
+  if (!(await isThere(step.pod, runtime, signal))) return undefined;
+  if (!runtime.isLeading) return undefined;
+  const eviction = await evict(step, call, false);
+  if (!eviction.isDone) return eviction.hold;
+  const pause = interrupted > 0 ? `; ${interrupted} slots without another in-sync replica are interrupted` : "";
+  runtime.events.record({
+    resource: PIKA_CLUSTERS,
+    object: cluster,
+    type: interrupted > 0 ? "Warning" : "Normal",
+    reason: "Renewing",
+    action: "Update",
+    message: `restarting ${name}${pause}`,
+  });
+  return undefined;
+}
+
+/** Whether the managers and the spec let a node go, and how many slots that interrupts. */
+async function judgeRestart(
+  { pod, role, isBroken }: RenewStep,
+  { port, spec }: RenewCall,
+): Promise<{ readonly hold?: Unfinished; readonly interrupted: number }> {
+  if (role !== "node" || isBroken) return { interrupted: 0 };
+  const name = pod.metadata.name ?? "";
+  const safety = port && (await askSafety(port, name));
+  if (!safety)
+    return { hold: retry("Updating", `no manager can confirm that ${name} is safe to restart`), interrupted: 0 };
+  const { isSafe, blockerCount, blockers } = safety;
+  if (isSafe) return { interrupted: 0 };
+  if (spec.update.allowInterruption) return { interrupted: blockerCount };
+  const [first] = blockers;
+  const why = first ? ` (${first.table} slot ${first.slot}: ${first.reason})` : "";
+  const hold = retry("RestartUnsafe", `${name}: ${blockerCount} slots would refuse writes${why}`);
+  return { hold, interrupted: blockerCount };
+}
+
+/** The API server's words for a 429 that comes from a PodDisruptionBudget, and not from a webhook or a rate limit. */
+const BUDGET_REFUSAL = /violate the pod's disruption budget/;
+
+/**
+ * Every refusal is a reason to wait. The cluster's own budget closes after each restart, so its refusal is a normal step of
+ * an update. Kubernetes answers 500 for a pod with two budgets, so a budget that answers 429 is the cluster's, if it has one.
+ */
+async function evict(
+  { pod, hasBudget }: RenewStep,
+  { runtime, signal }: RenewCall,
+  isDryRun: boolean,
+): Promise<{ readonly isDone: boolean; readonly hold?: Unfinished }> {
+  try {
+    return { isDone: await runtime.client.evict(PODS, pod, { signal, isDryRun }) };
+  } catch (error) {
+    const status = statusOf(error);
+    if (status === undefined) throw error;
+    if (hasBudget && status === 429 && BUDGET_REFUSAL.test(messageOf(error))) {
+      const message = `${pod.metadata.name} is next, and waits until the cluster's PodDisruptionBudget allows its restart`;
+      return { isDone: false, hold: retry("Updating", message) };
+    }
+    const missing = isRightMissing(error) ? forbiddenOf(error) : undefined;
+    const why = `${pod.metadata.name} may not be evicted now: ${messageOf(error)}`;
+    const afterMs = status === 429 ? POLL_MS : REFUSED_RETRY_MS;
+    return { isDone: false, hold: missing ?? retry("EvictionBlocked", why, afterMs) };
+  }
+}
+
+/** The answer for a node that has not registered, and so has no replicas. */
+const UNKNOWN: RestartSafetyReply = { isSafe: true, blockers: [], blockerCount: 0 };
+
+/** Undefined where no manager can tell at this moment. */
+async function askSafety(port: ManagerPort, node: string): Promise<RestartSafetyReply | undefined> {
+  try {
+    return await port.restartSafety(node);
+  } catch (error) {
+    if (mayPass(error)) return undefined;
+    if (codeOf(error) === "NotFound") return UNKNOWN;
+    throw error;
+  }
+}
+
+/**
+ * A pod that is gone already, and its successor of the same name not seen yet, must not be evicted: the API server
+ * refuses that by the UID, but only after it has booked the name as leaving in the budget, where the successor then counts
+ * as gone for two minutes and nothing else may go.
+ */
+async function isThere(
+  { metadata }: RenewStep["pod"],
+  runtime: OperatorRuntime,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { namespace = "", name = "", uid } = metadata;
+  const now = await runtime.client.get(PODS, { namespace, name }, { signal });
+  return now?.metadata.uid === uid && now?.metadata.deletionTimestamp === undefined;
+}

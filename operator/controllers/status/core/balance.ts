@@ -1,0 +1,95 @@
+/**
+ * The conditions about where replicas are and how they move. Pure.
+ * Messages about moves have no count that each move changes, or every poll would write the status.
+ */
+
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import type { MoveSummary, Obstacle } from "../../../../node/meta/api/moves-api.ts";
+import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import { CAPACITY_BLOCKERS } from "../../../diagnosis/rules/placement.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import { type LeadingManager, SETTLING } from "../../core/cluster-observation.ts";
+import { makeCondition, type Why } from "../../core/conditions.ts";
+import { findingsOfCondition, formatFindings, type Health } from "../../core/health/health.ts";
+import { reportedReason } from "../../core/reasons/reported-reason.ts";
+import { BLOCKED_RETRY_MS, retry, type Unfinished } from "../../core/task.ts";
+
+const MAX_TOLD = 3;
+
+export function isMoving(moves: MoveSummary | undefined): boolean {
+  return moves !== undefined && moves.running + moves.pending > 0;
+}
+
+export function judgeObstacles(obstacles: readonly Obstacle[]): Unfinished | undefined {
+  if (obstacles.length === 0) return undefined;
+  const more = obstacles.length > MAX_TOLD ? [`\`pika status\` has ${obstacles.length - MAX_TOLD} more`] : [];
+  const message = [...obstacles.slice(0, MAX_TOLD).map(({ text }) => text), ...more].join("; ");
+  return obstacles.some(({ reason }) => CAPACITY_BLOCKERS.has(reason))
+    ? retry("InsufficientCapacity", message, BLOCKED_RETRY_MS)
+    : retry("MoveBlocked", message, BLOCKED_RETRY_MS);
+}
+
+export function judgeBalanced(manager: LeadingManager, health: Health): Condition {
+  const { moves, featureLevel } = manager.status;
+  if (moves === undefined && featureLevel >= FAILOVER_LEVEL) {
+    return makeCondition("Balanced", "Unknown", {
+      reason: SETTLING,
+      message: "the manager has not planned moves yet",
+    });
+  }
+  const findings = findingsOfCondition(health, "Balanced");
+  const found = findings[0] && { reason: reportedReason(findings[0].reason), message: formatFindings(findings) };
+  const skew = found ?? (moves ? findUnmoved(manager, moves) : findSkewAtFirstLevel(manager));
+  const even: Why = { reason: "Balanced", message: "every node holds and leads its share, as far as the tables allow" };
+  return makeCondition("Balanced", skew === undefined, skew ?? even);
+}
+
+function findUnmoved({ nodes }: LeadingManager, moves: MoveSummary): Why | undefined {
+  if (isMoving(moves)) return { reason: "Moving", message: `replicas are moving: ${moves.percent} % done` };
+  const relieved = nodes.find(({ state, isRelieved }) => state === "active" && isRelieved)?.name;
+  if (relieved === undefined) return undefined;
+  const message = `the leaders of ${relieved} are evicted until its next start, or until \`pika handover ${relieved} --undo\``;
+  return { reason: "LeadersUneven", message };
+}
+
+function findSkewAtFirstLevel({ nodes, status }: LeadingManager): Why | undefined {
+  const active = nodes.filter(({ state }) => state === "active");
+  const idle = active.filter(({ replicas }) => replicas === 0).length;
+  // There are no tables, or the first one is being placed.
+  if (status.slots.total === 0 || idle === active.length) return undefined;
+  if (idle > 0) {
+    const message = `${idle} nodes hold nothing; new tables are placed there, and data move from feature level ${FAILOVER_LEVEL} on`;
+    return { reason: "MovesNotSupported", message };
+  }
+  const [least, ...others] = active.toSorted((a, b) => a.leads - b.leads);
+  const most = others.at(-1);
+  // In a table that is spread evenly, one node leads at most one slot more than another.
+  if (!least || !most || most.leads - least.leads <= status.tables.total) return undefined;
+  const counts = `${least.name} leads ${least.leads} slots, ${most.name} ${most.leads}`;
+  return { reason: "LeadersUneven", message: `${counts}; leaders are spread from feature level ${FAILOVER_LEVEL} on` };
+}
+
+/** Why the table's `placement` or `leaders: Together` is not true yet. */
+export function findUnplaced(known: TableReply, moves: MoveSummary | undefined): Unfinished | undefined {
+  if (known.spec.placement && known.misplaced === undefined)
+    return retry("WaitingForNodes", "the table has not been placed on nodes yet");
+  const obstacles = moves?.obstacles.filter(({ table = known.name }) => table === known.name) ?? [];
+  if (known.misplaced || known.isTogether === false) {
+    const message = known.misplaced
+      ? "replicas are moving to the nodes that spec.placement allows"
+      : "the slots do not have the same nodes and one leader yet";
+    return judgeObstacles(obstacles) ?? retry("Moving", message);
+  }
+  const lacks = obstacles.filter(
+    ({ reason }) => reason === "TooFewZones" || (reason === "TooFewNodes" && !known.isReady),
+  );
+  return known.spec.placement && judgeObstacles(lacks);
+}
+
+/** Only a table that asks for a placement has this condition. */
+export function judgePlaced(known: TableReply, moves: MoveSummary | undefined): Condition[] {
+  if (known.spec.placement === undefined && known.isTogether === undefined) return [];
+  const why = findUnplaced(known, moves);
+  const placed: Why = { reason: "Placed", message: "the slots are where spec.placement and spec.leaders want them" };
+  return [makeCondition("Placed", why === undefined, why ?? placed)];
+}

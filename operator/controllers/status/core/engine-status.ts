@@ -1,0 +1,102 @@
+/** What the status says about storage engines: the counts, the progress and blockers of a conversion, and the recommendation. Pure. */
+
+import { engineOf } from "../../../../node/meta/reports/engine-report.ts";
+import { ENGINE_FIELD, LEVEL_OF_ENGINE, membersOf } from "../../../api/v1alpha1/cluster/storage-engines.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import type { ClusterObservation, ClusterStatus, LeadingManager, LiveCluster } from "../../core/cluster-observation.ts";
+import { makeCondition } from "../../core/conditions.ts";
+import { findingsOfCondition, formatFindings, type Health } from "../../core/health/health.ts";
+import { joinReports, keepConditions, type Report } from "../../core/health/notices.ts";
+import { listNotices } from "../../core/health/warnings.ts";
+import { type AnyReason, reportedReason } from "../../core/reasons/reported-reason.ts";
+import { CONVERTING_ENGINE, type Unfinished, waitForLevel } from "../../core/task.ts";
+import { describeConverting, ENGINE_APPLIED, findConverting } from "../../pods/core/plan-engine.ts";
+
+const ENGINE_RECOMMENDED = "EngineRecommended";
+
+type EngineCounts = Pick<NonNullable<ClusterStatus["nodes"]>, "engines">;
+
+/** The last counts stay while the engine of a member is not known. */
+export function countEngines({ live, manager }: ClusterObservation): EngineCounts {
+  const previous = live.status?.nodes?.engines;
+  const members = manager.kind === "Leads" ? membersOf(manager.nodes) : [];
+  const heard = members.filter(({ load }) => load);
+  if (heard.length === 0 || (previous && heard.length < members.length)) return previous ? { engines: previous } : {};
+  const count = (engine: string): number => heard.filter(({ load }) => engineOf(load) === engine).length;
+  return { engines: { rocksDB: count("RocksDB"), levelDB: count("LevelDB") } };
+}
+
+/** The wait of a spec whose engine needs a higher feature level than the cluster has. */
+export function findEngineWait({ spec, manager }: ClusterObservation): Unfinished | undefined {
+  const { engine } = spec.nodes.storage;
+  if (engine === undefined || manager.kind === "Away") return undefined;
+  const level = LEVEL_OF_ENGINE[engine];
+  return manager.status.featureLevel < level ? waitForLevel(`spec.${ENGINE_FIELD}: ${engine}`, level) : undefined;
+}
+
+/**
+ * When a node was last converting, in ms since 1970, or 0. Tables lack that node's replicas meanwhile, so their deadline
+ * runs from here. The cluster's `Reconciling` gets a new time when a conversion ends.
+ */
+export function lastConvertedMs(cluster: LiveCluster | undefined, nowMs: number): number {
+  const conditions = cluster?.status?.conditions ?? [];
+  const reconciling = conditions.find(({ type }) => type === "Reconciling");
+  if (!reconciling?.lastTransitionTime || !conditions.some(({ type }) => type === ENGINE_APPLIED)) return 0;
+  return reconciling.reason === CONVERTING_ENGINE ? nowMs : Date.parse(reconciling.lastTransitionTime);
+}
+
+/** The conditions stay as they were while no manager answers. */
+export function reportEngines(observation: ClusterObservation, health: Health): Report {
+  const { live, spec, manager } = observation;
+  const keep = (wanted: string): Report => keepConditions(live.status, (type) => type === wanted);
+  const applied = manager.kind === "Away" ? keep(ENGINE_APPLIED) : reportApplied(observation, manager, health);
+  if (spec.nodes.storage.engine !== undefined) return applied;
+  const previous = keep(ENGINE_RECOMMENDED);
+  const isUnknown =
+    manager.kind === "Away" || (previous.conditions.length > 0 && membersOf(manager.nodes).some(({ load }) => !load));
+  return joinReports([applied, isUnknown ? previous : { conditions: judgeAdvice(health) }]);
+}
+
+function judgeAdvice(health: Health): Condition[] {
+  const findings = findingsOfCondition(health, ENGINE_RECOMMENDED);
+  return findings
+    .slice(0, 1)
+    .map(({ reason }) =>
+      makeCondition(ENGINE_RECOMMENDED, true, { reason: reportedReason(reason), message: formatFindings(findings) }),
+    );
+}
+
+/** The message's first line has the progress. Each further line is the blocker of one node. */
+function reportApplied(observation: ClusterObservation, manager: LeadingManager, health: Health): Report {
+  const wait = findEngineWait(observation);
+  if (wait) return { conditions: [makeCondition("EngineApplied", false, wait)] };
+  const wanted = observation.spec.nodes.storage.engine;
+  const converting = findConverting(observation);
+  const members = membersOf(manager.nodes);
+  const blockers = findingsOfCondition(health, ENGINE_APPLIED)
+    .filter(({ nodes }) => !nodes.some((name) => converting.includes(name)))
+    .map((finding) =>
+      finding.reason === "EngineBlocked"
+        ? { ...finding, remedy: `${finding.remedy}: kubectl delete pod ${finding.nodes.join(" ")}` }
+        : finding,
+    );
+  const report = (status: Condition["status"], reason: AnyReason, progress: string): Report => {
+    const message = blockers.length === 0 ? progress : `${progress}\n${formatFindings(blockers)}`;
+    return {
+      conditions: [makeCondition("EngineApplied", status, { reason, message })],
+      notices: listNotices(ENGINE_APPLIED, blockers),
+    };
+  };
+  const blockedBy = blockers[0] && reportedReason(blockers[0].reason);
+  if (wanted === undefined)
+    return blockedBy ? report("False", blockedBy, "not all nodes could use RocksDB") : { conditions: [] };
+  // An empty database gets the engine at its first write.
+  const done = members.filter(({ load }) => load && (engineOf(load) ?? wanted) === wanted);
+  const count = `${done.length} of ${members.length} nodes use ${wanted}`;
+  const isPending = members.some((node) => node.load && !done.includes(node) && !node.load.storage?.blocker);
+  if (isPending || converting.length > 0)
+    return report("False", CONVERTING_ENGINE, [count, ...converting.map(describeConverting)].join("; "));
+  if (blockedBy) return report("False", blockedBy, count);
+  const isDone = done.length > 0 && done.length === members.length;
+  return isDone ? report("True", "Applied", `all nodes use ${wanted}`) : report("Unknown", "WaitingForNodes", count);
+}

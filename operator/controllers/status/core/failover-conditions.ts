@@ -1,0 +1,46 @@
+/** The conditions that say whether leaders can change, and which failovers have happened. Pure. */
+
+import type { StatusReply } from "../../../../node/meta/api/manager-api.ts";
+import { FAILOVER_LEVEL, rollbackLimitText } from "../../../../node/meta/protocol-version.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import type { ClusterObservation } from "../../core/cluster-observation.ts";
+import { makeCondition } from "../../core/conditions.ts";
+import { joinReports, keepConditions, type Report } from "../../core/health/notices.ts";
+
+/** The condition for each kind of incident. Its message has one line for each incident. */
+const INCIDENT_CONDITIONS = { Failover: "FailedOver", LostWrites: "WritesSetAside" } as const;
+
+/** While no manager leads, the conditions stay as they were. */
+export function reportFailovers({ live, manager }: ClusterObservation): Report {
+  const types: string[] = ["FailoverEnabled", ...Object.values(INCIDENT_CONDITIONS)];
+  if (manager.kind === "Away") return keepConditions(live.status, (type) => types.includes(type));
+  const incidents = Object.entries(INCIDENT_CONDITIONS).map(([kind, type]): Report => {
+    const found = manager.status.incidents?.filter((one) => one.kind === kind) ?? [];
+    if (found.length === 0) return { conditions: [] };
+    const notices = found.map(({ atMs, text }, index) => {
+      // Several tables can fail over in the same millisecond.
+      const ordinal = found.slice(0, index + 1).filter((one) => one.atMs === atMs).length;
+      return {
+        condition: type,
+        reason: type,
+        subjects: [`${new Date(atMs).toISOString()} #${ordinal}`],
+        message: text,
+      };
+    });
+    const message = found.map(({ text }) => text).join("\n");
+    return { conditions: [makeCondition(type, true, { reason: type, message })], notices };
+  });
+  return joinReports([
+    { conditions: [judgeLevel(manager.status, manager.cluster.spec?.failover?.mode)] },
+    ...incidents,
+  ]);
+}
+
+function judgeLevel({ featureLevel }: StatusReply, mode: "Automatic" | "Manual" = "Automatic"): Condition {
+  const isEnabled = featureLevel >= FAILOVER_LEVEL;
+  const effect = isEnabled
+    ? `followers can take over; there is ${rollbackLimitText(featureLevel)}`
+    : `slots are unavailable while their leader is down; level ${FAILOVER_LEVEL} brings failover, and there is no way back from it`;
+  const message = `at feature level ${featureLevel} ${effect}`;
+  return makeCondition("FailoverEnabled", isEnabled, { reason: isEnabled ? mode : "FeatureLevelTooLow", message });
+}

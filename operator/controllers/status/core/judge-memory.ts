@@ -1,0 +1,21 @@
+/** Whether a node's cache fits into the memory that its container may use. A warning and no refusal: such clusters run. Pure. */
+
+import type { OptionTable } from "../../../../node/base/options.ts";
+import { nanosOf } from "../../../kube/core/quantity.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import { nodeMemoryBytes, type Resources, showBytes } from "../../../resources/node-memory.ts";
+import type { ClusterSpec } from "../../core/cluster-observation.ts";
+import { makeCondition } from "../../core/conditions.ts";
+
+export function judgeMemory({ nodes }: ClusterSpec, table: OptionTable): Condition | undefined {
+  const { cacheBytes } = nodes.config;
+  const limit = (nodes.podTemplate?.resources as Resources | undefined)?.limits?.memory;
+  if (cacheBytes === undefined || limit === undefined) return undefined;
+  const neededBytes = nodeMemoryBytes(nodes.config, table);
+  const limitNanos = nanosOf(String(limit));
+  if (limitNanos === undefined || BigInt(neededBytes) * 1_000_000_000n <= limitNanos) return undefined;
+  const message =
+    `spec.nodes.config.cacheBytes is ${cacheBytes}: with it a node may use ${showBytes(neededBytes)}, and Kubernetes kills it ` +
+    `above its limit of ${limit}. Raise spec.nodes.podTemplate.resources.limits.memory, or lower cacheBytes`;
+  return makeCondition("MemoryAtRisk", true, { reason: "CacheAboveLimit", message });
+}

@@ -1,0 +1,38 @@
+/** What a PikaCluster's status says about `spec.monitoring`. Nothing here affects `Ready`. Pure. */
+
+import type { MonitoringStatus } from "../../../api/v1alpha1/cluster/monitoring.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import { makeCondition } from "../../core/conditions.ts";
+import type { AnyReason } from "../../core/reasons/reported-reason.ts";
+
+export const MONITORING_APPLIED = "MonitoringApplied";
+
+export interface MonitoringFault {
+  readonly reason: AnyReason;
+  readonly message: string;
+}
+
+export interface MonitoringFacts {
+  /** The objects that may exist although no cache shows them. They are looked for again when their field goes. */
+  readonly names: MonitoringStatus;
+  /** The objects that are as the spec wants them, as `Kind name`. */
+  readonly applied: readonly string[];
+  readonly faults: readonly MonitoringFault[];
+}
+
+export function monitoringPartOf(facts: MonitoringFacts | undefined): { monitoring?: MonitoringStatus } {
+  return facts && Object.keys(facts.names).length > 0 ? { monitoring: facts.names } : {};
+}
+
+/** None for a cluster that neither has nor wants such objects. */
+export function monitoringConditions(facts: MonitoringFacts | undefined): Condition[] {
+  const { applied = [], faults = [] } = facts ?? {};
+  const [first] = faults;
+  if (first) {
+    const message = faults.map((fault) => fault.message).join("\n");
+    return [makeCondition("MonitoringApplied", false, { reason: first.reason, message })];
+  }
+  if (applied.length === 0) return [];
+  const message = `the operator maintains ${applied.join(", ")}`;
+  return [makeCondition("MonitoringApplied", true, { reason: "Applied", message })];
+}

@@ -1,0 +1,239 @@
+/** The events of a resource, from the difference between its old and its new status. Pure. No message is compared. */
+
+import type { RequestedSpec } from "../../../../node/meta/api/manager-api.ts";
+import { rowOf } from "../../../diagnosis/reasons.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import {
+  describeLoginChange,
+  describeMembership,
+  describeQuotaChange,
+} from "../../../manager/insight/core/table-changes.ts";
+import { BACKUP_HEALTHY, NAMED_BACKUPS_DISABLED } from "../../backup/core/backup-status.ts";
+import { REBUILD_ALLOWED } from "../../cluster/core/metadata-rebuild.ts";
+import { MAJORITY_LOST } from "../../core/conditions.ts";
+import { findNewNotices, type Notice, type ReportedStatus } from "../../core/health/notices.ts";
+import type { ConditionType } from "../../core/reasons/condition-types.ts";
+import type { EventReason } from "../../core/reasons/event-reasons.ts";
+import { type ReportedName, reportedReason } from "../../core/reasons/reported-reason.ts";
+import { INDEX_BUILDING, ORDERED_KEYS_READY } from "../../table/core/ordered-keys-status.ts";
+import { ACCESS_AT_RISK, FIELDS_REFUSED } from "../../table/core/table-conditions.ts";
+import { MONITORING_APPLIED } from "./monitoring-status.ts";
+
+export interface News {
+  readonly type: "Normal" | "Warning";
+  readonly reason: EventReason | typeof MAJORITY_LOST | ReportedName;
+  readonly action: string;
+  readonly message: string;
+}
+
+type Told = ReportedStatus;
+
+interface ToldCluster extends Told {
+  readonly featureLevel?: string | undefined;
+  readonly slots?: { readonly withLeader?: number | undefined } | undefined;
+  readonly move?: object | undefined;
+  readonly clusterID?: string | undefined;
+  readonly nodes?: { readonly current?: number | undefined } | undefined;
+}
+
+/** The operator's own conditions that have an event when they begin or change their reason. Findings have notices. */
+const BEGINS: Readonly<Partial<Record<ConditionType, News["type"]>>> = {
+  Updating: "Normal",
+  PasswordDoubtful: "Warning",
+  MemoryAtRisk: "Warning",
+  CertificateAtRisk: "Warning",
+  [ACCESS_AT_RISK]: "Warning",
+  [NAMED_BACKUPS_DISABLED]: "Warning",
+  [REBUILD_ALLOWED]: "Warning",
+};
+
+interface ToldTable extends Told {
+  readonly dynamicUsers?: readonly string[] | undefined;
+  readonly restore?: { readonly time?: string | undefined; readonly completionTime?: string | undefined } | undefined;
+}
+
+export function newsOfTable(before: ToldTable | undefined, after: ToldTable, notices: readonly Notice[] = []): News[] {
+  const news = [
+    ...newsOfNotices(before, after, notices),
+    ...newsOfBegins(before, after),
+    ...newsOfMajority(before, after),
+    ...newsOfRestore(before, after),
+    ...newsOfIndex(before, after),
+    ...newsOfDynamicUsers(before, after),
+  ];
+  // A refused field had its event before Ready named it.
+  return withProgress(
+    news,
+    newsOfProgress(before, after).filter(({ reason }) => reason !== find(after, FIELDS_REFUSED)?.reason),
+  );
+}
+
+/** A problem such as a full disk also changes the reason of `Ready`, and gets only one event. */
+function withProgress(news: readonly News[], progress: readonly News[]): News[] {
+  const warned = new Set(news.filter(({ type }) => type === "Warning").map(({ reason }) => reason));
+  return [...news, ...progress.filter(({ reason }) => !warned.has(reason))];
+}
+
+function newsOfNotices(before: Told | undefined, after: Told, notices: readonly Notice[]): News[] {
+  return findNewNotices(before, after, notices).map(({ reason, message }) => ({
+    type: "Warning",
+    reason: reportedReason(reason),
+    action: "Reconcile",
+    message,
+  }));
+}
+
+/** The events for a spec that the managers have just accepted in place of `before`. */
+export function newsOfSpec(before: RequestedSpec, after: RequestedSpec): News[] {
+  const [quota, users] = [describeQuotaChange(before.quota, after.quota), describeLoginChange(before, after)];
+  const news = { type: "Normal", action: "Update" } as const;
+  return [
+    ...(quota === undefined ? [] : [{ ...news, reason: "QuotaChanged" as const, message: quota }]),
+    ...(users === undefined ? [] : [{ ...news, reason: "UsersChanged" as const, message: users }]),
+  ];
+}
+
+function newsOfDynamicUsers(before: ToldTable | undefined, after: ToldTable): News[] {
+  const change = describeMembership(before?.dynamicUsers ?? [], after.dynamicUsers ?? []);
+  if (change === undefined) return [];
+  return [{ type: "Normal", reason: "UsersChanged", action: "Update", message: `ACL SETUSER users: ${change}` }];
+}
+
+function newsOfRestore(before: ToldTable | undefined, after: ToldTable): News[] {
+  const { time = "the requested moment", completionTime } = after.restore ?? {};
+  if (completionTime === undefined || before?.restore?.completionTime !== undefined) return [];
+  const message = `the restore to ${time} completed at ${completionTime}`;
+  return [{ type: "Normal", reason: "Restored", action: "Restore", message }];
+}
+
+/** A replica that restarts or moves is no news here. */
+function newsOfIndex(before: Told | undefined, after: Told): News[] {
+  const [was, is] = [find(before, ORDERED_KEYS_READY), find(after, ORDERED_KEYS_READY)];
+  const news = { type: "Normal", action: "Index" } as const;
+  if (is === undefined) {
+    // While its cluster is gone, a table has no such condition either.
+    const isKnown = find(after, "Available") !== undefined;
+    return was && isKnown ? [{ ...news, reason: "IndexRemoved", message: "the ordered index is switched off" }] : [];
+  }
+  const isNew = was === undefined || (was.reason === INDEX_BUILDING && is.status === "True");
+  return isNew ? [{ ...news, reason: reportedReason(is.reason), message: is.message }] : [];
+}
+
+function newsOfBackup(before: Told | undefined, after: Told): News[] {
+  const [was, is] = [find(before, BACKUP_HEALTHY), find(after, BACKUP_HEALTHY)];
+  if (is === undefined || is.status === "Unknown" || is.reason === was?.reason) return [];
+  return [
+    {
+      type: is.status === "True" ? "Normal" : "Warning",
+      reason: reportedReason(is.reason),
+      action: "Backup",
+      message: is.message,
+    },
+  ];
+}
+
+function newsOfMajority(before: Told | undefined, after: Told): News[] {
+  const is = find(after, "Available");
+  const wasLost = find(before, "Available")?.reason === MAJORITY_LOST;
+  // A suspension stops the nodes on purpose.
+  if (is === undefined || is.status === "Unknown" || find(after, "Suspended")) return [];
+  if (wasLost === (is.reason === MAJORITY_LOST)) return [];
+  const news = { action: "Reconcile" };
+  return wasLost
+    ? [
+        {
+          ...news,
+          type: "Normal",
+          reason: "MajorityRestored",
+          message: "every slot has a majority of its replicas again",
+        },
+      ]
+    : [{ ...news, type: "Warning", reason: MAJORITY_LOST, message: is.message }];
+}
+
+/** The event for a new reason of `Ready`, on any resource. */
+export function newsOfProgress(before: Told | undefined, after: Told): News[] {
+  const was = find(before, "Ready");
+  const is = find(after, "Ready");
+  if (is === undefined || was?.reason === is.reason) return [];
+  const isStalled = find(after, "Stalled") !== undefined;
+  // The first wait of a new object needs no event.
+  // Every new table has slots without a leader for a moment.
+  const isError = rowOf(is.reason)?.severity === "error" && is.reason !== "SlotsWithoutLeader";
+  const isAlarming = isStalled || isError || is.reason === "RestoreFailed";
+  if (was === undefined && is.status !== "True" && !isAlarming) return [];
+  const news = { action: "Reconcile", message: is.message };
+  if (is.status !== "True")
+    return [{ ...news, type: isAlarming ? "Warning" : "Normal", reason: reportedReason(is.reason) }];
+  if (find(before, "Stalled") === undefined) return [{ ...news, type: "Normal", reason: reportedReason(is.reason) }];
+  return [
+    {
+      ...news,
+      type: "Normal",
+      reason: "Healed",
+      message: `${was?.reason ?? "the stall"} is over: ${is.message}`,
+    },
+  ];
+}
+
+export function newsOfCluster(
+  before: ToldCluster | undefined,
+  after: ToldCluster,
+  notices: readonly Notice[] = [],
+): News[] {
+  const news: News[] = [];
+  const add = (reason: News["reason"], message: string, type: News["type"] = "Normal") =>
+    news.push({ type, reason, action: "Reconcile", message });
+  if (before?.clusterID === undefined && after.clusterID !== undefined) {
+    add("Created", `created the cluster ${after.clusterID}`);
+  }
+  const [had, has] = [before?.nodes?.current, after.nodes?.current];
+  if (had !== undefined && has !== undefined && had > 0 && had !== has) add("Scaled", `${had} → ${has} nodes`);
+  news.push(...newsOfNotices(before, after, notices), ...newsOfBegins(before, after), ...newsOfMoves(before, after));
+  news.push(...newsOfMajority(before, after), ...newsOfBackup(before, after));
+  for (const type of ["ReplicasSpread", MONITORING_APPLIED]) {
+    const is = find(after, type);
+    if (is?.status === "False" && is.reason !== find(before, type)?.reason)
+      add(reportedReason(is.reason), is.message, "Warning");
+  }
+  const level = find(after, "FailoverEnabled");
+  // A new cluster passes through level 1, too, before it leads any slot.
+  const hasRisen = Number(after.featureLevel) > Number(before?.featureLevel || Number.NaN);
+  if (level?.status === "True" && hasRisen && before?.slots?.withLeader) add("FeatureLevelRaised", level.message);
+  const updated = find(before, "Updating");
+  if (updated && find(after, "Updating") === undefined) {
+    if (updated.reason === "ApplyingOptions") add("OptionsApplied", "all nodes use the current options");
+    else add("Updated", "all pods match the spec");
+  }
+  if (find(before, "CredentialsApplied")?.status === "False" && find(after, "CredentialsApplied")?.status === "True") {
+    add("CredentialsApplied", "all nodes use the current passwords");
+  }
+  if (find(before, "DiskSpaceLow") && !find(after, "DiskSpaceLow") && !find(after, "Suspended")) {
+    add("DiskSpaceRecovered", "all nodes have enough disk space again");
+  }
+  return withProgress(news, newsOfProgress(before, after));
+}
+
+function newsOfMoves(before: ToldCluster | undefined, after: ToldCluster): News[] {
+  const news: News[] = [];
+  const add = (reason: News["reason"], message: string, type: News["type"] = "Normal") =>
+    news.push({ type, reason, action: "Move", message });
+  if (after.move && !before?.move) add("MovesStarted", "replicas are moving; status.move.percent shows the progress");
+  const { reason = "", message = "" } = find(after, "Balanced") ?? {};
+  const isBlocked = (rowOf(reason)?.severity ?? "info") !== "info";
+  if (isBlocked && find(before, "Balanced")?.reason !== reason) add(reportedReason(reason), message, "Warning");
+  if (!isBlocked && before?.move && !after.move) add("MovesEnded", `the moves have finished: ${message}`);
+  return news;
+}
+
+function newsOfBegins(before: Told | undefined, after: Told): News[] {
+  return Object.entries(BEGINS).flatMap(([condition, type]) => {
+    const is = find(after, condition);
+    if (is?.status !== "True" || is.reason === find(before, condition)?.reason) return [];
+    return [{ type, reason: reportedReason(is.reason), action: "Reconcile", message: is.message }];
+  });
+}
+
+function find(status: Told | undefined, type: string): Condition | undefined {
+  return status?.conditions?.find((condition) => condition.type === type);
+}

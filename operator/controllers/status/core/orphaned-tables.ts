@@ -1,0 +1,55 @@
+/** Tables that still serve although no PikaTable declares them, as after a prune with `deletionPolicy: Retain`. Pure. */
+
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import type { ClusterObservation } from "../../core/cluster-observation.ts";
+import { makeCondition } from "../../core/conditions.ts";
+import { keepConditions, type Report } from "../../core/health/notices.ts";
+
+const TABLES_ORPHANED = "TablesOrphaned";
+const MAX_LISTED = 8;
+
+/** Present only while true, with one line for each table. It stays as it is while managers or PikaTables cannot be read. */
+export function reportOrphans({ live, orphanedTables }: ClusterObservation): Report {
+  if (orphanedTables === undefined) return keepConditions(live.status, (type) => type === TABLES_ORPHANED);
+  if (orphanedTables.length === 0) return { conditions: [] };
+  // The newest first, so that old leftovers do not hide a table that was just pruned.
+  const listed = orphanedTables.toSorted((a, b) => b.id - a.id);
+  const lines = listed.slice(0, MAX_LISTED).map((table) => ({ subjects: [table.name], message: describe(table) }));
+  const rest = listed.slice(MAX_LISTED).map(({ name }) => name);
+  if (rest.length > 0)
+    lines.push({ subjects: rest, message: `${rest.length} more tables have no PikaTable: ${rest.join(", ")}` });
+  const message = lines.map((line) => line.message).join("\n");
+  return {
+    conditions: [makeCondition(TABLES_ORPHANED, true, { reason: "PikaTableMissing", message })],
+    notices: lines.map((line) => ({ condition: TABLES_ORPHANED, reason: TABLES_ORPHANED, ...line })),
+  };
+}
+
+/** A condition's message is limited, and all tables share it. */
+const MAX_SPLIT_KEYS_LENGTH = 120;
+
+function listLayoutFields(name: string, { slots, splitKeys, orderedKeys }: TableReply["spec"]): string[] {
+  if (splitKeys === undefined) return [`slots: ${slots}`, ...(orderedKeys ? ["orderedKeys: true"] : [])];
+  const list = JSON.stringify(splitKeys);
+  const shown =
+    list.length > MAX_SPLIT_KEYS_LENGTH
+      ? `<table.spec.splitKeys of kubectl pika status --table ${name} -o json>`
+      : list;
+  return ["distribution: Range", `splitKeys: ${shown}`];
+}
+
+function describe({ name, spec }: TableReply): string {
+  const hasPassword = spec.passwordHashes.length > 0;
+  const fields = [
+    `tableName: ${name}`,
+    ...listLayoutFields(name, spec),
+    ...(spec.replicas === null ? [] : [`replicas: ${spec.replicas}`]),
+    ...(spec.consistency === "Consistent" ? ["consistency: Consistent"] : []),
+    ...(spec.leaders === "Together" ? ["leaders: Together"] : []),
+  ];
+  return (
+    `table ${name} has no PikaTable and still serves ${hasPassword ? "with its old password" : "without a password"}. ` +
+    `To adopt it, create a PikaTable with {${fields.join(", ")}}${hasPassword ? " and a passwordSecretRef" : ""}. ` +
+    "To delete it, also set deletionPolicy: Delete, wait until that PikaTable is Ready, and delete it"
+  );
+}

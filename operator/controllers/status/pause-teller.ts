@@ -1,0 +1,44 @@
+/**
+ * Tells by an event that a node is back, and how long the slots that it led paused. The managers' word, told once: an
+ * operator that has just started tells only what has just happened.
+ */
+
+import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
+import { type KubeObject, keyOf } from "../../kube/core/api-object.ts";
+import type { EventRecorder } from "../../kube/event-recorder.ts";
+import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
+
+/** Older ones were told by the operator before. */
+const RECENT_MS = 60_000;
+
+export class PauseTeller {
+  readonly #events: Pick<EventRecorder, "record">;
+  /** By cluster and node: when the pause ended that was seen last. */
+  readonly #seen = new Map<string, Map<string, number>>();
+
+  constructor(events: Pick<EventRecorder, "record">) {
+    this.#events = events;
+  }
+
+  /** @param nowMs since 1970. */
+  tell(cluster: KubeObject, nodes: readonly NodeReply[], nowMs: number): void {
+    const key = keyOf(cluster);
+    const seen = this.#seen.get(key);
+    const now = new Map<string, number>();
+    for (const { id, name, lastPause } of nodes) {
+      if (lastPause === null) continue;
+      const { slots, durationMs, endedMs } = lastPause;
+      now.set(id, endedMs);
+      const isNew = seen === undefined ? nowMs - endedMs < RECENT_MS : seen.get(id) !== endedMs;
+      if (!isNew) continue;
+      const message = `${name} is back; the ${slots} slots that it led paused ${(durationMs / 1000).toFixed(1)} s`;
+      const news = { type: "Normal", reason: "NodeBack", action: "Update", message } as const;
+      this.#events.record({ resource: PIKA_CLUSTERS, object: cluster, ...news });
+    }
+    this.#seen.set(key, now);
+  }
+
+  forget(key: string): void {
+    this.#seen.delete(key);
+  }
+}

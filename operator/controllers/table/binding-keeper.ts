@@ -1,0 +1,142 @@
+/**
+ * Keeps the Secrets that a PikaTable and its users name as `connectionSecret`, and removes those that it names no more. The
+ * PikaTable owns them, so they go with it. A Secret that is somebody else's is never touched, and at rest nothing is written.
+ */
+
+import { inheritedMetadata } from "../../api/v1alpha1/cluster/inherited-metadata.ts";
+import { OPTIONAL_KEYS } from "../../api/v1alpha1/table/binding.ts";
+import { statusOf } from "../../kube/api-error.ts";
+import type { ChildCall } from "../../kube/child-writer.ts";
+import { controllerUidOf, objectKey } from "../../kube/core/api-object.ts";
+import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
+import { inheritedOf } from "../../resources/inherited-metadata.ts";
+import { PIKA_TABLES } from "../../resources/kinds.ts";
+import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
+import { CONFLICT_RETRY_MS, ownerOf, refusalOf } from "../child-applier.ts";
+import { retry, type Unfinished } from "../core/task.ts";
+import { textsOf } from "../tls/certificate-reader.ts";
+import { type Binding, listBindings, planBinding, servedCertificateOf } from "./core/plan-binding.ts";
+import type { TablePlan } from "./core/plan-table.ts";
+import type { TableObservation } from "./core/table-observation.ts";
+
+interface BindingDeps {
+  readonly runtime: OperatorRuntime;
+  readonly caches: NamespaceCaches;
+  readonly signal: AbortSignal;
+}
+
+/** The plan, with the names of the Secrets that there are afterwards and with the first thing that stands in their way. */
+export async function keepBinding(
+  observation: TableObservation,
+  plan: TablePlan,
+  deps: BindingDeps,
+): Promise<TablePlan> {
+  const keeper = new BindingKeeper(observation, deps);
+  const bindings = listBindings(observation, plan);
+  const trouble = deps.runtime.isLeading ? await keeper.keep(bindings) : undefined;
+  // One that could not be removed stays in the status, which is how it is found again.
+  const before = observation.live.status?.binding?.name;
+  const wanted = bindings.find(({ user }) => user === undefined)?.name;
+  const left = bindings.some(({ name }) => name === before) ? undefined : before;
+  const binding = [wanted, left].find((name) => name !== undefined && keeper.names.has(name));
+  const userBindings = [...keeper.names].filter((name) => name !== binding).toSorted();
+  return { ...plan, binding, userBindings, unfinished: plan.unfinished ?? trouble };
+}
+
+class BindingKeeper {
+  /** The names of the Secrets that the table and its users have, as far as is known. */
+  readonly names: Set<string>;
+  readonly #observation: TableObservation;
+  readonly #runtime: OperatorRuntime;
+  readonly #namespace: string;
+  readonly #call: ChildCall;
+
+  constructor(observation: TableObservation, { runtime, caches, signal }: BindingDeps) {
+    const { live } = observation;
+    const store = caches.children.get(SECRETS.plural);
+    if (!store) throw new Error("there is no cache of secrets");
+    const { binding, userBindings = [] } = live.status ?? {};
+    this.names = new Set([binding, ...userBindings].flatMap((each) => each?.name ?? []));
+    this.#observation = observation;
+    this.#runtime = runtime;
+    this.#namespace = live.metadata.namespace ?? "";
+    // To block its owner's deletion would need one more right, and nobody waits for this Secret to go.
+    this.#call = { owner: ownerOf(live, PIKA_TABLES), resource: SECRETS, store, signal, blocksOwner: false };
+  }
+
+  /** What is wrong with one Secret does not stop the others. */
+  async keep(bindings: readonly Binding[]): Promise<Unfinished | undefined> {
+    const troubles: (Unfinished | undefined)[] = [];
+    for (const name of this.#listExisting().difference(new Set(bindings.map((binding) => binding.name)))) {
+      troubles.push(await attempt("spec.connectionSecret", () => this.#remove(name)));
+    }
+    for (const binding of bindings) {
+      const { fault, field, passwords } = binding;
+      troubles.push(fault ?? (passwords && (await attempt(field, () => this.#write(binding)))));
+    }
+    return troubles.find((trouble) => trouble !== undefined);
+  }
+
+  /** The status names the last ones; the cache also has one whose maker died before it wrote the status. */
+  #listExisting(): Set<string> {
+    const { store, owner } = this.#call;
+    const cached = store.byIndex(BY_CLUSTER, objectKey(this.#namespace, this.#observation.spec.clusterRef.name));
+    const own = cached.filter((secret) => controllerUidOf(secret) === owner.uid);
+    return new Set([...this.names, ...own.map(({ metadata }) => metadata.name ?? "")]);
+  }
+
+  async #remove(name: string): Promise<undefined> {
+    const secret = await this.#read(name);
+    const isOwn = secret !== undefined && controllerUidOf(secret) === this.#call.owner.uid;
+    if (isOwn && !secret.metadata.deletionTimestamp) await this.#runtime.children.remove(secret, this.#call);
+    this.names.delete(name);
+  }
+
+  async #write(binding: Binding): Promise<Unfinished | undefined> {
+    const { name, field, isSpreading } = binding;
+    const served = servedCertificateOf(this.#observation);
+    const certificate = served === undefined ? undefined : await this.#read(served);
+    if (served !== undefined && !certificate) return retry("Applying", `the Secret ${served} is being made`);
+    const before = isSpreading ? await this.#read(name) : undefined;
+    const facts = { ca: certificate && (textsOf(certificate)["ca.crt"] ?? ""), before: before && textsOf(before) };
+    const { object } = planBinding(this.#observation, binding, facts);
+    // A field that is wrong elsewhere in the cluster's spec must not take the labels away.
+    const spec = this.#observation.cluster?.spec as { readonly inheritedMetadata?: unknown } | undefined;
+    const inherited = inheritedOf({ inheritedMetadata: inheritedMetadata.safeParse(spec?.inheritedMetadata).data });
+    const result = await this.#runtime.children.apply(object, { ...this.#call, inherited });
+    if (result.kind === "FieldConflict") {
+      this.names.delete(name);
+      return retry("FieldConflict", `${field}: ${result.message}`, CONFLICT_RETRY_MS);
+    }
+    if (!("object" in result)) return retry("Terminating", `${field}: Secret ${name} is being deleted`);
+    this.names.add(name);
+    const unwanted = OPTIONAL_KEYS.filter((key) => !Object.hasOwn(object.data as object, key));
+    await this.#dropKeys(result.object, unwanted);
+    return undefined;
+  }
+
+  /** A Secret is created and not applied at first, and a later apply does not take away the keys that it was created with. */
+  async #dropKeys({ metadata, data }: Secret, keys: readonly string[]): Promise<void> {
+    if (keys.every((key) => data?.[key] === undefined)) return;
+    const { name = "", uid, resourceVersion } = metadata;
+    const body = { metadata: { uid, resourceVersion }, data: Object.fromEntries(keys.map((key) => [key, null])) };
+    const call = { ...this.#call, scope: { namespace: this.#namespace, name }, body };
+    this.#call.store.put(await this.#runtime.client.merge<Secret>(SECRETS, call));
+  }
+
+  #read(name: string): Promise<Secret | undefined> {
+    return this.#runtime.reader.read({ namespace: this.#namespace, name }, this.#call);
+  }
+}
+
+/** Returns what the API server refuses, and throws other failures. */
+async function attempt(field: string, run: () => Promise<Unfinished | undefined>): Promise<Unfinished | undefined> {
+  try {
+    return await run();
+  } catch (error) {
+    const refusal = statusOf(error) === 409 ? retry("Applying", "the Secret has just changed") : refusalOf(error);
+    if (!refusal) throw error;
+    return { ...refusal, message: `${field}: ${refusal.message}` };
+  }
+}

@@ -1,0 +1,303 @@
+/** The plan of one reconcile of a PikaTable: what it says, and the call to the manager. Pure. */
+
+import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { minInSyncOf } from "../../../api/v1alpha1/cluster/failover.ts";
+import { findHeldBelow } from "../../../api/v1alpha1/cluster/held-level.ts";
+import { specInForce, valueAt, withValueAt } from "../../../api/v1alpha1/cluster/stored-spec.ts";
+import { DEFAULT_CONSISTENT_REPLICAS } from "../../../api/v1alpha1/table/consistency.ts";
+import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
+import { tablePlacementOf } from "../../../api/v1alpha1/table/placement.ts";
+import { canonicalJson } from "../../../kube/core/intent.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import { findFieldAbove } from "../../../manager/core/field-levels.ts";
+import { findRestoreFault, restoreMarkOf } from "../../backup/core/plan-restore.ts";
+import type { LeadingManager } from "../../core/cluster-observation.ts";
+import { isServing, SUSPENDED } from "../../core/conditions.ts";
+import { healthOfTable } from "../../core/health/health.ts";
+import { judgeReadiness, type Readiness } from "../../core/health/readiness.ts";
+import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
+import { reportedReason } from "../../core/reasons/reported-reason.ts";
+import { fail, POLL_MS, putHarmFirst, retry, type Unfinished, waitFor, waitForLevel } from "../../core/task.ts";
+import { findUnplaced } from "../../status/core/balance.ts";
+import { isOwn, planCredentialsOnly, planUsers, readTablePasswords, type UsersPlan } from "./plan-users.ts";
+import {
+  awaitsRestore,
+  type LiveTable,
+  type TableObservation,
+  type TablesView,
+  tableNameOf,
+} from "./table-observation.ts";
+
+/** Held while there is something to delete in the cluster when the PikaTable goes. */
+export const TABLE_FINALIZER = "pika.io/table";
+
+export interface TablePlan {
+  readonly unfinished: Unfinished | undefined;
+  /** What the manager shall be told; undefined where it knows it, or nothing may be said. */
+  readonly desired: TableDeclaration | undefined;
+  /** What the manager says of it. */
+  readonly known: TableReply | undefined;
+  /** The manager has the spec as it is now. */
+  readonly isSaid?: true;
+  /** Name of its connection Secret, where that is there. */
+  readonly binding?: string | undefined;
+  /** Names of its users' connection Secrets that are there. */
+  readonly userBindings?: readonly string[];
+  /** Absent if the table is not this PikaTable's to change. */
+  readonly users?: UsersPlan;
+  /** What the manager shall be told if it refuses `desired`, in order, until it accepts one. */
+  readonly fallbacks?: readonly TableDeclaration[];
+}
+
+export function planTable(observation: TableObservation, hashPassword: (password: string) => string): TablePlan {
+  const { live, manager } = observation;
+  const known = manager.kind === "Leads" ? manager.tables.find(({ name }) => name === tableNameOf(live)) : undefined;
+  const barred = findBar(observation);
+  if (barred) return { unfinished: barred, desired: undefined, known };
+  const users = planUsers(observation, known, hashPassword);
+  const plan = planSpec(observation, known, users);
+  const [desired, ...fallbacks] = [
+    ...(plan.desired ? [plan.desired] : []),
+    ...planCredentialsOnly(observation, known, users),
+  ];
+  const harm = isOwn(observation, known) && !plan.desired ? readinessOf(observation, known).harm : undefined;
+  const unfinished = putHarmFirst(
+    harm,
+    plan.unfinished,
+    plan.isSaid === true && plan.unfinished?.reason === "InsufficientCapacity",
+  );
+  return { ...plan, unfinished, users, desired, fallbacks };
+}
+
+function readinessOf(observation: TableObservation, known: TableReply): Readiness {
+  return judgeReadiness(healthOfTable(observation, known), isServing(observation.live.status?.conditions));
+}
+
+/** The plan of a PikaTable of which only the users, the password and the connection Secrets can be read. */
+export function planCredentials(observation: TableObservation, hashPassword: (password: string) => string): TablePlan {
+  const { known, users } = planTable(observation, hashPassword);
+  const [desired, ...fallbacks] = users ? planCredentialsOnly(observation, known, users) : [];
+  return { unfinished: undefined, known, desired, fallbacks, ...(users && { users }) };
+}
+
+type DeclaredSpec = TableDeclaration["spec"];
+
+/** These limit each other, so they keep their stored values together. */
+const REPLICATION_FIELDS = ["replicas", "consistency", "minInSyncReplicas"];
+
+/**
+ * Gives the fields that cannot be applied the values that the managers have, so that the rest of the spec is applied.
+ * `fault` is the first reason for that. `spec` is undefined if there are no such values.
+ */
+function holdBack(
+  observation: TableObservation,
+  wanted: DeclaredSpec,
+  stored: DeclaredSpec | undefined,
+): { readonly spec: DeclaredSpec | undefined; readonly fault: Unfinished | undefined } {
+  let spec = wanted;
+  let fault: Unfinished | undefined;
+  const hold = (unfinished: Unfinished | undefined, field: string): void => {
+    if (!unfinished) return;
+    fault ??= unfinished;
+    for (const each of REPLICATION_FIELDS.includes(field) ? REPLICATION_FIELDS : [field])
+      spec = withValueAt(spec, [each], valueAt(stored, [each])) as DeclaredSpec;
+  };
+  hold(readTablePasswords(observation).fault, "passwordHashes");
+  hold(findCapacityFault(observation), "replicas");
+  const held = new Set<string>();
+  for (let later = findLaterField(observation, spec); later; later = findLaterField(observation, spec)) {
+    if (held.has(later.field)) return { spec: undefined, fault };
+    held.add(later.field);
+    hold(later.unfinished, later.field);
+  }
+  return { spec: fault && !stored ? undefined : spec, fault };
+}
+
+function planSpec(observation: TableObservation, known: TableReply | undefined, users: UsersPlan): TablePlan {
+  const { manager } = observation;
+  const stored = isOwn(observation, known) ? known.spec : undefined;
+  const barred =
+    readTablePasswords(observation).fault ?? findCapacityFault(observation) ?? (known ? undefined : users.quotaFault);
+  if (barred && !stored) return { unfinished: barred, desired: undefined, known };
+  if (manager.kind === "Away") {
+    // As it should be, as its cluster is; what was edited meanwhile the managers are told when they are back.
+    const unfinished = manager.reason === SUSPENDED ? undefined : waitForManager(manager);
+    return { unfinished, desired: undefined, known };
+  }
+  if (manager.clusterId !== observation.cluster?.status?.clusterID) {
+    const unfinished = waitFor(
+      "ManagerUnavailable",
+      "the metadata belong to another cluster: see the status of the PikaCluster",
+    );
+    return { unfinished, desired: undefined, known };
+  }
+  // The first table would be placed before all nodes have come, and the new cluster would begin at feature level 1.
+  if (manager.isUntold && manager.tables.length === 0) {
+    return {
+      unfinished: retry("Applying", "waiting for the managers to receive the cluster's spec"),
+      desired: undefined,
+      known,
+    };
+  }
+  const impossible = judgeDistribution(observation, known) ?? findRestoreFault(observation, known);
+  if (impossible) return { unfinished: impossible, desired: undefined, known };
+  const base = requestOf(observation, users.passwordHashes ?? []);
+  const wanted = { ...base.spec, ...users.features, ...restoreMarkOf(observation, known) };
+  const { spec, fault } = holdBack(observation, wanted, stored);
+  if (!spec) return { unfinished: fault, desired: undefined, known };
+  const request = { ...base, spec };
+  if (known && isSaid(known, request)) {
+    if (fault) return { unfinished: fault, desired: undefined, known };
+    const unplaced = findUnplaced(known, manager.status.moves);
+    const { harm, wait } = readinessOf(observation, known);
+    // A lack of nodes explains slots without leaders or followers. A move does not.
+    const waiting =
+      unplaced?.reason === "InsufficientCapacity"
+        ? unplaced
+        : (wait ?? (harm ? undefined : judgeCounts(known)) ?? unplaced);
+    return { unfinished: users.faults[0] ?? waiting, desired: undefined, known, isSaid: true };
+  }
+  const frozen = known && known.spec.slots !== request.spec.slots;
+  if (frozen) {
+    const message = `spec.slots: the existing table ${known.name} has ${known.spec.slots} slots, which cannot be changed`;
+    return { unfinished: fail("Immutable", message), desired: undefined, known };
+  }
+  return { unfinished: fault ?? retry("Applying", "sending the spec to the managers"), desired: request, known };
+}
+
+/** The API server has checked the fields, but cannot know the table that a PikaTable adopts. */
+function judgeDistribution({ spec }: TableObservation, known: TableReply | undefined): Unfinished | undefined {
+  const fault = findDistributionFault(spec);
+  if (fault) return fail("InvalidSpec", `spec.${fault.field} ${fault.message}`);
+  const change = known && findRangeChange(known.spec, keyLayoutOf(spec));
+  return change && fail("Immutable", `spec.${change.field}: the existing table ${known.name} ${change.message}`);
+}
+
+function levelTwoFields(spec: TableObservation["spec"]) {
+  return { ...minInSyncOf(spec), ...tablePlacementOf(spec) };
+}
+
+/** The field that needs the highest level, if the managers would refuse it. */
+function findLaterField(
+  { live, cluster, manager }: TableObservation,
+  spec: DeclaredSpec,
+): { readonly field: string; readonly unfinished: Unfinished } | undefined {
+  const needed = { ...spec, ...(awaitsRestore(live) && { restore: true as const }) };
+  const later = findFieldAbove(Number(cluster?.status?.featureLevel ?? 1), needed);
+  if (later === undefined) return undefined;
+  const { field, level } = later;
+  const held = findHeldBelow(level, specInForce(cluster)?.featureLevel ?? "");
+  if (held !== undefined) return { field, unfinished: fail("NotSupported", `spec.${field}: ${held}`) };
+  const isAccepted = manager.kind === "Leads" && (manager.acceptedLevel ?? 1) >= level;
+  return isAccepted ? undefined : { field, unfinished: waitForLevel(`spec.${field}`, level) };
+}
+
+export function acceptedLevelOf({ status, nodes }: Pick<LeadingManager, "status" | "nodes">): number {
+  const isEmpty = nodes.every(({ replicas }) => replicas === 0);
+  return isEmpty ? (status.maxFeatureLevel ?? 1) : status.featureLevel;
+}
+
+/** That a cluster is resumed comes as an event. */
+export function waitForManager({ reason, message }: Extract<TablesView, { readonly kind: "Away" }>): Unfinished {
+  return reason === SUSPENDED ? waitFor(reason, message) : retry("ManagerUnavailable", message);
+}
+
+/** What a manager refuses may take somebody to change. The first time it may be over at once. */
+const REFUSED_RETRY_MS = 10_000;
+/** Codes that a PikaCluster has other words for. */
+const REASONS = new Map<string, ReadyReason>([
+  ["NoLeader", "ManagerUnavailable"],
+  ["StoreUnavailable", "EtcdUnavailable"],
+]);
+
+/** Why a table gets no further, from what a manager answered. @param before what was written last. */
+export function judgeRefusal(
+  { code, message }: { readonly code: string; readonly message: string },
+  before: readonly Condition[] | undefined,
+): Unfinished {
+  const reason = REASONS.get(code) ?? reportedReason(code);
+  const isKnown = before?.some((condition) => condition.type === "Ready" && condition.reason === reason);
+  return retry(reason, message, isKnown ? REFUSED_RETRY_MS : POLL_MS);
+}
+
+function findBar(observation: TableObservation): Unfinished | undefined {
+  const { live, spec, cluster, siblings } = observation;
+  const name = tableNameOf(live);
+  const older = siblings.find((other) => tableNameOf(other) === name && isOlder(other, live));
+  if (older) return fail("Conflict", `PikaTable ${older.metadata.name} is older and has the table ${name} already`);
+  if (!cluster)
+    return waitFor("ClusterNotFound", `spec.clusterRef.name: there is no PikaCluster ${spec.clusterRef.name}`);
+  if (cluster.metadata.deletionTimestamp !== undefined) {
+    return waitFor("ClusterNotFound", `PikaCluster ${spec.clusterRef.name} is being deleted`);
+  }
+  return undefined;
+}
+
+function findCapacityFault({ spec, cluster }: TableObservation): Unfinished | undefined {
+  const nodes = specInForce(cluster)?.nodes.replicas;
+  if (nodes !== undefined && (spec.replicas ?? 1) > nodes) {
+    const message = `spec.replicas is ${spec.replicas}; the cluster has ${nodes} nodes, one replica each at most`;
+    return waitFor("InsufficientCapacity", message);
+  }
+  if (
+    nodes !== undefined &&
+    spec.consistency === "Consistent" &&
+    (spec.replicas ?? DEFAULT_CONSISTENT_REPLICAS) > nodes
+  ) {
+    const message = `a consistent table has ${DEFAULT_CONSISTENT_REPLICAS} replicas by default, and the cluster has ${nodes} nodes: add nodes, or set spec.replicas to 1`;
+    return waitFor("InsufficientCapacity", message);
+  }
+  if (nodes !== undefined && (spec.minInSyncReplicas ?? 0) >= nodes) {
+    const message = `spec.minInSyncReplicas is ${spec.minInSyncReplicas}; the cluster has ${nodes} nodes, too few for a leader and these followers`;
+    return waitFor("InsufficientCapacity", message);
+  }
+  return undefined;
+}
+
+function isOlder(a: LiveTable, b: LiveTable): boolean {
+  const age = ({ metadata }: LiveTable) => [metadata.creationTimestamp ?? "", metadata.uid ?? ""] as const;
+  const [aTime, aUid] = age(a);
+  const [bTime, bUid] = age(b);
+  return aTime === bTime ? aUid < bUid : aTime < bTime;
+}
+
+function requestOf(observation: TableObservation, passwordHashes: string[]): TableDeclaration {
+  const { live, spec, manager } = observation;
+  return {
+    owner: live.metadata.uid ?? "",
+    generation: live.metadata.generation ?? 0,
+    ...(manager.kind === "Leads" ? { adopt: manager.clusterId as NonNullable<TableDeclaration["adopt"]> } : {}),
+    spec: {
+      ...keyLayoutOf(spec),
+      replicas: spec.replicas ?? defaultReplicasOf(spec),
+      consistency: spec.consistency,
+      clientRouting: spec.clientRouting,
+      passwordHashes,
+      ...levelTwoFields(spec),
+    },
+  };
+}
+
+/** Null leaves it to the managers. */
+function defaultReplicasOf({ consistency, minInSyncReplicas }: TableObservation["spec"]): number | null {
+  // The managers' default is one replica on one node, where a table that waits for a follower would refuse all writes.
+  return consistency === "Asynchronous" && minInSyncReplicas ? minInSyncReplicas + 1 : null;
+}
+
+function isSaid(known: TableReply, { owner, generation, spec }: TableDeclaration): boolean {
+  return known.owner === owner && known.generation === generation && canonicalJson(known.spec) === canonicalJson(spec);
+}
+
+/** The findings cover these. This guards against replies from different moments, and against a node that is down and behind. */
+function judgeCounts({ isReady, slots, behind = [], spec }: TableReply): Unfinished | undefined {
+  if (!isReady)
+    return retry(
+      "ReplicasBehind",
+      `${slots.underReplicated} of ${slots.total} slots have a replica that is not in sync`,
+    );
+  const credentials = spec.users ? "users and passwords" : "password";
+  const [late] = behind;
+  return late === undefined
+    ? undefined
+    : retry("Applying", `${late} does not serve, and has not applied the table's current ${credentials} yet`);
+}

@@ -1,0 +1,113 @@
+/**
+ * Passwords, users and quota of a PikaTable as the managers shall get them, and the fields that are refused. Pure.
+ * Invariant: nothing that is wrong elsewhere in the spec delays a change of a user or a password, because that change may be a revocation.
+ */
+
+import { isSameData } from "../../../../node/base/plain-data.ts";
+import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { decodeValues, type Passwords, readPasswords } from "../../../api/v1alpha1/passwords.ts";
+import {
+  convertFeatures,
+  describeFieldFault,
+  type FieldFault,
+  type TableFeatures,
+} from "../../../api/v1alpha1/table/features.ts";
+import { canonicalJson } from "../../../kube/core/intent.ts";
+import { fail, type Unfinished, waitFor } from "../../core/task.ts";
+import type { TableObservation } from "./table-observation.ts";
+
+export interface UsersPlan {
+  readonly features: TableFeatures;
+  /** In the order of the spec. */
+  readonly faults: readonly (Unfinished & { readonly field: string })[];
+  /** A new table is not created without the limit that its spec asks for. */
+  readonly quotaFault: Unfinished | undefined;
+  /** By name, of the users whose current passwords the managers have. */
+  readonly storedPasswords: ReadonlyMap<string, Passwords>;
+  /** The hashes of the table's own passwords. Undefined while its Secret cannot be used. */
+  readonly passwordHashes: string[] | undefined;
+  /** The table's own passwords, once the managers have them. */
+  readonly storedTablePasswords: readonly string[] | undefined;
+}
+
+/** The table's own passwords: none if it has no Secret. */
+export function readTablePasswords({ spec, password, unreadable }: TableObservation): {
+  readonly passwords: readonly string[];
+  readonly fault?: Unfinished;
+} {
+  const ref = spec.passwordSecretRef;
+  if (!ref) return { passwords: [] };
+  const { passwords, fault } = readPasswords(ref, () => decodeValues(password));
+  if (!fault) return { passwords };
+  const why = unreadable?.get(ref.name) ?? waitFor(fault.reason, fault.message);
+  return { passwords: [], fault: { ...why, message: `spec.passwordSecretRef: ${why.message}` } };
+}
+
+export function planUsers(
+  observation: TableObservation,
+  known: TableReply | undefined,
+  hashPassword: (password: string) => string,
+): UsersPlan {
+  const { spec, userSecrets } = observation;
+  const lookup = (name: string) => decodeValues(userSecrets?.get(name));
+  const { features, faults, passwords } = convertFeatures(spec, { lookup, hashPassword, stored: known?.spec });
+  const hashesOf = (name: string, { users }: TableFeatures) =>
+    users?.find((user) => user.name === name)?.passwordHashes.join();
+  const stored = isOwn(observation, known)
+    ? [...passwords].filter(([name]) => hashesOf(name, known.spec) === hashesOf(name, features))
+    : [];
+  const quotaFault = faults.find(({ path }) => path[0] === "quota");
+  const own = readTablePasswords(observation);
+  const passwordHashes = own.fault ? undefined : own.passwords.map((password) => hashPassword(password));
+  const isStored = isOwn(observation, known) && isSameData(known.spec.passwordHashes, passwordHashes);
+  return {
+    passwordHashes,
+    storedTablePasswords: isStored ? own.passwords : undefined,
+    features,
+    faults: faults.map((fault) => ({ ...judgeFault(fault, observation), field: fault.path.join(".") })),
+    quotaFault: quotaFault && judgeFault(quotaFault, observation),
+    storedPasswords: new Map(stored),
+  };
+}
+
+/**
+ * Requests for when the rest of the spec cannot be applied, to be tried in order. Both have the table's new password. The first
+ * changes the users. The second only removes users, in case the managers refuse the new list for its size.
+ * Empty if users and password are as wanted.
+ */
+export function planCredentialsOnly(
+  observation: TableObservation,
+  known: TableReply | undefined,
+  { features, passwordHashes }: UsersPlan,
+): TableDeclaration[] {
+  if (!isOwn(observation, known)) return [];
+  const { users: stored = [], ...rest } = known.spec;
+  // Without stored users there is nothing to revoke, and the cluster may lack the feature level for them.
+  const wanted = stored.length === 0 ? [] : (features.users ?? []);
+  const remaining = stored.filter(({ name }) => wanted.some((user) => user.name === name));
+  const specs = [wanted, remaining].map((users) => ({
+    ...rest,
+    // The removal of a password revokes nothing, and what was to replace it may be refused.
+    ...(passwordHashes?.length && { passwordHashes }),
+    ...(users.length > 0 && { users }),
+  }));
+  const distinct = new Map(specs.map((spec) => [canonicalJson(spec), spec]));
+  distinct.delete(canonicalJson(known.spec));
+  const intent = { owner: known.owner, generation: observation.live.metadata.generation ?? 0 };
+  return [...distinct.values()].map((spec) => ({ ...intent, spec }));
+}
+
+export function isOwn(
+  { live, cluster, manager }: TableObservation,
+  known: TableReply | undefined,
+): known is TableReply {
+  const isRightCluster = manager.kind === "Leads" && manager.clusterId === cluster?.status?.clusterID;
+  return isRightCluster && known !== undefined && known.owner === live.metadata.uid;
+}
+
+function judgeFault(fault: FieldFault, { spec, unreadable }: TableObservation): Unfinished {
+  if (fault.reason === "InvalidSpec") return fail(fault.reason, describeFieldFault(fault));
+  const forbidden = unreadable?.get(spec.users?.[Number(fault.path[1])]?.passwordSecretRef.name ?? "");
+  if (forbidden) return { ...forbidden, message: describeFieldFault({ ...fault, message: forbidden.message }) };
+  return waitFor(fault.reason, describeFieldFault(fault));
+}

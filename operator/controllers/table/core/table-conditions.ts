@@ -1,0 +1,58 @@
+/** What a PikaTable's status says about its users and its quota. Each condition is present only while it holds. Pure. */
+
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import { makeCondition } from "../../core/conditions.ts";
+import type { Report } from "../../core/health/notices.ts";
+import { sizeText } from "../../status/core/usage.ts";
+import type { TablePlan } from "./plan-table.ts";
+import type { TableObservation, TableStatus } from "./table-observation.ts";
+
+export const FIELDS_REFUSED = "FieldsRefused";
+export const ACCESS_AT_RISK = "AccessAtRisk";
+
+const MAX_LISTED_FAULTS = 10;
+
+export function reportUsers({ live, spec }: TableObservation, { users }: TablePlan): Report {
+  const conditions: Condition[] = [];
+  const faults = users?.faults ?? [];
+  if (faults[0]) {
+    const lines = faults.slice(0, MAX_LISTED_FAULTS).map(({ message }) => message);
+    if (faults.length > lines.length) lines.push(`and ${faults.length - lines.length} more`);
+    conditions.push(makeCondition(FIELDS_REFUSED, true, { reason: faults[0].reason, message: lines.join("\n") }));
+  }
+  if (spec.users?.length && !spec.passwordSecretRef) {
+    const message =
+      "the table has users but no password, so anybody can log in as the table with all rights: set spec.passwordSecretRef";
+    conditions.push(makeCondition(ACCESS_AT_RISK, true, { reason: "NoTablePassword", message }));
+  }
+  // After an edit, a field that is still refused is reported again.
+  const subjects = faults.map(({ field }) => `${field} of generation ${live.metadata.generation}`);
+  const notices = conditions
+    .filter(({ type }) => type === FIELDS_REFUSED)
+    .map(({ type, reason, message }) => ({ condition: type, reason, message, subjects }));
+  return { conditions, notices };
+}
+
+/** @param bytes as the status reports them, so this changes no more often than they do. */
+export function quotaPartOf(
+  { live, manager }: TableObservation,
+  known: TableReply | undefined,
+  bytes: number | undefined,
+): Pick<TableStatus, "quota"> {
+  if (manager.kind === "Away") return live.status?.quota ? { quota: live.status.quota } : {};
+  const maxBytes = known?.spec.quota?.maxBytes;
+  if (maxBytes === undefined || bytes === undefined) return {};
+  return {
+    quota: { usedPercent: Math.round((100 * bytes) / maxBytes), summary: `${sizeText(bytes)}/${sizeText(maxBytes)}` },
+  };
+}
+
+/** The last names stay while the managers do not report the table. */
+export function dynamicUsersPartOf(
+  { live }: TableObservation,
+  known: TableReply | undefined,
+): Pick<TableStatus, "dynamicUsers"> {
+  const dynamicUsers = known ? known.dynamicUsers : live.status?.dynamicUsers;
+  return dynamicUsers?.length ? { dynamicUsers } : {};
+}

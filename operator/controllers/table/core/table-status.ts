@@ -1,0 +1,129 @@
+/** The status of a PikaTable. Pure. */
+
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
+import { isWritten } from "../../../kube/core/status-change.ts";
+import { PORTS } from "../../../resources/child-names.ts";
+import { RESTORING, restorePartOf } from "../../backup/core/plan-restore.ts";
+import { type LiveCluster, lastSyncMs } from "../../core/cluster-observation.ts";
+import { type ProgressInput, progressConditions, SUSPENDED } from "../../core/conditions.ts";
+import { healthOfTable } from "../../core/health/health.ts";
+import { joinReports, type Report, reportedPartOf, type StatusReport } from "../../core/health/notices.ts";
+import { judgeAvailable, judgeReplication } from "../../core/health/readiness.ts";
+import { warningsOfTable } from "../../core/health/warnings.ts";
+import { judgePlaced } from "../../status/core/balance.ts";
+import { lastConvertedMs } from "../../status/core/engine-status.ts";
+import { doubtOfTable } from "../../status/core/password-doubts.ts";
+import { settleUsage, sizeText, tableUsageOf } from "../../status/core/usage.ts";
+import { judgeOrderedKeys, orderedKeysPartOf } from "./ordered-keys-status.ts";
+import type { TablePlan } from "./plan-table.ts";
+import { dynamicUsersPartOf, quotaPartOf, reportUsers } from "./table-conditions.ts";
+import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
+
+/** As long as clusters have by default: for a table whose cluster is not there. */
+const DEADLINE_MS = 600_000;
+
+/** A table has no deadline of its own: its cluster's. Suspended it waits for as long as somebody wants. */
+export function tableDeadlineMs(cluster: LiveCluster | undefined): number {
+  const spec = specInForce(cluster);
+  if (!spec) return DEADLINE_MS;
+  return spec.suspend ? Number.POSITIVE_INFINITY : spec.progressDeadlineSeconds * 1000;
+}
+
+/** While slots move, a new count of them is written only with another change. */
+export function reportTable(observation: TableObservation, plan: TablePlan): StatusReport<TableStatus> {
+  const previous = observation.live.status;
+  const report = reportConditions(observation, plan);
+  const { notices } = report;
+  const status = describeTable(observation, plan, report);
+  if (!status.slots?.migrating || !previous?.slots?.migrating) return { status, notices };
+  const quiet = { ...status, slots: { ...status.slots, migrating: previous.slots.migrating } };
+  return { status: isWritten(previous, quiet) ? quiet : status, notices };
+}
+
+/** All conditions but `Ready`, `Reconciling` and `Stalled`. */
+function reportConditions(observation: TableObservation, plan: TablePlan): Required<Report> {
+  const { known, isSaid } = plan;
+  const health = healthOfTable(observation, known);
+  const conditions = [
+    ...(known ? [judgeAvailable(health, known.slots), judgeReplication(health, known.slots)] : []),
+    // What the managers report about an earlier spec is no answer to this one.
+    ...(known && isSaid ? judgePlaced(known, movesOf(observation.manager)) : []),
+    ...doubtOfTable(observation),
+    ...judgeOrderedKeys(observation, known),
+  ];
+  return joinReports([{ conditions }, warningsOfTable(observation, known, health), reportUsers(observation, plan)]);
+}
+
+function describeTable(observation: TableObservation, plan: TablePlan, report: Report): TableStatus {
+  const { live, spec, cluster, clusterDomain, manager, nowMs } = observation;
+  const { known } = plan;
+  const previous = live.status ?? {};
+  const replicas = known?.replicas ?? previous.replicas;
+  const slots = known ? slotsOf(known) : slotsUnheard(observation);
+  const heard = manager.kind === "Leads" ? tableUsageOf(known, manager.nodes) : undefined;
+  const usage = settleUsage(usageBefore(previous), heard, nowMs);
+  const host = `${spec.clusterRef.name}.${live.metadata.namespace}.svc.${clusterDomain}`;
+  return {
+    observedGeneration: live.metadata.generation ?? 0,
+    ...(replicas === undefined ? {} : { replicas }),
+    ...(slots === undefined ? {} : { slots }),
+    ...(usage ? { ...usage.values, size: sizeText(usage.values.bytes), usageTime: usage.time } : {}),
+    ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
+    ...(plan.binding === undefined ? {} : { binding: { name: plan.binding } }),
+    ...(plan.userBindings?.length ? { userBindings: plan.userBindings.map((name) => ({ name })) } : {}),
+    ...dynamicUsersPartOf(observation, known),
+    ...orderedKeysPartOf(observation, known),
+    ...quotaPartOf(observation, known, usage?.values.bytes),
+    ...restorePartOf(observation, plan.isSaid && known, plan.unfinished),
+    ...reportedPartOf(previous, report),
+    conditions: progressConditions(tableProgressOf(observation, plan), report.conditions),
+  };
+}
+
+function slotsOf({ slots: { total, withLeader, underReplicated, migrating = 0 } }: TableReply): TableStatus["slots"] {
+  return { total, withLeader, underReplicated, migrating, summary: `${withLeader}/${total}` };
+}
+
+/** The last word stays, unless nothing of its suspended cluster runs any more: as the PikaCluster's own status says. */
+function slotsUnheard({ live, cluster, manager }: TableObservation): TableStatus["slots"] {
+  const { slots } = live.status ?? {};
+  if (!slots || !isSuspended(manager) || cluster?.status?.slots?.withLeader !== 0) return slots;
+  const { total = 0 } = slots;
+  return { ...slots, withLeader: 0, underReplicated: total, summary: `0/${total}` };
+}
+
+function isSuspended(manager: TablesView): manager is Extract<TablesView, { readonly kind: "Away" }> {
+  return manager.kind === "Away" && manager.reason === SUSPENDED;
+}
+
+function usageBefore({ keys, bytes, usageTime }: TableStatus) {
+  if (keys === undefined || bytes === undefined || usageTime === undefined) return undefined;
+  return { values: { keys, bytes }, time: usageTime };
+}
+
+export function tableProgressOf(observation: TableObservation, { unfinished, known }: TablePlan): ProgressInput {
+  const { live, manager, nowMs } = observation;
+  return {
+    before: live.status?.conditions,
+    generation: live.metadata.generation ?? 0,
+    unfinished,
+    nowMs,
+    deadlineMs: tableDeadlineMs(observation.cluster),
+    progressedMs: Math.max(
+      lastSyncMs(manager),
+      movesOf(manager)?.progressedMs ?? 0,
+      lastConvertedMs(observation.cluster, nowMs),
+      (unfinished?.reason === RESTORING && known?.restore?.reportedMs) || 0,
+    ),
+    done: isSuspended(manager)
+      ? { reason: SUSPENDED, message: `${manager.message}; the data is kept` }
+      : { reason: "Ready", message: "every slot has a leader, and every follower is in sync" },
+    // A manager that leads says so: its store refuses what the table needs.
+    failures: ["EtcdUnavailable"],
+  };
+}
+
+function movesOf(manager: TablesView) {
+  return manager.kind === "Leads" ? manager.status.moves : undefined;
+}

@@ -1,0 +1,28 @@
+/** Reads the Secrets with the passwords of a table and of its users. One that may not be read does not hide the others. */
+
+import type { Secret } from "../../kube/secret-reader.ts";
+import type { UserSecret } from "../core/cluster-observation.ts";
+import type { Unfinished } from "../core/task.ts";
+import { forbiddenOf } from "../forbidden.ts";
+import type { TableObservation, TableSpec } from "./core/table-observation.ts";
+
+/** Throws as `read` does, except for a missing permission. */
+export async function readPasswordSecrets(
+  { passwordSecretRef, users = [] }: TableSpec,
+  read: (name: string) => Promise<Secret | undefined>,
+): Promise<Pick<TableObservation, "password" | "userSecrets" | "unreadable">> {
+  const refs = [passwordSecretRef, ...users.map((user) => user.passwordSecretRef)];
+  const secrets = new Map<string, UserSecret>();
+  const unreadable = new Map<string, Unfinished>();
+  for (const name of new Set(refs.flatMap((ref) => ref?.name ?? []))) {
+    try {
+      const secret = await read(name);
+      secrets.set(name, secret && (secret.data ?? {}));
+    } catch (error) {
+      const forbidden = forbiddenOf(error);
+      if (!forbidden) throw error;
+      unreadable.set(name, forbidden);
+    }
+  }
+  return { password: passwordSecretRef && secrets.get(passwordSecretRef.name), userSecrets: secrets, unreadable };
+}

@@ -1,0 +1,67 @@
+/** Says what a Secret with a certificate for clients, or with the CAs of their certificates, holds. Each version of a Secret is parsed once. */
+
+import { isIP } from "node:net";
+import { messageOf } from "../../../node/base/errors.ts";
+import { createServerCredentials, readClientAuthorities } from "../../../node/base/tls/credentials.ts";
+import type { SecretKeyRef } from "../../api/v1alpha1/passwords.ts";
+import type { Secret } from "../../kube/secret-reader.ts";
+import { type ClusterPlace, clientHosts } from "../../resources/certificates.ts";
+import { textsOf } from "./certificate-reader.ts";
+import type { ClientAuthorities, ClientCertificate } from "./core/client-certificate-facts.ts";
+
+export class ClientCertificateReader {
+  /** Two clusters may name one Secret, so what depends on the cluster is not kept. */
+  readonly #parsed = new WeakMap<Secret, ReturnType<typeof parse>>();
+  readonly #authorities = new WeakMap<Secret, Map<string, ClientAuthorities>>();
+
+  /** The CAs of client certificates. @param secret the one that `ref` names; undefined if there is none. */
+  readAuthorities(secret: Secret | undefined, ref: SecretKeyRef): ClientAuthorities {
+    if (!secret) return { reason: "SecretNotFound", message: `there is no Secret ${ref.name}` };
+    const byKey = this.#authorities.get(secret) ?? new Map<string, ClientAuthorities>();
+    const authorities = byKey.get(ref.key) ?? parseAuthorities(secret, ref);
+    this.#authorities.set(secret, byKey.set(ref.key, authorities));
+    return authorities;
+  }
+
+  read(secret: Secret, place: ClusterPlace): ClientCertificate {
+    const parsed = this.#parsed.get(secret) ?? parse(secret);
+    this.#parsed.set(secret, parsed);
+    if (typeof parsed === "string") return { kind: "Bad", fault: parsed };
+    const { leaf, validity, texts } = parsed;
+    // Clients go by the alternative names alone.
+    const host = clientHosts(place).find((name) => leaf.checkHost(name, { subject: "never" }) !== undefined);
+    return { kind: "Good", validity, host, texts };
+  }
+
+  /** The hosts that a good certificate is not valid for. */
+  findUncovered(secret: Secret, hosts: readonly string[]): string[] {
+    const parsed = this.#parsed.get(secret) ?? parse(secret);
+    if (typeof parsed === "string") return [];
+    const { leaf } = parsed;
+    // checkIP throws for what is no address.
+    const check = (host: string) => (isIP(host) ? leaf.checkIP(host) : leaf.checkHost(host, { subject: "never" }));
+    return hosts.filter((host) => check(host) === undefined);
+  }
+}
+
+function parseAuthorities(secret: Secret, { name, key }: SecretKeyRef): ClientAuthorities {
+  const text = textsOf(secret)[key];
+  if (!text) return { reason: "SecretNotFound", message: `Secret ${name} has no value for the key ${key}` };
+  try {
+    return readClientAuthorities(text, `the value of ${key} in Secret ${name}`);
+  } catch (error) {
+    return { reason: "SecretInvalid", message: messageOf(error) };
+  }
+}
+
+/** A text says what is wrong. */
+function parse(secret: Secret) {
+  const { "tls.crt": cert = "", "tls.key": key = "", "ca.crt": ca = "" } = textsOf(secret);
+  if (cert === "" || key === "") return `there is no value for the key ${cert === "" ? "tls.crt" : "tls.key"}`;
+  try {
+    const { leaf, validity } = createServerCredentials({ cert, key, ca });
+    return { leaf, validity, texts: { "tls.crt": cert, "tls.key": key, "ca.crt": ca } };
+  } catch (error) {
+    return messageOf(error);
+  }
+}

@@ -1,0 +1,37 @@
+/** What is known of the Secrets with a cluster's certificate for clients. */
+
+import type { ValidityPeriod } from "../../../../node/base/tls/validity.ts";
+import type { SecretFault } from "../../../api/v1alpha1/passwords.ts";
+import type { Secret } from "../../../kube/secret-reader.ts";
+import type { SecretTexts } from "../../../resources/certificates.ts";
+import type { Unfinished } from "../../core/task.ts";
+
+/** The state of the cert-manager Certificate of `spec.tls.certManager`. */
+export interface Issuance {
+  /** Its name, as long as it may exist. */
+  readonly name: string | undefined;
+  /** Why it does not exist as planned, or is not ready. */
+  readonly fault?: Unfinished | undefined;
+}
+
+export interface GoodCertificate {
+  readonly kind: "Good";
+  readonly validity: ValidityPeriod;
+  /** The longest name of the cluster's Service that it is good for. */
+  readonly host: string | undefined;
+  readonly texts: SecretTexts;
+}
+
+export type ClientCertificate = GoodCertificate | { readonly kind: "Bad"; readonly fault: string };
+
+/** The CAs of client certificates as PEM, or why the Secret that the spec names has none. */
+export type ClientAuthorities = string | SecretFault;
+
+export interface ClientTlsObservation {
+  /** Undefined without `spec.tls.clientCertificates`. */
+  readonly authorities?: ClientAuthorities | undefined;
+  /** The certificate in the Secret that the spec names, or undefined if there is none. */
+  readonly given: ClientCertificate | undefined;
+  /** Our copy. */
+  readonly kept: { readonly secret: Secret; readonly certificate: ClientCertificate } | undefined;
+}

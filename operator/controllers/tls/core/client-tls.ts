@@ -1,0 +1,183 @@
+/**
+ * TLS for clients (docs/operator.md, "TLS for clients"): which certificate the nodes have, which mode they are told, and what
+ * the status says of both. Nodes mount a copy of the last good certificate, so a bad renewal does not keep one from starting. Pure.
+ */
+
+import { findValidityFault } from "../../../../node/base/tls/validity.ts";
+import { CLIENT_CA_FILE, hasCertificateSource } from "../../../api/v1alpha1/cluster/client-tls.ts";
+import { decodeValues } from "../../../api/v1alpha1/passwords.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import type { Secret } from "../../../kube/secret-reader.ts";
+import { clientCertificateSecret, issuedCertificateName, sourceSecretName } from "../../../resources/certificates.ts";
+import { CLIENT_CERTIFICATES, CLIENT_TLS } from "../../../resources/child-names.ts";
+import type { PlannedChild } from "../../../resources/cluster-blueprint.ts";
+import type { ClusterObservation, ClusterStatus } from "../../core/cluster-observation.ts";
+import { makeCondition, type Why } from "../../core/conditions.ts";
+import { listNames } from "../../core/name-list.ts";
+import { type Unfinished, waitFor } from "../../core/task.ts";
+import { podsOf, setsOf } from "../../pods/core/node-sets.ts";
+import type { GoodCertificate } from "./client-certificate-facts.ts";
+
+interface Choice {
+  /** What the nodes shall have; undefined where there is nothing that they could. */
+  readonly certificate?: GoodCertificate;
+  /** Why it is not what the spec names. */
+  readonly fault?: Unfinished | undefined;
+}
+
+type ClientsStatus = NonNullable<ClusterStatus["tls"]>["clients"];
+
+const WARNING_MS = 14 * 86_400_000;
+/** A certificate of a short life is told later: cert-manager renews when a third is left. */
+const WARNING_SHARE = 0.25;
+
+/** What is wrong with the certificate for clients or with the CAs of their certificates, even if the nodes keep earlier ones. */
+export function findClientTlsFault(observation: ClusterObservation): Unfinished | undefined {
+  return chooseClientCertificate(observation).fault ?? chooseAuthorities(observation).fault;
+}
+
+/** A fault that leaves nothing to start nodes with. A bad renewal stops nothing, since the nodes keep what they have. */
+export function findClientTlsBlocker(observation: ClusterObservation): Unfinished | undefined {
+  const { certificate, fault } = chooseClientCertificate(observation);
+  if (certificate === undefined) return fault;
+  const authorities = chooseAuthorities(observation);
+  return authorities.pem === undefined ? authorities.fault : undefined;
+}
+
+function chooseClientCertificate({ live, spec, clientTls, issuance, nowMs }: ClusterObservation): Choice {
+  const name = sourceSecretName(live.metadata.name ?? "", spec.tls);
+  if (name === undefined) return {};
+  const unissued = spec.tls.certManager && issuance?.fault;
+  const { given, kept } = clientTls ?? {};
+  const untimely = given?.kind === "Good" ? findValidityFault(given.validity, nowMs) : undefined;
+  if (given?.kind === "Good" && untimely === undefined) return { certificate: given, fault: unissued };
+  const reason = given === undefined ? "SecretNotFound" : "SecretInvalid";
+  const wrong = given?.kind === "Bad" ? given.fault : `tls.crt ${untimely}`;
+  const field = spec.tls.certManager ? "certManager" : "secretRef";
+  const message = `spec.tls.${field}: ${given ? `in Secret ${name} ${wrong}` : `there is no Secret ${name}`}`;
+  const fault = unissued ?? waitFor(reason, message);
+  if (kept?.certificate.kind !== "Good") return { fault };
+  const { validity } = kept.certificate;
+  const rest =
+    validity.untilMs <= nowMs
+      ? "the nodes' current certificate has expired, and clients refuse it"
+      : `the nodes keep their current certificate, which expires at ${timeText(validity.untilMs)}`;
+  return { certificate: kept.certificate, fault: { ...fault, message: `${fault.message}; ${rest}` } };
+}
+
+/** The CAs of client certificates that the nodes' copy shall have. */
+function chooseAuthorities(observation: ClusterObservation): {
+  readonly pem?: string | undefined;
+  readonly fault?: Unfinished;
+} {
+  const { authorities, kept } = observation.clientTls ?? {};
+  if (typeof authorities === "string") return { pem: authorities };
+  // A pod that has the flag does not start without the file, even after the field was removed.
+  const isUsed = nodeShapesOf(observation).some(requiresCertificate);
+  const pem = (isUsed && decodeValues(kept?.secret.data)?.[CLIENT_CA_FILE]) || undefined;
+  if (authorities === undefined) return { pem };
+  const rest = pem === undefined ? "" : "; the nodes keep their current CAs";
+  return {
+    pem,
+    fault: waitFor(authorities.reason, `spec.tls.clientCertificates.caSecretRef: ${authorities.message}${rest}`),
+  };
+}
+
+export function planClientCertificate(observation: ClusterObservation): PlannedChild[] {
+  const { certificate } = chooseClientCertificate(observation);
+  const { namespace = "", name = "" } = observation.live.metadata;
+  if (certificate === undefined) return [];
+  // An apply does not remove a key that the Secret was created with, so the key is emptied instead.
+  const hadAuthorities = observation.clientTls?.kept?.secret.data?.[CLIENT_CA_FILE] !== undefined;
+  const pem = chooseAuthorities(observation).pem ?? (hadAuthorities ? "" : undefined);
+  const texts = { ...certificate.texts, ...(pem !== undefined && { [CLIENT_CA_FILE]: pem }) };
+  return [clientCertificateSecret({ namespace, name }, texts)];
+}
+
+/** Our copy, once the spec names no certificate and no pod can be made that mounts it. */
+export function findUnusedCopy(observation: ClusterObservation): Secret | undefined {
+  const isMounted = nodeShapesOf(observation).some(hasCertificate);
+  return hasCertificateSource(observation.spec.tls) || isMounted ? undefined : observation.clientTls?.kept?.secret;
+}
+
+type PodShape = { readonly metadata?: { readonly annotations?: object | undefined } } | undefined;
+
+/** The nodes' pods, and the templates from which more can be made. */
+function nodeShapesOf(observation: ClusterObservation): PodShape[] {
+  return [...podsOf(observation, "node"), ...setsOf(observation, "node").map(({ spec }) => spec?.template)];
+}
+
+function hasCertificate(pod: PodShape): boolean {
+  return Object.hasOwn(pod?.metadata?.annotations ?? {}, CLIENT_TLS);
+}
+
+function requiresCertificate(pod: PodShape): boolean {
+  return Object.hasOwn(pod?.metadata?.annotations ?? {}, CLIENT_CERTIFICATES);
+}
+
+/** The nodes' live option. While some lack the certificate, none refuses plain clients: neither kind could reach them all. */
+export function tlsConfigOf(observation: ClusterObservation): { readonly tlsMode?: string } {
+  const { spec, live } = observation;
+  if (!hasCertificateSource(spec.tls)) return {};
+  const mayRequire =
+    live.status?.tls?.clients?.mode === "Required" || podsOf(observation, "node").every(hasCertificate);
+  return { tlsMode: spec.tls.mode === "Required" && !mayRequire ? "preferred" : spec.tls.mode.toLowerCase() };
+}
+
+/** Connection Secrets follow this, so it says TLS only once every node speaks it, and stops saying so at once. */
+export function clientsStatusOf(observation: ClusterObservation): ClientsStatus {
+  const { spec, live, manager, clientTls } = observation;
+  const before = live.status?.tls?.clients;
+  const { certificate } = chooseClientCertificate(observation);
+  if (certificate === undefined) return clientTls?.kept && { mode: "Disabled" };
+  const isTold =
+    manager.kind === "Leads" &&
+    manager.cluster.spec?.nodeConfig?.tlsMode === spec.tls.mode.toLowerCase() &&
+    (manager.status.behind?.config.length ?? 0) === 0;
+  // The nodes of a new cluster never speak anything else.
+  const isServed = podsOf(observation, "node").every(hasCertificate) && (isTold || before === undefined);
+  const mode = isServed || spec.tls.mode === "Disabled" ? spec.tls.mode : (before?.mode ?? "Disabled");
+  const { host, validity } = certificate;
+  const shapes = nodeShapesOf(observation);
+  return {
+    mode,
+    notAfter: timeText(validity.untilMs),
+    ...(host === undefined ? {} : { host }),
+    ...(shapes.length > 0 && shapes.every(requiresCertificate) && { requiresCertificate: true }),
+  };
+}
+
+/** The condition `CertificateAtRisk`, present only while it holds. */
+export function judgeClientCertificate(observation: ClusterObservation): Condition[] {
+  const { spec, live, nowMs } = observation;
+  const { certificate } = chooseClientCertificate(observation);
+  if (certificate === undefined || spec.tls.mode === "Disabled") return [];
+  const risk = (reason: Why["reason"], message: string) => [
+    makeCondition("CertificateAtRisk", true, { reason, message }),
+  ];
+  const { fromMs, untilMs } = certificate.validity;
+  if (untilMs - nowMs < Math.min(WARNING_MS, WARNING_SHARE * (untilMs - fromMs))) {
+    const [reason, verb] =
+      untilMs <= nowMs ? (["CertificateExpired", "ended"] as const) : (["CertificateExpiring", "ends"] as const);
+    const remedy = spec.tls.secretRef
+      ? `put a new one into Secret ${spec.tls.secretRef.name}`
+      : `kubectl describe certificate ${issuedCertificateName(live.metadata.name ?? "")} says why cert-manager has not renewed it`;
+    return risk(reason, `the certificate for clients ${verb} at ${timeText(untilMs)}: ${remedy}`);
+  }
+  const { uncertifiedHosts = [] } = observation;
+  if (uncertifiedHosts.length > 0) {
+    const remedy = spec.tls.secretRef
+      ? `add them to Secret ${spec.tls.secretRef.name}`
+      : "cert-manager is asked to add them";
+    const hosts = `the external hosts ${listNames(uncertifiedHosts)}`;
+    return risk("CertificateNameMismatch", `the certificate for clients is not valid for ${hosts}: ${remedy}`);
+  }
+  if (certificate.host !== undefined) return [];
+  const service = `${live.metadata.name}.${live.metadata.namespace}.svc`;
+  const message = `the certificate for clients is not valid for any name of the Service, such as ${service}: clients that use such a name refuse it`;
+  return risk("CertificateNameMismatch", message);
+}
+
+function timeText(ms: number): string {
+  return new Date(ms).toISOString().replace(/\.\d+/, "");
+}

@@ -1,0 +1,33 @@
+/** Judges a cert-manager Certificate by its conditions. Pure. */
+
+import type { KubeObject } from "../../../kube/core/api-object.ts";
+import type { Condition } from "../../../kube/core/status-change.ts";
+import { retry, type Unfinished } from "../../core/task.ts";
+
+export interface Certificate extends KubeObject {
+  readonly status?: { readonly conditions?: readonly Partial<Condition>[] };
+}
+
+/** Certificates are polled, because a watch would need their CRD in every installation. */
+export const ISSUANCE_POLL_MS = 5000;
+
+/** Undefined if it is ready for its current spec. It stays ready while cert-manager renews it. */
+export function findIssuanceFault({ metadata, status }: Certificate): Unfinished | undefined {
+  const { name, generation } = metadata;
+  const find = (wanted: string) =>
+    status?.conditions?.find(
+      ({ type, observedGeneration = generation }) => type === wanted && observedGeneration === generation,
+    );
+  const [ready, issuing] = [find("Ready"), find("Issuing")];
+  if (ready?.status === "True") return undefined;
+  // Ready only says that the Secret is missing. A failed request is in Issuing.
+  const said = (issuing?.status === "False" && issuing.message) || ready?.message;
+  const why = said
+    ? `${said}; kubectl describe certificate ${name} has details`
+    : "cert-manager has not processed it yet; check that cert-manager runs";
+  return retry(
+    "CertificateNotReady",
+    `spec.tls.certManager: Certificate ${name} is not ready: ${why}`,
+    ISSUANCE_POLL_MS,
+  );
+}

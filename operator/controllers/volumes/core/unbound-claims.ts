@@ -1,0 +1,140 @@
+/**
+ * Claims that were never bound hold no data, so their StorageClass may still change. Pure.
+ * Neither a claim nor a StatefulSet's claim template can be edited. The operator deletes both and creates them again.
+ * Invariant: nothing of a role is deleted once a claim of that role was bound, or one of its pods has run.
+ */
+
+import { etcdReplicas } from "../../../resources/addresses.ts";
+import { CLUSTER_ID, COMPONENT_LABEL, MEMBERS, ZONE_LABEL } from "../../../resources/child-names.ts";
+import type { Claim, ClusterObservation, ClusterStatus, StatefulSet } from "../../core/cluster-observation.ts";
+import { COMPLETE, fail, retry, type TaskResult } from "../../core/task.ts";
+import { podsOf, setsOf } from "../../pods/core/node-sets.ts";
+
+export type VolumeRole = "node" | "etcd";
+
+type VolumeStatus = NonNullable<NonNullable<ClusterStatus["volumes"]>["nodes"]>;
+
+/** A deleted StatefulSet may still create a claim for a moment. */
+const LATE_CLAIM_MS = 10_000;
+
+export const CLASS_FIELDS: Readonly<Record<VolumeRole, string>> = {
+  node: "spec.nodes.storage.storageClassName",
+  etcd: "spec.etcd.managed.storage.storageClassName",
+};
+
+export interface UnboundPlan {
+  readonly result: TaskResult;
+  /** Roles whose StatefulSets must not be applied now. */
+  readonly heldRoles: readonly VolumeRole[];
+  /** To be deleted. */
+  readonly sets: readonly StatefulSet[];
+  readonly claims: readonly Claim[];
+}
+
+function rolesOf({ spec }: ClusterObservation): VolumeRole[] {
+  return spec.etcd?.external ? ["node"] : ["etcd", "node"];
+}
+
+function statusOf({ live }: ClusterObservation, role: VolumeRole): VolumeStatus | undefined {
+  return live.status?.volumes?.[role === "node" ? "nodes" : "etcd"];
+}
+
+function claimsOf({ claims }: ClusterObservation, role: VolumeRole): Claim[] {
+  return claims.filter(({ metadata }) => metadata.labels?.[COMPONENT_LABEL] === role);
+}
+
+/** A claim that names a volume or a data source is a restore that is under way. */
+function mayHoldData({ spec, status }: Claim): boolean {
+  const hasSource = Boolean(spec?.volumeName) || spec?.dataSource !== undefined || spec?.dataSourceRef !== undefined;
+  return hasSource || status?.phase !== "Pending";
+}
+
+/** Whether a volume of the role holds data, or ever did. Until the cluster has its id, only the claims that exist count. */
+export function wasBound(observation: ClusterObservation, role: VolumeRole): boolean {
+  if (claimsOf(observation, role).some(mayHoldData)) return true;
+  if (observation.live.status?.clusterID === undefined) return false;
+  if (statusOf(observation, role)?.wasBound) return true;
+  return podsOf(observation, role).some((pod) => !pod.metadata.deletionTimestamp && pod.status?.phase !== "Pending");
+}
+
+function wantedClass({ spec }: ClusterObservation, role: VolumeRole): string | undefined {
+  return (role === "node" ? spec.nodes.storage : spec.etcd?.managed?.storage)?.storageClassName;
+}
+
+/** StatefulSets of an earlier class. The status must agree, because an admission webhook may change a template's class. */
+function outdatedSets(observation: ClusterObservation, role: VolumeRole): StatefulSet[] {
+  const wanted = wantedClass(observation, role);
+  const recorded = statusOf(observation, role);
+  if (recorded === undefined || recorded.storageClassName === wanted) return [];
+  return setsOf(observation, role).filter(
+    ({ spec }) => spec?.volumeClaimTemplates?.[0]?.spec?.storageClassName !== wanted,
+  );
+}
+
+export function planUnbound(observation: ClusterObservation): UnboundPlan {
+  const plans = rolesOf(observation).flatMap((role) => planRole(observation, role) ?? []);
+  return {
+    result: plans[0]?.result ?? COMPLETE,
+    heldRoles: plans.flatMap(({ heldRoles }) => heldRoles),
+    sets: plans.flatMap(({ sets }) => sets),
+    claims: plans.flatMap(({ claims }) => claims),
+  };
+}
+
+export function isHeld({ heldRoles }: UnboundPlan, { metadata }: Pick<StatefulSet, "metadata">): boolean {
+  return heldRoles.some((role) => metadata.labels?.[COMPONENT_LABEL] === role);
+}
+
+function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPlan | undefined {
+  const sets = outdatedSets(observation, role);
+  const heldRoles = [role];
+  if (wasBound(observation, role)) {
+    if (sets.length === 0) return undefined;
+    // The claim was bound between the last status and the edit. The CRD accepts the way back.
+    const before = statusOf(observation, role)?.storageClassName;
+    const remedy = before === undefined ? "remove the field again" : `set it back to "${before}"`;
+    const message = `${CLASS_FIELDS[role]} was changed, but a volume is already bound: ${remedy}`;
+    return { result: fail("Immutable", message), heldRoles, sets: [], claims: [] };
+  }
+  const claims = claimsOf(observation, role).filter((claim) => isOutdated(observation, claim, role));
+  if (sets.length + claims.length === 0) return undefined;
+  const result = retry(
+    "WaitingForVolumes",
+    `${role} claims that were never bound are being replaced to match the spec`,
+  );
+  const isThere = ({ metadata }: Claim | StatefulSet): boolean => metadata.deletionTimestamp === undefined;
+  // An old StatefulSet would create its claims again.
+  return { result, heldRoles, sets: sets.filter(isThere), claims: sets.length > 0 ? [] : claims.filter(isThere) };
+}
+
+/** Whether the operator's StatefulSets would create this claim differently now. */
+function isOutdated(observation: ClusterObservation, { metadata, spec }: Claim, role: VolumeRole): boolean {
+  if (metadata.annotations?.[CLUSTER_ID] === undefined) return false;
+  const members = String(etcdReplicas(observation));
+  if (role === "etcd" && (metadata.annotations[MEMBERS] ?? members) !== members) return true;
+  const hasZone = (metadata.labels?.[ZONE_LABEL] ?? "") !== "";
+  if (role === "node" && hasZone !== observation.spec.nodes.zones.length > 0) return true;
+  const wanted = wantedClass(observation, role);
+  if (spec?.storageClassName === wanted) return false;
+  // Kubernetes writes the default class into a claim, so only its age shows that it comes from an earlier spec.
+  const createdMs = Date.parse(metadata.creationTimestamp ?? "") - (wanted === undefined ? 0 : LATE_CLAIM_MS);
+  return setsOf(observation, role).every((set) => Date.parse(set.metadata.creationTimestamp ?? "") > createdMs);
+}
+
+/** What the CRD's rules read to decide whether a class may change. */
+export function volumesStatusOf(observation: ClusterObservation): NonNullable<ClusterStatus["volumes"]> {
+  const describe = (role: VolumeRole): VolumeStatus => {
+    const storageClassName = classInUse(observation, role);
+    return { wasBound: wasBound(observation, role), ...(storageClassName === undefined ? {} : { storageClassName }) };
+  };
+  return { nodes: describe("node"), ...(rolesOf(observation).includes("etcd") && { etcd: describe("etcd") }) };
+}
+
+function classInUse(observation: ClusterObservation, role: VolumeRole): string | undefined {
+  if (outdatedSets(observation, role).length > 0) return statusOf(observation, role)?.storageClassName;
+  // A cluster that cannot adopt its volumes may be edited to their class.
+  const isNew = observation.live.status?.clusterID === undefined;
+  const adopted = isNew ? claimsOf(observation, role).find(mayHoldData) : undefined;
+  const wanted = wantedClass(observation, role);
+  return wanted === undefined ? undefined : (adopted?.spec?.storageClassName ?? wanted);
+}

@@ -1,0 +1,38 @@
+/** When the list of held backups may be declared. test/kube/operator-backup.test.ts has the Deployment. */
+
+import { expect, test } from "vitest";
+import type { BackupRequest } from "../../../../node/meta/api/backup-api.ts";
+import { type ArchiverCall, keepArchiver } from "../../../../operator/controllers/backup/archiver-keeper.ts";
+import { ObjectStore } from "../../../../operator/kube/object-store.ts";
+import { leads, observe } from "../../../support/cluster-observations.ts";
+
+const list = (store: ObjectStore): void => store.beginList({ isRollback: false }).finish("1");
+
+test.each<[string, (store: ObjectStore) => void, object]>([
+  ["are not listed yet", () => {}, { declared: [], reason: undefined }],
+  ["are listed", list, { declared: [[]], reason: undefined }],
+  ["have no definition", (store) => store.markUndefined(), { declared: [[]], reason: "DefinitionMissing" }],
+  [
+    "may no longer be listed",
+    (store) => {
+      list(store);
+      store.forbid("no");
+    },
+    { declared: [], reason: "Forbidden" },
+  ],
+])("while PikaBackups %s", async (_what, prepare, expected) => {
+  const backups = new ObjectStore();
+  prepare(backups);
+  const declared: (readonly BackupRequest[])[] = [];
+  const call = {
+    runtime: { isLeading: true },
+    caches: { backups, children: new Map(), pods: new ObjectStore() },
+    connect: () => ({ holdBackups: async (held: readonly BackupRequest[]) => declared.push(held) }),
+  };
+  const manager = { ...leads(3), backups: { backups: [], isHeldKnown: false } };
+  const facts = await keepArchiver(
+    observe({ backup: { url: "s3://bucket" } }, { manager }),
+    call as unknown as ArchiverCall,
+  );
+  expect({ declared, reason: facts?.holdFault?.reason }).toEqual(expected);
+});

@@ -1,0 +1,83 @@
+import { expect, test } from "vitest";
+import { MAX_NAMED_BACKUPS, type NamedBackup } from "../../../../../node/meta/api/backup-api.ts";
+import {
+  type BackupObservation,
+  backupStatusOf,
+  type LiveBackup,
+  planHolds,
+} from "../../../../../operator/controllers/backup/core/named-backups.ts";
+import { CLUSTER_ID, NOW_MS, observe } from "../../../../support/cluster-observations.ts";
+
+const { live: cluster } = observe({ backup: { url: "s3://bucket" } });
+
+function backupOf(index: number, status?: LiveBackup["status"]): LiveBackup {
+  const creationTimestamp = new Date(NOW_MS + index * 1000).toISOString();
+  const metadata = { name: `b${index}`, uid: `${index}`, generation: 1, creationTimestamp };
+  return { metadata, spec: { clusterRef: { name: "demo" } }, ...(status && { status }) };
+}
+
+const known = (more: Partial<NamedBackup> = {}): NamedBackup => ({
+  id: "1",
+  name: "b1",
+  isHeld: true,
+  state: "pending",
+  requestedMs: 0,
+  ...more,
+});
+
+function statusOf(live: LiveBackup, over: Partial<BackupObservation> = {}) {
+  return backupStatusOf({
+    live,
+    cluster,
+    siblings: [live],
+    known: undefined,
+    deadlineMs: 600_000,
+    nowMs: NOW_MS,
+    ...over,
+  });
+}
+
+const saidOf = (...call: Parameters<typeof statusOf>) =>
+  statusOf(...call)
+    .conditions?.map(({ type, status, reason }) => `${type}=${status} ${reason}`)
+    .at(-1);
+
+test("the list is declared to each new manager, and whenever it differs", () => {
+  const unheld = known({ id: "9", isHeld: false });
+  expect(planHolds([], cluster, { backups: [], isHeldKnown: false })).toEqual([]);
+  expect(planHolds([backupOf(1)], cluster, { backups: [known(), unheld], isHeldKnown: true })).toBeUndefined();
+  expect(planHolds([backupOf(2)], cluster, { backups: [known()], isHeldKnown: true })).toEqual([
+    { id: "2", name: "b2" },
+  ]);
+});
+
+test("a backup of an earlier cluster of the name is not taken again", () => {
+  const earlier = backupOf(1, { time: "2026-01-01T00:00:00Z", clusterID: "f".repeat(32) });
+  expect(planHolds([earlier], cluster, { backups: [], isHeldKnown: true })).toBeUndefined();
+});
+
+test("beyond the limit the newest wait, so no older one is released", () => {
+  const siblings = Array.from({ length: MAX_NAMED_BACKUPS + 1 }, (_, index) => backupOf(MAX_NAMED_BACKUPS - index));
+  expect(planHolds(siblings, cluster, { backups: [], isHeldKnown: true })?.at(-1)?.id).toBe(`${MAX_NAMED_BACKUPS - 1}`);
+  expect(saidOf(backupOf(MAX_NAMED_BACKUPS), { siblings })).toBe("Reconciling=True TooManyBackups");
+});
+
+test("a backup says what it waits for", () => {
+  expect(saidOf(backupOf(1), { cluster: undefined })).toBe("Reconciling=True ClusterNotFound");
+  expect(saidOf(backupOf(1), { cluster: observe().live })).toBe("Reconciling=True BackupNotConfigured");
+  const pending = statusOf(backupOf(1), { known: known({ problem: { reason: "X", message: "no such table" } }) });
+  expect(pending.conditions?.[0]).toMatchObject({
+    status: "Unknown",
+    reason: "WaitingForArchive",
+    message: "no such table",
+  });
+});
+
+test("a ready backup outlives its managers and its cluster, and ends only when the archiver misses it", () => {
+  const ready = statusOf(backupOf(1), { known: known({ state: "ready", timeMs: NOW_MS + 250, sizeBytes: 1_234_567 }) });
+  expect(ready).toMatchObject({ time: "2026-01-02T03:05:00.250Z", clusterID: CLUSTER_ID, sizeBytes: 1_234_567 });
+  for (const over of [{}, { known: known() }, { cluster: undefined }])
+    expect(statusOf(backupOf(1, ready), over)).toEqual(ready);
+  const failed = statusOf(backupOf(1, ready), { known: known({ state: "failed" }) });
+  expect(saidOf(backupOf(1, failed))).toBe("Stalled=True BackupFailed");
+});

@@ -1,0 +1,163 @@
+import { expect, test } from "vitest";
+import type { RestoreProgress, RestoreStatus } from "../../../../../node/meta/api/backup-api.ts";
+import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
+import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
+import {
+  isJobSpent,
+  isRestoreDue,
+  type Job,
+  judgeRestore,
+  planJob,
+  restorePartOf,
+} from "../../../../../operator/controllers/backup/core/plan-restore.ts";
+import type { Pod } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { retry } from "../../../../../operator/controllers/core/task.ts";
+import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
+import type {
+  TableObservation,
+  TableStatus,
+} from "../../../../../operator/controllers/table/core/table-observation.ts";
+import { INPUT_HASH } from "../../../../../operator/resources/child-names.ts";
+import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/cluster-observations.ts";
+
+const TIME = "2026-01-01T00:00:00Z";
+const COMPLETED: TableStatus = { restore: { phase: "Completed", completionTime: "2026-01-02T03:00:00Z" } };
+const PROGRESS: RestoreProgress = {
+  timeMs: Date.parse(TIME),
+  doneSlots: 1,
+  totalSlots: 4,
+  doneBytes: 250,
+  totalBytes: 1000,
+  keyCount: 7,
+  bytesPerSecond: 50,
+  secondsLeft: 15,
+};
+const ago = (seconds: number): string => new Date(NOW_MS - seconds * 1000).toISOString();
+
+interface Scene {
+  readonly restore?: object;
+  readonly status?: TableStatus;
+  readonly known?: TableReply;
+  readonly level?: number;
+}
+
+function seen({
+  restore = { url: "s3://bucket", time: TIME },
+  status = {},
+  known,
+  level = 3,
+}: Scene = {}): TableObservation {
+  const live = {
+    metadata: { name: "orders", uid: "new", generation: 1 },
+    spec: { clusterRef: { name: "demo" }, restore },
+    status,
+  };
+  const { live: cluster } = observe({ nodes: {} });
+  return {
+    live,
+    spec: tableSpec.parse(live.spec),
+    cluster: { ...cluster, status: { ...cluster.status, featureLevel: String(level) } },
+    siblings: [live],
+    password: undefined,
+    manager: {
+      kind: "Leads",
+      status: leads(3).status,
+      clusterId: CLUSTER_ID,
+      acceptedLevel: level,
+      tables: known ? [known] : [],
+      nodes: [],
+    },
+    clusterDomain: "cluster.local",
+    nowMs: NOW_MS,
+  };
+}
+
+const tableOf = (owner: string, restore?: RestoreStatus): TableReply =>
+  ({ name: "orders", owner, spec: { slots: 64, ...(restore && { restore: true }) }, restore }) as TableReply;
+const restored = (timeMs: number): RestoreStatus => ({
+  state: "restored",
+  progress: { ...PROGRESS, timeMs },
+  finishedMs: NOW_MS,
+});
+
+test.each<[string, Scene, string]>([
+  ["a new table", {}, "closed"],
+  ["managers that would drop the field", { level: 2 }, "WaitingForFeatureLevel"],
+  ["no archive", { restore: {} }, "InvalidSpec"],
+  ["a retained table", { known: tableOf("old") }, "Immutable"],
+  ["a retained table that was restored to another time", { known: tableOf("old", restored(1)) }, "Immutable"],
+  ["a retained table that was restored to this time", { known: tableOf("old", restored(Date.parse(TIME))) }, "closed"],
+  ["a retained table that is being restored", { known: tableOf("old", { state: "restoring" }) }, "closed"],
+  ["a table that rebuilt managers found", { known: tableOf("") }, "Immutable"],
+  ["the same after its restore began", { known: tableOf(""), status: { restore: { phase: "Running" } } }, "closed"],
+  ["a completed restore in a new cluster, whose archive is gone", { restore: {}, status: COMPLETED }, "open"],
+])("what the managers get for %s", (_what, scene, expected) => {
+  const { desired, unfinished } = planTable(seen(scene), hashPassword);
+  expect(desired ? (desired.spec.restore ? "closed" : "open") : unfinished?.reason).toBe(expected);
+});
+
+test("the managers or the status alone keep a restore from running again, and its Job stays for a while", () => {
+  const restoring = tableOf("new", { state: "restoring" });
+  expect(isRestoreDue(seen(), restoring)).toBe(true);
+  expect(isRestoreDue(seen(), tableOf("new", restored(1)))).toBe(false);
+  expect(isRestoreDue(seen({ status: COMPLETED }), restoring)).toBe(false);
+  const completed = seen({ status: COMPLETED });
+  expect([seen(), completed, { ...completed, nowMs: NOW_MS + 600_000 }].map(isJobSpent)).toEqual([false, false, true]);
+});
+
+const jobOf = (status = {}, hash = "a"): Job => ({
+  metadata: { name: "j", creationTimestamp: ago(60), annotations: { [INPUT_HASH]: hash } },
+  status,
+});
+const podOf = (container: object): Pod =>
+  ({ metadata: { name: "p" }, status: { containerStatuses: [{ name: "restore", ...container }] } }) as Pod;
+
+test("a Job is replaced if its inputs change or it ends early, but never while an earlier pod runs", () => {
+  const step = (job: Job | undefined, pods: Pod[] = []) => planJob({ job, pods }, jobOf(), NOW_MS);
+  const ended = (seconds: number) =>
+    jobOf({ conditions: [{ type: "Complete", status: "True", lastTransitionTime: ago(seconds) }] });
+  expect([step(undefined), step(undefined, [podOf({})]), step(jobOf())]).toEqual(["create", undefined, undefined]);
+  expect([step(jobOf({}, "b")), step(ended(5)), step(ended(50))]).toEqual(["remove", undefined, "remove"]);
+});
+
+test("a failure shows until the restore reports progress again", () => {
+  const judge = (container: object | undefined, said: Partial<RestoreStatus> = {}) => {
+    const facts = { job: jobOf(), pods: container ? [podOf(container)] : [] };
+    const { kind, reason, message } = judgeRestore({ state: "restoring", ...said }, facts, NOW_MS);
+    return `${kind} ${reason}: ${message}`;
+  };
+  const after = (exitCode: number, state: object = { running: {} }) => ({
+    state,
+    lastState: { terminated: { exitCode, finishedAt: ago(10), message: "opening\nno such bucket\n" } },
+  });
+  const problem = { ...PROGRESS, problem: { reason: "X", message: "too early" } };
+  expect(judge(after(1, { waiting: { reason: "CrashLoopBackOff" } }))).toMatch(
+    /^Retry RestoreFailed: .*: no such bucket$/,
+  );
+  expect(judge(after(2), { progress: problem, reportedMs: NOW_MS - 11_000 })).toMatch(
+    /^Fail RestoreFailed: .*: too early$/,
+  );
+  expect(judge(after(137))).toMatch(/^Retry RestoreFailed: .*SIGKILL/);
+  expect(judge(after(1), { progress: PROGRESS, reportedMs: NOW_MS })).toMatch(
+    /^Retry Restoring: restoring the moment 2026/,
+  );
+  expect(judge({}, { progress: problem, reportedMs: NOW_MS - 90_000 })).toBe("Retry Restoring: Job j is starting");
+  expect(judge({ state: { waiting: { reason: "ErrImagePull" } } })).toMatch(/^Retry ImagePullFailed/);
+  expect(judge(undefined)).toMatch(/^Retry PodsRefused/);
+});
+
+test("the status follows the reports, and keeps what it had through a change of manager", () => {
+  const running = restorePartOf(seen(), tableOf("new", { state: "restoring", progress: PROGRESS }), undefined);
+  const kept = { time: "2026-01-01T00:00:00.000Z", percent: 25, keys: 7 };
+  expect(running.restore).toEqual({ phase: "Running", ...kept, bytesPerSecond: 50, secondsLeft: 15 });
+  expect(restorePartOf(seen({ status: running }), undefined, undefined)).toEqual(running);
+  const failing = restorePartOf(
+    seen({ status: running }),
+    tableOf("new", { state: "restoring" }),
+    retry("RestoreFailed", ""),
+  );
+  expect(failing.restore).toEqual({ phase: "Failing", ...kept });
+  expect(restorePartOf(seen({ status: COMPLETED }), tableOf("new", { state: "restoring" }), undefined)).toEqual(
+    COMPLETED,
+  );
+});

@@ -1,0 +1,152 @@
+import { describe, expect, test } from "vitest";
+import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
+import type { ClusterObservation, Pod } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import { metadataLostText, wrongClusterText } from "../../../../../operator/manager/core/store-refusal.ts";
+import { encodeReport } from "../../../../../operator/manager/member/member-report.ts";
+import {
+  base64,
+  hashPassword,
+  leads,
+  NOW_MS,
+  observe,
+  readyPods,
+  settings,
+} from "../../../../support/cluster-observations.ts";
+
+const REPORT = encodeReport({ code: "VolumeLost", message: "the volume is empty", volumeId: "0".repeat(32) });
+
+/**
+ * `+` ready, `l` waits with a report, `L` ended with one just now, `x` exchanged and on its way, `c` crashes on its volume.
+ * Without a report: `g` it was collected, `k` a kill overwrote it, `s` started again just now, `f` a slow first start, `r` a slow
+ * start after a reboot.
+ */
+function pod(state: string, index: number): Pod {
+  const [made] = readyPods("etcd", index + 1).slice(-1);
+  if (made === undefined || state === "+") return made as Pod;
+  const ended = (exitCode: number, message?: string) => ({ terminated: { exitCode, message } });
+  const running = (forMs: number) => ({ running: { startedAt: new Date(NOW_MS - forMs).toISOString() } });
+  const member = {
+    g: { state: running(30_000), lastState: {}, restartCount: 1 },
+    k: { state: running(30_000), lastState: ended(137), restartCount: 2 },
+    s: { state: running(5000), lastState: {}, restartCount: 1 },
+    f: { state: running(60_000), lastState: {}, restartCount: 0 },
+    r: { state: running(60_000), lastState: ended(0), restartCount: 1 },
+    l: { state: { running: {} }, lastState: ended(1, REPORT) },
+    L: { state: ended(1, REPORT), lastState: {} },
+    x: { state: ended(0), lastState: ended(1, REPORT) },
+    c: { state: ended(0), lastState: {} },
+    e: { state: ended(1, "pika: something else"), lastState: {} },
+  }[state];
+  const etcd = { name: "etcd", restartCount: 4, state: { waiting: { reason: "CrashLoopBackOff" } } };
+  return {
+    ...made,
+    status: {
+      conditions: [{ type: "Ready", status: "False" }],
+      initContainerStatuses: [{ name: "member", ...member }],
+      ...(state === "c" ? { containerStatuses: [etcd] } : {}),
+    },
+  } as unknown as Pod;
+}
+
+/** Its words are the end of its log. */
+function endedManager(words: string): Pod {
+  const [made] = readyPods("manager", 1);
+  const terminated = { exitCode: 1, message: `{"level":30}\npika: ${words}\n` };
+  const waiting = { reason: "CrashLoopBackOff" };
+  return {
+    ...made,
+    status: { containerStatuses: [{ name: "manager", state: { waiting }, lastState: { terminated } }] },
+  } as unknown as Pod;
+}
+
+function plan(states: string, over: Partial<ClusterObservation> = {}) {
+  const pods = [...[...states].map(pod), ...readyPods("manager", 3), ...readyPods("node", 3)];
+  const spec = { etcd: { managed: { replicas: states.length } } };
+  const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("s"), adminSecret: base64("p") };
+  return planCluster({ observation: observe(spec, { pods, ...over }), settings, fresh, hashPassword });
+}
+
+describe("members of the cluster's etcd", () => {
+  test.each([
+    ["l++", "Wait", "EtcdMemberLost", /demo-etcd-0 lost its volume, .*the volume is empty/],
+    ["+L+", "Wait", "EtcdMemberLost", /demo-etcd-1/],
+    ["l+l++", "Wait", "EtcdMemberLost", /demo-etcd-0/],
+    ["x++", "Wait", "EtcdUnavailable", /2 of 3 etcd members are ready/],
+    ["e++", "Wait", "EtcdUnavailable", /2 of 3/],
+    [
+      "ll+",
+      "Fail",
+      "EtcdQuorumLost",
+      /2 of 3 .*\(demo-etcd-0, demo-etcd-1\).* keep data-demo-etcd-2, data-demo-nodes-\*/,
+    ],
+    ["g++", "Wait", "EtcdMemberLost", /demo-etcd-0 lost its volume, .*the log of its container member/],
+    ["g+l", "Fail", "EtcdQuorumLost", /demo-etcd-0, demo-etcd-2/],
+    ["k+g", "Fail", "EtcdQuorumLost", /demo-etcd-0, demo-etcd-2/],
+    ["sfr", "Wait", "EtcdUnavailable", /0 of 3/],
+    ["lx+", "Wait", "EtcdMemberLost", /demo-etcd-0/],
+    ["l", "Fail", "EtcdQuorumLost", /1 of 1 .*keep data-demo-nodes-\*/],
+  ])("%s: %s %s", (states, kind, reason, message) => {
+    expect(firstUnfinished(plan(states).outcomes)).toMatchObject({
+      kind,
+      reason,
+      message: expect.stringMatching(message),
+    });
+  });
+
+  test.each<[string, Partial<ClusterObservation>, string, string, RegExp]>([
+    [
+      "cannot be reached",
+      { manager: { kind: "Away", code: "StoreUnavailable", message: "etcd at http://x:2379 does not answer" } },
+      "Retry",
+      "EtcdUnavailable",
+      /http:\/\/x:2379/,
+    ],
+    [
+      "is another cluster's",
+      { pods: [...readyPods("etcd", 3), endedManager(wrongClusterText("/p", "b".repeat(32), "a".repeat(32)))] },
+      "Wait",
+      "AdoptionMismatch",
+      /are of cluster b{32}, expected is a{32}/,
+    ],
+    [
+      "is empty",
+      { pods: [...readyPods("etcd", 3), endedManager(metadataLostText("/p", "a".repeat(32)))] },
+      "Fail",
+      "MetadataLost",
+      /are gone, but cluster a{32}/,
+    ],
+    ["has no room", { manager: leads(3, { storeFault: "etcd's room is used up" }) }, "Retry", "EtcdNoSpace", /used up/],
+  ])("a store that %s", (_what, over, kind, reason, message) => {
+    expect(firstUnfinished(plan("+++", over).outcomes)).toMatchObject({
+      kind,
+      reason,
+      message: expect.stringMatching(message),
+    });
+  });
+
+  test("a manager that runs again says nothing of how it ended before", () => {
+    const ended = endedManager(metadataLostText("/p", "a".repeat(32)));
+    const [status] = ended.status?.containerStatuses ?? [];
+    const runs = { ...ended, status: { containerStatuses: [{ ...status, state: { running: {} } }] } } as unknown as Pod;
+    expect(firstUnfinished(plan("+++", { pods: [...readyPods("etcd", 3), runs] }).outcomes)).toMatchObject({
+      reason: "ManagerUnavailable",
+    });
+  });
+
+  test("one that crashes on its volume is made again, and looks again", () => {
+    expect(plan("+c+").remade).toMatchObject({ pod: { metadata: { name: "demo-etcd-1" } }, isBroken: true });
+    expect(plan("+l+").remade).toBeUndefined();
+    expect(plan("+++").remade).toBeUndefined();
+  });
+
+  test("the metadata count as there once a manager has answered, whoever deletes the ConfigMap", () => {
+    const { live } = observe();
+    const config = (status: object) =>
+      plan("+++", { live: { ...live, status: { ...live.status, ...status } } }).children.find(
+        ({ resource, object }) => resource.kind === "ConfigMap" && object.metadata.name === "demo-manager",
+      )?.object.data;
+    expect(config({})).toHaveProperty("PIKA_NEW_CLUSTER_ID");
+    expect(config({ epoch: 1 })).toHaveProperty("PIKA_CLUSTER_ID");
+  });
+});

@@ -1,0 +1,285 @@
+/** `spec.service.announce`, from an observation to the Services, the addresses for the managers, and the status. */
+
+import { describe, expect, test } from "vitest";
+import type { ExternalAccess } from "../../../../../node/meta/topology/external-access.ts";
+import { storedClusterSpec } from "../../../../../operator/api/v1alpha1/cluster/stored-spec.ts";
+import { listCertifiedHosts } from "../../../../../operator/controllers/cluster/core/external-addresses.ts";
+import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
+import type { ClusterObservation, Pod, Service } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import { ClientCertificateReader } from "../../../../../operator/controllers/tls/client-certificate-reader.ts";
+import { issuedCertificate } from "../../../../../operator/resources/certificates.ts";
+import { TestAuthority } from "../../../../support/certificates.ts";
+import { base64, hashPassword, leads, observe, readyPods, settings } from "../../../../support/cluster-observations.ts";
+import { clusterStatusOf } from "../../../../support/reconciles.ts";
+
+const BALANCED = { type: "LoadBalancer" };
+const PORTED = { type: "NodePort" };
+const PLACE = { namespace: "team", name: "demo", clusterDomain: "cluster.local" };
+const ZONES = { zones: [{ name: "a" }, { name: "b" }], replicas: 2 };
+
+function serviceOf(ordinal: number, type: string, ingress?: object): Service {
+  const spec = { type, ports: [{ port: 6379, nodePort: 30_000 + ordinal }] };
+  const status = { loadBalancer: ingress ? { ingress: [ingress] } : {} };
+  return { metadata: { name: `demo-nodes-${ordinal}` }, spec, status };
+}
+
+const NODE_PORTS = [0, 1, 2].map((i) => serviceOf(i, "NodePort"));
+const BALANCERS = [0, 1, 2].map((i) => serviceOf(i, "LoadBalancer", { ip: `203.0.113.${i}` }));
+const OF_BALANCERS = Object.fromEntries(
+  [0, 1, 2].map((i) => [`demo-nodes-${i}`, { host: `203.0.113.${i}`, port: 6379 }]),
+);
+
+function nodePods(count: number): Pod[] {
+  return readyPods("node", count).map((pod, i) => ({
+    ...pod,
+    spec: { nodeName: `m${i}` },
+    status: { ...pod.status, hostIP: `10.0.0.${i}` },
+  }));
+}
+
+function managerWith(addresses?: ExternalAccess["addresses"], status: Parameters<typeof leads>[1] = {}) {
+  const manager = leads(3, { featureLevel: 3, maxFeatureLevel: 3, ...status });
+  const spec = { nodes: 3, adminPasswordHashes: [], ...(addresses && { external: { port: 9224, addresses } }) };
+  return { ...manager, cluster: { ...manager.cluster, spec } };
+}
+
+function look(spec: object, over: Partial<ClusterObservation> = {}, programVersion = "0.3.0") {
+  const observation = observe(spec, { pods: nodePods(3), manager: managerWith(), ...over });
+  const release = { ...settings, programVersion };
+  const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
+  const plan = planCluster({ observation, settings: release, fresh, hashPassword });
+  const unfinished = firstUnfinished(plan.outcomes);
+  const status = clusterStatusOf({ observation, plan, settings: release, unfinished });
+  const ofKind = (kind: string) =>
+    plan.children.filter(({ resource }) => resource.kind === kind).map(({ object }) => object);
+  return {
+    ...{ observation, plan, status, unfinished, ofKind },
+    addresses: plan.desired?.spec.external?.addresses,
+    nodeServices: ofKind("Service").filter(({ metadata }) => metadata.labels?.["pika.io/node"]),
+    condition: (type: string) => status.conditions?.find((condition) => condition.type === type),
+  };
+}
+
+const announcing = (announce: object, more: object = {}) => ({ service: { announce }, ...more });
+
+describe("Services", () => {
+  test("each node has one, which selects its pod alone, ready or not", () => {
+    const annotations = { dns: "{pod}.{namespace}.example.com", json: '{"n": "{ordinal}"}' };
+    const passed = {
+      externalTrafficPolicy: "Local",
+      loadBalancerClass: "c",
+      loadBalancerSourceRanges: ["192.0.2.0/24"],
+    };
+    const { nodeServices } = look(announcing({ ...BALANCED, annotations, ...passed }));
+    expect(nodeServices.map(({ metadata }) => metadata.name)).toEqual(["demo-nodes-0", "demo-nodes-1", "demo-nodes-2"]);
+    expect(nodeServices[1]).toMatchObject({
+      metadata: { annotations: { dns: "demo-nodes-1.team.example.com", json: '{"n": "1"}' } },
+      spec: {
+        ...{ ...BALANCED, ...passed, publishNotReadyAddresses: true },
+        selector: { "statefulset.kubernetes.io/pod-name": "demo-nodes-1" },
+        ports: [{ port: 6379, targetPort: 9224 }],
+      },
+    });
+  });
+
+  test("the field changes no StatefulSet, and without it nothing is added", () => {
+    const [plain, announced] = [look({}), look(announcing(PORTED), { services: NODE_PORTS })];
+    expect(announced.ofKind("StatefulSet")).toHaveLength(3);
+    expect(announced.ofKind("StatefulSet")).toEqual(plain.ofKind("StatefulSet"));
+    expect(JSON.stringify([plain.plan.children, plain.plan.desired, plain.status])).not.toMatch(
+      /9224|external|Announce/,
+    );
+  });
+
+  test("a leaving node keeps its Service while its pod exists, and a suspension keeps all", () => {
+    expect(look(announcing(PORTED), { pods: nodePods(4) }).nodeServices).toHaveLength(4);
+    expect(look(announcing(PORTED, { suspend: true }), { pods: [] }).nodeServices).toHaveLength(3);
+  });
+
+  test("the cluster's own leads to the external port once it faces outside and all nodes listen there", () => {
+    const targetOf = (type: string, over: Partial<ClusterObservation>) => {
+      const [own] = look({ service: { type, announce: BALANCED } }, over).ofKind("Service");
+      return (own?.spec as { ports: [{ targetPort: number }] } | undefined)?.ports[0].targetPort;
+    };
+    const behind = managerWith(OF_BALANCERS, { behind: { config: ["demo-nodes-1"], credentials: [] } });
+    const switched = { metadata: { name: "demo" }, spec: { ports: [{ port: 6379, targetPort: 9224 }] } };
+    expect([
+      targetOf("ClusterIP", { manager: managerWith(OF_BALANCERS), services: [switched] }),
+      targetOf("LoadBalancer", { manager: managerWith({}) }),
+      targetOf("LoadBalancer", { manager: behind }),
+      targetOf("LoadBalancer", { manager: managerWith(OF_BALANCERS, { featureLevel: 2 }) }),
+      targetOf("LoadBalancer", { manager: managerWith(OF_BALANCERS) }),
+      targetOf("LoadBalancer", { manager: { kind: "Away", message: "" }, services: [switched] }),
+    ]).toEqual([6379, 6379, 6379, 6379, 9224, 9224]);
+  });
+
+  test.each([
+    [undefined, [undefined], "Announced"],
+    [[{ ipBlock: { cidr: "192.0.2.0/24" } }], [[{ ipBlock: { cidr: "192.0.2.0/24" } }]], "Announced"],
+    [[{ podSelector: {} }], [[{ podSelector: {} }]], "BlockedByNetworkPolicy"],
+    [[], [], "BlockedByNetworkPolicy"],
+  ])("the external port admits only networkPolicy.clients %j", (clients, admitted, reason) => {
+    const over = { services: BALANCERS, manager: managerWith(OF_BALANCERS) };
+    const { ofKind, condition } = look(announcing(BALANCED, { networkPolicy: { clients } }), over);
+    type Policy = { ingress: { ports: [{ port: number }]; from?: unknown }[] };
+    const rules = ofKind("NetworkPolicy").flatMap(({ spec }) => (spec as Policy).ingress);
+    expect(rules.filter(({ ports }) => ports[0].port === 9224).map(({ from }) => from)).toEqual(admitted);
+    expect(condition("AddressesAnnounced")?.reason).toBe(reason);
+  });
+});
+
+describe("a node's address", () => {
+  const pending = [serviceOf(1, "LoadBalancer")];
+  const told = (host: string, port: number) => managerWith({ "demo-nodes-1": { host, port } });
+  const machines = (addresses?: readonly string[]) => new Map([["m1", addresses]]);
+  const old = { services: NODE_PORTS, manager: told("old", 30_001) };
+  const cases: [string, object, Partial<ClusterObservation>, string | undefined][] = [
+    ["the load balancer's IP", BALANCED, { services: BALANCERS }, "203.0.113.1:6379"],
+    ["its name", BALANCED, { services: [serviceOf(1, "LoadBalancer", { ip: "::1", hostname: "lb" })] }, "lb:6379"],
+    ["the template's", { ...BALANCED, hostTemplate: "r{ordinal}.{cluster}" }, { services: BALANCERS }, "r1.demo:6379"],
+    ["none without a load balancer", { ...BALANCED, hostTemplate: "{pod}" }, { services: pending }, undefined],
+    ["none once it is gone", BALANCED, { services: pending, manager: told("203.0.113.1", 6379) }, undefined],
+    [
+      "none that managers refuse",
+      BALANCED,
+      { services: [serviceOf(1, "LoadBalancer", { hostname: "a b" })] },
+      undefined,
+    ],
+    ["the node port until there is a load balancer", BALANCED, { ...old, services: pending }, "old:30001"],
+    ["that of its new machine", PORTED, old, "10.0.0.1:30001"],
+    ["the machine's external one", PORTED, { ...old, machineAddresses: machines(["::2", "1.2.3.4"]) }, "1.2.3.4:30001"],
+    ["the last while the machine cannot be read", PORTED, { ...old, machineAddresses: machines() }, "old:30001"],
+    ["the last while its pod is replaced", PORTED, { ...old, pods: [] }, "old:30001"],
+    ["none before its pod runs", PORTED, { services: NODE_PORTS, pods: [] }, undefined],
+    ["none without its Service", PORTED, { ...old, services: [] }, undefined],
+    ["a name of the machine", { ...PORTED, hostTemplate: "{machine}.lan" }, old, "m1.lan:30001"],
+    ["never half a name", { ...PORTED, hostTemplate: "{machine}.lan" }, { ...old, pods: [] }, "old:30001"],
+    ["a host that all share", { ...PORTED, hostTemplate: "gate.lan" }, { ...old, pods: [] }, "gate.lan:30001"],
+  ];
+  test.each(cases)("is %s", (_what, announce, over, expected) => {
+    const { addresses } = look(announcing(announce), over);
+    expect(addresses).toBeDefined();
+    const address = addresses?.["demo-nodes-1"];
+    expect(address && `${address.host}:${address.port}`).toBe(expected);
+  });
+
+  test("is withdrawn with the field, and is not sent to a manager that would drop it", () => {
+    const { desired } = look({}, { manager: managerWith(OF_BALANCERS) }).plan;
+    expect(desired?.spec).not.toHaveProperty("external");
+    const older = managerWith(undefined, { featureLevel: 2, maxFeatureLevel: 2 });
+    const { plan, condition, nodeServices } = look(announcing(BALANCED), { services: BALANCERS, manager: older });
+    expect(plan.desired?.spec).not.toHaveProperty("external");
+    expect([condition("AddressesAnnounced")?.reason, nodeServices.length]).toEqual(["WaitingForFeatureLevel", 3]);
+  });
+});
+
+describe("the status", () => {
+  test("names pending load balancers, and lists only what is announced", () => {
+    const services = [BALANCERS[0] as Service, serviceOf(1, "LoadBalancer"), serviceOf(2, "LoadBalancer")];
+    const manager = managerWith({ "demo-nodes-0": { host: "203.0.113.0", port: 6379 } });
+    const { condition, status } = look(announcing(BALANCED), { services, manager });
+    expect(condition("AddressesAnnounced")).toMatchObject({
+      ...{ status: "False", reason: "LoadBalancerPending" },
+      message: expect.stringContaining("for demo-nodes-1, demo-nodes-2: kubectl describe service demo-nodes-1"),
+    });
+    expect(status.externalAddresses).toEqual([{ node: "demo-nodes-0", host: "203.0.113.0", port: 6379 }]);
+  });
+
+  test("warns of tables without a password, and stays while no manager leads", () => {
+    const over = { services: BALANCERS, manager: managerWith(OF_BALANCERS) };
+    expect(look(announcing(BALANCED), { ...over, openTables: [] }).condition("AccessAtRisk")).toBeUndefined();
+    const first = look(announcing(BALANCED), { ...over, openTables: ["default"] });
+    expect(first.condition("AccessAtRisk")?.message).toContain("without a password (default)");
+    const live = { ...first.observation.live, status: first.status };
+    const next = look(announcing(BALANCED), { live, manager: { kind: "Away", message: "" } });
+    expect(next.status.externalAddresses).toHaveLength(3);
+    for (const type of ["AccessAtRisk", "AddressesAnnounced"])
+      expect(next.condition(type)).toEqual(first.condition(type));
+  });
+});
+
+describe("refusals", () => {
+  const template = (hostTemplate: string) => ({ ...BALANCED, hostTemplate });
+  test.each([
+    [{}, {}, /\.type is missing/],
+    [template("{name}.example.com"), {}, /\.hostTemplate must be .*\{pod\}/],
+    [template("{pod}.example.com:6379"), {}, /\.hostTemplate must be a host name without a port/],
+    [template("{pod}..com"), {}, /\.hostTemplate gives demo-nodes-0\.\.com, which is no host name/],
+    [template(`${"a".repeat(52)}{pod}`), {}, /\.hostTemplate .* no host name/],
+    [template("redis.example.com"), { replicas: 1 }, /\.hostTemplate gives redis.example.com for several nodes/],
+    [template("r{ordinal}.example.com"), ZONES, /\.hostTemplate gives r0.example.com for several nodes/],
+    [template("{zone}.example.com"), ZONES, /\.hostTemplate gives a.example.com for several nodes/],
+    [template("{pod}.{zone}.com"), {}, /\.hostTemplate has \{zone\}, but/],
+    [template("{machine}.com"), {}, /\.hostTemplate has \{machine\}, but/],
+    [{ ...PORTED, annotations: { a: "{machine}" } }, {}, /\.annotations: the value of a has/],
+    [{ ...PORTED, loadBalancerClass: "c" }, {}, /\.loadBalancerClass needs the type LoadBalancer/],
+  ])("%j with the nodes %j", (announce, nodes, message) => {
+    const { unfinished, plan } = look(announcing(announce, { nodes }));
+    expect(unfinished).toMatchObject({ kind: "Fail", reason: "InvalidSpec", message: expect.stringMatching(message) });
+    expect(unfinished?.message).toMatch(/^spec\.service\.announce\./);
+    expect(plan.children).toEqual([]);
+  });
+
+  test("zone and ordinal together tell the nodes apart", () => {
+    const spec = announcing(template("{ordinal}.{zone}.com"), { nodes: ZONES });
+    const { observation, nodeServices } = look(spec, { pods: [], manager: managerWith(undefined, { members: [] }) });
+    expect(nodeServices).toHaveLength(2);
+    expect(listCertifiedHosts(observation)).toEqual(["0.a.com", "0.b.com"]);
+  });
+
+  test("a cluster of 0.2.0, and one that is held below feature level 3", () => {
+    const refusals = [look(announcing(PORTED), {}, "0.2.0"), look(announcing(PORTED, { featureLevel: "2" }))];
+    expect(refusals.map(({ unfinished }) => `${unfinished?.reason}: ${unfinished?.message}`)).toEqual([
+      expect.stringMatching(/^NotSupported: spec.service.announce came with version 0.3.0/),
+      expect.stringMatching(/^NotSupported: spec.service.announce: it needs feature level 3/),
+    ]);
+  });
+
+  test.each([
+    [{ type: "Ingress" }, "spec.service.announce.type: "],
+    [{ ...PORTED, hostTemplate: 5 }, "spec.service.announce.hostTemplate: "],
+    [{ ...PORTED, mode: "x" }, 'spec.service.announce: Unrecognized key: "mode"'],
+  ])("the stored map %j of an earlier release is refused, and the rest of the spec can be read", (announce, words) => {
+    const stored = announcing(announce, { nodes: { replicas: 5 } });
+    const spec = storedClusterSpec.parse(stored);
+    expect(spec.nodes.replicas).toBe(5);
+    const { unfinished } = look({}, { spec, live: { ...observe().live, spec: stored } });
+    expect(unfinished).toMatchObject({ reason: "InvalidSpec", message: expect.stringContaining(words) });
+  });
+});
+
+describe("TLS", () => {
+  test("cert-manager is asked for a template's names at once, and for addresses when they are announced", () => {
+    const specOf = (announce: object, over: Partial<ClusterObservation>) => {
+      const hosts = listCertifiedHosts(look(announcing(announce), over).observation);
+      const issuerRef = { name: "ca", kind: "Issuer", group: "cert-manager.io" } as const;
+      const { dnsNames, ipAddresses } = issuedCertificate(PLACE, { issuerRef }, hosts).spec as Record<string, string[]>;
+      return [dnsNames?.filter((name) => name.endsWith(".com")), ipAddresses];
+    };
+    const away = { manager: { kind: "Away", message: "" } } as const;
+    const names = ["r0.com", "r1.com", "r2.com"];
+    expect(specOf({ ...BALANCED, hostTemplate: "r{ordinal}.com" }, away)).toEqual([names, undefined]);
+    expect(specOf({ ...BALANCED, hostTemplate: "{name}.com" }, away)).toEqual([[], undefined]);
+    const own = { ...serviceOf(0, "LoadBalancer", { hostname: "seed.com" }), metadata: { name: "demo" } };
+    const addresses = ["203.0.113.0", "203.0.113.1", "203.0.113.2"];
+    expect(specOf(BALANCED, { services: [own], manager: managerWith(OF_BALANCERS) })).toEqual([
+      ["seed.com"],
+      addresses,
+    ]);
+  });
+
+  test("announced hosts that the certificate lacks are named", async () => {
+    const authority = await TestAuthority.create("authority");
+    const { cert, key } = await authority.identity("demo", { names: ["*.team.svc", "*.example.com"] });
+    const secret = { metadata: {}, data: { "tls.crt": base64(cert), "tls.key": base64(key) } };
+    const reader = new ClientCertificateReader();
+    const uncertifiedHosts = reader.findUncovered(secret, ["a.example.com", "a.example.org", "203.0.113.1"]);
+    const clientTls = { given: reader.read(secret, PLACE), kept: undefined };
+    const spec = announcing(BALANCED, { tls: { mode: "Required", secretRef: { name: "cert" } } });
+    const { condition } = look(spec, { clientTls, uncertifiedHosts, nowMs: Date.now() });
+    expect(condition("CertificateAtRisk")?.message).toMatch(
+      /hosts a.example.org, 203.0.113.1: add them to Secret cert$/,
+    );
+  });
+});

@@ -1,0 +1,65 @@
+/** Volumes that are kept and do not fit the spec; whose they are is in plan-cluster.test.ts. */
+
+import { expect, test } from "vitest";
+import { identify } from "../../../../../operator/controllers/cluster/core/identity.ts";
+import type { Claim, ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { observe } from "../../../../support/cluster-observations.ts";
+
+const OLD = "a".repeat(32);
+
+const claim = (
+  component: "node" | "etcd",
+  name: string,
+  annotations: Readonly<Record<string, string>> = {},
+): Claim => ({
+  metadata: {
+    name: `data-demo-${name}`,
+    creationTimestamp: "2025-01-01T00:00:00Z",
+    labels: { "app.kubernetes.io/component": component },
+    annotations: { "pika.io/cluster-id": OLD, ...annotations },
+  },
+  spec: { storageClassName: "slow" },
+});
+
+/** A PikaCluster that has no identity yet. */
+function identifyAgain(spec: object, claims: readonly Claim[]) {
+  const { live, ...rest } = observe(spec, { claims });
+  const observation: ClusterObservation = { ...rest, live: { ...live, status: {} } };
+  return identify(observation, "f".repeat(32));
+}
+
+const inZone = (zone: string): Claim => {
+  const { metadata, ...rest } = claim("node", `nodes-of-${zone}-0`);
+  return { ...rest, metadata: { ...metadata, labels: { ...metadata.labels, "pika.io/zone": zone } } };
+};
+const zones = (...names: string[]) => ({ nodes: { zones: names.map((name) => ({ name })) } });
+const etcd = (replicas: number, storage: object = {}) => ({ etcd: { managed: { replicas, storage } } });
+const ofClass = (storageClassName: string) => ({ nodes: { storage: { storageClassName } } });
+/** Of a cluster with so many members of etcd. */
+const kept = (count: number) => [
+  claim("node", "nodes-0"),
+  ...Array.from({ length: count }, (_, i) => claim("etcd", `etcd-${i}`, { "pika.io/members": String(count) })),
+];
+
+test.each<[string, object, readonly Claim[], RegExp]>([
+  ["fewer members of etcd", etcd(1), kept(3), /data-demo-etcd-0 belongs to an etcd of 3 members, .* is 1: .* with 3$/],
+  ["more", {}, kept(1), /data-demo-etcd-0 belongs to an etcd of 1 members, .* is 3: .* with 1$/],
+  ["zones", zones("a"), kept(3), /data-demo-nodes-0 has no zone, but spec.nodes.zones is not empty: .* with none$/],
+  ["no zones", {}, [inZone("a")], /data-demo-nodes-of-a-0 has zone "a", but spec.nodes.zones is empty: .* its zones$/],
+  ["another class of nodes", ofClass("fast"), kept(3), /data-demo-nodes-0 has StorageClass "slow", .* is "fast": /],
+  ["another class of etcd", etcd(3, { storageClassName: "fast" }), kept(3), /data-demo-etcd-0 has StorageClass "slow"/],
+])("a cluster that is made again with %s is told so, and gets no identity", (_, spec, claims, message) => {
+  expect(identifyAgain(spec, claims)).toEqual({
+    clusterId: undefined,
+    result: { kind: "Wait", reason: "AdoptionMismatch", message: expect.stringMatching(message) },
+  });
+});
+
+test.each<[string, object, readonly Claim[]]>([
+  ["as many members of etcd, of which one is lost,", etcd(3), kept(3).slice(0, -1)],
+  ["another zone", zones("b"), [inZone("a")]],
+  ["the class that they have", ofClass("slow"), kept(3)],
+  ["another etcd", { etcd: { external: { endpoints: ["https://etcd.example:2379"] } } }, kept(5)],
+])("one that is made again with %s is the same", (_, spec, claims) => {
+  expect(identifyAgain(spec, claims)).toEqual({ clusterId: OLD, result: { kind: "Complete" } });
+});

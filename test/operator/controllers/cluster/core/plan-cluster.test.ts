@@ -1,0 +1,479 @@
+import { describe, expect, test } from "vitest";
+import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
+import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import {
+  base64,
+  CLUSTER_ID,
+  hashPassword,
+  leads,
+  memberReply,
+  NOW_MS,
+  observe,
+  readyPods,
+  settings,
+} from "../../../../support/cluster-observations.ts";
+import { clusterStatusOf } from "../../../../support/reconciles.ts";
+
+const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("new secret"), adminSecret: base64("new password") };
+
+function plan(observation: ClusterObservation) {
+  return planCluster({ observation, settings, fresh, hashPassword });
+}
+
+function statusOf(observation: ClusterObservation) {
+  const made = plan(observation);
+  return clusterStatusOf({ observation, plan: made, settings, unfinished: firstUnfinished(made.outcomes) });
+}
+
+function conditionsOf(observation: ClusterObservation): Record<string, string> {
+  return Object.fromEntries((statusOf(observation).conditions ?? []).map(({ type, reason }) => [type, reason]));
+}
+
+function reasonOf(observation: ClusterObservation) {
+  const result = firstUnfinished(plan(observation).outcomes);
+  return result && [result.kind, result.reason];
+}
+
+const names = (observation: ClusterObservation) =>
+  plan(observation).children.map(({ resource, object }) => `${resource.kind} ${object.metadata.name}`);
+
+const pods = (nodes: number) => [...readyPods("etcd", 3), ...readyPods("manager", 3), ...readyPods("node", nodes)];
+
+/** What the planned StatefulSets are when they exist. */
+function setsOf(observation: ClusterObservation) {
+  const children = plan(observation).children.filter(({ resource }) => resource.kind === "StatefulSet");
+  return children.map(({ object }) => object) as unknown as ClusterObservation["sets"];
+}
+
+/** Ready pods with the inputs of these StatefulSets. */
+function podsOfSets(sets: ClusterObservation["sets"]): ClusterObservation["pods"] {
+  return pods(3).map((pod) => {
+    const set = sets.find(({ metadata }) => metadata.name === pod.metadata.name?.replace(/-\d+$/, ""));
+    const annotations = set?.spec?.template.metadata?.annotations ?? {};
+    return { ...pod, metadata: { ...pod.metadata, annotations } };
+  });
+}
+
+const running = (spec: object = {}, over: Partial<ClusterObservation> = {}) => {
+  const first = observe({ nodes: { replicas: 3 } }, { manager: leads(3), pods: pods(3) });
+  const sets = setsOf(first);
+  return observe(spec, { manager: leads(3), pods: podsOfSets(sets), sets, ...over });
+};
+
+describe("a new cluster", () => {
+  test("gets its identity before anything else exists", () => {
+    const observation = observe({}, {});
+    const made = plan({ ...observation, live: { ...observation.live, status: {} } });
+    expect(made.clusterId).toBe(fresh.clusterId);
+    expect(made.children).toEqual([]);
+    expect(statusOf({ ...observation, live: { ...observation.live, status: {} } })).toMatchObject({
+      observedGeneration: 1,
+      clusterID: fresh.clusterId,
+      conditions: expect.arrayContaining([
+        expect.objectContaining({ type: "Ready", status: "Unknown" }),
+        expect.objectContaining({ type: "Reconciling", status: "True" }),
+      ]),
+    });
+  });
+
+  test("has no nodes until a manager leads, and makes each Secret once", () => {
+    expect(names(observe())).not.toContain("StatefulSet demo-nodes");
+    expect(names(observe({}, { manager: leads(3) }))).toContain("StatefulSet demo-nodes");
+    const [secret] = plan(observe()).children;
+    expect(secret?.object.data).toEqual({ secret: base64("secret of the cluster") });
+    const [made] = plan(observe({}, { clusterSecret: undefined })).children;
+    expect(made?.object.data).toEqual({ secret: base64("new secret") });
+  });
+
+  test("writes its Secrets over what it has read of them alone: a password that was changed since is not put back", () => {
+    const versions = (over: Partial<ClusterObservation>) =>
+      plan(observe({}, over))
+        .children.filter(({ resource }) => resource.kind === "Secret")
+        .map(({ object, resourceVersion }) => [object.metadata.name, resourceVersion]);
+    expect(versions({})).toEqual([
+      ["demo-secret", "11"],
+      ["demo-admin", "12"],
+    ]);
+    expect(versions({ secretVersions: {}, clusterSecret: undefined, adminSecret: undefined })).toEqual([
+      ["demo-secret", undefined],
+      ["demo-admin", undefined],
+    ]);
+  });
+
+  test("may lose a node to an eviction while every slot has another replica in sync, and none else", () => {
+    const budget = (over: Partial<ClusterObservation>) => {
+      const children = plan(observe({}, { pods: pods(3), nowMs: NOW_MS + 60_000, ...over })).children;
+      const found = children.filter(({ resource }) => resource.kind === "PodDisruptionBudget");
+      return Object.fromEntries(
+        found.map(({ object }) => [object.metadata.name, (object.spec as { maxUnavailable?: number }).maxUnavailable]),
+      );
+    };
+    const others = { "demo-etcd": 1, "demo-manager": 1 };
+    const slots = (underReplicated: number) => ({ total: 8, withLeader: 8, underReplicated, lost: 0 });
+    expect(budget({ manager: leads(3) })).toEqual({ ...others, "demo-nodes": 1 });
+    expect(budget({ manager: leads(3, { slots: slots(1) }) })).toEqual({ ...others, "demo-nodes": 0 });
+    const lost = leads(3, { slots: { total: 8, withLeader: 7, underReplicated: 1, lost: 1 } });
+    expect(budget({ manager: lost })).toEqual({ ...others, "demo-nodes": 1 });
+    // Nobody knows: a drained machine must not hang on managers that do not answer.
+    expect(budget({})).toEqual({ ...others, "demo-nodes": 1 });
+    // They say so in a moment: until then it is as they said last.
+    const saidLast = (underReplicated: number) => {
+      const observation = observe();
+      const status = { ...observation.live.status, slots: { ...slots(underReplicated), migrating: 0, summary: "" } };
+      const manager = { kind: "Away", message: "just elected", isBrief: true } as const;
+      return budget({ live: { ...observation.live, status }, manager });
+    };
+    expect(saidLast(1)).toEqual({ ...others, "demo-nodes": 0 });
+    expect(saidLast(0)).toEqual({ ...others, "demo-nodes": 1 });
+  });
+
+  test("in zones is one StatefulSet a zone, whatever their order", () => {
+    const spec = (zones: string[]) => ({ nodes: { replicas: 4, zones: zones.map((name) => ({ name })) } });
+    const replicas = (zones: string[]) =>
+      setsOf(observe(spec(zones), { manager: leads(4, { members: [] }) }))
+        .filter(({ metadata }) => metadata.labels?.["app.kubernetes.io/component"] === "node")
+        .map(({ metadata, spec: set }) => [metadata.labels?.["pika.io/zone"], set?.replicas]);
+    expect(replicas(["b", "a", "c"])).toEqual(replicas(["a", "b", "c"]));
+    expect(replicas(["b", "a", "c"])).toEqual([
+      ["a", 2],
+      ["b", 1],
+      ["c", 1],
+    ]);
+  });
+});
+
+describe("the nodes' memory", () => {
+  const memory = (over: Partial<ClusterObservation>, nodes: object = {}) => {
+    const set = setsOf(observe({ nodes }, { manager: leads(3), ...over })).find(
+      ({ metadata }) => metadata.name === "demo-nodes",
+    );
+    return set?.spec?.template.spec?.containers[0]?.resources;
+  };
+  const made = (annotations: object) => ({
+    sets: [
+      { metadata: { name: "demo-nodes", annotations }, spec: { replicas: 3, template: {} } },
+    ] as unknown as ClusterObservation["sets"],
+  });
+
+  test("follows from their cache in new clusters, and stays so", () => {
+    const limited = { requests: { memory: expect.any(String) }, limits: { memory: expect.any(String) } };
+    expect(memory({})).toEqual(limited);
+    expect(memory(made({ "pika.io/memory-limited": "true" }))).toEqual(memory({}));
+    expect(memory({}, { config: { cacheBytes: "2Gi" } })).not.toEqual(memory({}));
+  });
+
+  test("has no limit in clusters that earlier operators made, whatever comes after them", () => {
+    expect(memory(made({}))).toBeUndefined();
+  });
+});
+
+const ON_ETCD = { etcd: { external: { endpoints: ["https://etcd.example:2379"], tlsSecretRef: { name: "tls" } } } };
+const PEM = "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n";
+const tlsSecret = (texts: Readonly<Record<string, string>>): ClusterObservation["userSecrets"] =>
+  new Map([["tls", Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, base64(text)]))]]);
+
+describe("what is in the way", () => {
+  test.each<[string, object, Partial<ClusterObservation>, string[]]>([
+    ["TLS for clients of 0.1.0", { tls: { mode: "Preferred" } }, {}, ["Fail", "NotSupported"]],
+    ["an unknown option", { nodes: { config: { cashBytes: 1 } } }, {}, ["Fail", "InvalidSpec"]],
+    ["an option of the operator", { nodes: { config: { port: 1 } } }, {}, ["Fail", "InvalidSpec"]],
+    ["a missing Secret", { auth: { adminSecretRef: { name: "s", key: "k" } } }, {}, ["Wait", "SecretNotFound"]],
+    [
+      "a password with a line break",
+      { auth: { adminSecretRef: { name: "s", key: "k" } } },
+      { userSecrets: new Map([["s", { k: Buffer.from("p\n").toString("base64") }]]) },
+      ["Wait", "SecretInvalid"],
+    ],
+    ["a version that is newer than the operator", { version: "0.2.0" }, {}, ["Fail", "UnsupportedVersion"]],
+    ["no authority of etcd", ON_ETCD, { userSecrets: tlsSecret({ "tls.crt": "a" }) }, ["Wait", "SecretNotFound"]],
+    ["an authority that is no PEM", ON_ETCD, { userSecrets: tlsSecret({ "ca.crt": "a" }) }, ["Wait", "SecretInvalid"]],
+    [
+      "a client certificate without its key",
+      ON_ETCD,
+      { userSecrets: tlsSecret({ "ca.crt": PEM, "tls.crt": PEM }) },
+      ["Wait", "SecretInvalid"],
+    ],
+    [
+      "a client certificate in the place of its key",
+      ON_ETCD,
+      { userSecrets: tlsSecret({ "ca.crt": PEM, "tls.crt": PEM, "tls.key": PEM }) },
+      ["Wait", "SecretInvalid"],
+    ],
+    [
+      "nothing in etcd's Secret",
+      ON_ETCD,
+      { userSecrets: tlsSecret({ "ca.crt": PEM }) },
+      ["Wait", "ManagerUnavailable"],
+    ],
+    ["etcd", {}, {}, ["Wait", "EtcdUnavailable"]],
+    ["managers", {}, { pods: readyPods("etcd", 3) }, ["Wait", "ManagerUnavailable"]],
+    ["nodes", {}, { pods: pods(2), manager: leads(3) }, ["Wait", "WaitingForNodes"]],
+    [
+      "slots",
+      {},
+      { pods: pods(3), manager: leads(3, { slots: { total: 8, withLeader: 7, underReplicated: 0, lost: 0 } }) },
+      ["Retry", "SlotsWithoutLeader"],
+    ],
+  ])("%s", (_, spec, over, expected) => {
+    expect(reasonOf(observe(spec, over))).toEqual(expected);
+  });
+
+  test("nothing: it is ready, and the manager is not told again what it knows", () => {
+    expect(reasonOf(running())).toBeUndefined();
+    expect(plan(running()).desired).toBeUndefined();
+    expect(statusOf(running())).toMatchObject({
+      managerLeader: "demo-manager-1",
+      nodes: { summary: "3/3" },
+      slots: { summary: "8/8" },
+      conditions: expect.arrayContaining([expect.objectContaining({ type: "Ready", status: "True" })]),
+    });
+  });
+
+  test("for longer than the deadline: it is stalled until something gets further", () => {
+    const waiting = observe({}, { pods: [] });
+    const since = (time: string, type: string) => ({
+      ...waiting.live,
+      status: {
+        ...waiting.live.status,
+        conditions: [
+          { type, status: "True" as const, reason: "r", message: "m", observedGeneration: 1, lastTransitionTime: time },
+        ],
+      },
+    });
+    const typesOf = (live: ClusterObservation["live"], over: Partial<ClusterObservation> = {}) =>
+      statusOf({ ...waiting, live, ...over }).conditions?.map(({ type }) => type);
+    expect(typesOf(since("2026-01-02T03:04:00Z", "Reconciling"))).toContain("Reconciling");
+    expect(typesOf(since("2026-01-02T02:04:00Z", "Reconciling"))).toContain("Stalled");
+    expect(typesOf(since("2026-01-02T03:04:59Z", "Stalled"))).toContain("Stalled");
+    const further = { pods: readyPods("etcd", 1) };
+    expect(typesOf(since("2026-01-02T03:04:00Z", "Stalled"), further)).toContain("Reconciling");
+    const synced = (time: string) => ({
+      manager: leads(3, { members: [memberReply("demo-nodes-0", { lastSyncMs: Date.parse(time) })] }),
+    });
+    expect(typesOf(since("2026-01-02T02:04:00Z", "Reconciling"), synced("2026-01-02T03:00:00Z"))).toContain(
+      "Reconciling",
+    );
+    expect(typesOf(since("2026-01-02T02:04:00Z", "Reconciling"), synced("2026-01-02T02:05:00Z"))).toContain("Stalled");
+  });
+});
+
+describe("fewer nodes", () => {
+  test("stay while the last one holds something, and say so", () => {
+    const last = (over: object) => {
+      const members = [...leads(2).nodes, memberReply("demo-nodes-2", over)];
+      return running({ nodes: { replicas: 2 } }, { manager: leads(2, { members }) });
+    };
+    const full = last({ state: "draining", replicas: 4 });
+    expect(plan(full).spread?.blocked).toMatchObject({ pod: "demo-nodes-2" });
+    expect(reasonOf(full)).toEqual(["Retry", "DrainBlocked"]);
+    expect(conditionsOf(full)).toMatchObject({ ScalingIn: "DrainBlocked" });
+    expect(reasonOf(last({}))).toEqual(["Retry", "ScalingIn"]);
+    expect(conditionsOf(last({}))).toMatchObject({ ScalingIn: "Draining" });
+    const free = last({ state: "draining" });
+    expect(setsOf(free).find(({ metadata }) => metadata.name === "demo-nodes")?.spec?.replicas).toBe(2);
+  });
+
+  test("by a hand on the StatefulSet, and suspension, change no membership", () => {
+    const sets = setsOf(running()).map((set) => ({ ...set, spec: { ...set.spec, replicas: 1 } })) as never;
+    const again = setsOf(running({}, { sets }));
+    expect(again.map(({ spec }) => spec?.replicas)).toEqual([3, 3, 3]);
+    const suspended = setsOf(running({ suspend: true }));
+    expect(suspended.map(({ spec }) => spec?.replicas)).toEqual([0, 0, 0]);
+    const resumed = setsOf(running({}, { sets: suspended }));
+    expect(resumed.map(({ spec }) => spec?.replicas)).toEqual([3, 3, 3]);
+  });
+});
+
+test("volumes of an earlier cluster are adopted by their id, and no empty store is taken for theirs", () => {
+  const claim = (id: string, created: string) => ({
+    metadata: {
+      name: "data-demo-nodes-3",
+      creationTimestamp: created,
+      labels: { "app.kubernetes.io/component": "node" },
+      annotations: { "pika.io/cluster-id": id },
+    },
+  });
+  const old = "a".repeat(32);
+  const observation = observe({}, { claims: [claim(old, "2025-01-01T00:00:00Z")] as never });
+  const unnamed = { ...observation, live: { ...observation.live, status: {} } };
+  expect(plan(unnamed).clusterId).toBe(old);
+  expect(reasonOf(observation)).toEqual(["Wait", "AdoptionMismatch"]);
+  const adopted = { ...observation, live: { ...observation.live, status: { clusterID: old } } };
+  const config = plan(adopted).children.find(({ resource }) => resource.kind === "ConfigMap");
+  expect(config?.object.data).toEqual({ PIKA_CLUSTER_ID: old });
+  const replicas = setsOf({ ...adopted, manager: leads(4) }).find(({ metadata }) => metadata.name === "demo-nodes");
+  expect(replicas?.spec?.replicas).toBe(4);
+  expect(CLUSTER_ID).not.toBe(old);
+});
+
+test("a claim template of an earlier release stays as it is, since it cannot be changed", () => {
+  const claims = (observation: ClusterObservation) =>
+    setsOf(observation).find(({ metadata }) => metadata.name === "demo-etcd")?.spec?.volumeClaimTemplates;
+  const [made] = claims(observe()) ?? [];
+  const older = { ...made, metadata: { name: "data", annotations: { "pika.io/cluster-id": CLUSTER_ID } } };
+  expect(made).not.toEqual(older);
+  const sets = setsOf(observe()).map((set) => ({ ...set, spec: { ...set.spec, volumeClaimTemplates: [older] } }));
+  expect(claims(observe({}, { sets: sets as unknown as ClusterObservation["sets"] }))).toEqual([older]);
+});
+
+describe("etcd's quota", () => {
+  const LARGER = { etcd: { managed: { storage: { size: "4Gi" } } } };
+  const volumes = (...sizes: readonly string[]) => ({
+    claims: sizes.map((storage, i) => ({
+      metadata: {
+        name: `data-demo-etcd-${i}`,
+        labels: { "app.kubernetes.io/component": "etcd" },
+        annotations: { "pika.io/cluster-id": CLUSTER_ID },
+      },
+      status: { phase: "Bound", capacity: { storage } },
+    })),
+  });
+  const etcdOf = (observation: ClusterObservation) => {
+    const set = setsOf(observation).find(({ metadata }) => metadata.name === "demo-etcd");
+    const [, quota] = /quota-backend-bytes\D+(\d+)/.exec(JSON.stringify(set)) ?? [];
+    return { quotaGiB: Number(quota) / 2 ** 30 / 0.6, outdated: plan(observation).update?.outdatedCount };
+  };
+
+  test("follows the smallest volume: where volumes do not grow no pod is renewed for a larger one", () => {
+    const small = { quotaGiB: expect.closeTo(2), outdated: 0 };
+    expect(etcdOf(running(LARGER, volumes("2Gi", "2Gi", "2Gi")))).toEqual(small);
+    expect(etcdOf(running(LARGER, volumes("4Gi", "2Gi", "4Gi")))).toEqual(small);
+    expect(etcdOf(running(LARGER, volumes("4Gi", "4096Mi", "5Gi")))).toEqual({
+      quotaGiB: expect.closeTo(4),
+      outdated: 3,
+    });
+  });
+
+  test("is not lowered with another change, while a volume is smaller than the spec says", () => {
+    const sets = setsOf(running(LARGER));
+    const other = { etcd: { managed: { ...LARGER.etcd.managed, image: "etcd:other" } } };
+    const changed = running(other, { sets, pods: podsOfSets(sets), ...volumes("2Gi", "2Gi", "2Gi") });
+    expect(etcdOf(changed)).toEqual({ quotaGiB: expect.closeTo(4), outdated: 3 });
+  });
+
+  test("stays while the volume of a member that was exchanged grows", () => {
+    const sets = setsOf(running(LARGER));
+    const grown = running(LARGER, { sets, pods: podsOfSets(sets), ...volumes("4Gi", "4Gi", "2Gi") });
+    expect(etcdOf(grown)).toEqual({ quotaGiB: expect.closeTo(4), outdated: 0 });
+  });
+});
+
+describe("volumes that an earlier cluster takes along when it goes", () => {
+  const gone = { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", name: "demo", uid: "uid-0" };
+  const claim = (over: object) => ({
+    metadata: {
+      name: "data-demo-nodes-0",
+      creationTimestamp: "2025-01-01T00:00:00Z",
+      labels: { "app.kubernetes.io/component": "node" },
+      annotations: { "pika.io/cluster-id": "a".repeat(32) },
+      ...over,
+    },
+  });
+
+  test.each([
+    ["are its own, and not marked yet", { ownerReferences: [gone] }],
+    ["are marked", { deletionTimestamp: "2026-01-02T03:04:06Z" }],
+  ])("are waited for and not adopted: they %s", (_, over) => {
+    const observation = observe({}, { claims: [claim(over)] as never });
+    const unnamed = { ...observation, live: { ...observation.live, status: {} } };
+    expect(plan(unnamed).clusterId).toBeUndefined();
+    expect(reasonOf(unnamed)).toEqual(["Wait", "WaitingForVolumes"]);
+    // Nor does a later cluster of its id believe that the metadata exist because of them.
+    const named = { ...observation, live: { ...observation.live, status: { clusterID: "a".repeat(32) } } };
+    const config = plan(named).children.find(({ resource }) => resource.kind === "ConfigMap");
+    expect(config?.object.data).toEqual({ PIKA_NEW_CLUSTER_ID: "a".repeat(32) });
+  });
+
+  test("those of this one are its own", () => {
+    const own = claim({ ownerReferences: [{ ...gone, uid: "uid-1" }] });
+    const observation = observe({}, { claims: [own] as never });
+    expect(plan({ ...observation, live: { ...observation.live, status: {} } }).clusterId).toBe("a".repeat(32));
+  });
+});
+
+test.each([
+  ["", "is empty"],
+  ["secret\n", "has a line break"],
+])("an administrator's password that a hand made %j is refused, and not told to anybody", (password, fault) => {
+  const now = running({}, { adminSecret: base64(password) });
+  expect(firstUnfinished(plan(now).outcomes)).toMatchObject({ kind: "Wait", reason: "SecretInvalid" });
+  expect(JSON.stringify(firstUnfinished(plan(now).outcomes))).toContain(`password in Secret demo-admin`);
+  expect(JSON.stringify(firstUnfinished(plan(now).outcomes))).toContain(fault);
+  expect(plan(now).desired).toBeUndefined();
+});
+
+test("a spec that cannot be done leaves what runs alone, but for certificates that end and budgets that follow slots", () => {
+  const now = running(
+    { featureLevel: "9" },
+    { manager: leads(3, { slots: { total: 8, withLeader: 8, underReplicated: 1, lost: 0 } }) },
+  );
+  const late = { ...now, nowMs: now.nowMs + 60 * 86_400_000 };
+  const made = plan(late);
+  expect(firstUnfinished(made.outcomes)).toMatchObject({ kind: "Fail", reason: "NotSupported" });
+  expect(made.certificates?.steps.map(({ role }) => role)).toEqual(["etcd", "manager", "node", "operator"]);
+  expect(new Set(made.children.map(({ resource }) => resource.kind))).toEqual(new Set(["PodDisruptionBudget"]));
+  const budget = made.children.find(({ object }) => object.metadata.name === "demo-nodes");
+  expect(budget?.object.spec).toMatchObject({ maxUnavailable: 0 });
+  expect(made).toMatchObject({ desired: undefined, spread: undefined, update: undefined, claims: [], removals: [] });
+});
+
+test("another cluster's volume beside it leaves what runs alone, too, but for certificates and budgets", () => {
+  const metadata = { name: "data-demo-nodes-7", annotations: { "pika.io/cluster-id": "a".repeat(32) } };
+  const now = running({}, { claims: [{ metadata }] as never });
+  const made = plan({ ...now, nowMs: now.nowMs + 60 * 86_400_000 });
+  expect(firstUnfinished(made.outcomes)).toMatchObject({ kind: "Wait", reason: "AdoptionMismatch" });
+  expect(made.certificates?.steps).toHaveLength(4);
+  expect(new Set(made.children.map(({ resource }) => resource.kind))).toEqual(new Set(["PodDisruptionBudget"]));
+  expect(made).toMatchObject({ desired: undefined, spread: undefined, update: undefined, claims: [], removals: [] });
+});
+
+test("a spec that cannot be done of a cluster of which nothing runs makes nothing", () => {
+  for (const over of [{ clusterSecret: undefined, adminSecret: undefined }, {}]) {
+    const made = plan(observe({ featureLevel: "9" }, over));
+    expect(made).toMatchObject({ blueprint: undefined, certificates: undefined, children: [] });
+    expect(firstUnfinished(made.outcomes)).toMatchObject({ kind: "Fail", reason: "NotSupported" });
+  }
+});
+
+test("an operator that sees an older spec than the managers were told of makes nothing of it, but certificates", () => {
+  const now = running();
+  const { manager, live } = now;
+  if (manager.kind === "Away") throw new Error("a manager leads");
+  const cluster = {
+    ...manager.cluster,
+    owner: live.metadata.uid ?? "",
+    generation: (live.metadata.generation ?? 0) + 1,
+  };
+  const late = { ...now, manager: { ...manager, cluster } };
+  expect(reasonOf(late)).toEqual(["Retry", "Outdated"]);
+  expect(plan(late)).toMatchObject({ children: [], desired: undefined, update: undefined, claims: [] });
+  expect(plan({ ...late, nowMs: late.nowMs + 60 * 86_400_000 }).certificates?.steps).toHaveLength(4);
+});
+
+test("managers are told of the feature level that the spec holds, and again where they do not have it", () => {
+  expect(plan(running()).desired).toBeUndefined();
+  const levelOf = (version: string) => {
+    const observation = running({ featureLevel: "1", version });
+    return planCluster({ observation, settings: { ...settings, programVersion: "0.2.0" }, fresh, hashPassword })
+      .desired;
+  };
+  expect(levelOf("0.2.0")?.spec).toMatchObject({ featureLevel: 1 });
+  // Its managers drop the field: they would be told for ever, and the cluster never be ready.
+  expect(levelOf("0.1.0")).toBeUndefined();
+});
+
+test("an option that the cluster's version does not know is refused: its nodes would end at their start", () => {
+  const newer = { ...settings, programVersion: "0.2.0" };
+  const planOf = (version: string) => {
+    const observation = running({ version, nodes: { replicas: 3, config: { memoryBytes: "2Gi" } } });
+    return planCluster({ observation, settings: newer, fresh, hashPassword });
+  };
+  expect(firstUnfinished(planOf("0.1.0").outcomes)).toEqual({
+    kind: "Fail",
+    reason: "InvalidSpec",
+    message:
+      "spec.nodes.config.memoryBytes came with version 0.2.0, and nodes of 0.1.0 do not start with it: set spec.version, or leave it out",
+  });
+  expect(planOf("0.2.0").blueprint?.nodeFlags).toEqual({ "memory-bytes": "2Gi" });
+});

@@ -1,0 +1,143 @@
+/** A mistake in one part of a PikaCluster's spec fails only that part. */
+
+import { expect, test } from "vitest";
+import { specInForce } from "../../../../../operator/api/v1alpha1/cluster/stored-spec.ts";
+import { redactData } from "../../../../../operator/cli/report/redaction.ts";
+import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
+import {
+  type SettledSpec,
+  settleSpec,
+  settleWithout,
+} from "../../../../../operator/controllers/cluster/core/settle-spec.ts";
+import { findSecretFault } from "../../../../../operator/controllers/cluster/core/validate-cluster.ts";
+import type { ClusterObservation, LiveCluster } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
+import * as scenes from "../../../../support/cluster-observations.ts";
+import { clusterStatusOf } from "../../../../support/reconciles.ts";
+
+const { base64, hashPassword, leads, observe, readyPods } = scenes;
+const settings = { ...scenes.settings, programVersion: "0.3.0" };
+const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("s"), adminSecret: base64("p") };
+const GOOD = { nodes: { config: { cacheBytes: "1Gi" } }, backup: { url: "s3://b", schedule: "0 3 * * *" } };
+
+function cluster(spec: object, accepted: object | undefined): LiveCluster {
+  const { live } = observe();
+  const status = { ...live.status, epoch: 7, version: "0.3.0", acceptedSpec: accepted && JSON.stringify(accepted) };
+  return { ...live, spec, status };
+}
+
+function settle(spec: object, accepted: object | undefined): SettledSpec {
+  const settled = settleSpec(cluster(spec, accepted), settings);
+  if (!("spec" in settled)) throw new Error(settled.message);
+  return settled;
+}
+
+function look(settled: SettledSpec, over: Partial<ClusterObservation> = {}) {
+  const pods = [...readyPods("etcd", 3), ...readyPods("manager", 3), ...readyPods("node", 3)];
+  const observation = observe({}, { ...settled, pods, manager: leads(3), ...over });
+  const plan = planCluster({ observation, settings, fresh, hashPassword });
+  const status = clusterStatusOf({ observation, plan, settings, unfinished: firstUnfinished(plan.outcomes) });
+  const condition = (type: string) => status.conditions?.find((each) => each.type === type);
+  return { observation, plan, status, condition };
+}
+
+const SCALED = { ...GOOD, nodes: { ...GOOD.nodes, replicas: 5 } };
+
+test.each<[string, string, object]>([
+  ["spec.backup.schedule", "InvalidSpec", { backup: { url: "s3://b", schedule: "0 25 * * *" } }],
+  ["spec.backup.url", "InvalidSpec", { backup: { url: "s3://b/a\u00a0b" } }],
+  ["spec.nodes.config.cacheBites", "InvalidSpec", { nodes: { replicas: 5, config: { cacheBites: "1Gi" } } }],
+  ["spec.nodes.config.fsync", "InvalidSpec", { nodes: { replicas: 5, config: { fsync: "x".repeat(300) } } }],
+  ["spec.version", "UnsupportedVersion", { version: "9.0.0", image: "pika:9.0.0" }],
+  ["spec.featureLevel", "NotSupported", { featureLevel: "02", version: "0.3.0" }],
+  ["spec.tls.mode", "InvalidSpec", { tls: { mode: "Preferred" }, service: { type: "LoadBalancer" } }],
+  ["spec.service.announce.type", "InvalidSpec", { service: { announce: {} } }],
+])("%s keeps its accepted value with the fields that depend on it, and the cluster scales", (field, reason, edit) => {
+  const { plan, status, condition } = look(settle({ ...SCALED, ...edit }, GOOD));
+  expect(plan.desired?.spec.nodes).toBe(5);
+  const { service = {}, ...accepted } = JSON.parse(status.acceptedSpec ?? "");
+  expect([accepted, service]).toEqual([SCALED, {}]);
+  expect(condition("Stalled")).toMatchObject({ reason, message: expect.stringMatching(`^${field}`) });
+  expect(condition("Stalled")?.message).not.toContain("CRD");
+  expect(condition("BackupHealthy")?.reason === "InvalidSpec").toBe(field.includes("backup"));
+  // The next reconcile starts from what this one has recorded.
+  expect(look(settle({ ...SCALED, ...edit }, JSON.parse(status.acceptedSpec ?? ""))).status).toEqual(status);
+});
+
+test("several mistakes are all named", () => {
+  const spec = {
+    nodes: { config: { nosuch: 1 } },
+    version: "9.0.0",
+    backup: { url: "s3://b", schedule: "61 * * * *" },
+  };
+  expect(look(settle(spec, GOOD)).condition("Stalled")?.message).toMatch(
+    /^spec.backup.schedule: .*; spec.version: .*; spec.nodes.config.nosuch .*; the change of spec.backup.schedule, spec.version, spec.nodes.config is not applied/,
+  );
+});
+
+test("a version that lacks a feature in use is refused, and the feature stays", () => {
+  const accepted = { nodes: { config: { metricsTables: 5 } } };
+  expect(settle({ ...accepted, version: "0.2.0" }, accepted).live.spec).toEqual(accepted);
+});
+
+test("without an accepted spec, only the schedule falls back, to its default", () => {
+  const backup = { url: "s3://b", schedule: "0 25 * * *" };
+  expect(settle({ nodes: {}, backup }, undefined).spec.backup).toEqual({ url: "s3://b" });
+  expect(look(settle({ nodes: { config: { nosuch: 1 } } }, undefined)).plan.blueprint).toBeUndefined();
+});
+
+test("an edit that names a missing Secret is refused by itself", () => {
+  const settled = settle({ ...SCALED, tls: { mode: "Required", secretRef: { name: "typo" } } }, GOOD);
+  const fault = findSecretFault(look(settled).observation);
+  const next = fault && settleWithout(settled, fault, settings);
+  if (!next) throw new Error("there is no fallback");
+  const { plan, condition } = look(next);
+  expect([plan.desired?.spec.nodes, plan.blueprint?.spec.tls.mode]).toEqual([5, "Disabled"]);
+  expect(["Reconciling", "CertificatesValid"].map((type) => condition(type)?.reason)).toEqual([
+    "SecretNotFound",
+    "SecretNotFound",
+  ]);
+});
+
+test("without the administrator's Secret, the managers keep the password and get the rest", () => {
+  const spec = { ...SCALED, auth: { adminSecretRef: { name: "deleted", key: "k" } } };
+  const { plan, condition } = look(settle(spec, spec));
+  expect(plan.desired?.spec).toMatchObject({ nodes: 5, adminPasswordHashes: ["hash of password of admin"] });
+  expect(condition("Reconciling")?.reason).toBe("SecretNotFound");
+});
+
+test("a new administrator password is sent even if nothing else can be", () => {
+  const sets = [{ metadata: { name: "demo-manager" } }];
+  const { plan } = look(settle({ ...SCALED, featureLevel: "9" }, undefined), { sets, adminSecret: base64("new") });
+  expect(plan.desired?.spec).toEqual({ nodes: 3, adminPasswordHashes: ["hash of new"] });
+});
+
+test("a field of a newer CRD stops the cluster's changes, but not its tables", () => {
+  const spec = { nodes: { replicas: 5, later: 1, zones: [{ name: "a", later: 1 }] }, tls: { mode: "Later" } };
+  expect(settleSpec(cluster(spec, GOOD), settings)).toMatchObject({ message: expect.stringContaining("newer") });
+  expect(specInForce(cluster(spec, spec))?.nodes.replicas).toBe(5);
+});
+
+test("tables go by the accepted spec once the operator has judged the edit", () => {
+  const live = cluster({ ...GOOD, image: "refused" }, GOOD);
+  const edited = { ...live, metadata: { ...live.metadata, generation: 2 } };
+  expect([live, edited].map((each) => specInForce(each)?.image)).toEqual(["", "refused"]);
+});
+
+test("a cluster whose first spec was refused starts like any new one", () => {
+  const settled = settle({ nodes: {} }, undefined);
+  const conditions = ["Ready", "Stalled"].map((type) => ({
+    ...{ type, reason: "InvalidSpec", message: "" },
+    status: type === "Ready" ? ("False" as const) : ("True" as const),
+  }));
+  const live = { ...settled.live, status: { clusterID: scenes.CLUSTER_ID, conditions } };
+  expect(look({ ...settled, live }, { pods: [], manager: observe().manager }).condition("Ready")).toMatchObject({
+    status: "Unknown",
+    reason: "WaitingForEtcd",
+  });
+});
+
+test("a bug report does not have the variables of the accepted spec", () => {
+  const spec = { nodes: { podTemplate: { env: [{ name: "TOKEN", value: "hunter2" }] } } };
+  expect(JSON.stringify(redactData(cluster(spec, spec)))).not.toContain("hunter2");
+});

@@ -1,0 +1,183 @@
+import { beforeEach, expect, test } from "vitest";
+import { MONITORING_POLL_MS, MonitoringKeeper } from "../../../../operator/controllers/cluster/monitoring-keeper.ts";
+import {
+  type MonitoringFacts,
+  monitoringConditions,
+} from "../../../../operator/controllers/status/core/monitoring-status.ts";
+import { ApiError } from "../../../../operator/kube/api-error.ts";
+import { ChildWriter } from "../../../../operator/kube/child-writer.ts";
+import { KubeClient } from "../../../../operator/kube/kube-client.ts";
+import { ObjectReader } from "../../../../operator/kube/object-reader.ts";
+import { ObjectStore } from "../../../../operator/kube/object-store.ts";
+import type { ClusterBlueprint } from "../../../../operator/resources/cluster-blueprint.ts";
+import { services } from "../../../../operator/resources/network.ts";
+import { CLUSTER_ID, observe } from "../../../support/cluster-observations.ts";
+import { MemoryApi } from "../../../support/memory-api.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+const MONITOR = "/apis/monitoring.coreos.com/v1/namespaces/team/servicemonitors/demo";
+const RULE = "/apis/monitoring.coreos.com/v1/namespaces/team/prometheusrules/demo";
+const DASHBOARD = "/api/v1/namespaces/team/configmaps/demo-dashboard";
+const ARCHIVER = "/api/v1/namespaces/team/services/demo-archiver";
+const ALL = { serviceMonitor: true, prometheusRule: true, dashboard: true };
+const BACKUP = { url: "s3://bucket/prefix" };
+
+let api: MemoryApi;
+let clock: VirtualClock;
+let keeper: MonitoringKeeper;
+let restartOperator: () => void;
+let generation: number;
+let written: MonitoringFacts | undefined;
+
+beforeEach(() => {
+  api = new MemoryApi();
+  clock = new VirtualClock();
+  const client = new KubeClient(api);
+  const reader = new ObjectReader({ client, clock });
+  const options = { fieldManager: "m", hashAnnotation: "pika.io/intent-hash" };
+  const runtime = { reader, children: new ChildWriter(options, { client, reader, fence: { isFresh: true } }) };
+  const children = new Map(["configmaps", "services"].map((plural) => [plural, new ObjectStore()]));
+  const settings = { runbookBaseUrl: "https://example.com/pika" };
+  restartOperator = () => {
+    keeper = new MonitoringKeeper({ runtime, caches: { of: () => ({ children }) }, settings, clock });
+  };
+  restartOperator();
+  generation = 0;
+  written = undefined;
+});
+
+/** Reconciles, and keeps the result as the status would. Returns the condition. */
+async function reconcile(spec: object) {
+  const { live, spec: parsed } = observe(spec);
+  const status = { clusterID: CLUSTER_ID, ...(written && { monitoring: written.names }) };
+  const cluster = { live: { ...live, metadata: { ...live.metadata, generation }, status }, spec: parsed };
+  written = await keeper.keep(cluster, new AbortController().signal);
+  return monitoringConditions(written)[0];
+}
+
+function edit(spec: object) {
+  generation++;
+  return reconcile(spec);
+}
+
+function failApplies(status: number, isStored = false): void {
+  api.before = ({ verb, path, body = "" }) => {
+    if (verb !== "apply" || !path.includes("monitoring.coreos.com")) return;
+    if (isStored) api.put(path.split("?")[0] ?? "", JSON.parse(body));
+    throw new ApiError(`${status} refused`, { status, reason: "", fields: [] });
+  };
+}
+
+test("a cluster without the field causes no request, and a dashboard none for Prometheus's objects", async () => {
+  expect(await edit({ backup: BACKUP })).toBeUndefined();
+  expect(api.requests).toEqual([]);
+  expect(await edit({ monitoring: { dashboard: true } })).toMatchObject({ status: "True" });
+  await edit({});
+  expect(api.requests.filter((request) => !request.endsWith(DASHBOARD))).toEqual([]);
+  expect([...api.objects.keys()]).toEqual([]);
+});
+
+test("the objects get the given labels, which cannot replace the operator's", async () => {
+  const labels = { release: "prometheus", "pika.io/cluster": "other" };
+  await edit({ monitoring: { ...ALL, labels }, inheritedMetadata: { labels: { team: "a" } } });
+  expect([...api.objects.keys()]).toEqual([MONITOR, RULE, DASHBOARD]);
+  for (const { metadata } of api.objects.values()) {
+    expect(metadata.labels).toMatchObject({ release: "prometheus", team: "a", "pika.io/cluster": "demo" });
+  }
+  expect(api.objects.get(DASHBOARD)?.metadata.labels).toMatchObject({ grafana_dashboard: "1" });
+  expect(JSON.stringify(api.objects.get(RULE))).toContain("https://example.com/pika/docs/operations/troubleshoot.md#");
+});
+
+test("the ServiceMonitor selects each role's metrics port, and not the managers' API", async () => {
+  const spec = { monitoring: ALL, backup: BACKUP };
+  await edit(spec);
+  interface Monitor {
+    selector: { matchLabels: Record<string, string>; matchExpressions: { key: string; values: string[] }[] };
+    endpoints: { port: string; relabelings?: { regex: string }[] }[];
+  }
+  const { selector, endpoints } = (api.objects.get(MONITOR) as unknown as { spec: Monitor }).spec;
+  const blueprint = { namespace: "team", name: "demo", spec: observe(spec).spec } as ClusterBlueprint;
+  const all = [...services(blueprint).map(({ object }) => object), api.objects.get(ARCHIVER)];
+  const scraped = all.flatMap((service) => {
+    const labels = service?.metadata.labels ?? {};
+    const component = labels["app.kubernetes.io/component"];
+    const isSelected =
+      Object.entries(selector.matchLabels).every(([key, value]) => labels[key] === value) &&
+      selector.matchExpressions.every(({ key, values }) => values.includes(labels[key] ?? ""));
+    const names = endpoints.filter(({ relabelings = [] }) => relabelings.every(({ regex }) => regex !== component));
+    const { ports } = (service as unknown as { spec: { ports: { name: string; port: number }[] } }).spec;
+    return ports
+      .filter(({ name }) => isSelected && names.some(({ port }) => port === name))
+      .map(({ port }) => `${component} ${port}`);
+  });
+  expect(scraped).toEqual(["etcd 2381", "manager 9231", "node 9223", "archiver 9250"]);
+  await edit({ monitoring: ALL });
+  expect(api.objects.has(ARCHIVER)).toBe(false);
+});
+
+test("at rest it polls rarely and writes nothing, and it undoes an edit and a deletion", async () => {
+  await edit({ monitoring: ALL });
+  const rule = api.objects.get(RULE);
+  api.requests.length = 0;
+  await reconcile({ monitoring: ALL });
+  expect(api.requests).toEqual([]);
+  await clock.advance(MONITORING_POLL_MS);
+  await reconcile({ monitoring: ALL });
+  expect(api.requests).toEqual([`get ${MONITOR}`, `get ${RULE}`]);
+  api.put(RULE, { ...rule, spec: { groups: [] } });
+  api.objects.delete(MONITOR);
+  await clock.advance(MONITORING_POLL_MS);
+  await reconcile({ monitoring: ALL });
+  expect(api.objects.get(RULE)?.spec).toEqual(rule?.spec);
+  expect(api.objects.has(MONITOR)).toBe(true);
+});
+
+test("another operator deletes what the status names, and then asks no more", async () => {
+  await edit({ monitoring: ALL });
+  restartOperator();
+  expect(await edit({})).toBeUndefined();
+  expect([...api.objects.keys()]).toEqual([]);
+  api.requests.length = 0;
+  await edit({});
+  // No watch tells this cache that the ConfigMap is gone.
+  expect(api.requests.filter((request) => !request.endsWith(DASHBOARD))).toEqual([]);
+});
+
+test("an object of somebody else is neither changed nor deleted", async () => {
+  const theirs = api.put(MONITOR, { metadata: { namespace: "team", name: "demo" }, spec: { endpoints: [] } });
+  expect(await edit({ monitoring: ALL })).toMatchObject({ status: "False", reason: "FieldConflict" });
+  expect(api.objects.has(RULE)).toBe(true);
+  await edit({});
+  expect([...api.objects.values()]).toEqual([theirs]);
+});
+
+test.each([
+  [403, "Forbidden"],
+  [404, "DefinitionMissing"],
+  [422, "InvalidSpec"],
+])("after %i it says %s, keeps the dashboard, and is silent once the field is off", async (status, reason) => {
+  failApplies(status);
+  expect(await edit({ monitoring: ALL })).toMatchObject({ status: "False", reason });
+  api.requests.length = 0;
+  expect(await edit({ monitoring: { dashboard: true } })).toMatchObject({ status: "True" });
+  expect(api.requests).toEqual([]);
+});
+
+test("an object whose creation got no answer is deleted too", async () => {
+  failApplies(504, true);
+  expect(await edit({ monitoring: ALL })).toMatchObject({ status: "False", reason: "Failed" });
+  await edit({});
+  expect([...api.objects.keys()]).toEqual([]);
+});
+
+test("a deletion that is refused is reported, and repeated", async () => {
+  await edit({ monitoring: { prometheusRule: true } });
+  api.before = () => {
+    throw new ApiError("403 refused", { status: 403, reason: "", fields: [] });
+  };
+  expect(await edit({})).toMatchObject({ status: "False", reason: "Forbidden" });
+  api.before = () => {};
+  await clock.advance(MONITORING_POLL_MS);
+  expect(await reconcile({})).toBeUndefined();
+  expect([...api.objects.keys()]).toEqual([]);
+});

@@ -1,0 +1,136 @@
+import { describe, expect, test } from "vitest";
+import type { LiveCluster, Pod, StatefulSet } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { diagnosePods } from "../../../../../operator/controllers/pods/core/diagnose-pods.ts";
+import { observe } from "../../../../support/cluster-observations.ts";
+
+const NOW_MS = Date.parse("2026-01-01T00:01:00Z");
+const OLD = "2026-01-01T00:00:00Z";
+const UID = "of-the-set";
+const labels = { "app.kubernetes.io/component": "node" };
+
+function pod(name: string, parts: { readonly status?: object; readonly deletionTimestamp?: string } = {}): Pod {
+  const { status = { conditions: [{ type: "Ready", status: "True" }] }, ...metadata } = parts;
+  return {
+    metadata: { name, labels, ownerReferences: [{ uid: UID, controller: true }], ...metadata },
+    status,
+  } as unknown as Pod;
+}
+
+interface Scene {
+  readonly pods: readonly Pod[];
+  /** Names of volumes that are not bound. */
+  readonly pending?: readonly string[];
+  /** Since when the cluster is not Ready; "": it is. */
+  readonly since?: string;
+  /** Since when it waits for what its spec says now. */
+  readonly edited?: string;
+  readonly strategy?: string;
+  readonly seen?: number;
+  readonly made?: string;
+}
+
+function diagnose({
+  pods,
+  pending = [],
+  since = OLD,
+  edited = since,
+  strategy = "RollingUpdate",
+  seen = 2,
+  made = OLD,
+}: Scene) {
+  const observation = observe();
+  const set = {
+    metadata: { name: "demo-nodes", uid: UID, generation: 2, labels, creationTimestamp: made },
+    spec: { replicas: 3, updateStrategy: { type: strategy } },
+    status: { observedGeneration: seen },
+  } as unknown as StatefulSet;
+  const claims = pending.map((name) => ({ metadata: { name, labels }, status: { phase: "Pending" } }));
+  const is = (type: string, status: string, lastTransitionTime: string) => ({
+    type,
+    status,
+    reason: "",
+    message: "",
+    lastTransitionTime,
+  });
+  const conditions =
+    since === "" ? [is("Ready", "True", OLD)] : [is("Ready", "False", since), is("Reconciling", "True", edited)];
+  const live = { ...observation.live, status: { ...observation.live.status, conditions } };
+  return diagnosePods({ ...observation, live: live as LiveCluster, sets: [set], pods, claims, nowMs: NOW_MS }, "node")
+    ?.reason;
+}
+
+describe("pods that are not made", () => {
+  const two = [pod("demo-nodes-0"), pod("demo-nodes-1")];
+
+  test("are refused where that lasts, all of them or some", () => {
+    expect(diagnose({ pods: [] })).toBe("PodsRefused");
+    expect(diagnose({ pods: two })).toBe("PodsRefused");
+    expect(diagnose({ pods: [...two, pod("demo-nodes-2")] })).toBeUndefined();
+  });
+
+  test("are so after an edit too: what it changes may be the cure, and is not to wait", () => {
+    expect(diagnose({ pods: two, edited: "2026-01-01T00:00:59Z" })).toBe("PodsRefused");
+  });
+
+  test("are refused too where their volume waits for them; of a pod that is there it is the volume", () => {
+    expect(diagnose({ pods: two, pending: ["data-demo-nodes-2"] })).toBe("PodsRefused");
+    const waiting = pod("demo-nodes-2", { status: { phase: "Pending" } });
+    expect(diagnose({ pods: [...two, waiting], pending: ["data-demo-nodes-2"] })).toBe("WaitingForVolumes");
+  });
+
+  test("are on their way at first, and where one is renewed or ends", () => {
+    expect(diagnose({ pods: two, since: "2026-01-01T00:00:55Z" })).toBeUndefined();
+    expect(diagnose({ pods: two, since: "" })).toBeUndefined();
+    expect(diagnose({ pods: two, made: "2026-01-01T00:00:55Z" })).toBeUndefined();
+    expect(diagnose({ pods: two, strategy: "OnDelete" })).toBeUndefined();
+    expect(diagnose({ pods: two, seen: 1 })).toBeUndefined();
+    const ending = pod("demo-nodes-1", { deletionTimestamp: "2026-01-01T00:00:55Z" });
+    expect(diagnose({ pods: [pod("demo-nodes-0"), ending] })).toBeUndefined();
+  });
+});
+
+test("that Kubernetes makes no pods is told while the cluster is stalled, too, and in Kubernetes' words where they are known", () => {
+  const { live, ...rest } = observe();
+  const since = { status: "False", reason: "", message: "", lastTransitionTime: OLD } as const;
+  const conditions = [
+    { ...since, type: "Ready" },
+    { ...since, type: "Stalled", status: "True" as const },
+  ];
+  const set = (type: string) =>
+    ({
+      metadata: { name: "demo-nodes", uid: UID, generation: 2, labels, creationTimestamp: OLD },
+      spec: { replicas: 3, updateStrategy: { type } },
+      status: { observedGeneration: 2 },
+    }) as unknown as StatefulSet;
+  const scene = { ...rest, live: { ...live, status: { ...live.status, conditions } }, nowMs: NOW_MS };
+  expect(diagnosePods({ ...scene, sets: [set("RollingUpdate")] }, "node")?.reason).toBe("PodsRefused");
+  const refusals = new Map([["demo-nodes", "exceeded quota: team"]]);
+  expect(diagnosePods({ ...scene, refusals, sets: [set("OnDelete")] }, "node")).toEqual({
+    reason: "PodsRefused",
+    message: "StatefulSet demo-nodes cannot create its pods: exceeded quota: team",
+  });
+});
+
+const notReady = { type: "Ready", status: "False" };
+const containersReady = { type: "ContainersReady", status: "True" };
+
+test.each([
+  [{ conditions: [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }] }, "PodUnschedulable"],
+  [{ containerStatuses: [{ image: "a:1", state: { waiting: { reason: "ErrImagePull" } } }] }, "ImagePullFailed"],
+  [{ containerStatuses: [{ image: "a:1", state: { waiting: { reason: "CrashLoopBackOff" } } }] }, "PodCrashing"],
+  [{ containerStatuses: [{ image: "a:1", state: { running: {} } }] }, undefined],
+  [{ conditions: [notReady, containersReady] }, "PodUnreachable"],
+  [{ conditions: [{ ...notReady, reason: "ReadinessGatesNotReady" }, containersReady] }, undefined],
+  [{ conditions: [notReady] }, undefined],
+])("a pod with the status %j: %s", (status, reason) => {
+  const others = [pod("demo-nodes-0"), pod("demo-nodes-1")];
+  expect(diagnose({ pods: [...others, pod("demo-nodes-2", { status })] })).toBe(reason);
+});
+
+test("a pod that has had half a minute more than its time to end is out of reach", () => {
+  const others = [pod("demo-nodes-0"), pod("demo-nodes-1")];
+  const ending = (deletionTimestamp: string) =>
+    diagnose({ pods: [...others, pod("demo-nodes-2", { deletionTimestamp })] });
+  expect(ending("2026-01-01T00:00:40Z")).toBeUndefined();
+  expect(ending("2026-01-01T00:00:29Z")).toBe("PodUnreachable");
+});

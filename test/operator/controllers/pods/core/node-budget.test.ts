@@ -1,0 +1,41 @@
+import { expect, test } from "vitest";
+import type { NodeReply } from "../../../../../node/meta/api/manager-api.ts";
+import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
+import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import * as scenes from "../../../../support/cluster-observations.ts";
+
+const { hashPassword, leads, memberReply, NOW_MS, observe, readyPods, settings } = scenes;
+const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
+const NEW = memberReply("demo-nodes-2").id;
+
+/** All slots are in sync. The first two pods are old, and the third has been ready for so long, or is not. */
+function budgetWith(readySeconds: number | undefined, manager: ClusterObservation["manager"]): unknown {
+  const pods = readyPods("node", 3).map((pod, i) => {
+    const seconds = i < 2 ? 86_400 : readySeconds;
+    const lastTransitionTime = new Date(NOW_MS - 1000 * (seconds ?? 0)).toISOString();
+    const status = seconds === undefined ? "False" : "True";
+    return { ...pod, status: { conditions: [{ type: "Ready", status, lastTransitionTime }] } };
+  });
+  const { children } = planCluster({ observation: observe({}, { pods, manager }), settings, fresh, hashPassword });
+  const budget = children.find(
+    ({ resource, object }) => resource.kind === "PodDisruptionBudget" && object.metadata.name === "demo-nodes",
+  );
+  return (budget?.object.spec as { maxUnavailable?: number } | undefined)?.maxUnavailable;
+}
+
+const members = (...over: Partial<NodeReply>[]) =>
+  leads(3, { members: [0, 1, 2].map((i) => memberReply(`demo-nodes-${i}`, over[i])) });
+const AWAY = observe().manager;
+
+test.each<[string, number | undefined, ClusterObservation["manager"], number]>([
+  ["is not ready yet", undefined, members(), 0],
+  ["is ready, and one peer still has its old address", 5, members({ unreachablePeers: [NEW] }), 0],
+  ["is ready, and the managers have not heard it", 5, members({}, {}, { isAlive: false }), 0],
+  ["is reached by all peers", 5, members(), 1],
+  ["is reached by all peers that live", 5, members({ isAlive: false, unreachablePeers: [NEW] }), 1],
+  ["has not been reached for five minutes", 300, members({ unreachablePeers: [NEW] }), 1],
+  ["has just become ready without a manager", 30, AWAY, 0],
+  ["has been ready for a minute without a manager", 60, AWAY, 1],
+])("the next drain while the last one's pod %s", (_, readySeconds, manager, allowed) => {
+  expect(budgetWith(readySeconds, manager)).toBe(allowed);
+});

@@ -1,0 +1,223 @@
+/** `spec.nodes.storage.engine` in consecutive reconciles: the pods' flag, the rollout and the status. */
+
+import { describe, expect, test } from "vitest";
+import type { NodeLoad } from "../../../../../node/meta/api/manager-api.ts";
+import type { EngineReport } from "../../../../../node/meta/reports/engine-report.ts";
+import type {
+  ClusterObservation,
+  Pod,
+  StatefulSet,
+} from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { lastConvertedMs } from "../../../../../operator/controllers/status/core/engine-status.ts";
+import { ENGINE, INPUT_HASH } from "../../../../../operator/resources/child-names.ts";
+import { inputHash } from "../../../../../operator/resources/pod-inputs.ts";
+import { leads, memberReply, NOW_MS, readyPods } from "../../../../support/cluster-observations.ts";
+import { Reconciles } from "../../../../support/reconciles.ts";
+
+const LEVEL: EngineReport = { engine: "LevelDB" };
+const ROCKS: EngineReport = { engine: "RocksDB" };
+const AWAY = { kind: "Away", message: "no manager is ready" } as const;
+const HOUR_MS = 3_600_000;
+
+function clusterWith(engine?: string): Reconciles {
+  const cluster = new Reconciles({ nodes: { storage: { engine } } });
+  cluster.settings = { ...cluster.settings, programVersion: "0.3.0" };
+  cluster.spec = { ...cluster.spec, version: "0.3.0" };
+  return cluster;
+}
+
+/** @param reports null for a node that the manager has never heard. */
+function managerOf(featureLevel: number, ...reports: (EngineReport | null)[]): ClusterObservation["manager"] {
+  const members = reports.map((storage, i) =>
+    memberReply(`demo-nodes-${i}`, {
+      isAlive: storage !== null,
+      load: storage && ({ diskBytes: 1, tables: [], storage } as unknown as NodeLoad),
+    }),
+  );
+  return leads(3, { featureLevel, members });
+}
+
+function nodeSetOf({ plan }: Reconciles): StatefulSet {
+  const child = plan?.children.find(
+    ({ resource, object }) => resource.kind === "StatefulSet" && object.metadata.name === "demo-nodes",
+  );
+  return child?.object as StatefulSet;
+}
+
+function flagOf(cluster: Reconciles): string | undefined {
+  const args = nodeSetOf(cluster).spec?.template.spec?.containers[0]?.args ?? [];
+  return args.includes("--engine") ? args[args.indexOf("--engine") + 1] : undefined;
+}
+
+function setWithout(): StatefulSet {
+  const cluster = clusterWith();
+  cluster.next({ manager: managerOf(3, LEVEL, LEVEL, LEVEL) });
+  return nodeSetOf(cluster);
+}
+
+describe("the flag", () => {
+  test("of RocksDB waits for level 3, and then stays through the conversion and an absence of the managers", () => {
+    const cluster = clusterWith("RocksDB");
+    const before = setWithout();
+    cluster.next({ sets: [before], manager: managerOf(2, LEVEL, LEVEL, LEVEL) });
+    expect(nodeSetOf(cluster).spec?.template).toEqual(before.spec?.template);
+    expect(cluster.states("EngineApplied")).toEqual(["False WaitingForFeatureLevel"]);
+    expect(cluster.plan?.outcomes.at(-1)?.result).toMatchObject({ reason: "WaitingForFeatureLevel" });
+    cluster.next({ sets: [before], manager: AWAY });
+    expect(flagOf(cluster)).toBeUndefined();
+    cluster.next({ sets: [before], manager: managerOf(3, LEVEL, LEVEL, LEVEL) });
+    expect(flagOf(cluster)).toBe("rocksdb");
+    const after = nodeSetOf(cluster);
+    const hashOf = (set: StatefulSet): unknown => set.spec?.template.metadata?.annotations?.[INPUT_HASH];
+    expect(hashOf(after)).not.toBe(hashOf(before));
+    for (const manager of [AWAY, managerOf(3, ROCKS, null, null), managerOf(3, ROCKS, ROCKS, ROCKS)]) {
+      cluster.next({ sets: [after], manager });
+      expect(nodeSetOf(cluster).spec?.template).toEqual(after.spec?.template);
+    }
+    expect(cluster.states("EngineApplied")).toEqual(["True Applied"]);
+    expect(cluster.status.nodes?.engines).toEqual({ rocksDB: 3, levelDB: 0 });
+    cluster.spec = clusterWith().spec;
+    cluster.next({ sets: [after], manager: managerOf(3, ROCKS, ROCKS, ROCKS) });
+    expect(nodeSetOf(cluster).spec?.template).toEqual(before.spec?.template);
+  });
+
+  test("of RocksDB never restarts a new cluster", () => {
+    const cluster = clusterWith("RocksDB");
+    const set = setWithout();
+    for (const manager of [
+      managerOf(1),
+      managerOf(1, {}, {}),
+      managerOf(3, {}, {}, {}),
+      managerOf(3, ROCKS, {}, ROCKS),
+    ]) {
+      cluster.next({ sets: [set], manager });
+      expect(nodeSetOf(cluster).spec?.template).toEqual(set.spec?.template);
+    }
+    expect(cluster.states("EngineApplied")).toEqual(["True Applied"]);
+  });
+
+  test("of LevelDB needs no level, and is replaced only when RocksDB is possible", () => {
+    const cluster = clusterWith("LevelDB");
+    cluster.next({ manager: managerOf(1) });
+    expect(flagOf(cluster)).toBe("leveldb");
+    const sets = [nodeSetOf(cluster)];
+    cluster.spec = clusterWith("RocksDB").spec;
+    cluster.next({ sets, manager: managerOf(2, LEVEL, LEVEL, LEVEL) });
+    expect(flagOf(cluster)).toBe("leveldb");
+    cluster.next({ sets, manager: managerOf(3, {}, {}, {}) });
+    expect(flagOf(cluster)).toBe("rocksdb");
+  });
+
+  test("is refused for a version that lacks it", () => {
+    const cluster = clusterWith("LevelDB");
+    cluster.spec = { ...cluster.spec, version: "0.2.0" };
+    cluster.next({ manager: managerOf(2, LEVEL) });
+    expect(cluster.states("Stalled")).toEqual(["True NotSupported"]);
+    expect(cluster.message("Stalled")).toMatch(/^spec\.nodes\.storage\.engine: .*0\.3\.0.*set spec\.version/);
+  });
+});
+
+describe("a node that converts", () => {
+  /** demo-nodes-2 runs the new template and is not ready. The other nodes are outdated. */
+  function converting(over: { readonly restartCount?: number; readonly unready?: readonly number[] } = {}) {
+    const cluster = clusterWith("RocksDB");
+    cluster.next({ manager: managerOf(3, LEVEL, LEVEL, LEVEL) });
+    const blueprint = cluster.plan?.blueprint ?? expect.unreachable();
+    const set = nodeSetOf(cluster);
+    const sets = [{ ...set, metadata: { ...set.metadata, generation: 1 } }];
+    const { restartCount = 0, unready = [2] } = over;
+    const status = { phase: "Running", containerStatuses: [{ name: "node", restartCount }] } as NonNullable<
+      Pod["status"]
+    >;
+    const pods = (["etcd", "manager", "node"] as const).flatMap((role) =>
+      readyPods(role, 3).map((pod, i): Pod => {
+        const isOld = role === "node" && i < 2;
+        const annotations = isOld ? {} : { [INPUT_HASH]: inputHash(blueprint, role), [ENGINE]: "RocksDB" };
+        const isDown = role === "node" && unready.includes(i);
+        return { ...pod, metadata: { ...pod.metadata, annotations }, ...(isDown && { status }) };
+      }),
+    );
+    const next = (hours: number, manager = managerOf(3, LEVEL, LEVEL, LEVEL)): string[] =>
+      cluster.next({ sets, pods, manager, nowMs: NOW_MS + hours * HOUR_MS });
+    return { cluster, next };
+  }
+
+  test("is awaited for hours, also under a manager that never heard it, and the deadline begins afterwards", () => {
+    const { cluster, next } = converting();
+    next(0);
+    next(5);
+    next(6, managerOf(3, LEVEL, LEVEL, null));
+    expect(cluster.states("Reconciling", "Stalled")).toEqual(["True ConvertingEngine", undefined]);
+    expect(cluster.message("EngineApplied")).toBe("0 of 3 nodes use RocksDB; demo-nodes-2 is converting its data");
+    expect(cluster.plan?.update?.turn).toBeUndefined();
+    const tableDeadlineStart = (): number => lastConvertedMs({ metadata: {}, spec: {}, status: cluster.status }, 1);
+    expect(tableDeadlineStart()).toBe(1);
+    const done = managerOf(3, LEVEL, LEVEL, ROCKS);
+    next(7, done);
+    next(7.01, done);
+    expect(cluster.states("Reconciling")).toEqual(["True WaitingForNodes"]);
+    expect(tableDeadlineStart()).toBe(NOW_MS + 7 * HOUR_MS);
+    next(8, done);
+    expect(cluster.states("Stalled")).toEqual(["True WaitingForNodes"]);
+  });
+
+  test("is remembered whatever the messages say, and also while no manager answers", () => {
+    const { cluster, next } = converting();
+    next(0);
+    expect(cluster.status.nodes?.converting).toEqual(["demo-nodes-2"]);
+    const conditions = (cluster.status.conditions ?? []).map((condition) => ({ ...condition, message: "reworded" }));
+    cluster.status = { ...cluster.status, conditions };
+    next(1, AWAY);
+    next(2, managerOf(3, LEVEL, LEVEL, null));
+    expect(cluster.states("Reconciling")).toEqual(["True ConvertingEngine"]);
+  });
+
+  test("is taken over from an operator that did not record its name", () => {
+    const { cluster, next } = converting();
+    next(0);
+    cluster.status = { ...cluster.status, nodes: { ...cluster.status.nodes, converting: undefined } };
+    next(2, managerOf(3, LEVEL, LEVEL, null));
+    expect(cluster.status.nodes?.converting).toEqual(["demo-nodes-2"]);
+  });
+
+  test("holds back the restart of broken nodes", () => {
+    const { cluster, next } = converting({ unready: [0, 1, 2] });
+    next(1);
+    expect(cluster.plan?.update?.turn).toBeUndefined();
+  });
+
+  test("stalls the cluster if it keeps crashing", () => {
+    const { cluster, next } = converting({ restartCount: 3 });
+    next(0);
+    next(1);
+    expect(cluster.states("Stalled")).toEqual(["True WaitingForNodes"]);
+  });
+});
+
+test("each blocker is a line of the condition and one Warning event", () => {
+  const cluster = clusterWith("RocksDB");
+  const full = { ...LEVEL, blocker: "The volume lacks 2 GB: enlarge it." };
+  const warnings = (manager: ClusterObservation["manager"]): string[] =>
+    cluster.next({ manager }).filter((event) => event.startsWith("Warning"));
+  expect(warnings(managerOf(3, LEVEL, LEVEL, full))).toEqual(["Warning EngineBlocked"]);
+  expect(cluster.states("EngineApplied")).toEqual(["False ConvertingEngine"]);
+  expect(warnings(AWAY)).toEqual([]);
+  expect(warnings(managerOf(3, ROCKS, full, full))).toEqual(["Warning EngineBlocked"]);
+  expect(cluster.states("EngineApplied")).toEqual(["False EngineBlocked"]);
+  expect(cluster.message("EngineApplied")).toMatch(
+    /^1 of 3 .*\ndemo-nodes-1: .*enlarge it\. .*delete pod demo-nodes-1\ndemo-nodes-2/,
+  );
+});
+
+test("RocksDB is recommended at level 3 until the spec names an engine", () => {
+  const cluster = clusterWith();
+  cluster.next({ manager: managerOf(2, LEVEL, LEVEL, LEVEL) });
+  expect(cluster.states("EngineRecommended", "EngineApplied")).toEqual([undefined, undefined]);
+  const ready = cluster.states("Ready");
+  cluster.next({ manager: managerOf(3, LEVEL, LEVEL, ROCKS) });
+  expect(cluster.states("Ready")).toEqual(ready);
+  expect(cluster.message("EngineRecommended")).toMatch(/2 of 3 nodes.*checksums.*spec\.nodes\.storage\.engine/);
+  cluster.spec = clusterWith("LevelDB").spec;
+  cluster.next({ manager: AWAY });
+  expect(cluster.states("EngineRecommended")).toEqual([undefined]);
+});

@@ -1,0 +1,308 @@
+import { describe, expect, test } from "vitest";
+import type { NodeReply } from "../../../../../node/meta/api/manager-api.ts";
+import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { currentSpread, planSpread } from "../../../../../operator/controllers/pods/core/plan-spread.ts";
+import { nodeSetName } from "../../../../../operator/resources/child-names.ts";
+import {
+  CLUSTER_ID,
+  leads,
+  memberReply,
+  moveSummary,
+  observe,
+  readyPods,
+} from "../../../../support/cluster-observations.ts";
+
+const set = (members: number, zone = "") => ({
+  metadata: {
+    name: nodeSetName("demo", zone),
+    labels: { "app.kubernetes.io/component": "node", ...(zone === "" ? {} : { "pika.io/zone": zone }) },
+    annotations: { "pika.io/members": String(members) },
+  },
+  spec: { replicas: members },
+});
+const claim = (name: string, mark?: string) => ({
+  metadata: {
+    name,
+    labels: {},
+    annotations: { "pika.io/cluster-id": CLUSTER_ID, ...(mark === undefined ? {} : { "pika.io/retiring-node": mark }) },
+  },
+});
+const member = (ordinal: number, over: Partial<NodeReply> = {}) => memberReply(`demo-nodes-${ordinal}`, over);
+const DRAINING = { state: "draining", drainedBy: "operator" } as const;
+
+interface Scene {
+  readonly replicas: number;
+  readonly members: readonly NodeReply[];
+  /** Of the StatefulSet; as many as there are members where absent. */
+  readonly size?: number;
+  readonly spec?: { readonly suspend?: boolean; readonly storage?: object };
+  readonly over?: object;
+}
+
+function scene({ replicas, members, size, spec = {}, over = {} }: Scene): ClusterObservation {
+  const { storage, ...rest } = spec;
+  return observe({ nodes: { replicas, ...(storage ? { storage } : {}) }, ...rest }, {
+    manager: leads(replicas, { members }),
+    sets: [set(size ?? members.length)],
+    pods: readyPods("node", size ?? members.length),
+    ...over,
+  } as unknown as Partial<ClusterObservation>);
+}
+
+/** What the plan is, in short: nodes, steps, what blocks, what is waited for. */
+function planOf(observation: ClusterObservation) {
+  const { spread, steps, blocked, progress, leaving } = planSpread(observation);
+  return {
+    nodes: [...spread.values()].reduce((sum, count) => sum + count, 0),
+    steps: steps.map(({ kind, node }) => `${kind} ${node.name}`),
+    ...(blocked ? { blocked: blocked.why } : {}),
+    ...(progress === undefined ? {} : { progress }),
+    ...(leaving.size > 0 ? { leaving: [...leaving] } : {}),
+  };
+}
+
+const five = (over: Partial<NodeReply> = {}) =>
+  [0, 1, 2].map((i) => member(i, { replicas: 4 })).concat(member(3, over), member(4, over));
+
+const leaving = (ordinal: number) => `demo-nodes-${ordinal} holds nothing and leaves its StatefulSet`;
+
+describe("fewer nodes, step by step", () => {
+  test("the manager is told of the number first", () => {
+    const told = scene({ replicas: 3, members: five(), over: { manager: { ...leads(5, { members: five() }) } } });
+    expect(planOf(told)).toEqual({ nodes: 5, steps: [], progress: "telling the managers to remove demo-nodes-4" });
+  });
+
+  test("all that have to go are drained at once", () => {
+    expect(planOf(scene({ replicas: 3, members: five() }))).toEqual({
+      nodes: 5,
+      steps: ["drain demo-nodes-4", "drain demo-nodes-3"],
+      progress: "demo-nodes-4 is being drained",
+    });
+  });
+
+  test("drained and empty, the StatefulSet gets smaller", () => {
+    // Until it is smaller they are not gone: nobody may take the cluster for ready.
+    expect(planOf(scene({ replicas: 3, members: five(DRAINING) }))).toEqual({
+      nodes: 3,
+      steps: [],
+      progress: leaving(4),
+    });
+  });
+
+  test("out of the StatefulSet they are retired, once the pod is gone and the manager hears nothing", () => {
+    const out = (over: Partial<NodeReply>, pods: number) =>
+      planOf(
+        scene({
+          replicas: 3,
+          size: 3,
+          members: five({ ...DRAINING, ...over }),
+          over: { pods: readyPods("node", pods) },
+        }),
+      );
+    const waiting = { nodes: 3, steps: [], progress: "demo-nodes-3 is being removed" };
+    expect(out({}, 3)).toEqual(waiting);
+    expect(out({ isAlive: false }, 5)).toEqual(waiting);
+    expect(out({ isAlive: false }, 4)).toEqual({ ...waiting, steps: ["retire demo-nodes-4"] });
+    expect(out({ isAlive: false }, 3)).toEqual({ ...waiting, steps: ["retire demo-nodes-3", "retire demo-nodes-4"] });
+    const retired = five({ state: "retired" });
+    expect(planOf(scene({ replicas: 3, size: 3, members: retired }))).toEqual({ nodes: 3, steps: [] });
+  });
+
+  test("what a node holds blocks it and those behind it, named by table with what to do", () => {
+    const tables = [
+      { table: "orders", replicas: 21, leads: 10, only: 3 },
+      { table: "carts", replicas: 2, leads: 0, only: 0 },
+    ];
+    const holding = [...five(DRAINING).slice(0, 4), member(4, { ...DRAINING, replicas: 23, tables })];
+    expect(planOf(scene({ replicas: 3, members: holding }))).toEqual({
+      nodes: 5,
+      steps: [],
+      blocked:
+        "it holds 23 replicas (orders: 21, 10 of them leading, 3 of them nowhere else; carts: 2, 0 of them leading), " +
+        "which do not move below feature level 2: delete those tables, or set spec.nodes.replicas to 5 again",
+    });
+    const lower = [...five(DRAINING).slice(0, 3), member(3, { ...DRAINING, replicas: 1 }), member(4, DRAINING)];
+    expect(planOf(scene({ replicas: 3, members: lower }))).toMatchObject({ nodes: 4, blocked: expect.anything() });
+  });
+
+  test("where replicas move, only an obstacle that keeps some on a node that goes blocks it", () => {
+    const members = five({ ...DRAINING, replicas: 2 });
+    const keeping = (name: string) => {
+      const moves = moveSummary({
+        obstacles: [
+          { reason: "NoRoom", text: "add nodes", nodes: [name] },
+          { reason: "MoveFailed", text: "bad block", nodes: [] },
+        ],
+      });
+      return planOf(scene({ replicas: 3, members, over: { manager: leads(3, { members, featureLevel: 2, moves }) } }));
+    };
+    const moving = { nodes: 5, steps: [], progress: expect.stringMatching(/demo-nodes-4 are moving/) };
+    expect(keeping("demo-nodes-0")).toEqual(moving);
+    expect(keeping("demo-nodes-3")).toEqual({ ...moving, blocked: "add nodes; bad block" });
+  });
+
+  test.each([
+    // Members, those of them that have left the StatefulSet, and its next size.
+    [5, 0, 4],
+    [5, 1, 4],
+    [3, 0, 2],
+    [9, 0, 6],
+    [9, 2, 6],
+  ])(
+    "so few nodes stop at once that the rest can grant and promise: of %i with %i out, %i stay",
+    (count, out, nodes) => {
+      const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
+      const over = { manager: leads(1, { members, featureLevel: 2 }) };
+      const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
+      expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
+    },
+  );
+
+  test("a node that is dead already waits for nobody's retirement", () => {
+    const members = five({ ...DRAINING, isAlive: false });
+    const over = { manager: leads(3, { members, featureLevel: 2 }) };
+    expect(planOf(scene({ replicas: 3, members, over })).nodes).toBe(3);
+  });
+
+  test("a node that never registered goes at once; one that registers late is drained and retired", () => {
+    const progress = leaving(4);
+    expect(planOf(scene({ replicas: 3, size: 5, members: five().slice(0, 3) }))).toEqual({
+      nodes: 3,
+      steps: [],
+      progress,
+    });
+    const late = [...five().slice(0, 3), member(4, { isAlive: false })];
+    expect(planOf(scene({ replicas: 3, size: 3, members: late }))).toMatchObject({
+      nodes: 3,
+      steps: ["drain demo-nodes-4"],
+    });
+  });
+
+  test("with Delete the volume is marked before the StatefulSet gets smaller", () => {
+    const storage = { onScaleIn: "Delete" };
+    const claims = (mark?: string) => ({ claims: [claim("data-demo-nodes-4", mark)] });
+    const members = [...five(DRAINING).slice(0, 3), member(3, { replicas: 4 }), member(4, DRAINING)];
+    const id = "id of demo-nodes-4";
+    const going = (over: object, onScaleIn = storage) =>
+      planOf(scene({ replicas: 4, members, spec: { storage: onScaleIn }, over }));
+    const pod = "demo-nodes-4";
+    const leaving = [[`data-${pod}`, id]];
+    expect(going(claims())).toEqual({
+      nodes: 5,
+      steps: [],
+      leaving,
+      progress: "the volume of demo-nodes-4 is being marked for deletion",
+    });
+    expect(going(claims("another"))).toMatchObject({ nodes: 5, leaving });
+    const progress = `${pod} holds nothing and leaves its StatefulSet`;
+    expect(going(claims(id))).toEqual({ nodes: 4, steps: [], leaving, progress });
+    expect(going({})).toEqual({ nodes: 4, steps: [], progress });
+    // One that a person restored is not known as the cluster's: nobody marks it, and it stays.
+    const restored = { metadata: { name: `data-${pod}`, labels: {}, annotations: {} } };
+    expect(going({ claims: [restored] })).toEqual({ nodes: 4, steps: [], progress });
+    expect(going(claims(), { onScaleIn: "Retain" })).toEqual({ nodes: 4, steps: [], progress });
+  });
+});
+
+describe("the number raised again", () => {
+  test("cancels what the operator drained, and no draining of others", () => {
+    const members = [...five(DRAINING).slice(0, 4), member(4, { state: "draining", drainedBy: "cli" })];
+    expect(planOf(scene({ replicas: 5, members }))).toEqual({ nodes: 5, steps: ["undrain demo-nodes-3"] });
+  });
+
+  test("before a node was retired brings it back as it was", () => {
+    const members = five({ ...DRAINING, isAlive: false });
+    const back = scene({ replicas: 5, size: 3, members });
+    expect(planOf(back)).toEqual({ nodes: 5, steps: ["undrain demo-nodes-3", "undrain demo-nodes-4"] });
+  });
+});
+
+describe("nothing is drained or retired", () => {
+  test("while the cluster is suspended", () => {
+    const members = five({ ...DRAINING, isAlive: false });
+    expect(planOf(scene({ replicas: 3, members, spec: { suspend: true } }))).toEqual({ nodes: 5, steps: [] });
+    expect(planOf(scene({ replicas: 5, members, spec: { suspend: true } }))).toEqual({ nodes: 5, steps: [] });
+  });
+
+  test("while no manager leads", () => {
+    const over = { manager: { kind: "Away", message: "" } };
+    const blocked = "no manager can report its replicas";
+    expect(planOf(scene({ replicas: 3, size: 5, members: [], over }))).toEqual({ nodes: 5, steps: [], blocked });
+    expect(planOf(scene({ replicas: 5, size: 5, members: [], over }))).toEqual({ nodes: 5, steps: [] });
+  });
+
+  test("because a hand made a StatefulSet smaller, or deleted it", () => {
+    const smaller = { ...set(5), spec: { replicas: 1 } };
+    const members = five({ isAlive: false });
+    expect(planOf(scene({ replicas: 5, members, over: { sets: [smaller], pods: [] } }))).toEqual({
+      nodes: 5,
+      steps: [],
+    });
+    expect(planOf(scene({ replicas: 5, members, over: { sets: [], pods: [] } }))).toEqual({ nodes: 5, steps: [] });
+    // In the middle of going: what is there is what the manager knows, not the spec.
+    const holding = five({ ...DRAINING, replicas: 4 });
+    expect(planOf(scene({ replicas: 3, members: holding, over: { sets: [] } }))).toMatchObject({ nodes: 5, steps: [] });
+  });
+
+  test("and what holds replicas without a place gets its place back", () => {
+    const members = five({ ...DRAINING, isAlive: false, replicas: 2 });
+    expect(planOf(scene({ replicas: 3, size: 3, members }))).toMatchObject({
+      nodes: 5,
+      steps: [],
+      blocked: expect.anything(),
+    });
+  });
+});
+
+describe("zones", () => {
+  const zoned = (replicas: number, sizes: Record<string, number>, members: readonly NodeReply[]) =>
+    observe({ nodes: { replicas, zones: Object.keys(sizes).map((name) => ({ name })) } }, {
+      manager: leads(replicas, { members }),
+      sets: Object.entries(sizes).map(([zone, size]) => set(size, zone)),
+    } as unknown as Partial<ClusterObservation>);
+  const inZone = (zone: string, ordinal: number, over: Partial<NodeReply> = {}) =>
+    memberReply(`${nodeSetName("demo", zone)}-${ordinal}`, { zone, replicas: 1, ...over });
+
+  test("the highest of the zone with the most goes", () => {
+    const all = (over: Partial<NodeReply> = {}) => [inZone("a", 0), inZone("a", 1, over), inZone("b", 0)];
+    const going = zoned(2, { a: 2, b: 1 }, all());
+    expect(planSpread(going).steps.map(({ node }) => node.name)).toEqual([`${nodeSetName("demo", "a")}-1`]);
+    const empty = zoned(2, { a: 2, b: 1 }, all({ ...DRAINING, replicas: 0 }));
+    expect([...planSpread(empty).spread]).toEqual([
+      ["a", 1],
+      ["b", 1],
+    ]);
+  });
+
+  test("the nodes of a zone that is removed are replaced first, then drained; at level 1 they stay", () => {
+    const withoutB = (a: number, members: readonly NodeReply[], featureLevel = "2") => {
+      const { live, ...rest } = zoned(2, { a, b: 1 }, members);
+      return planOf({ ...rest, spec: zoned(2, { a }, []).spec, live: { ...live, status: { featureLevel } } });
+    };
+    const [a0, a1, b0] = [inZone("a", 0), inZone("a", 1), inZone("b", 0)];
+    expect(withoutB(1, [a0, b0], "1")).toEqual({ nodes: 2, steps: [] });
+    expect(withoutB(1, [a0, b0])).toEqual({ nodes: 3, steps: [], progress: expect.stringMatching(/have joined/) });
+    expect(withoutB(2, [a0, a1, b0])).toMatchObject({ nodes: 3, steps: [`drain ${b0.name}`] });
+    expect(withoutB(2, [a0, a1, { ...b0, ...DRAINING, replicas: 0 }])).toMatchObject({ nodes: 2, steps: [] });
+    const putBack = zoned(2, { a: 2, b: 1 }, [a0, a1, { ...b0, ...DRAINING }]);
+    expect(planOf(putBack).steps).toEqual([`undrain ${b0.name}`, `drain ${a1.name}`]);
+  });
+
+  test("a StatefulSet that is gone has as many nodes as the manager knows there", () => {
+    const observation = zoned(2, { a: 2, b: 2 }, [inZone("a", 0), inZone("a", 1), inZone("b", 0), inZone("b", 1)]);
+    const [first] = observation.sets;
+    expect([...currentSpread({ ...observation, sets: first ? [first] : [] })]).toEqual([
+      ["a", 2],
+      ["b", 2],
+    ]);
+  });
+});
+
+test("before a manager leads, a cluster that is made again has the nodes that its volumes are of", () => {
+  const old = { creationTimestamp: "2025-01-01T00:00:00Z", labels: { "app.kubernetes.io/component": "node" } };
+  const claims = [0, 3].map((i) => ({ metadata: { ...old, name: `data-demo-nodes-${i}` } }));
+  const observation = observe({}, { claims: claims as never });
+  expect([...currentSpread(observation)]).toEqual([["", 4]]);
+  const known = { ...observation, manager: leads(2) };
+  expect([...currentSpread(known)]).toEqual([["", 2]]);
+});

@@ -1,0 +1,275 @@
+import { describe, expect, test } from "vitest";
+import type {
+  ClusterObservation,
+  Pod,
+  StatefulSet,
+} from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { retry, type Unfinished } from "../../../../../operator/controllers/core/task.ts";
+import { planUpdate } from "../../../../../operator/controllers/pods/core/plan-update.ts";
+import type { ClusterBlueprint } from "../../../../../operator/resources/cluster-blueprint.ts";
+import { inputHash } from "../../../../../operator/resources/pod-inputs.ts";
+import { CLUSTER_ID, leads, memberReply, observe, readyPods } from "../../../../support/cluster-observations.ts";
+
+const ROLES = ["etcd", "manager", "node"] as const;
+type Role = (typeof ROLES)[number];
+const SETS: Readonly<Record<Role, string>> = { etcd: "demo-etcd", manager: "demo-manager", node: "demo-nodes" };
+
+function blueprintOf({ spec }: ClusterObservation): ClusterBlueprint {
+  return {
+    namespace: "team",
+    name: "demo",
+    spec,
+    clusterId: CLUSTER_ID,
+    isBootstrapped: true,
+    version: "0.1.0",
+    image: "new",
+    etcdImage: "etcd",
+    clusterDomain: "cluster.local",
+    etcdAuthorities: ["a1"],
+    hasEtcdCertificate: false,
+    nodeFlags: {},
+  };
+}
+
+const UNSCHEDULABLE = { conditions: [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }] };
+
+interface Changes {
+  /** Pods that run older inputs. */
+  readonly old?: readonly string[];
+  /** Pods that run inputs between those and the wanted ones. */
+  readonly failed?: readonly string[];
+  /** Pods that no Kubernetes node takes. */
+  readonly unschedulable?: readonly string[];
+  readonly unready?: readonly string[];
+  /** When all pods were made. */
+  readonly made?: string;
+  readonly missing?: readonly string[];
+  /** StatefulSets with OnDelete. */
+  readonly open?: readonly string[];
+  readonly spec?: object;
+  /** Pods that a newer template than theirs exists for, whatever their inputs. */
+  readonly behind?: readonly string[];
+  readonly hold?: Unfinished;
+  /** When `kubectl rollout restart` was asked for, of all StatefulSets, and up to which time nobody does anything for it. */
+  readonly restart?: { readonly at: string; readonly since?: string };
+  /** Pods that were made after that. */
+  readonly restarted?: readonly string[];
+  readonly over?: Partial<ClusterObservation>;
+}
+
+/** Everything is there, seen and ready, apart from the changes. */
+function plan({
+  old = [],
+  behind = [],
+  failed = [],
+  unschedulable = [],
+  unready = [],
+  made,
+  missing = [],
+  open = [],
+  spec = {},
+  hold,
+  restart,
+  restarted = [],
+  over = {},
+}: Changes) {
+  const bare = observe(spec, { manager: leads(3) });
+  const blueprint = blueprintOf(bare);
+  const restartedAt = restart ? { "kubectl.kubernetes.io/restartedAt": restart.at } : {};
+  const pods = ROLES.flatMap((role) =>
+    readyPods(role, 3).map((pod): Pod => {
+      const name = pod.metadata.name ?? "";
+      const hash = failed.includes(name) ? "failed" : old.includes(name) ? "old" : inputHash(blueprint, role);
+      const annotations = { "pika.io/input-hash": hash, ...(restarted.includes(name) ? restartedAt : {}) };
+      return {
+        metadata: {
+          ...pod.metadata,
+          ...(made === undefined ? {} : { creationTimestamp: made }),
+          annotations,
+          ownerReferences: [{ uid: SETS[role] }],
+          labels: { ...pod.metadata.labels, "controller-revision-hash": behind.includes(name) ? "r1" : "r2" },
+        },
+        ...(unready.includes(name) ? {} : { status: unschedulable.includes(name) ? UNSCHEDULABLE : pod.status }),
+      } as unknown as Pod;
+    }),
+  ).filter(({ metadata }) => !missing.includes(metadata.name ?? ""));
+  const sets = ROLES.map((role) => ({
+    metadata: {
+      name: SETS[role],
+      uid: SETS[role],
+      generation: 2,
+      labels: { "app.kubernetes.io/component": role },
+      creationTimestamp: "2026-01-02T03:04:05Z",
+      annotations: restart?.since === undefined ? {} : { "pika.io/restarts-since": restart.since },
+    },
+    spec: {
+      replicas: 3,
+      updateStrategy: { type: open.includes(SETS[role]) ? "OnDelete" : "RollingUpdate" },
+      template: { metadata: { annotations: { "pika.io/input-hash": inputHash(blueprint, role), ...restartedAt } } },
+    },
+    status: { observedGeneration: 2, currentRevision: "r1", updateRevision: "r2" },
+  })) as unknown as StatefulSet[];
+  const plan = planUpdate({ ...bare, pods, sets, ...over }, blueprint, hold);
+  const { reason } = plan.result.kind === "Complete" ? { reason: "" } : plan.result;
+  return { reason, open: [...plan.openSets], next: plan.next?.pod.metadata.name, isBroken: plan.next?.isBroken };
+}
+
+const NODES = ["demo-nodes-0", "demo-nodes-1", "demo-nodes-2"];
+
+describe("a rolling update", () => {
+  test("is over where every pod has the wanted inputs", () => {
+    expect(plan({})).toEqual({ reason: "", open: [], next: undefined, isBroken: undefined });
+  });
+
+  test("opens the StatefulSet first, evicts once its controller has seen that, and closes it when the pod is there", () => {
+    expect(plan({ old: NODES })).toMatchObject({ reason: "Updating", open: ["demo-nodes"], next: undefined });
+    expect(plan({ old: NODES, open: ["demo-nodes"] })).toMatchObject({ next: "demo-nodes-2", isBroken: false });
+    const gone = { old: NODES.slice(0, 2), missing: ["demo-nodes-2"], open: ["demo-nodes"] };
+    expect(plan(gone)).toMatchObject({ open: ["demo-nodes"], next: undefined });
+    const made = { old: NODES.slice(0, 2), unready: ["demo-nodes-2"], open: ["demo-nodes"] };
+    expect(plan(made)).toMatchObject({ open: [], next: undefined });
+  });
+
+  test("renews a draining node last", () => {
+    const manager = leads(3, { members: [memberReply("demo-nodes-2", { state: "draining" })] });
+    const next = (old: readonly string[]) => plan({ old, open: ["demo-nodes"], over: { manager } }).next;
+    expect([next(NODES), next(["demo-nodes-2"])]).toEqual(["demo-nodes-1", "demo-nodes-2"]);
+  });
+
+  test("keeps the StatefulSet closed, or closes it, while the pod whose turn it is may not go", () => {
+    const hold = retry("RestartUnsafe", "4 slots would have no leader");
+    for (const open of [[], ["demo-nodes"]]) {
+      expect(plan({ old: NODES, open, hold })).toMatchObject({ reason: "RestartUnsafe", open: [], next: undefined });
+    }
+    const isGone = { old: NODES.slice(0, 2), missing: ["demo-nodes-2"], open: ["demo-nodes"], hold };
+    expect(plan(isGone)).toMatchObject({ reason: "Updating", open: ["demo-nodes"] });
+  });
+
+  test("takes no pod whose volume was deleted and lives only as long as it does, whole or broken", () => {
+    const open = ["demo-nodes"];
+    const dying = { metadata: { name: "data-demo-nodes-2", deletionTimestamp: "2026-01-02T03:04:06Z" } };
+    const over = { claims: [dying] as never };
+    expect(plan({ old: NODES, open, over })).toMatchObject({ reason: "Updating", next: undefined });
+    expect(plan({ old: NODES, unready: ["demo-nodes-2"], open, over })).toMatchObject({ next: undefined });
+    expect(plan({ old: NODES, unready: ["demo-nodes-1"], open, over })).toMatchObject({ next: "demo-nodes-1" });
+  });
+
+  test("takes a broken pod first, and no whole one while another is not ready", () => {
+    const open = ["demo-nodes"];
+    const failed = { old: NODES.slice(0, 2), failed: ["demo-nodes-2"], open };
+    expect(plan({ ...failed, unready: ["demo-nodes-2"] })).toMatchObject({ next: "demo-nodes-2", isBroken: true });
+    expect(plan({ old: NODES, unready: ["demo-nodes-0"], open })).toMatchObject({
+      next: "demo-nodes-0",
+      isBroken: true,
+    });
+    expect(plan({ old: NODES.slice(0, 2), unready: ["demo-nodes-2"], open })).toMatchObject({ next: undefined });
+    expect(plan({ old: NODES, unready: ["demo-manager-1"], open })).toMatchObject({ next: undefined });
+  });
+
+  test("renews managers while nodes are broken that their turn comes to later: a release that breaks nodes is taken back", () => {
+    const managers = ["demo-manager-0", "demo-manager-1", "demo-manager-2"];
+    const open = ["demo-manager"];
+    const broken = { failed: ["demo-nodes-2"], open };
+    expect(plan({ ...broken, old: managers, unready: ["demo-nodes-2"] }).next).toBe("demo-manager-2");
+    expect(plan({ ...broken, old: managers, missing: ["demo-nodes-2"] }).next).toBe("demo-manager-2");
+    expect(plan({ ...broken, old: managers, unready: ["demo-etcd-1"] }).next).toBeUndefined();
+    expect(plan({ ...broken, open: ["demo-nodes"], unready: ["demo-nodes-2"] }).next).toBe("demo-nodes-2");
+  });
+
+  test("takes a pod that was just started for no broken one: what it serves may wait for it", () => {
+    const { nowMs } = observe();
+    const restarted = (agoMs: number) => {
+      const made = new Date(nowMs - agoMs).toISOString();
+      return plan({ old: NODES, unready: ["demo-nodes-0"], open: ["demo-nodes"], made });
+    };
+    expect(restarted(5_000)).toMatchObject({ next: "demo-nodes-0", isBroken: false });
+    expect(restarted(70_000)).toMatchObject({ next: "demo-nodes-0", isBroken: true });
+  });
+
+  test("stops at a pod that does not get ready: one that is made again meanwhile keeps what it runs", () => {
+    const open = ["demo-nodes"];
+    const stopped = { old: NODES.slice(0, 2), unschedulable: ["demo-nodes-2"], open };
+    expect(plan({ ...stopped, unready: ["demo-nodes-0"] })).toMatchObject({ reason: "Updating", next: undefined });
+    expect(plan({ ...stopped, unready: ["demo-nodes-0"] }).open).toEqual([]);
+    const silent = { old: NODES.slice(0, 2), unready: ["demo-nodes-0", "demo-nodes-2"] };
+    expect(plan({ ...silent, open })).toMatchObject({ next: undefined, open: [] });
+    expect(plan({ ...stopped, unready: NODES.slice(0, 2) })).toMatchObject({ next: undefined, open: [] });
+  });
+
+  test("goes on where the renewed pod waits for others that are broken, as a member of etcd for its quorum", () => {
+    const all = ["demo-etcd-0", "demo-etcd-1", "demo-etcd-2"];
+    const open = ["demo-etcd"];
+    expect(plan({ old: all.slice(1), unready: all, open })).toMatchObject({ next: "demo-etcd-1", isBroken: true });
+  });
+
+  test("renews what cannot run and has a newer template, also where its inputs are as they should be", () => {
+    const behind = ["demo-etcd-0", "demo-etcd-1"];
+    expect(plan({ behind })).toMatchObject({ reason: "", next: undefined });
+    const unschedulable = ["demo-etcd-0"];
+    expect(plan({ behind, unschedulable, open: ["demo-etcd"] })).toMatchObject({ next: "demo-etcd-0", isBroken: true });
+    expect(plan({ unschedulable, open: ["demo-etcd"] })).toMatchObject({ reason: "", next: undefined });
+  });
+
+  test("makes pods that were refused from the newest template", () => {
+    const since = { reason: "", message: "", lastTransitionTime: "2026-01-02T03:04:06Z" };
+    const conditions = [
+      { type: "Ready", status: "False", ...since },
+      { type: "Reconciling", status: "True", ...since },
+    ] as const;
+    const { live } = observe();
+    const refused = { missing: ["demo-nodes-2"], over: { live: { ...live, status: { conditions: [...conditions] } } } };
+    expect(plan(refused).open).toEqual(["demo-nodes"]);
+    expect(plan({ missing: ["demo-nodes-2"] }).open).toEqual([]);
+    expect(plan({ ...refused, unschedulable: ["demo-nodes-1"] }).open).toEqual([]);
+    expect(plan({ ...refused, spec: { update: { paused: true } } }).open).toEqual([]);
+  });
+
+  test("does etcd before managers before nodes", () => {
+    const open = Object.values(SETS);
+    expect(plan({ old: [...NODES, "demo-manager-0", "demo-etcd-1"], open }).next).toBe("demo-etcd-1");
+    expect(plan({ old: [...NODES, "demo-manager-0"], open }).next).toBe("demo-manager-0");
+  });
+
+  test("waits for slots in sync, for managers, and while it is paused", () => {
+    const open = ["demo-nodes"];
+    const behind = leads(3, { slots: { total: 8, withLeader: 8, underReplicated: 1, lost: 0 } });
+    expect(plan({ old: NODES, open, over: { manager: behind } }).next).toBeUndefined();
+    const lost = leads(3, { slots: { total: 8, withLeader: 7, underReplicated: 1, lost: 1 } });
+    expect(plan({ old: NODES, open, over: { manager: lost } }).next).toBe("demo-nodes-2");
+    const away = { kind: "Away", message: "no manager is ready" } as const;
+    expect(plan({ old: NODES, open, over: { manager: away } }).next).toBeUndefined();
+    expect(plan({ old: NODES, spec: { update: { paused: true } } })).toMatchObject({ reason: "", next: undefined });
+  });
+});
+
+describe("kubectl rollout restart", () => {
+  const [at, since] = ["2026-01-02T03:04:00Z", "never"];
+  const all = ROLES.flatMap((role) => [0, 1, 2].map((i) => `${SETS[role]}-${i}`));
+
+  test("renews one pod after another, each once", () => {
+    const open = Object.values(SETS);
+    expect(plan({ restart: { at, since } })).toMatchObject({ open: ["demo-etcd"], next: undefined });
+    expect(plan({ restart: { at, since }, open })).toMatchObject({ next: "demo-etcd-2" });
+    const restarted = all.filter((name) => !NODES.includes(name));
+    expect(plan({ restart: { at, since }, open, restarted })).toMatchObject({ next: "demo-nodes-2" });
+    expect(plan({ restart: { at, since }, restarted: all })).toMatchObject({ reason: "", open: [] });
+  });
+
+  test("that earlier operators did nothing for renews no pod when a newer one comes", () => {
+    expect(plan({ restart: { at } })).toMatchObject({ reason: "", open: [] });
+    expect(plan({ restart: { at, since: at } })).toMatchObject({ reason: "", open: [] });
+  });
+
+  test("also makes pods again of which several do not work, and stops at one that does not get ready", () => {
+    const changes = {
+      restart: { at, since },
+      open: ["demo-nodes"],
+      restarted: all.filter((name) => !NODES.includes(name)),
+    };
+    const unschedulable = ["demo-nodes-0", "demo-nodes-1"];
+    expect(plan({ ...changes, unschedulable })).toMatchObject({ next: "demo-nodes-0", isBroken: true });
+    const restarted = [...changes.restarted, "demo-nodes-2"];
+    const stopped = plan({ ...changes, restarted, unready: ["demo-nodes-2"] });
+    expect(stopped).toMatchObject({ reason: "Updating", next: undefined });
+  });
+});

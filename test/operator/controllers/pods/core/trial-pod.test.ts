@@ -1,0 +1,83 @@
+import { expect, test } from "vitest";
+import type { StatefulSet } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { fitsOnceGone, trialPod } from "../../../../../operator/controllers/pods/core/trial-pod.ts";
+
+test("a trial is the pod that the StatefulSet would make", () => {
+  const set = {
+    metadata: { namespace: "team", name: "demo-nodes", uid: "s" },
+    spec: {
+      serviceName: "demo-nodes",
+      template: {
+        metadata: { labels: { a: "b" }, annotations: { c: "d" } },
+        // A volume that is called as a claim gives way to it: twice the same name would be refused.
+        spec: {
+          containers: [{ name: "node" }],
+          volumes: [
+            { name: "tmp", emptyDir: {} },
+            { name: "data", emptyDir: {} },
+          ],
+        },
+      },
+      volumeClaimTemplates: [{ metadata: { name: "data" } }],
+    },
+    status: { updateRevision: "r2" },
+  } as unknown as StatefulSet;
+  expect(trialPod(set, "demo-nodes-11")).toEqual({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: {
+      namespace: "team",
+      name: "demo-nodes-11",
+      labels: {
+        a: "b",
+        "statefulset.kubernetes.io/pod-name": "demo-nodes-11",
+        "apps.kubernetes.io/pod-index": "11",
+        "controller-revision-hash": "r2",
+      },
+      annotations: { c: "d" },
+      ownerReferences: [{ apiVersion: "apps/v1", kind: "StatefulSet", name: "demo-nodes", uid: "s", controller: true }],
+    },
+    spec: {
+      containers: [{ name: "node" }],
+      hostname: "demo-nodes-11",
+      subdomain: "demo-nodes",
+      volumes: [
+        { name: "tmp", emptyDir: {} },
+        { name: "data", persistentVolumeClaim: { claimName: "data-demo-nodes-11" } },
+      ],
+    },
+  });
+});
+
+const container = (memory: string, cpu = "100m") => ({
+  name: "c",
+  resources: { requests: { cpu, memory }, limits: { memory } },
+});
+const exceeded = (requested: string, used: string, limited: string) =>
+  `pods "demo-nodes-2" is forbidden: exceeded quota: team, requested: ${requested}, used: ${used}, limited: ${limited}`;
+
+test.each([
+  ["as much as before", "limits.memory=1Gi", "limits.memory=3Gi", "limits.memory=3Gi", true],
+  ["more than is free then", "limits.memory=2Gi", "limits.memory=3Gi", "limits.memory=3Gi", false],
+  ["more, and there is room", "limits.memory=2Gi", "limits.memory=3Gi", "limits.memory=4096Mi", true],
+  ["a quota that was lowered since", "limits.memory=1Gi", "limits.memory=3Gi", "limits.memory=2Gi", false],
+  ["one pod of as many as may be", "pods=1", "pods=9", "pods=9", true],
+  ["two resources, of which one lacks", "memory=1Gi,pods=1", "memory=3Gi,pods=9", "memory=2Gi,pods=9", false],
+  ["processors", "requests.cpu=150m", "requests.cpu=300m", "requests.cpu=350m", true],
+  ["too many processors", "requests.cpu=151m", "requests.cpu=300m", "requests.cpu=350m", false],
+])("a pod that takes another one's place in a quota: %s", (_, requested, used, limited, fits) => {
+  expect(fitsOnceGone(exceeded(requested, used, limited), { containers: [container("1Gi")] })).toBe(fits);
+});
+
+test("of containers that run one after another the greatest counts, of others the sum", () => {
+  const fits = (spec: Parameters<typeof fitsOnceGone>[1]) =>
+    fitsOnceGone(exceeded("limits.memory=4Gi", "limits.memory=4Gi", "limits.memory=4Gi"), spec);
+  expect(fits({ containers: [container("2Gi"), container("2Gi")] })).toBe(true);
+  expect(fits({ containers: [container("2Gi")], initContainers: [container("2Gi")] })).toBe(false);
+  expect(fits({ containers: [container("1Gi")], initContainers: [container("4Gi")] })).toBe(true);
+});
+
+test("what is no quota's refusal fits never", () => {
+  const message = 'pods "p" is forbidden: violates PodSecurity "restricted:latest": runAsNonRoot != true';
+  expect(fitsOnceGone(message, { containers: [container("1Gi")] })).toBe(false);
+});

@@ -1,0 +1,116 @@
+import { expect, test } from "vitest";
+import type { NodeReply } from "../../../../../node/meta/api/manager-api.ts";
+import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
+import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { nodeSetName, UNFILLED, ZONE_LABEL } from "../../../../../operator/resources/child-names.ts";
+import { STATEFUL_SETS } from "../../../../../operator/resources/kinds.ts";
+import { hashPassword, leads, memberReply, observe, settings } from "../../../../support/cluster-observations.ts";
+
+const fresh = { clusterId: "f".repeat(32), clusterSecret: "", adminSecret: "" };
+
+/** A cluster whose StatefulSets are what the last plan made of them. Nodes are named by zone and ordinal: `a0`. */
+class Zoned {
+  featureLevel = 2;
+  hasManager = true;
+  #sets: ClusterObservation["sets"] = [];
+  readonly #members = new Map<string, NodeReply>();
+
+  /** A new cluster in which all nodes have joined. */
+  constructor(zones: string, replicas: number) {
+    this.reconcile(zones, replicas);
+    for (const { metadata, spec } of this.#sets)
+      for (let i = 0; i < (spec?.replicas ?? 0); i++) this.set(`${metadata.labels?.[ZONE_LABEL]}${i}`);
+  }
+
+  set(node: string, over: Partial<NodeReply> = {}): void {
+    const [zone = "", ordinal] = node;
+    const name = `${nodeSetName("demo", zone)}-${ordinal}`;
+    this.#members.set(node, { ...memberReply(name, { zone, replicas: 4, ...over }), id: node as NodeReply["id"] });
+  }
+
+  /** As an operator leaves them that does not know the mark. */
+  dropMarks(): void {
+    for (const { metadata } of this.#sets) Reflect.deleteProperty(metadata.annotations ?? {}, UNFILLED);
+  }
+
+  /** The sizes of the StatefulSets, with a star for the mark, and then the steps. @param zones a letter for each. */
+  reconcile(zones: string, replicas: number): string {
+    const { featureLevel } = this;
+    const manager = leads(replicas, { members: [...this.#members.values()], featureLevel });
+    const { live, ...rest } = observe(
+      { nodes: { replicas, zones: [...zones].map((name) => ({ name })) } },
+      { sets: this.#sets, ...(this.hasManager && { manager }) },
+    );
+    const observation = { ...rest, live: { ...live, status: { ...live.status, featureLevel: `${featureLevel}` } } };
+    const { children, spread } = planCluster({ observation, settings, fresh, hashPassword });
+    this.#sets = children
+      .filter(({ resource, object }) => resource === STATEFUL_SETS && object.metadata.labels?.[ZONE_LABEL])
+      .map(({ object }) => object) as unknown as ClusterObservation["sets"];
+    const sizes = this.#sets.map(
+      ({ metadata, spec }) =>
+        `${metadata.labels?.[ZONE_LABEL]}=${spec?.replicas}${metadata.annotations?.[UNFILLED] ? "*" : ""}`,
+    );
+    return [...sizes.sort(), ...(spread?.steps ?? []).map(({ kind, node }) => `${kind} ${node.id}`)].join(" ");
+  }
+}
+
+const EMPTY = { state: "draining", drainedBy: "operator", replicas: 0 } as const;
+
+test("an added zone gets its share first, and the fullest zones are drained when all of it has joined", () => {
+  const cluster = new Zoned("ab", 6);
+  expect(cluster.reconcile("abc", 6)).toBe("a=3 b=3 c=2*");
+  cluster.set("c0");
+  expect(cluster.reconcile("abc", 6)).toBe("a=3 b=3 c=2*");
+  cluster.set("c1");
+  expect(cluster.reconcile("abc", 6)).toBe("a=3 b=3 c=2 drain b2 drain a2");
+  for (const node of ["a2", "b2"]) cluster.set(node, EMPTY);
+  expect(cluster.reconcile("abc", 6)).toBe("a=2 b=2 c=2");
+});
+
+test("a zone whose nodes never come is taken back without a drain, and filled when it is added again", () => {
+  const cluster = new Zoned("a", 2);
+  expect(cluster.reconcile("ab", 2)).toBe("a=2 b=1*");
+  expect(cluster.reconcile("a", 2)).toBe("a=2 b=0*");
+  expect(cluster.reconcile("ab", 2)).toBe("a=2 b=1*");
+});
+
+test("the share follows a number that changes meanwhile", () => {
+  const cluster = new Zoned("a", 4);
+  expect(cluster.reconcile("ab", 4)).toBe("a=4 b=2*");
+  expect(cluster.reconcile("ab", 7)).toBe("a=4 b=3*");
+  cluster.set("b0");
+  expect(cluster.reconcile("ab", 2)).toBe("a=4 b=3 drain a3 drain a2 drain a1");
+});
+
+test.each([
+  ["growth gives it its share", "abc", 6, "a=2 b=2 c=2"],
+  ["it takes the place of another", "ac", 4, "a=2 b=2* c=2"],
+])("an added zone gets no more nodes where %s", (_what, zones, replicas, sets) => {
+  expect(new Zoned("ab", 4).reconcile(zones, replicas)).toBe(sets);
+});
+
+test("no node is exchanged where there are fewer nodes than zones", () => {
+  expect(new Zoned("ab", 2).reconcile("abc", 2)).toBe("a=1 b=1 c=0");
+});
+
+test("a zone that is added at feature level 1 is filled once the level has risen and a manager leads", () => {
+  const cluster = new Zoned("a", 4);
+  cluster.featureLevel = 1;
+  expect(cluster.reconcile("ab", 4)).toBe("a=4 b=0*");
+  cluster.featureLevel = 2;
+  cluster.hasManager = false;
+  expect(cluster.reconcile("ab", 4)).toBe("a=4 b=0*");
+  cluster.hasManager = true;
+  expect(cluster.reconcile("ab", 4)).toBe("a=4 b=2*");
+});
+
+test("a zone that an earlier operator has left empty stays so, until it is removed and added again", () => {
+  const cluster = new Zoned("a", 4);
+  cluster.featureLevel = 1;
+  cluster.reconcile("ab", 4);
+  cluster.dropMarks();
+  cluster.featureLevel = 2;
+  expect(cluster.reconcile("ab", 4)).toBe("a=4 b=0");
+  cluster.reconcile("a", 4);
+  expect(cluster.reconcile("ab", 4)).toBe("a=4 b=2*");
+});

@@ -1,0 +1,71 @@
+import { expect, test } from "vitest";
+import { silentLogger } from "../../../../node/base/log.ts";
+import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
+import {
+  type MachineZoneDeps,
+  MachineZoneReader,
+  REREAD_MS,
+} from "../../../../operator/controllers/pods/machine-zones.ts";
+import { ApiError } from "../../../../operator/kube/api-error.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+/** @param nodes a zone, or the HTTP status of a refusal, by the name of a Node. */
+function setUp(nodes: Record<string, string | number>, maxFeatureLevel = 3) {
+  const asked: string[] = [];
+  const addresses = ["InternalIP", "ExternalIP", "Hostname"].map((type) => ({ type, address: `the ${type}` }));
+  const get = async (_resource: unknown, { name }: { readonly name: string }) => {
+    asked.push(name);
+    const zone = nodes[name];
+    if (typeof zone === "number") throw new ApiError("refused", { status: zone, reason: "" });
+    return zone === undefined
+      ? undefined
+      : { metadata: { labels: zone ? { "topology.kubernetes.io/zone": zone } : {} }, status: { addresses } };
+  };
+  const clock = new VirtualClock();
+  const reader = new MachineZoneReader({ client: { get }, clock, logger: silentLogger } as MachineZoneDeps);
+  const observation = {
+    pods: [{ metadata: { labels: { "app.kubernetes.io/component": "node" } }, spec: { nodeName: "new" } }],
+    manager: {
+      kind: "Leads",
+      status: { maxFeatureLevel },
+      cluster: { spec: { machineZones: { old: "stored", unused: "x" } } },
+      nodes: [{ state: "active", machine: "old" }, { state: "retired", machine: "unused" }, { state: "active" }],
+    },
+  } as unknown as ClusterObservation;
+  return { asked, clock, reader, read: () => reader.read(observation, new AbortController().signal) };
+}
+
+test.each([
+  ["both are labelled", { old: "a", new: "b" }, { old: "a", new: "b" }],
+  ["a label was removed", { old: "", new: "b" }, { new: "b" }],
+  ["a Node is gone", { new: "b" }, { old: "stored", new: "b" }],
+  ["the API server fails", { old: 500, new: 500 }, { old: "stored" }],
+  ["the right is missing", { old: 403, new: 403 }, undefined],
+])("%s", async (_what, nodes, zones) => {
+  expect(await setUp(nodes).read()).toEqual(zones);
+});
+
+test("answers and refusals are reused, and a new right is noticed", async () => {
+  const nodes: Record<string, string | number> = { old: "a", new: 403 };
+  const { asked, clock, read } = setUp(nodes);
+  await read();
+  nodes.new = "b";
+  expect([await read(), asked]).toEqual([{ old: "a" }, ["new", "old"]]);
+  clock.advance(REREAD_MS);
+  expect(await read()).toEqual({ old: "a", new: "b" });
+});
+
+test("managers of 0.2.0, which would drop the zones, get none", async () => {
+  const { asked, read } = setUp({ old: "a" }, 2);
+  expect([await read(), asked]).toEqual([undefined, []]);
+});
+
+test.each([
+  ["a", ["the ExternalIP"]],
+  [403, []],
+  [500, undefined],
+])("the external addresses of a Node that answers %s", async (answer, addresses) => {
+  const { reader, read } = setUp({ new: answer });
+  await read();
+  expect(reader.externalAddresses().get("new")).toEqual(addresses);
+});

@@ -1,0 +1,87 @@
+import { expect, test } from "vitest";
+import type { Pod, StatefulSet } from "../../../../operator/controllers/core/cluster-observation.ts";
+import { findRefusal, MissingPods } from "../../../../operator/controllers/pods/pod-refusals.ts";
+import { readApiError } from "../../../../operator/kube/api-error.ts";
+import type { KubeClient } from "../../../../operator/kube/kube-client.ts";
+
+const set = {
+  metadata: { namespace: "team", name: "demo-nodes", uid: "s" },
+  spec: { replicas: 3, template: { spec: { containers: [] } } },
+} as unknown as StatefulSet;
+
+const refuse = (status: number, message: string) =>
+  readApiError({ what: "create pods team", status, body: JSON.stringify({ reason: "Forbidden", message }) });
+
+function call(refusal: Error | undefined) {
+  const asked: string[] = [];
+  const spec = { containers: [{ name: "node", resources: { limits: { memory: "1Gi" } } }] };
+  const client = {
+    create: async (_: unknown, pod: { metadata: { name: string } }, options: { isDryRun?: boolean }) => {
+      expect(options.isDryRun).toBe(true);
+      asked.push(pod.metadata.name);
+      if (refusal) throw refusal;
+      return pod;
+    },
+    get: async () => ({ metadata: {}, spec }),
+  };
+  return { asked, client: client as unknown as KubeClient, signal: new AbortController().signal };
+}
+
+const QUOTA =
+  'pods "p" is forbidden: exceeded quota: q, requested: limits.memory=1Gi, used: limits.memory=1Gi, limited: limits.memory=1Gi';
+
+test.each<[string, Error | undefined, string | undefined]>([
+  ["it would be taken", undefined, undefined],
+  ["all but its name is free", refuse(409, 'pods "demo-nodes-1" already exists'), undefined],
+  ["the operator may not ask", refuse(403, 'User "o" cannot create resource "pods" in API group ""'), undefined],
+  ["a webhook takes no dry run", refuse(400, 'admission webhook "w" does not support dry run'), undefined],
+  [
+    "Pod Security",
+    refuse(403, 'pods "p" is forbidden: violates PodSecurity "restricted"'),
+    'pods "p" is forbidden: violates PodSecurity "restricted"',
+  ],
+  ["a quota", refuse(403, QUOTA), QUOTA],
+])("%s", async (_, refusal, words) => {
+  expect(await findRefusal({ set, name: "demo-nodes-1" }, call(refusal))).toBe(words);
+});
+
+test("a quota that is full only by the pod that leaves is no obstacle", async () => {
+  const leaving = { metadata: { namespace: "team", name: "demo-nodes-1", uid: "p" } };
+  expect(await findRefusal({ set, name: "demo-nodes-1", leaving }, call(refuse(403, QUOTA)))).toBeUndefined();
+});
+
+test("an API server that is away or busy is no word about the pod, a webhook that is away is", async () => {
+  const webhook = 'failed calling webhook "w": no endpoints available';
+  expect(await findRefusal({ set, name: "demo-nodes-1" }, call(refuse(500, webhook)))).toBe(webhook);
+  const busy = refuse(429, "too many requests");
+  await expect(findRefusal({ set, name: "demo-nodes-1" }, call(busy))).rejects.toThrow("too many requests");
+  await expect(findRefusal({ set, name: "demo-nodes-1" }, call(new Error("away")))).rejects.toThrow("away");
+});
+
+test("the same trouble with a webhook has the same words: others are written to the status, which is looked at again", async () => {
+  const wordsOf = (source: string) => {
+    const reason = `failed calling webhook "w": read tcp ${source}->10.96.0.1:443: read: connection reset by peer`;
+    return findRefusal({ set, name: "demo-nodes-1" }, call(refuse(500, reason)));
+  };
+  expect(await wordsOf("10.0.0.1:40001")).toBe(await wordsOf("10.0.0.1:40002"));
+  expect(await wordsOf("[fd00::1]:40001")).toBe(await wordsOf("[fd00::1]:40002"));
+  expect(await wordsOf("10.0.0.1:40001")).toContain("read tcp 10.0.0.1->10.96.0.1:443: read");
+});
+
+test("of a pod that is missing for ten seconds the words are known, and not asked for before", async () => {
+  const missing = new MissingPods();
+  const pod = (name: string, more = {}): Pod =>
+    ({ metadata: { name, ownerReferences: [{ uid: "s" }], ...more } }) as Pod;
+  const two = [pod("demo-nodes-0"), pod("demo-nodes-2")];
+  const asking = call(refuse(403, QUOTA));
+  const explain = (nowMs: number, pods: readonly Pod[]) =>
+    missing.explain("team/demo", { sets: [set], pods, nowMs }, asking);
+  expect(await explain(0, two)).toEqual(new Map());
+  expect(await explain(9999, two)).toEqual(new Map());
+  expect(asking.asked).toEqual([]);
+  expect(await explain(10_000, two)).toEqual(new Map([["demo-nodes", QUOTA]]));
+  expect(asking.asked).toEqual(["demo-nodes-1"]);
+  expect(await explain(11_000, [...two, pod("demo-nodes-1", { deletionTimestamp: "x" })])).toEqual(new Map());
+  expect(await explain(12_000, two)).toEqual(new Map());
+  missing.forget("team/demo");
+});

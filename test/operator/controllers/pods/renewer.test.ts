@@ -1,0 +1,160 @@
+import { expect, test } from "vitest";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import { clusterSpec } from "../../../../operator/api/v1alpha1/pika-cluster.ts";
+import type { Unfinished } from "../../../../operator/controllers/core/task.ts";
+import { findHold, type RenewCall, renewPod } from "../../../../operator/controllers/pods/renewer.ts";
+import { ApiError } from "../../../../operator/kube/api-error.ts";
+import type { Resource } from "../../../../operator/kube/core/api-object.ts";
+
+const pod = { metadata: { namespace: "team", name: "demo-nodes-1", uid: "p" } };
+const blocker = { table: "t", slot: 3, reason: "it is the only replica" };
+
+interface Scene {
+  readonly isSafe: boolean;
+  readonly allowInterruption: boolean;
+  readonly isLeading?: boolean;
+  readonly refusal?: Error;
+  /** Instead of an answer of the managers. */
+  readonly silence?: Error;
+  /** What the API server says that the PikaCluster is. */
+  readonly generation?: number;
+  /** And what it says that the pod is. */
+  readonly found?: object | undefined;
+}
+
+function open(scene: Scene) {
+  const { isSafe, allowInterruption, isLeading = true, refusal, silence, generation = 2 } = scene;
+  const found = "found" in scene ? scene.found : pod;
+  const evicted: string[] = [];
+  const told: string[] = [];
+  const call = {
+    runtime: {
+      isLeading,
+      client: {
+        get: async ({ kind }: Resource) => (kind === "Pod" ? found : { metadata: { uid: "c", generation } }),
+        evict: async (_pods: unknown, _pod: unknown, { isDryRun }: { isDryRun: boolean }) => {
+          if (refusal) throw refusal;
+          if (!isDryRun) evicted.push(pod.metadata.name);
+          return true;
+        },
+      },
+      events: { record: ({ message }: { message: string }) => told.push(message) },
+    },
+    port: {
+      restartSafety: async () => {
+        if (silence) throw silence;
+        return { isSafe, blockers: isSafe ? [] : [blocker], blockerCount: isSafe ? 0 : 1 };
+      },
+    },
+    cluster: { metadata: { name: "demo", uid: "c", generation: 2 } },
+    spec: clusterSpec.parse({ nodes: {}, update: { allowInterruption } }),
+    signal: new AbortController().signal,
+  };
+  return { call: call as unknown as RenewCall, evicted, told };
+}
+
+const reasonOf = (held: Unfinished | undefined) => (held?.kind === "Retry" ? held.reason : undefined);
+
+async function renew(scene: Scene, isBroken = false) {
+  const { call, evicted, told } = open(scene);
+  const step = { pod, role: "node", isBroken } as const;
+  const asked = reasonOf(await findHold(step, call));
+  expect([evicted, told]).toEqual([[], []]);
+  const reason = reasonOf(await renewPod(step, call));
+  // What may not go is known before anything is opened for it.
+  if (reason === "RestartUnsafe" || reason === "EvictionBlocked") expect(asked).toBe(reason);
+  return { evicted: evicted.length, reason, told: told.join() };
+}
+
+test("a node goes where its slots have another replica, or where they may be interrupted, which is told", async () => {
+  expect(await renew({ isSafe: true, allowInterruption: false })).toMatchObject({ evicted: 1, reason: undefined });
+  expect(await renew({ isSafe: false, allowInterruption: false })).toMatchObject({
+    evicted: 0,
+    reason: "RestartUnsafe",
+  });
+  const interrupted = await renew({ isSafe: false, allowInterruption: true });
+  expect(interrupted).toMatchObject({ evicted: 1, told: expect.stringContaining("1 slots") });
+  expect(await renew({ isSafe: false, allowInterruption: false }, true)).toMatchObject({ evicted: 1 });
+});
+
+test("no node goes while no manager knows whether it may, also where interruptions are allowed", async () => {
+  for (const code of ["ManagerSettling", "NoLeader", "ManagerUnavailable"]) {
+    const silence = new OperatingError(code, "just elected");
+    const held = await renew({ isSafe: false, allowInterruption: true, silence });
+    expect(held).toMatchObject({ evicted: 0, reason: "Updating" });
+  }
+  const unknown = new OperatingError("NotFound", "there is no node demo-nodes-1");
+  expect(await renew({ isSafe: false, allowInterruption: false, silence: unknown })).toMatchObject({ evicted: 1 });
+  const silence = new OperatingError("ManagerUnproven", "who is that?");
+  await expect(renew({ isSafe: true, allowInterruption: true, silence })).rejects.toThrow("who is that?");
+});
+
+test("nothing is evicted without the Lease, and a budget that refuses is waited for", async () => {
+  expect(await renew({ isSafe: true, allowInterruption: true, isLeading: false })).toMatchObject({ evicted: 0 });
+  const refusal = new ApiError("budget", { status: 429, reason: "TooManyRequests" });
+  expect(await renew({ isSafe: true, allowInterruption: true, refusal })).toMatchObject({ reason: "EvictionBlocked" });
+});
+
+test("a wait for the cluster's own budget is a step of the update, and any other refusal blocks it", async () => {
+  const judge = async (words: string, hasBudget: boolean): Promise<string | undefined> => {
+    const refusal = new ApiError(words, { status: 429, reason: "TooManyRequests" });
+    const { call } = open({ isSafe: true, allowInterruption: true, refusal });
+    return reasonOf(await findHold({ pod, role: "node", isBroken: false, hasBudget }, call));
+  };
+  const budget = "Cannot evict pod as it would violate the pod's disruption budget.";
+  expect(await judge(budget, true)).toBe("Updating");
+  expect(await judge(budget, false)).toBe("EvictionBlocked");
+  expect(await judge('admission webhook "w" denied the request', true)).toBe("EvictionBlocked");
+});
+
+test.each([
+  ["two budgets for one pod", 500, "This pod has more than one PodDisruptionBudget", "EvictionBlocked"],
+  ["a webhook that denies it", 403, 'admission webhook "w" denied the request', "EvictionBlocked"],
+  ["no right to", 403, 'User "u" cannot create resource "pods/eviction"', "Forbidden"],
+])("a pod stays for %s, in the words of the API server", async (_, status, words, reason) => {
+  const scene = { isSafe: true, allowInterruption: true, refusal: new ApiError(words, { status, reason: "" }) };
+  expect(await renew(scene)).toMatchObject({ evicted: 0, reason });
+  const held = await findHold({ pod, role: "node", isBroken: false }, open(scene).call);
+  expect(held).toMatchObject({ reason, message: expect.stringContaining(words) });
+});
+
+test("a pod stays where a quota would refuse its successor, and is not evicted first", async () => {
+  const { call, evicted } = open({ isSafe: true, allowInterruption: true });
+  const words =
+    "exceeded quota: team, requested: limits.memory=9Gi, used: limits.memory=1Gi, limited: limits.memory=4Gi";
+  const create = async () => {
+    throw new ApiError(words, { status: 403, reason: "Forbidden" });
+  };
+  const get = async () => ({ ...pod, spec: { containers: [] } });
+  const client = { ...call.runtime.client, create, get };
+  const set = { metadata: { namespace: "team", name: "demo-nodes" } };
+  const asking = { ...call, runtime: { ...call.runtime, client } } as unknown as RenewCall;
+  const held = await findHold({ pod, role: "node", isBroken: false, set }, asking);
+  expect(held).toMatchObject({ reason: "PodsRefused", message: expect.stringContaining(words) });
+  expect(evicted).toEqual([]);
+});
+
+test("what cannot be found out of a pod holds it, and is no failure of all else that is planned", async () => {
+  const unsaid = { silence: new OperatingError("ManagerUnproven", "who is that?") };
+  for (const trouble of [unsaid, { refusal: new OperatingError("ApiUnreachable", "no answer") }]) {
+    const { call } = open({ isSafe: true, allowInterruption: true, ...trouble });
+    expect(await findHold({ pod, role: "node", isBroken: false }, call)).toMatchObject({ reason: "Failed" });
+  }
+});
+
+test("nothing is evicted for what was wanted once", async () => {
+  const held = await renew({ isSafe: true, allowInterruption: true, generation: 3 });
+  expect(held).toMatchObject({ evicted: 0, reason: "Updating" });
+});
+
+test.each([
+  ["gone", undefined],
+  ["gone, and another one has its name", { metadata: { ...pod.metadata, uid: "q" } }],
+  ["ending", { metadata: { ...pod.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
+])("a pod that is %s is not evicted: the budget would take its successor for leaving", async (_, found) => {
+  expect(await renew({ isSafe: true, allowInterruption: true, found })).toEqual({
+    evicted: 0,
+    reason: undefined,
+    told: "",
+  });
+});

@@ -1,0 +1,94 @@
+import { describe, expect, test } from "vitest";
+import { newsOfCluster, newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
+import type { Condition } from "../../../../../operator/kube/core/status-change.ts";
+
+const is = (type: string, status: Condition["status"], reason: string): Condition => ({
+  type,
+  status,
+  reason,
+  message: `${reason}, in words`,
+});
+const ready = (reason = "Ready") => is("Ready", "True", reason);
+const waits = (reason: string, type = "Reconciling") => [is("Ready", "False", reason), is(type, "True", reason)];
+const starts = (reason: string) => [is("Ready", "Unknown", reason), is("Reconciling", "True", reason)];
+const status = (...conditions: Condition[]) => ({ clusterID: "c1", conditions });
+const told = (news: readonly { type: string; reason: string; message: string }[]) =>
+  news.map(({ type, reason, message }) => `${type} ${reason}: ${message}`);
+
+describe("progress", () => {
+  test.each<[string, Condition[] | undefined, Condition[], string[]]>([
+    ["begins: no news", undefined, starts("Creating"), []],
+    [
+      "is refused from the start",
+      undefined,
+      waits("NotSupported", "Stalled"),
+      ["Warning NotSupported: NotSupported, in words"],
+    ],
+    ["is the same: no news", starts("Creating"), starts("Creating"), []],
+    [
+      "waits for something else",
+      starts("Creating"),
+      starts("WaitingForNodes"),
+      ["Normal WaitingForNodes: WaitingForNodes, in words"],
+    ],
+    ["is ready", starts("WaitingForNodes"), [ready()], ["Normal Ready: Ready, in words"]],
+    [
+      "is ready no more",
+      [ready()],
+      waits("SlotsWithoutLeader"),
+      ["Normal SlotsWithoutLeader: SlotsWithoutLeader, in words"],
+    ],
+    [
+      "is stalled by something else",
+      waits("DrainBlocked"),
+      waits("InvalidSpec", "Stalled"),
+      ["Warning InvalidSpec: InvalidSpec, in words"],
+    ],
+    [
+      "heals",
+      waits("ImagePullFailed", "Stalled"),
+      [ready()],
+      ["Normal Healed: ImagePullFailed is over: Ready, in words"],
+    ],
+    ["is suspended", [ready()], [ready("Suspended")], ["Normal Suspended: Suspended, in words"]],
+  ])("%s", (_, before, after, expected) => {
+    expect(told(newsOfTable(before && { conditions: before }, { conditions: after }))).toEqual(expected);
+  });
+});
+
+describe("of a cluster", () => {
+  test("its creation is told with its identity, once", () => {
+    expect(told(newsOfCluster(undefined, status(...starts("Creating"))))).toEqual([
+      "Normal Created: created the cluster c1",
+    ]);
+    expect(newsOfCluster(status(...starts("Creating")), status(...starts("Creating")))).toEqual([]);
+  });
+
+  test("an update is told when it begins and when it is done, an edit of live options as what it is", () => {
+    const rolling = is("Updating", "True", "RollingUpdate");
+    const begun = newsOfCluster(status(ready()), status(...waits("Updating"), rolling));
+    expect(told(begun)).toEqual([
+      "Normal RollingUpdate: RollingUpdate, in words",
+      "Normal Updating: Updating, in words",
+    ]);
+    const further = { ...rolling, message: "two left" };
+    expect(newsOfCluster(status(...waits("Updating"), rolling), status(...waits("Updating"), further))).toEqual([]);
+    const done = newsOfCluster(status(...waits("Updating"), rolling), status(ready()));
+    expect(told(done)).toEqual(["Normal Updated: all pods match the spec", "Normal Ready: Ready, in words"]);
+    const applying = is("Updating", "True", "ApplyingOptions");
+    expect(told(newsOfCluster(status(ready(), applying), status(ready())))).toEqual([
+      "Normal OptionsApplied: all nodes use the current options",
+    ]);
+  });
+
+  test("new numbers of nodes and new passwords are events", () => {
+    const nodes = (current: number) => ({ ...status(ready()), nodes: { current } });
+    expect(told(newsOfCluster(nodes(3), nodes(5)))).toEqual(["Normal Scaled: 3 → 5 nodes"]);
+    expect(newsOfCluster(nodes(0), nodes(3))).toEqual([]);
+    const credentials = (word: "True" | "False") => status(ready(), is("CredentialsApplied", word, "Any"));
+    expect(told(newsOfCluster(credentials("False"), credentials("True")))).toEqual([
+      "Normal CredentialsApplied: all nodes use the current passwords",
+    ]);
+    expect(newsOfCluster(status(ready()), credentials("True"))).toEqual([]);
+  });
+});

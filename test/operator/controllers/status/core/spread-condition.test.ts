@@ -1,0 +1,84 @@
+import { expect, test } from "vitest";
+import type { ReplicaSpread } from "../../../../../node/meta/api/machines-api.ts";
+import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
+import { healthOfCluster } from "../../../../../operator/controllers/core/health/health.ts";
+import { newsOfCluster } from "../../../../../operator/controllers/status/core/news.ts";
+import { spreadConditions } from "../../../../../operator/controllers/status/core/spread-condition.ts";
+import {
+  CLUSTER_ID,
+  hashPassword,
+  leads,
+  observe,
+  readyPods,
+  settings,
+} from "../../../../support/cluster-observations.ts";
+
+const fresh = { clusterId: CLUSTER_ID, clusterSecret: "cw==", adminSecret: "YQ==" };
+const conditionsOf = (spread?: ReplicaSpread) => {
+  const observation = observe({}, { manager: leads(3, { spread }) });
+  return spreadConditions(observation, healthOfCluster(observation));
+};
+const shared = (table: string, slots = 1) => ({ reason: "SharedMachine", table, slots, text: `table ${table}` });
+
+test.each([
+  [0, "AcrossMachines", "rbac.readNodes"],
+  [1, "AcrossMachines", "only one known zone"],
+  [2, "AcrossZones", "several zones"],
+])("with %i known zones, replicas that are apart are %s", (zones, reason, text) => {
+  expect(conditionsOf({ machines: 3, zones, colocations: [] })).toMatchObject([
+    { status: "True", reason, message: expect.stringContaining(text) },
+  ]);
+});
+
+test("a machine with a majority of the nodes is named, although the replicas are apart", () => {
+  expect(conditionsOf({ machines: 2, zones: 2, majorityMachine: "m1", colocations: [] })).toMatchObject([
+    { status: "False", reason: "MajorityOnOneMachine", message: expect.stringContaining("m1") },
+  ]);
+});
+
+test("so is such a zone", () => {
+  expect(conditionsOf({ machines: 3, zones: 2, majorityZone: "a", colocations: [] })).toMatchObject([
+    {
+      status: "False",
+      reason: "MajorityInOneZone",
+      message: expect.stringMatching(/^the zone a .*three or more zones/),
+    },
+  ]);
+});
+
+test("there is no condition while no node reports a machine", () => {
+  expect(conditionsOf()).toEqual([]);
+});
+
+test("shared machines give one warning, and a message that each move leaves alone", () => {
+  const [first, later] = [8, 7].map((slots) => ({
+    conditions: conditionsOf({
+      machines: 3,
+      zones: 0,
+      colocations: [..."abcdefghi"].map((name) => shared(name, slots)),
+    }),
+  }));
+  expect(first?.conditions).toMatchObject([
+    { status: "False", message: expect.stringMatching(/table h\n`kubectl pika status` lists 1 more/) },
+  ]);
+  expect(later).toEqual(first);
+  expect(newsOfCluster({}, first ?? {})).toMatchObject([{ type: "Warning", reason: "SharedMachine" }]);
+  expect(newsOfCluster(first, later ?? {})).toEqual([]);
+});
+
+test.each([
+  ["0.2.0", false],
+  ["0.3.0", true],
+])("pods of a cluster at %s get their machine: %s", (version, isTold) => {
+  const observation = observe({ version }, { manager: leads(3), pods: readyPods("manager", 3) });
+  const { children } = planCluster({
+    observation,
+    settings: { ...settings, programVersion: "0.3.0" },
+    fresh,
+    hashPassword,
+  });
+  const nodes = children.find(
+    ({ resource, object }) => resource.kind === "StatefulSet" && object.metadata.name === "demo-nodes",
+  );
+  expect(JSON.stringify(nodes).includes('"spec.nodeName"')).toBe(isTold);
+});

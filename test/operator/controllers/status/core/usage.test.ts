@@ -1,0 +1,122 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { NodeReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
+import {
+  diskBytesOf,
+  settleUsage,
+  sizeText,
+  tableUsageOf,
+  type Usage,
+} from "../../../../../operator/controllers/status/core/usage.ts";
+import { NOW_MS } from "../../../../support/cluster-observations.ts";
+
+/** To two digits, as a status tells it the first time. */
+const roundUsage = (keys: number) => settleUsage(undefined, { keys }, NOW_MS)?.values.keys ?? Number.NaN;
+
+test.each([
+  [0, 0],
+  [7, 7],
+  [99, 99],
+  [100, 100],
+  [104, 100],
+  [105, 110],
+  [994, 990],
+  [995, 1000],
+  [123_456_789, 120_000_000],
+  [1_950_000_000_000, 2_000_000_000_000],
+])("%d is told as %d", (exact, told) => {
+  expect(roundUsage(exact)).toBe(told);
+});
+
+test("what is told is within a twentieth of the truth, and told again it is the same", () => {
+  fc.assert(
+    fc.property(fc.maxSafeNat(), (exact) => {
+      const told = roundUsage(exact);
+      expect(Math.abs(told - exact)).toBeLessThanOrEqual(exact / 20);
+      expect(roundUsage(told)).toBe(told);
+    }),
+  );
+});
+
+const MINUTE = 60_000;
+const at = (keys: number, minutesAgo: number): Usage<{ keys: number }> => ({
+  values: { keys },
+  time: `${new Date(NOW_MS - minutesAgo * MINUTE).toISOString().slice(0, 19)}Z`,
+});
+
+test.each<[string, ReturnType<typeof at> | undefined, number | undefined, number | undefined]>([
+  ["the first time it is told at once", undefined, 123, 120],
+  ["nothing known, nothing told", undefined, undefined, undefined],
+  ["a change waits for twenty seconds", at(120, 0.3), 999, 120],
+  ["and is told then", at(120, 0.34), 999, 1000],
+  ["around the middle of two steps it is no news", at(120, 60), 114.5, 120],
+  ["beyond that it is", at(120, 60), 114, 110],
+  ["the first data are told at once", at(0, 0.1), 999, 1000],
+  ["that they are gone is not", at(999, 0.1), 0, 999],
+  ["what rounds to the same is no change", at(120, 60), 123, 120],
+  ["while nobody can say, the last word stays", at(120, 60), undefined, 120],
+  ["of a clock that was ahead nothing is waited for", at(120, -60), 999, 1000],
+])("%s", (_, before, keys, told) => {
+  const next = settleUsage(before, keys === undefined ? undefined : { keys }, NOW_MS);
+  expect(next?.values.keys).toBe(told);
+  if (before && told === before.values.keys) expect(next).toBe(before);
+  else expect(next?.time).toBe(told === undefined ? undefined : "2026-01-02T03:05:00Z");
+});
+
+test("bytes are reported as soon as keys are", () => {
+  const told = (minutesAgo: number, keys: number) => {
+    const before = { ...at(120, minutesAgo), values: { keys: 120, bytes: 5000 } };
+    return settleUsage(before, { keys, bytes: 9000 }, NOW_MS)?.values;
+  };
+  expect(told(0.3, 120)).toEqual({ keys: 120, bytes: 5000 });
+  expect(told(0.34, 120)).toEqual({ keys: 120, bytes: 9000 });
+  expect(told(0.5, 200)).toEqual({ keys: 200, bytes: 9000 });
+});
+
+test("under any load a status changes at most every twenty seconds, first data aside", () => {
+  const load = fc.array(fc.tuple(fc.nat(MINUTE / 10), fc.oneof(fc.constant(0), fc.nat(1_000_000))), {
+    minLength: 50,
+    maxLength: 200,
+  });
+  fc.assert(
+    fc.property(load, (steps) => {
+      let nowMs = NOW_MS;
+      let known: Usage<{ keys: number }> | undefined;
+      // Times are told in whole seconds.
+      let changedMs = Number.NEGATIVE_INFINITY;
+      for (const [passedMs, keys] of steps) {
+        nowMs += passedMs;
+        const next = settleUsage(known, { keys }, nowMs);
+        if (next !== known) {
+          if (known?.values.keys !== 0) expect(nowMs - changedMs).toBeGreaterThanOrEqual(MINUTE / 3 - 1000);
+          changedMs = nowMs;
+        }
+        known = next;
+      }
+    }),
+  );
+});
+
+const node = (over: object) => ({ state: "active", leads: 1, load: { diskBytes: 5 }, ...over }) as unknown as NodeReply;
+
+test("the disks' use is known when every member has measured its own", () => {
+  expect(diskBytesOf([node({}), node({ load: { diskBytes: 7 } })])).toBe(12);
+  expect(diskBytesOf([node({}), node({ state: "retired", load: null })])).toBe(5);
+  expect(diskBytesOf([node({}), node({ load: null })])).toBeUndefined();
+  expect(diskBytesOf([node({}), node({ load: { diskBytes: 0 } })])).toBeUndefined();
+  expect(diskBytesOf([])).toBeUndefined();
+});
+
+test("a table's are known when every leader has told its own", () => {
+  const table = (withLeader: number) =>
+    ({ keys: 3, bytes: 4, slots: { withLeader, total: 8 } }) as unknown as TableReply;
+  expect(tableUsageOf(table(8), [node({})])).toEqual({ keys: 3, bytes: 4 });
+  expect(tableUsageOf(table(7), [node({})])).toBeUndefined();
+  expect(tableUsageOf(table(8), [node({ load: null })])).toBeUndefined();
+  expect(tableUsageOf(table(8), [node({ load: null, leads: 0 })])).toEqual({ keys: 3, bytes: 4 });
+  expect(tableUsageOf(undefined, [node({})])).toBeUndefined();
+});
+
+test("a size is one short word", () => {
+  expect([0, 940, 12_000, 1_200_000_000, 3e12].map(sizeText)).toEqual(["0B", "940B", "11.7KiB", "1.1GiB", "2.7TiB"]);
+});

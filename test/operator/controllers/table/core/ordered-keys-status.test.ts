@@ -1,0 +1,131 @@
+/** Ordered keys and ranges in the plan, the status and the events of a PikaTable. */
+
+import { expect, test } from "vitest";
+import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
+import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
+import { newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
+import { reportOrphans } from "../../../../../operator/controllers/status/core/orphaned-tables.ts";
+import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
+import type {
+  TableObservation,
+  TableStatus,
+} from "../../../../../operator/controllers/table/core/table-observation.ts";
+import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/cluster-observations.ts";
+import { tableStatusOf } from "../../../../support/reconciles.ts";
+
+const ORDERED = { orderedKeys: true };
+const RANGES = { distribution: "Range", splitKeys: ["g", "n"] };
+
+interface Scene {
+  readonly known?: TableReply | undefined;
+  readonly status?: TableStatus;
+  readonly level?: number;
+}
+
+function see(spec: object, { known, status = {}, level = 3 }: Scene = {}): TableObservation {
+  const metadata = { namespace: "team", name: "orders", uid: "uid", generation: 2 };
+  const live = { metadata, spec: { clusterRef: { name: "demo" }, ...spec }, status };
+  return {
+    live,
+    spec: tableSpec.parse(live.spec),
+    cluster: { ...observe({ nodes: {} }).live, status: { clusterID: CLUSTER_ID, featureLevel: `${level}` } },
+    siblings: [live],
+    password: undefined,
+    manager: {
+      kind: "Leads",
+      status: leads(3).status,
+      clusterId: CLUSTER_ID,
+      tables: known ? [known] : [],
+      nodes: [],
+      acceptedLevel: level,
+    },
+    clusterDomain: "cluster.local",
+    nowMs: NOW_MS,
+  };
+}
+
+const plan = (observation: TableObservation) => planTable(observation, hashPassword);
+const statusOf = (observation: TableObservation) => tableStatusOf(observation, plan(observation));
+const conditionOf = ({ conditions }: TableStatus, type: string) => conditions?.find((one) => one.type === type);
+
+/** What the managers say once they have the spec. */
+function store(spec: object, percent?: number): TableReply {
+  const { desired } = plan(see(spec));
+  const total = desired?.spec.slots;
+  const slots = { total, withLeader: total, underReplicated: 0, lost: 0 };
+  const index = percent !== undefined && { orderedKeys: { isReady: percent === 100, percent } };
+  const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, notes: [] };
+  return { ...rest, ...desired, ...index } as unknown as TableReply;
+}
+
+test("a Range table is sent with its real slots, and comes to rest", () => {
+  expect(plan(see(RANGES)).desired?.spec).toMatchObject({ slots: 3, orderedKeys: true, splitKeys: ["g", "n"] });
+  const settled = see({ ...RANGES, slots: 8 }, { known: store(RANGES, 100) });
+  expect(plan(settled)).toMatchObject({ desired: undefined, unfinished: undefined });
+  expect(statusOf(settled)).toMatchObject({ distribution: "Range", slots: { summary: "3/3" } });
+});
+
+test.each([
+  ["distribution", RANGES],
+  ["orderedKeys", ORDERED],
+])("%s is not sent to managers of 0.2.0, which would drop it", (field, spec) => {
+  const { desired, unfinished } = plan(see(spec, { level: 2 }));
+  expect([desired, unfinished?.message]).toEqual([undefined, expect.stringMatching(`^spec.${field} .*level 3`)]);
+  expect(plan(see({ orderedKeys: false }, { level: 2 })).desired).toEqual(plan(see({})).desired);
+});
+
+test.each([
+  [
+    { slots: 2 },
+    { ...RANGES, splitKeys: ["g"] },
+    /^spec.distribution: the existing table orders has distribution Hash/,
+  ],
+  [{ ...RANGES, splitKeys: ["g"] }, { slots: 2 }, /^spec.distribution: .* has distribution Range/],
+  [RANGES, { ...RANGES, splitKeys: ["g", "m"] }, /^spec.splitKeys: .* at splitKeys\[1\].*spec.restore/],
+])("an existing table with other ranges is not adopted: %#", (has, wants, message) => {
+  expect(plan(see(wants, { known: { ...store(has), owner: "former" } }))).toMatchObject({
+    desired: undefined,
+    unfinished: { kind: "Fail", reason: "Immutable", message: expect.stringMatching(message) },
+  });
+});
+
+test("an orphaned table's condition has the fields that adopt it", () => {
+  const describe = (spec: object) =>
+    reportOrphans({ ...observe({ nodes: {} }), orphanedTables: [store(spec)] }).conditions[0]?.message;
+  expect(describe(RANGES)).toContain('{tableName: orders, distribution: Range, splitKeys: ["g","n"]}');
+  expect(describe(ORDERED)).toContain("{tableName: orders, slots: 64, orderedKeys: true}");
+  expect(describe({ ...RANGES, splitKeys: ["g".repeat(200)] })).toContain("status --table orders -o json");
+});
+
+test("a build has a percentage, a condition and two events, and the table stays Ready", () => {
+  let status = statusOf(see({}, { known: store({}) }));
+  const step = (percent: number | undefined) => {
+    const [before, spec] = [status, percent === undefined ? {} : ORDERED];
+    status = statusOf(see(spec, { known: store(spec, percent), status }));
+    expect([conditionOf(status, "Ready")?.status, status.orderedKeys?.percent]).toEqual(["True", percent]);
+    const { status: holds = "-", reason = "-" } = conditionOf(status, "OrderedKeysReady") ?? {};
+    return [holds, reason, ...newsOfTable(before, status).map((news) => `event ${news.reason}`)].join(" ");
+  };
+  expect([0, 60, 100, 50, 100, undefined, undefined].map(step)).toEqual([
+    "False IndexBuilding event IndexBuilding",
+    "False IndexBuilding",
+    "True IndexComplete event IndexComplete",
+    "False IndexUnconfirmed",
+    "True IndexComplete",
+    "- - event IndexRemoved",
+    "- -",
+  ]);
+});
+
+test("while no manager answers, the last report stays", () => {
+  const status = statusOf(see(RANGES, { known: store(RANGES, 40) }));
+  const away = statusOf({ ...see(RANGES, { status }), manager: { kind: "Away", message: "down" } });
+  expect(away).toMatchObject({ distribution: "Range", orderedKeys: { percent: 40 } });
+  expect(conditionOf(away, "OrderedKeysReady")).toEqual(conditionOf(status, "OrderedKeysReady"));
+});
+
+test("a build that waits for disk space says so", () => {
+  const orderedKeys = { isReady: false, percent: 5, readyReplicas: 0, replicas: 2, fullNodes: ["demo-nodes-1"] };
+  const status = statusOf(see(ORDERED, { known: { ...store(ORDERED), orderedKeys } }));
+  expect(conditionOf(status, "OrderedKeysReady")?.message).toContain("waits for disk space on demo-nodes-1");
+});

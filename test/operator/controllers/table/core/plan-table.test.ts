@@ -1,0 +1,468 @@
+import { expect, test } from "vitest";
+import type { NodeReply, StatusReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
+import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
+import { newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
+import { listBindings } from "../../../../../operator/controllers/table/core/plan-binding.ts";
+import { acceptedLevelOf, planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
+import type { LiveTable, TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
+import { reportTable } from "../../../../../operator/controllers/table/core/table-status.ts";
+import { withTransitionTimes } from "../../../../../operator/kube/core/status-change.ts";
+import {
+  base64,
+  CLUSTER_ID,
+  hashPassword,
+  leads,
+  memberReply,
+  NOW_MS,
+  observe,
+} from "../../../../support/cluster-observations.ts";
+import { tableStatusOf } from "../../../../support/reconciles.ts";
+
+const live = (name: string, spec: object, created = "2026-01-01T00:00:00Z"): LiveTable => ({
+  metadata: { namespace: "team", name, uid: `uid-${name}`, generation: 2, creationTimestamp: created },
+  spec: { clusterRef: { name: "demo" }, ...spec },
+});
+
+function observeTable(spec: object = {}, over: Partial<TableObservation> = {}): TableObservation {
+  const table = live("orders", spec);
+  return {
+    live: table,
+    spec: tableSpec.parse(table.spec),
+    cluster: observe({ nodes: { replicas: 3 } }).live,
+    siblings: [table],
+    password: undefined,
+    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [], nodes: [] },
+    clusterDomain: "cluster.local",
+    nowMs: NOW_MS,
+    ...over,
+  };
+}
+
+const plan = (observation: TableObservation) => planTable(observation, hashPassword);
+const findBindingFault = (observation: TableObservation) => listBindings(observation, plan(observation))[0]?.fault;
+
+test.each<[string, object, Partial<TableObservation>, string, string]>([
+  [
+    "two nodes for a consistent table",
+    { consistency: "Consistent" },
+    { cluster: observe({ nodes: { replicas: 2 } }).live },
+    "Wait",
+    "InsufficientCapacity",
+  ],
+  ["a quota of nothing", { quota: { maxBytes: "0" } }, {}, "Fail", "InvalidSpec"],
+  ["no cluster", {}, { cluster: undefined }, "Wait", "ClusterNotFound"],
+  ["no Secret", { passwordSecretRef: { name: "s", key: "k" } }, {}, "Wait", "SecretNotFound"],
+  [
+    "an empty key",
+    { passwordSecretRef: { name: "s", key: "k" } },
+    { password: { other: "" } },
+    "Wait",
+    "SecretNotFound",
+  ],
+  [
+    "a line break that echo made",
+    { passwordSecretRef: { name: "s", key: "k" } },
+    { password: { k: base64("p\n") } },
+    "Wait",
+    "SecretInvalid",
+  ],
+  [
+    "bytes that are no text",
+    { passwordSecretRef: { name: "s", key: "k" } },
+    { password: { k: Buffer.from([0xff, 0xfe]).toString("base64") } },
+    "Wait",
+    "SecretInvalid",
+  ],
+  ["more replicas than nodes", { replicas: 4 }, {}, "Wait", "InsufficientCapacity"],
+  [
+    "no node for a follower",
+    { minInSyncReplicas: 1 },
+    { cluster: observe({ nodes: { replicas: 1 } }).live },
+    "Wait",
+    "InsufficientCapacity",
+  ],
+  ["level 1", { minInSyncReplicas: 1 }, {}, "Wait", "WaitingForFeatureLevel"],
+  [
+    "the cluster's desired state",
+    {},
+    {
+      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, isUntold: true, tables: [], nodes: [] },
+    },
+    "Retry",
+    "Applying",
+  ],
+  ["no manager", {}, { manager: { kind: "Away", message: "m" } }, "Retry", "ManagerUnavailable"],
+  [
+    "an older one",
+    { tableName: "t" },
+    { siblings: [live("first", { tableName: "t" }, "2025-01-01T00:00:00Z")] },
+    "Fail",
+    "Conflict",
+  ],
+])("what is in the way: %s", (_, spec, over, kind, reason) => {
+  expect(plan(observeTable(spec, over)).unfinished).toMatchObject({ kind, reason });
+  expect(plan(observeTable(spec, over)).desired).toBeUndefined();
+});
+
+test("what is awaited is stalled after the cluster's deadline, from the last edit on", () => {
+  const typesAfter = (progressDeadlineSeconds: number, observedGeneration = 2, lastSyncMs = 0) => {
+    const observation = observeTable(
+      { replicas: 4 },
+      {
+        cluster: observe({ nodes: { replicas: 3 }, progressDeadlineSeconds }).live,
+        manager: {
+          kind: "Leads",
+          status: leads(3).status,
+          clusterId: CLUSTER_ID,
+          tables: [],
+          nodes: [memberReply("demo-nodes-0", { lastSyncMs })],
+        },
+      },
+    );
+    const why = { status: "True", reason: "r", message: "m" } as const;
+    const since = { ...why, observedGeneration, lastTransitionTime: "2026-01-02T03:04:00Z" };
+    const live = { ...observation.live, status: { conditions: [{ type: "Reconciling", ...since }] } };
+    const waiting = { ...observation, live };
+    return tableStatusOf(waiting, plan(waiting)).conditions?.map(({ type }) => type);
+  };
+  expect(typesAfter(30)).toContain("Stalled");
+  expect(typesAfter(30, 1)).toContain("Reconciling");
+  expect(typesAfter(300)).toContain("Reconciling");
+  expect(typesAfter(30, 2, Date.parse("2026-01-02T03:04:45Z"))).toContain("Reconciling");
+});
+
+test("a suspended cluster's table is as it should be, however long and whatever was awaited before", () => {
+  const manager = { kind: "Away", reason: "Suspended", message: "its PikaCluster is suspended" } as const;
+  const observation = observeTable({}, { manager, cluster: observe({ nodes: {}, suspend: true }).live });
+  const since = {
+    status: "True",
+    reason: "Suspended",
+    message: "m",
+    lastTransitionTime: "2025-01-01T00:00:00Z",
+  } as const;
+  const conditions = [{ type: "Reconciling", ...since, observedGeneration: 2 }];
+  const waiting = { ...observation, live: { ...observation.live, status: { conditions } } };
+  expect(tableStatusOf(waiting, plan(waiting)).conditions).toMatchObject([
+    {
+      type: "Ready",
+      status: "True",
+      reason: "Suspended",
+      message: "its PikaCluster is suspended; the data is kept",
+    },
+  ]);
+  expect(plan(waiting).desired).toBeUndefined();
+});
+
+test("the manager is told once, with the password's hash, and takes it over from an earlier object", () => {
+  const spec = { slots: 16, replicas: 2, passwordSecretRef: { name: "s", key: "k" } };
+  const first = plan(observeTable(spec, { password: { k: base64("p") } }));
+  expect(first.desired).toEqual({
+    owner: "uid-orders",
+    generation: 2,
+    adopt: CLUSTER_ID,
+    spec: {
+      slots: 16,
+      replicas: 2,
+      consistency: "Asynchronous",
+      clientRouting: "Forward",
+      passwordHashes: ["hash of p"],
+    },
+  });
+  const slots = { total: 16, withLeader: 16, underReplicated: 0, lost: 0 };
+  const known = {
+    name: "orders",
+    ...first.desired,
+    replicas: 2,
+    slots,
+    isReady: true,
+    notes: [],
+  } as unknown as TableReply;
+  const observation = observeTable(spec, {
+    password: { k: base64("p") },
+    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+  });
+  expect(plan(observation)).toMatchObject({ desired: undefined, unfinished: undefined });
+  expect(tableStatusOf(observation, plan(observation))).toMatchObject({
+    observedGeneration: 2,
+    replicas: 2,
+    slots: { summary: "16/16" },
+    address: "demo.team.svc.cluster.local:6379",
+    conditions: expect.arrayContaining([expect.objectContaining({ type: "Ready", status: "True" })]),
+  });
+  const rotated = { ...observation, password: { k: base64("q") } };
+  expect(plan(rotated).desired?.spec.passwordHashes).toEqual(["hash of q"]);
+});
+
+test("of a suspended cluster no slot is led once its own status says so, whatever a manager said last", () => {
+  const slotsOf = (suspend: boolean, withLeader: number) => {
+    const { live: cluster } = observe({ suspend });
+    const slots = { total: 8, withLeader };
+    const message = "its PikaCluster is suspended";
+    const observation = observeTable(
+      {},
+      {
+        cluster: { ...cluster, status: { ...cluster.status, slots } },
+        manager: suspend ? { kind: "Away", reason: "Suspended", message } : { kind: "Away", message: "m" },
+      },
+    );
+    const known = { total: 4, withLeader: 4, underReplicated: 0, migrating: 0, summary: "4/4" };
+    const waiting = { ...observation, live: { ...observation.live, status: { slots: known } } };
+    return tableStatusOf(waiting, plan(waiting)).slots;
+  };
+  expect(slotsOf(true, 0)).toEqual({ total: 4, withLeader: 0, underReplicated: 4, migrating: 0, summary: "0/4" });
+  expect(slotsOf(true, 8)).toMatchObject({ summary: "4/4" });
+  expect(slotsOf(false, 0)).toMatchObject({ summary: "4/4" });
+});
+
+test("a password that begins with a byte-order mark or ends with a blank is taken as it is, and named", () => {
+  const look = (password: string) => {
+    const observation = observeTable(
+      { passwordSecretRef: { name: "s", key: "k" } },
+      { password: { k: base64(password) } },
+    );
+    const planned = plan(observation);
+    const doubtful = tableStatusOf(observation, planned).conditions?.find(({ type }) => type === "PasswordDoubtful");
+    return { hashes: planned.desired?.spec.passwordHashes, message: doubtful?.message };
+  };
+  expect(look("\uFEFFp")).toEqual({
+    hashes: [hashPassword("\uFEFFp")],
+    message: expect.stringMatching(
+      /^spec\.passwordSecretRef: the value of k in Secret s begins with a byte-order mark/,
+    ),
+  });
+  expect(look("p ")).toEqual({ hashes: [hashPassword("p ")], message: expect.stringMatching(/ends with a blank/) });
+  expect(look("p")).toEqual({ hashes: [hashPassword("p")], message: undefined });
+});
+
+test("minInSyncReplicas waits for level 2 for any time, and is not stalled then or afterwards", () => {
+  let observation = observeTable({ minInSyncReplicas: 1 });
+  const after = (ms: number, featureLevel: string) => {
+    const cluster = { ...observe().live, status: { clusterID: CLUSTER_ID, featureLevel } };
+    const now = { ...observation, cluster, nowMs: NOW_MS + ms };
+    const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
+    observation = { ...now, live: { ...now.live, status } };
+    return status.conditions?.find(({ type }) => type === "Reconciling")?.reason;
+  };
+  expect([after(0, "1"), after(3_600_000, "1")]).toEqual(["WaitingForFeatureLevel", "WaitingForFeatureLevel"]);
+  expect([after(3_601_000, "2"), after(3_602_000, "2")]).toEqual(["Applying", "Applying"]);
+  expect(plan(observation).desired?.spec.minInSyncReplicas).toBe(1);
+  expect(plan(observeTable({ minInSyncReplicas: 0 })).desired?.spec).not.toHaveProperty("minInSyncReplicas");
+});
+
+test("a table that waits for a follower asks for two replicas, so that a scale-in to one node cannot take one away", () => {
+  const cluster = { ...observe().live, status: { clusterID: CLUSTER_ID, featureLevel: "2" } };
+  const specs = [{}, { minInSyncReplicas: 1 }, { minInSyncReplicas: 1, replicas: 3 }];
+  expect(specs.map((spec) => plan(observeTable(spec, { cluster })).desired?.spec.replicas)).toEqual([null, 2, 3]);
+});
+
+test("a table with one replica says before any restart that its slots will pause", () => {
+  const riskOf = (replicas: number) => {
+    const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+    const known = {
+      name: "orders",
+      ...plan(observeTable()).desired,
+      replicas,
+      slots,
+      isReady: true,
+      notes: [] as string[],
+    } as TableReply;
+    const now = observeTable(
+      {},
+      { manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] } },
+    );
+    return tableStatusOf(now, plan(now)).conditions?.find(({ type }) => type === "AvailabilityAtRisk")?.reason;
+  };
+  expect([riskOf(1), riskOf(2)]).toEqual(["SingleReplica", undefined]);
+});
+
+test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }])("%j is told from level 2 on", (spec) => {
+  const at = (featureLevel: string, held = "") => {
+    const { live: cluster } = observe({ nodes: {}, featureLevel: held });
+    return plan(observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } }));
+  };
+  expect(at("1")).toMatchObject({ desired: undefined, unfinished: { reason: "WaitingForFeatureLevel" } });
+  expect(at("1", "1").unfinished).toMatchObject({
+    kind: "Fail",
+    message: expect.stringMatching(/^spec.(leaders|placement): .* holds the cluster at 1/),
+  });
+  expect(at("2").desired?.spec).toMatchObject(spec);
+});
+
+function observeConsistent(featureLevel: string, held = ""): TableObservation {
+  const { live: cluster } = observe({ nodes: { replicas: 3 }, featureLevel: held });
+  const spec = { consistency: "Consistent", minInSyncReplicas: 1 };
+  return observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } });
+}
+
+test("a consistent table is sent from level 3 on, with the managers' default of replicas", () => {
+  expect(plan(observeConsistent("2"))).toMatchObject({
+    desired: undefined,
+    unfinished: {
+      reason: "WaitingForFeatureLevel",
+      message: expect.stringMatching(/^spec.consistency needs feature level 3/),
+    },
+  });
+  expect(plan(observeConsistent("2", "2")).unfinished).toMatchObject({
+    kind: "Fail",
+    message: expect.stringMatching(/^spec.consistency: .* holds the cluster at 2/),
+  });
+  expect(plan(observeConsistent("3")).desired?.spec).toMatchObject({ consistency: "Consistent", replicas: null });
+});
+
+test("a change of mode and a lost majority are reasons of conditions, and one event each", () => {
+  let observation = observeConsistent("3");
+  const { desired } = plan(observation);
+  const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+  const look = (over: Partial<TableReply>) => {
+    const known = { name: "orders", ...desired, replicas: 3, slots, isReady: true, notes: [], ...over } as TableReply;
+    const now: TableObservation = {
+      ...observation,
+      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+    };
+    const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
+    observation = { ...now, live: { ...now.live, status } };
+    const reasons = ["Ready", "Available"].map((name) => status.conditions?.find(({ type }) => type === name)?.reason);
+    return [...reasons, ...newsOfTable(now.live.status, status).map(({ type, reason }) => `${type} ${reason}`)];
+  };
+  const lost = { isReady: false, slots: { ...slots, withLeader: 0, underReplicated: 64, withoutMajority: 64 } };
+  // While the nodes start for the first time, a missing majority is no incident.
+  expect(look(lost)).toEqual(["WaitingForLeaders", "WaitingForLeaders"]);
+  look({});
+  expect(look({ presentConsistency: "Asynchronous" })).toEqual([
+    "ChangingConsistency",
+    "AllSlotsLed",
+    "Normal ChangingConsistency",
+  ]);
+  expect(look(lost)).toEqual(["MajorityLost", "MajorityLost", "Warning MajorityLost"]);
+  expect(look(lost)).toEqual(["MajorityLost", "MajorityLost"]);
+  expect(look({})).toEqual(["Ready", "AllSlotsLed", "Normal MajorityRestored", "Normal Ready"]);
+});
+
+test("another count of moving slots is no news, but the begin and the end of moves are", () => {
+  let observation = observeTable();
+  const { desired } = plan(observation);
+  const told = [0, 2, 5, 0].map((migrating) => {
+    const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0, migrating };
+    const known = {
+      name: "orders",
+      ...desired,
+      replicas: 2,
+      slots,
+      isReady: true,
+      notes: [] as string[],
+    } as TableReply;
+    const now: TableObservation = {
+      ...observation,
+      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+    };
+    const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
+    observation = { ...now, live: { ...now.live, status } };
+    return status.slots?.migrating;
+  });
+  expect(told).toEqual([0, 2, 2, 0]);
+});
+
+test("a new cluster at level 1 is told of a table that needs level 2, and an upgraded one with data is not", () => {
+  const isTold = (maxFeatureLevel: number | undefined, replicas: number) => {
+    const status = { featureLevel: 1, maxFeatureLevel } as StatusReply;
+    const nodes = [{ replicas } as NodeReply];
+    const view = { clusterId: CLUSTER_ID, tables: [], nodes: [], acceptedLevel: acceptedLevelOf({ status, nodes }) };
+    return (
+      plan(observeTable({ leaders: "Together" }, { manager: { kind: "Leads", status: leads(3).status, ...view } }))
+        .desired !== undefined
+    );
+  };
+  expect([isTold(2, 0), isTold(2, 1), isTold(undefined, 0)]).toEqual([true, false, false]);
+});
+
+test("a table that fills its node is one event, and its words change only by steps", () => {
+  let observation = observeTable({ leaders: "Together" });
+  const events: string[] = [];
+  const look = (load: object | undefined, table: object = {}) => {
+    const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+    const known = {
+      id: 1,
+      name: "orders",
+      spec: {},
+      replicas: 2,
+      slots,
+      notes: [],
+      isTogether: true,
+      bytes: 6e9,
+      ...table,
+    };
+    const nodes = [memberReply("n0", { load: load ? ({ tables: [[1, 1, 1]], ...load } as never) : null })];
+    const now = {
+      ...observation,
+      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes } as never,
+    };
+    const { status, notices } = reportTable(now, plan(now));
+    for (const { type, reason } of newsOfTable(now.live.status, status, notices))
+      if (type === "Warning") events.push(reason);
+    observation = { ...now, live: { ...now.live, status } };
+    return status.conditions?.find(({ type }) => type === "NodeNearlyFull")?.message;
+  };
+  const disk = (percent: number) => ({ diskBytes: percent * 1e8, roomBytes: (100 - percent) * 1e8 });
+  expect([look(disk(79)), look(disk(90), { bytes: 1e6 }), look({ diskBytes: 9e9 })]).toEqual([
+    undefined,
+    undefined,
+    undefined,
+  ]);
+  const told = look(disk(81));
+  expect(told).toMatch(/^n0 .* 80 % of its disk: enlarge .*storage.size.*leaders: Spread$/);
+  expect([look(disk(84)), look(undefined)]).toEqual([told, told]);
+  expect([look(disk(91)), look(disk(75))].map((message) => /\d+ %/.exec(message ?? "")?.[0])).toEqual(["90 %", "75 %"]);
+  expect(look(disk(69))).toBeUndefined();
+  expect(look({ ...disk(1), thread: { busyPercent: 95, mainTable: 2 } })).toBeUndefined();
+  expect(look({ ...disk(1), thread: { busyPercent: 95, mainTable: 1 } })).toContain("its one thread is busy");
+  expect(events).toEqual(["DiskNearlyFull", "ThreadNearlyFull"]);
+});
+
+test.each([
+  ["demo-admin", "own", "InvalidSpec"],
+  ["demo-tls-clients", "own", "InvalidSpec"],
+  ["app", "demo-admin", "InvalidSpec"],
+  ["app", "demo-secret", "InvalidSpec"],
+  ["app", "root", "InvalidSpec"],
+  ["app", "own", undefined],
+  ["", "root", undefined],
+])("the connection Secret %j with a password from %s: %s", (connectionSecret, name, reason) => {
+  const cluster = observe({ nodes: {}, auth: { adminSecretRef: { name: "root", key: "k" } } }).live;
+  const observation = observeTable({ connectionSecret, passwordSecretRef: { name, key: "k" } }, { cluster });
+  expect(findBindingFault(observation)?.reason).toBe(reason);
+});
+
+test("a table is not ready while a node that leads its slots has a full disk; other tables are", () => {
+  const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+  const known = {
+    id: 1,
+    name: "orders",
+    ...plan(observeTable()).desired,
+    replicas: 2,
+    slots,
+    isReady: true,
+    notes: [] as string[],
+  };
+  const reasonsWithLeaderOf = (table: number) => {
+    const load = { tables: [[table, 0, 0]], disk: { state: "Full" } } as unknown as NodeReply["load"];
+    const nodes = [memberReply("n", { leads: 64, load })];
+    const tables = [known as TableReply];
+    const now = observeTable(
+      {},
+      { manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables, nodes } },
+    );
+    const { conditions = [] } = tableStatusOf(now, plan(now));
+    return conditions.filter(({ type }) => type === "Ready" || type === "Available").map(({ reason }) => reason);
+  };
+  expect(reasonsWithLeaderOf(1)).toEqual(["DiskFull", "DiskFull"]);
+  expect(reasonsWithLeaderOf(2)).toEqual(["Ready", "AllSlotsLed"]);
+});
+
+test("a connection Secret does not give away the keys of the cluster's archive", () => {
+  const { live: cluster } = observe({
+    nodes: {},
+    backup: { url: "s3://bucket", credentialsSecretRef: { name: "s3" } },
+  });
+  const spec = { connectionSecret: "leak", passwordSecretRef: { name: "s3", key: "AWS_SECRET_ACCESS_KEY" } };
+  expect(findBindingFault(observeTable(spec, { cluster }))).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
+});

@@ -1,0 +1,281 @@
+/** Users, quota and password rotation in the plan, the status and the connection Secrets of a PikaTable. */
+
+import { expect, test } from "vitest";
+import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
+import { decodeValues } from "../../../../../operator/api/v1alpha1/passwords.ts";
+import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
+import { retry } from "../../../../../operator/controllers/core/task.ts";
+import { newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
+import { listBindings, planBinding } from "../../../../../operator/controllers/table/core/plan-binding.ts";
+import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
+import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
+import { reportTable } from "../../../../../operator/controllers/table/core/table-status.ts";
+import { base64, CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/cluster-observations.ts";
+import { tableStatusOf } from "../../../../support/reconciles.ts";
+
+type Secrets = Readonly<Record<string, Readonly<Record<string, string>> | undefined>>;
+
+const SECRETS: Secrets = { table: { k: "t" }, ann: { k: "a" }, bob: { k: "b" } };
+const user = (name: string, over: object = {}) => ({
+  name,
+  rules: "+get ~*",
+  passwordSecretRef: { name, key: "k" },
+  ...over,
+});
+const SPEC = { passwordSecretRef: { name: "table", key: "k" }, users: [user("ann"), user("bob")] };
+
+interface Scene {
+  readonly secrets?: Secrets;
+  readonly known?: TableReply;
+  readonly cluster?: object;
+  readonly featureLevel?: string;
+  readonly acceptedLevel?: number;
+}
+
+function see(
+  spec: object,
+  { secrets, known, cluster, featureLevel = "3", acceptedLevel = 1 }: Scene = {},
+): TableObservation {
+  const metadata = { namespace: "team", name: "orders", uid: "uid", generation: 2 };
+  const live = { metadata, spec: { clusterRef: { name: "demo" }, ...spec } };
+  const encode = (values: Secrets[string]) =>
+    values && Object.fromEntries(Object.entries(values).map(([key, text]) => [key, base64(text)]));
+  const userSecrets = new Map(
+    Object.entries({ ...SECRETS, ...secrets }).map(([name, values]) => [name, encode(values)]),
+  );
+  return {
+    live,
+    spec: tableSpec.parse(live.spec),
+    cluster: { ...observe({ nodes: {}, ...cluster }).live, status: { clusterID: CLUSTER_ID, featureLevel } },
+    siblings: [live],
+    password: userSecrets.get("table"),
+    userSecrets,
+    manager: {
+      kind: "Leads",
+      status: leads(3).status,
+      clusterId: CLUSTER_ID,
+      tables: known ? [known] : [],
+      nodes: [],
+      acceptedLevel,
+    },
+    clusterDomain: "cluster.local",
+    nowMs: NOW_MS,
+  };
+}
+
+const plan = (observation: TableObservation) => planTable(observation, hashPassword);
+const statusOf = (observation: TableObservation) => tableStatusOf(observation, plan(observation));
+const conditionOf = (observation: TableObservation, type: string) =>
+  statusOf(observation).conditions?.find((condition) => condition.type === type);
+
+/** What the managers say once they have what the operator sends. */
+function store(observation: TableObservation, over: Partial<TableReply> = {}): TableReply {
+  const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+  const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, notes: [] };
+  return { ...rest, ...plan(observation).desired, ...over } as TableReply;
+}
+
+const usersOf = (request: { readonly spec: TableReply["spec"] } | undefined) =>
+  request?.spec.users?.map(({ name, rules, passwordHashes }) => `${name} ${rules} ${passwordHashes}`);
+
+function newsBetween(before: TableObservation, now: TableObservation) {
+  const { status, notices } = reportTable(now, planTable(now, hashPassword));
+  return newsOfTable(statusOf(before), status, notices);
+}
+
+test("a table with users comes to rest and is ready", () => {
+  const settled = see(SPEC, { known: store(see(SPEC)) });
+  expect(plan(settled)).toMatchObject({ desired: undefined, unfinished: undefined, isSaid: true });
+  expect(statusOf(settled).conditions?.map(({ type }) => type)).toEqual(["Ready", "Available", "ReplicationHealthy"]);
+});
+
+test.each([
+  ["users", { users: [user("ann")] }],
+  ["quota", { quota: { maxOpsPerSecond: 1 } }],
+  ["redisVersion", { redisVersion: "7.4" }],
+  ["clientRouting", { clientRouting: "Standalone" }],
+])("%s waits for feature level 3, except in a cluster that is still empty", (field, spec) => {
+  expect(plan(see(spec, { featureLevel: "2" }))).toMatchObject({
+    desired: undefined,
+    unfinished: {
+      reason: "WaitingForFeatureLevel",
+      message: expect.stringContaining(`spec.${field} needs feature level 3`),
+    },
+  });
+  expect(plan(see(spec, { featureLevel: "2", cluster: { featureLevel: "2" } })).unfinished?.reason).toBe(
+    "NotSupported",
+  );
+  expect(plan(see(spec, { featureLevel: "1", acceptedLevel: 3 })).desired?.spec).toHaveProperty(field);
+});
+
+test.each<[string, object, Secrets]>([
+  ["another user's Secret is missing", {}, { ann: undefined }],
+  ["another user has a bad rule", { users: [user("ann", { rules: "+nosuch" })] }, {}],
+  ["the table's Secret is missing", {}, { table: undefined }],
+  ["the quota is invalid", { quota: { maxBytes: "0" } }, {}],
+  ["the table wants more replicas than there are nodes", { replicas: 7 }, {}],
+  ["the slot count differs", { slots: 1 }, {}],
+])("a user is removed while %s, and the table keeps the rest", (_, change, secrets) => {
+  const known = store(see(SPEC));
+  const spec = { ...SPEC, users: [user("ann")], ...change };
+  const { desired } = plan(see(spec, { known, secrets }));
+  expect(desired?.spec).toEqual({ ...known.spec, users: known.spec.users?.slice(0, 1) });
+  const after = see(spec, { known: { ...known, ...desired }, secrets });
+  expect(plan(after).desired).toBeUndefined();
+  expect(conditionOf(after, "Ready")).toMatchObject({
+    status: expect.not.stringMatching("True"),
+    message: expect.stringMatching(/^spec\./),
+  });
+});
+
+test.each<[string, object, Scene, string]>([
+  ["its Secret is missing", { passwordSecretRef: { name: "table", key: "typo" } }, {}, "SecretNotFound"],
+  ["it wants more replicas than there are nodes", { replicas: 7 }, {}, "InsufficientCapacity"],
+  ["a field needs a higher level", { orderedKeys: true, quota: { maxBytes: "1G" } }, {}, "WaitingForFeatureLevel"],
+  ["that level is held", { consistency: "Consistent" }, { cluster: { featureLevel: "2" } }, "NotSupported"],
+])("the other fields of a table are applied while %s", (_, change, over, reason) => {
+  const base = { passwordSecretRef: SPEC.passwordSecretRef, connectionSecret: "app" };
+  const known = store(see(base));
+  const scene = { ...over, featureLevel: "2", secrets: { table: { k: "t2" } } };
+  const spec = { ...base, clientRouting: "Redirect", ...change };
+  const { desired } = plan(see(spec, { ...scene, known }));
+  const password = reason === "SecretNotFound" ? undefined : "t2";
+  const passwordHashes = [`hash of ${password ?? "t"}`];
+  expect(desired?.spec).toEqual({ ...known.spec, clientRouting: "Redirect", passwordHashes });
+  const after = see(spec, { ...scene, known: { ...known, ...desired } });
+  expect(plan(after)).toMatchObject({ desired: undefined, unfinished: { reason } });
+  expect(listBindings(after, plan(after))[0]?.passwords?.[0]).toBe(password);
+});
+
+test("a table's password changes although the managers refuse its spec, but it is never removed then", () => {
+  const base = { passwordSecretRef: SPEC.passwordSecretRef };
+  const known = store(see(base));
+  const { fallbacks } = plan(see({ ...base, leaders: "Together" }, { known, secrets: { table: { k: "t2" } } }));
+  expect(fallbacks?.map(({ spec }) => spec)).toEqual([{ ...known.spec, passwordHashes: ["hash of t2"] }]);
+  expect(plan(see({ leaders: "Together" }, { known })).fallbacks).toEqual([]);
+});
+
+test("in case the managers refuse the spec, there are requests with the users alone, and with their removal alone", () => {
+  const known = store(see(SPEC));
+  const spec = { ...SPEC, users: [user("ann", { rules: "off" })], leaders: "Together" };
+  const { desired, fallbacks = [] } = plan(see(spec, { known }));
+  expect([desired, ...fallbacks].map((request) => request?.spec.leaders)).toEqual(["Together", undefined, undefined]);
+  expect(fallbacks.map(usersOf)).toEqual([usersOf(desired), usersOf(known)?.slice(0, 1)]);
+  expect(plan(see({ ...spec, users: [] }, { known })).fallbacks?.map(usersOf)).toEqual([undefined]);
+});
+
+test("a blocked spec never changes the users of a table that has another owner", () => {
+  const known = store(see(SPEC), { owner: "earlier" });
+  expect(plan(see({ ...SPEC, users: [] }, { known, secrets: { table: undefined } })).desired).toBeUndefined();
+});
+
+test("rules and password of one user are applied independently", () => {
+  const known = store(see(SPEC));
+  const users = [user("ann", { rules: "off" }), user("bob", { rules: "+nosuch" }), user("new")];
+  const { desired } = plan(see({ ...SPEC, users }, { known, secrets: { ann: undefined, bob: { k: "b2" } } }));
+  expect(usersOf(desired)).toEqual([
+    expect.stringMatching(/^ann off .* hash of a$/),
+    expect.stringMatching(/^bob on .*\+get hash of b2$/),
+  ]);
+});
+
+test("every refused field is in a condition, and in one event", () => {
+  const spec = { ...SPEC, users: [user("ann", { rules: "+nosuch" }), user("bob")], quota: { maxBytes: "0" } };
+  const secrets = { bob: undefined };
+  const unreadable = new Map([["bob", retry("Forbidden", "cannot get bob")]]);
+  const before = see(SPEC, { known: store(see(SPEC)) });
+  const now = { ...see(spec, { known: store(see(SPEC)), secrets }), unreadable };
+  expect(conditionOf(now, "FieldsRefused")?.message.split("\n")).toEqual([
+    expect.stringMatching(/^spec\.users\[0\]\.rules: user ann: .*nosuch/),
+    "spec.users[1].passwordSecretRef: cannot get bob",
+    expect.stringMatching(/^spec\.quota\.maxBytes: is 0/),
+  ]);
+  expect([conditionOf(now, "Stalled")?.reason, conditionOf(now, "Available")?.status]).toEqual(["InvalidSpec", "True"]);
+  expect(newsBetween(before, now)).toMatchObject([{ type: "Warning", reason: "InvalidSpec" }]);
+});
+
+test("users of a table without a password are a risk", () => {
+  expect(conditionOf(see({ users: SPEC.users }), "AccessAtRisk")?.reason).toBe("NoTablePassword");
+});
+
+test.each([
+  ["table", "orders", { ...SPEC, connectionSecret: "app" }],
+  ["ann", "orders_ann", { ...SPEC, users: [user("ann", { connectionSecret: "app" })] }],
+])("the connection Secret of %s gets a new password only when all nodes accept it", (secret, username, spec) => {
+  const written = (values: Record<string, string>, behind: string[] | "unsent") => {
+    const secrets = { [secret]: values };
+    const known = behind === "unsent" ? store(see(spec)) : store(see(spec, { secrets }), { behind });
+    const observation = see(spec, { secrets, known });
+    const [binding] = listBindings(observation, plan(observation));
+    if (!binding?.passwords) return undefined;
+    const { object } = planBinding(observation, binding, { ca: undefined, before: { username, password: "old" } });
+    return decodeValues(object.data as Record<string, string>)?.uri?.replace(/@.*/, "");
+  };
+  const both = { k: "new", "k-previous": "old" };
+  expect(written(both, "unsent")).toBeUndefined();
+  expect(written(both, ["demo-nodes-1"])).toBe(`redis://${username}:old`);
+  expect(written(both, [])).toBe(`redis://${username}:new`);
+  // Nodes that are up to date refuse the old one already.
+  expect(written({ k: "new" }, ["demo-nodes-1"])).toBe(`redis://${username}:new`);
+});
+
+test.each([
+  ["demo-admin", "ann", "k", /is a Secret of the cluster/],
+  ["demo-tls-issued", "ann", "k", /is a Secret of the cluster/],
+  ["own", "ann", "k", /spec.connectionSecret has the name own, too/],
+  ["app", "demo-secret", "secret", /would give away/],
+  ["app", "root", "k", /would give away/],
+  ["app", "root", "k-previous", /would give away/],
+  ["app", "clients-ca", "ca.key", /would give away/],
+])(
+  "a user's connection Secret %s with %s/%s is refused, and the others are not",
+  (connectionSecret, name, key, why) => {
+    const tls = { mode: "Required", clientCertificates: { caSecretRef: { name: "clients-ca", key: "ca.crt" } } };
+    const cluster = { auth: { adminSecretRef: { name: "root", key: "k" } }, tls };
+    const users = [
+      user("ann", { connectionSecret, passwordSecretRef: { name, key } }),
+      user("bob", { connectionSecret: "b" }),
+    ];
+    const observation = see({ ...SPEC, connectionSecret: "own", users }, { cluster });
+    const faults = listBindings(observation, plan(observation)).map(({ fault }) => fault?.message);
+    expect(faults).toEqual([undefined, expect.stringMatching(why), undefined]);
+    expect(faults[1]).toMatch(/^spec\.users\[0\]\.connectionSecret: /);
+  },
+);
+
+test("the status shows the use of the quota, and a condition while it holds clients back; the table stays ready", () => {
+  const spec = { quota: { maxBytes: "2G", maxOpsPerSecond: 10 } };
+  const seen = (over: object) => {
+    const quota = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0, ...over };
+    return see(spec, { known: store(see(spec), { bytes: 1_512_345_678, quota }) });
+  };
+  expect(statusOf(seen({})).quota).toEqual({ usedPercent: 75, summary: "1.4GiB/1.9GiB" });
+  const states = [{}, { isThrottled: true }, { isThrottled: true, isFull: true }].map(seen);
+  expect(states.map((each) => conditionOf(each, "QuotaReached")?.reason)).toEqual([
+    undefined,
+    "Throttled",
+    "TableFull",
+  ]);
+  const full = seen({ isFull: true });
+  expect(conditionOf(full, "Ready")?.status).toBe("True");
+  expect(newsBetween(seen({}), full)).toMatchObject([{ type: "Warning", reason: "TableFull" }]);
+  const away: TableObservation = {
+    ...full,
+    live: { ...full.live, status: statusOf(full) },
+    manager: { kind: "Away", message: "" },
+  };
+  expect([statusOf(away).quota?.usedPercent, conditionOf(away, "QuotaReached")?.reason]).toEqual([75, "TableFull"]);
+});
+
+test("the Secrets of the table and of its users leave out the key ssl on request", () => {
+  const hasSsl = (over: object) => {
+    const spec = { ...SPEC, connectionSecret: "app", users: [user("ann", { connectionSecret: "ann-app" })], ...over };
+    const now = see(spec, { known: store(see(spec)) });
+    const secrets = listBindings(now, plan(now)).map((binding) => planBinding(now, binding, { ca: undefined }));
+    return secrets.map(({ object }) => Object.hasOwn(object.data as object, "ssl"));
+  };
+  expect([hasSsl({}), hasSsl({ connectionSecretOmitsSsl: true })]).toEqual([
+    [true, true],
+    [false, false],
+  ]);
+});

@@ -1,0 +1,265 @@
+/** What a PikaTable says of managers that refuse it; the rest is in plan-table.test.ts and test/kube/operator-tables.test.ts. */
+
+import { describe, expect, test } from "vitest";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { BY_CLUSTER } from "../../../../operator/controllers/caches.ts";
+import type { LiveCluster } from "../../../../operator/controllers/core/cluster-observation.ts";
+import { ManagerLooks } from "../../../../operator/controllers/manager-looks.ts";
+import { TABLE_FINALIZER } from "../../../../operator/controllers/table/core/plan-table.ts";
+import type { LiveTable } from "../../../../operator/controllers/table/core/table-observation.ts";
+import { TableReconciler, type TableReconcilerDeps } from "../../../../operator/controllers/table/reconciler.ts";
+import { KubeClient } from "../../../../operator/kube/kube-client.ts";
+import { ObjectStore } from "../../../../operator/kube/object-store.ts";
+import { StatusWriter } from "../../../../operator/kube/status-writer.ts";
+import { leads, NOW_MS, observe } from "../../../support/cluster-observations.ts";
+import { MemoryApi } from "../../../support/memory-api.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+const PATH = "/apis/pika.io/v1alpha1/namespaces/team/pikatables/orders";
+const FULL = new OperatingError("StoreUnavailable", "etcd has no room left and refuses writes");
+const OLD = new OperatingError("GenerationTooOld", "generation 7 was told already");
+
+interface Scene {
+  readonly metadata?: object;
+  readonly spec?: object;
+  readonly suspend?: boolean;
+  readonly status?: object;
+}
+
+function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}) {
+  const clock = new VirtualClock(NOW_MS);
+  const api = new MemoryApi();
+  const tables = new ObjectStore<LiveTable>({ indexes: { [BY_CLUSTER]: () => ["team/demo"] } });
+  const clusters = new ObjectStore<LiveCluster>();
+  const { live: cluster } = observe({ nodes: {}, suspend });
+  clusters.put({ ...cluster, status: { ...cluster.status, epoch: 7 } });
+  const created = api.put(PATH, {
+    metadata: { namespace: "team", name: "orders", generation: 1, ...metadata },
+    spec: { clusterRef: { name: "demo" }, slots: 4, ...spec },
+    ...(status === undefined ? {} : { status }),
+  });
+  tables.put(created as unknown as LiveTable);
+  const manager = leads(3);
+  const told: string[] = [];
+  const known: TableReply[] = [];
+  const world = { refusal: undefined as Error | undefined };
+  const answer = (verb: string) => async (name: string) => {
+    const statuses = api.requests.filter((request) => request.endsWith("/status"));
+    told.push(`${verb} ${name} after ${statuses.length} statuses`);
+    if (world.refusal) throw world.refusal;
+    return {};
+  };
+  const port = {
+    status: async () => manager.status,
+    cluster: async () => manager.cluster,
+    nodes: async () => manager.nodes,
+    tables: async () => known,
+    putTable: answer("put"),
+    deleteTable: answer("delete"),
+  };
+  const client = new KubeClient(api);
+  const events: string[] = [];
+  const messages: string[] = [];
+  const runtime = {
+    isLeading: true,
+    client,
+    status: new StatusWriter({ fieldManager: "s" }, { client, fence: { isFresh: true }, clock }),
+    events: {
+      record: ({ reason, message }: { reason: string; message: string }) => {
+        events.push(reason);
+        messages.push(`${reason}: ${message}`);
+      },
+    },
+  };
+  const children = new Map([["secrets", { byIndex: () => [] }]]);
+  const deps = {
+    runtime,
+    caches: { of: () => ({ tables, clusters, children, secrets: { read: async () => undefined } }) },
+    observer: { reach: async () => port },
+    looks: new ManagerLooks(clock),
+    clock,
+    clusterDomain: "cluster.local",
+  };
+  const reconciler = new TableReconciler(deps as unknown as TableReconcilerDeps);
+  /** After how long it wants to come again; the time is then. */
+  const step = async (): Promise<number | undefined> => {
+    const { requeueAfterMs } = await reconciler.reconcile("team/orders", new AbortController().signal);
+    clock.advance(requeueAfterMs ?? 0);
+    return requeueAfterMs;
+  };
+  const now = () => tables.byKey("team/orders");
+  const said = () =>
+    now()
+      ?.status?.conditions?.filter(({ type }) => type !== "Ready")
+      .map(({ type, reason, message }) => `${type} ${reason}: ${message}`);
+  const edit = () => {
+    const stored = api.objects.get(PATH);
+    tables.put(api.put(PATH, { ...stored, metadata: { ...stored?.metadata, generation: 2 } }) as unknown as LiveTable);
+  };
+  return { api, edit, world, told, known, events, messages, step, said, now, clock };
+}
+
+describe("a table that a manager refuses", () => {
+  test("says that it is begun before it tells anybody, then why it gets no further, and goes on trying", async () => {
+    const { world, told, events, step, said, clock } = scene();
+    world.refusal = FULL;
+    await step();
+    expect(told).toEqual(["put orders after 1 statuses"]);
+    expect(said()).toEqual(["Reconciling Applying: sending the spec to the managers"]);
+    await step();
+    const full = `EtcdUnavailable: ${FULL.message}`;
+    expect(said()).toEqual([`Reconciling ${full}`]);
+    const startMs = clock.monotonicMs();
+    // Not as often as one that is merely on its way, or at rest.
+    for (let i = 0; i < 50; i++) expect(await step()).toBe(10_000);
+    expect(said()).toEqual([`Reconciling ${full}`]);
+    clock.advance(600_000 - (clock.monotonicMs() - startMs));
+    await step();
+    expect(said()).toEqual([`Stalled ${full}`]);
+    expect(events).toEqual(["EtcdUnavailable"]);
+    world.refusal = undefined;
+    await step();
+    expect(said()).toEqual(["Stalled Applying: sending the spec to the managers"]);
+  });
+
+  test("says the manager's code", async () => {
+    const { world, step, said } = scene();
+    world.refusal = OLD;
+    await step();
+    await step();
+    expect(said()).toEqual([`Reconciling GenerationTooOld: ${OLD.message}`]);
+  });
+
+  test("says so of each generation before it tells anybody of that", async () => {
+    const { edit, world, told, step, said, now } = scene();
+    world.refusal = OLD;
+    await step();
+    await step();
+    edit();
+    await step();
+    expect(told.at(-1)).toBe("put orders after 3 statuses");
+    expect(now()?.status?.observedGeneration).toBe(2);
+    expect(said()).toEqual(["Reconciling Applying: sending the spec to the managers"]);
+    await step();
+    expect(said()).toEqual([`Reconciling GenerationTooOld: ${OLD.message}`]);
+  });
+
+  test("tells nobody while what it says is not stored", async () => {
+    const { api, told, step } = scene();
+    // Somebody else changes it meanwhile.
+    api.before = ({ path }) => {
+      if (path.includes("/status")) api.put(PATH, api.objects.get(PATH) ?? {});
+    };
+    await step();
+    expect(told).toEqual([]);
+  });
+
+  test("is no concern of a failure that is the operator's own", async () => {
+    const { world, step } = scene();
+    world.refusal = new TypeError("undefined is not a function");
+    await expect(step()).rejects.toThrow(TypeError);
+  });
+});
+
+test("a changed quota and removed users are events once the managers accept them, and are not repeated", async () => {
+  const it = scene();
+  const base = { slots: 4, replicas: null, consistency: "Asynchronous", clientRouting: "Forward", passwordHashes: [] };
+  const table = {
+    name: "orders",
+    owner: it.now()?.metadata.uid,
+    generation: 1,
+    spec: { ...base, quota: { maxOpsPerSecond: 9 } },
+    replicas: 2,
+    slots: { total: 4, withLeader: 4, underReplicated: 0, lost: 0 },
+    keys: 0,
+    bytes: 0,
+    isReady: true,
+    notes: [],
+  } as unknown as TableReply;
+  const changes = () => it.messages.filter((text) => /^\w+Changed/.test(text));
+  it.known[0] = { ...table, spec: { ...table.spec, users: [{ name: "old", rules: "on", passwordHashes: ["1"] }] } };
+  it.world.refusal = FULL;
+  await it.step();
+  expect(changes()).toEqual([]);
+  it.world.refusal = undefined;
+  await it.step();
+  it.known[0] = { ...table, spec: base, dynamicUsers: ["job"] } as TableReply;
+  for (let i = 0; i < 4; i++) await it.step();
+  expect(changes()).toEqual([
+    "QuotaChanged: maxOpsPerSecond changed from 9 to unlimited",
+    "UsersChanged: removed user old",
+    "UsersChanged: ACL SETUSER users: added user job",
+  ]);
+});
+
+describe("a table that is being deleted with its data", () => {
+  const ending = {
+    metadata: { deletionTimestamp: "2026-01-02T03:04:00Z", finalizers: [TABLE_FINALIZER] },
+    spec: { deletionPolicy: "Delete" },
+  };
+  const mine = ({ now }: ReturnType<typeof scene>) =>
+    ({ name: "orders", owner: now()?.metadata.uid, generation: 1 }) as TableReply;
+
+  test("says what a manager refuses, and goes when it is done", async () => {
+    const it = scene(ending);
+    it.known.push(mine(it));
+    it.world.refusal = FULL;
+    for (let i = 0; i < 20; i++) expect(await it.step()).toBeLessThanOrEqual(10_000);
+    expect(it.said()).toEqual([`Reconciling EtcdUnavailable: ${FULL.message}`]);
+    expect(it.now()?.metadata.finalizers).toEqual([TABLE_FINALIZER]);
+    it.world.refusal = undefined;
+    await it.step();
+    expect(it.now()?.metadata.finalizers).toEqual([]);
+  });
+
+  test("goes where the manager has deleted it already", async () => {
+    const it = scene(ending);
+    it.known.push(mine(it));
+    it.world.refusal = new OperatingError("NotFound", "there is no table orders");
+    await it.step();
+    expect(it.now()?.metadata.finalizers).toEqual([]);
+  });
+
+  test("keeps them where somebody decided so while managers were awaited", async () => {
+    const it = scene(ending);
+    it.known.push(mine(it));
+    it.api.before = ({ verb, path }) => {
+      const stored = it.api.objects.get(PATH);
+      if (verb !== "get" || !path.startsWith(PATH) || stored?.metadata.generation !== 1) return;
+      const spec = { ...(stored.spec as object), deletionPolicy: "Retain" };
+      it.api.put(PATH, { ...stored, metadata: { ...stored.metadata, generation: 2 }, spec });
+    };
+    for (let i = 0; i < 3; i++) await it.step();
+    expect(it.told).toEqual([]);
+    expect(it.now()?.metadata.finalizers).toEqual([]);
+  });
+
+  test("goes at once with another policy, whatever else its spec has", async () => {
+    const it = scene({ ...ending, spec: { deletionPolicy: "Retain", later: "soon" } });
+    await it.step();
+    expect([it.now()?.metadata.finalizers, it.told]).toEqual([[], []]);
+  });
+
+  test("is held for them also where that was decided while no manager can be asked", async () => {
+    const status = { slots: { total: 4, withLeader: 4, underReplicated: 0, migrating: 0, summary: "4/4" } };
+    const held = async (over: object) => {
+      const it = scene({ spec: ending.spec, suspend: true, ...over });
+      await it.step();
+      return it.now()?.metadata.finalizers;
+    };
+    expect(await held({ status })).toEqual([TABLE_FINALIZER]);
+    expect(await held({})).toBeUndefined();
+  });
+
+  test("says that no manager can be asked", async () => {
+    const it = scene({ ...ending, suspend: true });
+    expect(await it.step()).toBeUndefined();
+    expect(it.said()).toEqual(["Reconciling Suspended: its PikaCluster is suspended"]);
+    // For as long as somebody wants.
+    it.clock.advance(3_600_000);
+    expect(await it.step()).toBeUndefined();
+    expect(it.said()).toEqual(["Reconciling Suspended: its PikaCluster is suspended"]);
+    expect(it.now()?.metadata.finalizers).toEqual([TABLE_FINALIZER]);
+  });
+});

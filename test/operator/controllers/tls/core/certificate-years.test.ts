@@ -1,0 +1,115 @@
+/** Years of a cluster's inner certificates: at every moment everybody takes what everybody shows. */
+
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { CertificateRole } from "../../../../../operator/resources/child-names.ts";
+import { CertificateWorld } from "../../../../support/certificate-world.ts";
+import { budget } from "../../../../support/random-budget.ts";
+
+const HOUR_MS = 3_600_000;
+const DAY_HOURS = 24;
+const ROLES: readonly CertificateRole[] = ["etcd", "manager", "node", "operator"];
+
+/** All of it at once, as at the start of a cluster. */
+function settle(world: CertificateWorld): void {
+  for (let i = 0; i < 3; i++) world.operate(10);
+  for (const role of ROLES) world.read(role, true);
+}
+
+/** Hours, drawn again and again from what fast-check gives, so that ten years need no array of ten years. */
+function dice(seed: number): () => number {
+  let state = seed >>> 0;
+  return () => {
+    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
+    return state / 2 ** 32;
+  };
+}
+
+interface Habits {
+  readonly seed: number;
+  /** The longest time that the operator is away. */
+  readonly awayDays: number;
+  /** The longest time until etcd is started again with other authorities. */
+  readonly etcdDays: number;
+  readonly diesOften: boolean;
+}
+
+const habits = fc.record({
+  seed: fc.nat(),
+  awayDays: fc.integer({ min: 0, max: 25 }),
+  etcdDays: fc.integer({ min: 0, max: 60 }),
+  diesOften: fc.boolean(),
+});
+
+/** Lives so many years in steps of twelve hours. @param harm done at each step. */
+function live(
+  { seed, awayDays, etcdDays, diesOften }: Habits,
+  years: number,
+  harm: (world: CertificateWorld, roll: number) => void,
+) {
+  const world = new CertificateWorld();
+  const roll = dice(seed);
+  settle(world);
+  let backMs = 0;
+  let etcdMs = 0;
+  const endMs = world.nowMs + years * 365 * DAY_HOURS * HOUR_MS;
+  while (world.nowMs < endMs) {
+    world.nowMs += 12 * HOUR_MS;
+    // Files follow within minutes: what was written at the last step is there by now.
+    for (const role of ROLES) world.read(role, false);
+    harm(world, roll());
+    if (world.nowMs >= backMs) {
+      let isDue = true;
+      for (let look = 0; look < 8 && isDue; look++) isDue = world.operate(diesOften ? Math.floor(roll() * 3) : 10);
+      if (roll() < 0.02) backMs = world.nowMs + roll() * awayDays * DAY_HOURS * HOUR_MS;
+    }
+    // What has just been written, some have already.
+    for (const role of ROLES) if (roll() < 0.5) world.read(role, false);
+    if (world.nowMs >= etcdMs) {
+      world.read("etcd", true);
+      etcdMs = world.nowMs + roll() * etcdDays * DAY_HOURS * HOUR_MS;
+    }
+    const distrust = world.findDistrust();
+    if (distrust !== undefined) throw new Error(`${new Date(world.nowMs).toISOString()}: ${distrust}`);
+  }
+  return world;
+}
+
+test("over twenty years with an operator that is away and dies", () => {
+  fc.assert(
+    fc.property(habits, (each) => {
+      const { taken } = live(each, 20, () => {});
+      for (const step of ["stage", "switch", "drop"]) expect(taken.get(step)).toBeGreaterThanOrEqual(2);
+      // About six a year and role; every change of the authority issues once more.
+      expect(taken.get("issue")).toBeGreaterThan(4 * 20 * 5);
+      expect(taken.get("issue")).toBeLessThan(4 * 20 * 9);
+    }),
+    { numRuns: budget(20) },
+  );
+});
+
+test("also where the authority's Secret is lost now and then", () => {
+  fc.assert(
+    fc.property(habits, (each) => {
+      // Its certificates can end 30 days later: whoever is away, or renews etcd, takes less.
+      const { taken } = live(
+        { ...each, awayDays: each.awayDays / 5, etcdDays: each.etcdDays / 12 },
+        10,
+        (world, roll) => {
+          if (roll < 0.002) world.loseAuthority();
+        },
+      );
+      expect(taken.get("create")).toBe(1);
+      expect(taken.get("adopt") ?? 0).toBeGreaterThanOrEqual((taken.get("lost") ?? 0) - 1);
+    }),
+    { numRuns: budget(20) },
+  );
+});
+
+test("what the operator leaves alone for too long ends: the check of the world can fail", () => {
+  const world = new CertificateWorld();
+  settle(world);
+  expect(world.findDistrust()).toBeUndefined();
+  world.nowMs += 90 * DAY_HOURS * HOUR_MS;
+  expect(world.findDistrust()).toMatch(/expired/);
+});

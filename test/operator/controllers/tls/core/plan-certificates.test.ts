@@ -1,0 +1,234 @@
+import { describe, expect, test } from "vitest";
+import type {
+  CertificateObservation,
+  KnownAuthority,
+  KnownCertificate,
+  RoleFacts,
+} from "../../../../../operator/controllers/tls/core/certificate-facts.ts";
+import {
+  AUTHORITY_LIFE_MS,
+  CERTIFICATE_LIFE_MS,
+  planCertificates,
+} from "../../../../../operator/controllers/tls/core/plan-certificates.ts";
+import type { CertificateRole } from "../../../../../operator/resources/child-names.ts";
+
+const DAY_MS = 86_400_000;
+const NOW_MS = Date.parse("2030-01-01T00:00:00Z");
+const ROLES: readonly CertificateRole[] = ["etcd", "manager", "node", "operator"];
+
+/** An authority that is this old; it lives ten years. */
+function authorityOf(fingerprint: string, ageDays: number) {
+  const notBeforeMs = NOW_MS - ageDays * DAY_MS;
+  return { fingerprint, notBeforeMs, notAfterMs: notBeforeMs + AUTHORITY_LIFE_MS, hasKey: true };
+}
+
+const A1 = authorityOf("a1", 100);
+const A2 = authorityOf("a2", 5);
+
+function known(over: Partial<KnownAuthority> = {}): KnownAuthority {
+  const nothing = { next: undefined, previous: undefined, previousUntilMs: undefined };
+  return { kind: "Known", version: "7", current: A1, ...nothing, ...over };
+}
+
+function certificateOf(ageDays: number, issuer: string | undefined = "a1", names = "names") {
+  const notBeforeMs = NOW_MS - ageDays * DAY_MS;
+  return { fingerprint: "c", notBeforeMs, notAfterMs: notBeforeMs + CERTIFICATE_LIFE_MS, issuer, names };
+}
+
+function role(name: CertificateRole, over: Partial<KnownCertificate> = {}): RoleFacts {
+  const common = { kind: "Known", version: "3", bundle: [A1], bundleSinceMs: NOW_MS - 50 * DAY_MS } as const;
+  return { role: name, ...common, certificate: certificateOf(10), ...over };
+}
+
+const all = (over: Partial<KnownCertificate> = {}) => ROLES.map((name) => role(name, over));
+
+/** All roles like that, and the node's as it is given. */
+const nodeIs = (over: Partial<KnownCertificate>, others: Partial<KnownCertificate> = {}) =>
+  ROLES.map((name) => role(name, name === "node" ? over : others));
+
+function plan(observation: Partial<CertificateObservation>, isBundleLoaded = true) {
+  return planCertificates({
+    authority: known(),
+    roles: all(),
+    ...observation,
+    namesOf: () => "names",
+    isBundleLoaded,
+    nowMs: NOW_MS,
+  });
+}
+
+const stepsOf = (observation: Partial<CertificateObservation>) =>
+  plan(observation).steps.map(({ role: name, issuer, why }) => [name, issuer, why]);
+
+test("at rest nothing is due", () => {
+  expect(plan({})).toEqual({
+    result: { kind: "Complete" },
+    authority: undefined,
+    steps: [],
+    isInPlace: true,
+    notAfterMs: NOW_MS + 80 * DAY_MS,
+  });
+});
+
+describe("the authority", () => {
+  test("of a new cluster is made before anything is issued", () => {
+    const roles = ROLES.map((name) => ({ role: name, kind: "Absent" as const }));
+    expect(plan({ authority: { kind: "Absent", version: undefined }, roles })).toMatchObject({
+      authority: { kind: "create", version: undefined },
+      steps: [],
+      isInPlace: false,
+      result: { kind: "Retry", reason: "Creating" },
+    });
+    expect(stepsOf({ roles })).toEqual(ROLES.map((name) => [name, "current", "there was none"]));
+  });
+
+  test("whose Secret was lost is followed by another, without a gap", () => {
+    const lost = { kind: "Absent", version: "9" } as const;
+    expect(plan({ authority: lost }).authority).toEqual({ kind: "adopt", version: "9", fingerprint: "a1" });
+    expect(plan({ authority: lost }).result).toEqual({ kind: "Complete" });
+    const expired = all({ certificate: certificateOf(91) });
+    expect(plan({ authority: lost, roles: expired }).authority).toEqual({ kind: "create", version: "9" });
+    const strange = all({ certificate: { ...certificateOf(10), issuer: undefined } });
+    expect(plan({ authority: lost, roles: strange }).authority).toEqual({ kind: "create", version: "9" });
+  });
+
+  test("without its key issues nothing that can wait; the next one issues what cannot", () => {
+    const authority = known({ current: { ...A1, hasKey: false }, next: A2 });
+    const bundle = { bundle: [A1, A2], bundleSinceMs: NOW_MS };
+    expect(stepsOf({ authority })).toEqual(ROLES.map((name) => [name, undefined, "the CA bundle changed"]));
+    const old = { ...bundle, certificate: certificateOf(70) };
+    expect(stepsOf({ authority, roles: nodeIs(old, bundle) })).toEqual([]);
+    const gone = { ...bundle, certificate: undefined };
+    expect(stepsOf({ authority, roles: nodeIs(gone, bundle) })).toEqual([["node", "next", "it could not be read"]]);
+    const issued = { ...bundle, certificate: certificateOf(1, "a2") };
+    expect(stepsOf({ authority, roles: nodeIs(issued, bundle) })).toEqual([]);
+  });
+
+  const aged = authorityOf("a1", 2434);
+  const bundled = (since: number) => all({ bundle: [aged, A2], bundleSinceMs: NOW_MS - since });
+  test.each<[string, Partial<CertificateObservation>, boolean, string | undefined]>([
+    [
+      "two thirds over: the next is made",
+      { authority: known({ current: aged }), roles: all({ bundle: [aged] }) },
+      true,
+      "stage",
+    ],
+    ["just before", { authority: known({ current: authorityOf("a1", 2433) }) }, true, undefined],
+    ["the next is not in every bundle", { authority: known({ current: aged, next: A2 }) }, true, undefined],
+    ["not for a day", { authority: known({ current: aged, next: A2 }), roles: bundled(DAY_MS - 1) }, true, undefined],
+    ["for a day", { authority: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) }, true, "switch"],
+    [
+      "for a day, etcd not started with it",
+      { authority: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) },
+      false,
+      undefined,
+    ],
+    [
+      "the previous may be in use",
+      { authority: known({ current: A2, previous: aged, previousUntilMs: NOW_MS + 1 }), roles: bundled(DAY_MS) },
+      true,
+      undefined,
+    ],
+    [
+      "not any more, by time alone",
+      { authority: known({ current: A2, previous: aged, previousUntilMs: NOW_MS }), roles: bundled(DAY_MS) },
+      true,
+      undefined,
+    ],
+    [
+      "not any more",
+      {
+        authority: known({ current: A2, previous: aged, previousUntilMs: NOW_MS }),
+        roles: all({ bundle: [aged, A2], certificate: certificateOf(1, "a2") }),
+      },
+      true,
+      "drop",
+    ],
+    [
+      "ended with a next one that few know",
+      { authority: known({ current: authorityOf("a1", 3651), next: A2 }) },
+      false,
+      "switch",
+    ],
+  ])("%s", (_, observation, isBundleLoaded, kind) => {
+    expect(plan(observation, isBundleLoaded).authority?.kind).toBe(kind);
+  });
+
+  test("is given to a version, and the previous one stays for a life of certificates and a day", () => {
+    expect(plan({ authority: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) }).authority).toEqual({
+      kind: "switch",
+      version: "7",
+      previousUntilMs: NOW_MS + 91 * DAY_MS,
+    });
+  });
+
+  test.each<[string, Partial<CertificateObservation>, string]>([
+    ["malformed", { authority: { kind: "Malformed", message: "Secret a: ca.key is missing" } }, "ca.key is missing"],
+    [
+      "expired",
+      { authority: known({ current: authorityOf("a1", 3651) }), roles: all({ certificate: certificateOf(95) }) },
+      "expired at 2029-12-31",
+    ],
+    ["of the future", { authority: known({ current: authorityOf("a1", -1) }) }, "not valid before 2030-01-02"],
+    ["not the one in use", { authority: known({ current: A2 }) }, "did not issue the certificates"],
+  ])("%s is refused and not replaced", (_, observation, message) => {
+    expect(plan(observation)).toMatchObject({
+      authority: undefined,
+      steps: [],
+      result: { kind: "Wait", reason: "CertificatesInvalid", message: expect.stringContaining(message) },
+    });
+  });
+
+  test("an object of another owner is a conflict", () => {
+    const foreign = { kind: "Foreign", message: "is not of this PikaCluster" } as const;
+    for (const observation of [{ authority: foreign }, { roles: [{ role: "node", ...foreign } as const] }]) {
+      expect(plan(observation)).toMatchObject({ steps: [], result: { reason: "FieldConflict" } });
+    }
+  });
+});
+
+describe("a certificate is issued again", () => {
+  test.each<[string, Partial<KnownCertificate>, string | undefined]>([
+    ["two thirds over", { certificate: certificateOf(60) }, "two thirds of its lifetime had passed"],
+    ["just before", { certificate: certificateOf(59.9) }, undefined],
+    ["expired", { certificate: certificateOf(91) }, "it was expired or not valid yet"],
+    ["of the future", { certificate: certificateOf(-1) }, "it was expired or not valid yet"],
+    ["malformed", { certificate: undefined }, "it could not be read"],
+    ["of another authority", { certificate: { ...certificateOf(1), issuer: undefined } }, "another CA had issued it"],
+    ["other names", { certificate: certificateOf(1, "a1", "others") }, "its names changed"],
+  ])("%s", (_, over, why) => {
+    expect(stepsOf({ roles: nodeIs(over) })).toEqual(why === undefined ? [] : [["node", "current", why]]);
+  });
+
+  test("by the authority that is the present one now", () => {
+    const authority = known({ current: A2, previous: A1, previousUntilMs: NOW_MS + DAY_MS });
+    const roles = nodeIs({ certificate: certificateOf(1, "a2"), bundle: [A1, A2] }, { bundle: [A1, A2] });
+    expect(stepsOf({ authority, roles }).map(([name, issuer]) => [name, issuer])).toEqual([
+      ["etcd", "current"],
+      ["manager", "current"],
+      ["operator", "current"],
+    ]);
+  });
+
+  test("never past its authority's end, and not again and again before that", () => {
+    const current = authorityOf("a1", 3640);
+    const authority = known({ current, next: A2 });
+    const bundle = { bundle: [current, A2], bundleSinceMs: NOW_MS };
+    const [step] = plan({ authority, roles: nodeIs({ ...bundle, certificate: undefined }, bundle) }).steps;
+    expect(step?.notAfterMs).toBe(current.notAfterMs);
+    const short = { ...certificateOf(80), notAfterMs: current.notAfterMs };
+    expect(stepsOf({ authority, roles: nodeIs({ ...bundle, certificate: short }, bundle) })).toEqual([]);
+  });
+
+  test("while what others trust and show is not dead, the cluster is not unready", () => {
+    expect(plan({ roles: nodeIs({ certificate: certificateOf(61) }) }).result).toEqual({ kind: "Complete" });
+    expect(plan({ roles: nodeIs({ certificate: certificateOf(91) }) }).result).toMatchObject({ reason: "Creating" });
+  });
+});
+
+test("a bundle that somebody changed is written again, and counts from then on", () => {
+  for (const bundle of [[], [A2], [A1, A1], undefined]) {
+    const [step] = plan({ roles: nodeIs({ bundle }) }).steps;
+    expect(step).toMatchObject({ role: "node", bundleSinceMs: NOW_MS, version: "3" });
+  }
+});

@@ -1,0 +1,81 @@
+import { expect, test } from "vitest";
+import { type RemovalCall, removeClaims } from "../../../../operator/controllers/volumes/claim-remover.ts";
+import { ApiError } from "../../../../operator/kube/api-error.ts";
+
+const claims = [{ metadata: { namespace: "team", name: "data-demo-nodes-2", uid: "u", resourceVersion: "5" } }];
+
+interface Scene {
+  readonly isLeading?: boolean;
+  readonly pod?: object;
+  readonly refusal?: Error;
+  readonly isGone?: boolean;
+  /** What the API server says that the PikaCluster is. */
+  readonly cluster?: object | undefined;
+}
+
+const cluster = { metadata: { name: "demo", uid: "c", generation: 2 } };
+
+async function remove(scene: Scene, given: readonly object[] = claims) {
+  const { isLeading = true, pod, refusal, isGone = false } = scene;
+  const found = "cluster" in scene ? scene.cluster : cluster;
+  const deleted: unknown[] = [];
+  const asked: unknown[] = [];
+  const told: string[] = [];
+  const call = {
+    runtime: {
+      isLeading,
+      client: {
+        get: async ({ plural }: { plural: string }, scope: object) => {
+          if (plural === "pikaclusters") return found;
+          asked.push([plural, scope]);
+          return pod;
+        },
+        delete: async ({ plural }: { plural: string }, scope: object, options: object) => {
+          const { signal: _, ...preconditions } = options as { signal: unknown };
+          deleted.push([plural, scope, preconditions]);
+          if (refusal) throw refusal;
+          return !isGone;
+        },
+      },
+      events: { record: ({ message }: { message: string }) => told.push(message) },
+    },
+    cluster,
+    signal: new AbortController().signal,
+  };
+  await removeClaims(given as never, call as unknown as RemovalCall);
+  return { deleted, asked, told };
+}
+
+test("a volume goes by its UID and version, after the server said that its pod is gone", async () => {
+  expect(await remove({})).toEqual({
+    asked: [["pods", { namespace: "team", name: "demo-nodes-2" }]],
+    deleted: [
+      ["persistentvolumeclaims", { namespace: "team", name: "data-demo-nodes-2" }, { uid: "u", resourceVersion: "5" }],
+    ],
+    told: ["deleted the volume data-demo-nodes-2 of a removed node, because spec.nodes.storage.onScaleIn is Delete"],
+  });
+});
+
+test("it stays without a fresh Lease, while the server has the pod, and where it has no UID or version", async () => {
+  expect((await remove({ isLeading: false })).deleted).toEqual([]);
+  expect((await remove({ pod: { metadata: {} } })).deleted).toEqual([]);
+  const { uid: _, ...unknown } = claims[0]?.metadata ?? {};
+  expect((await remove({}, [{ metadata: unknown }])).deleted).toEqual([]);
+});
+
+test.each([
+  ["was changed since", { metadata: { ...cluster.metadata, generation: 3 } }],
+  ["is being deleted", { metadata: { ...cluster.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
+  ["is gone", undefined],
+])("none goes where the PikaCluster %s: it may say now that they stay", async (_, found) => {
+  expect(await remove({ cluster: found })).toEqual({ asked: [], deleted: [], told: [] });
+});
+
+test("one that changed meanwhile is left for the next look; what the server cannot answer is thrown", async () => {
+  const conflict = new ApiError("changed", { status: 409, reason: "Conflict" });
+  expect((await remove({ refusal: conflict })).told).toEqual([]);
+  expect((await remove({ isGone: true })).told).toEqual([]);
+  await expect(remove({ refusal: new ApiError("away", { status: 500, reason: "InternalError" }) })).rejects.toThrow(
+    "away",
+  );
+});

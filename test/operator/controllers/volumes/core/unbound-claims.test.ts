@@ -1,0 +1,88 @@
+import { expect, test } from "vitest";
+import type {
+  Claim,
+  ClusterObservation,
+  Pod,
+  StatefulSet,
+} from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { diagnosePods } from "../../../../../operator/controllers/pods/core/diagnose-pods.ts";
+import { planUnbound, volumesStatusOf } from "../../../../../operator/controllers/volumes/core/unbound-claims.ts";
+import { CLUSTER_ID, observe } from "../../../../support/cluster-observations.ts";
+
+const labels = { "app.kubernetes.io/component": "node" };
+const at = (second: number): string => `2026-01-02T03:04:${10 + second}Z`;
+
+function claim(storageClassName: string, over: { phase?: string; second?: number; spec?: object } = {}): Claim {
+  const annotations = { "pika.io/cluster-id": CLUSTER_ID };
+  return {
+    metadata: { name: "data-demo-nodes-0", labels, annotations, creationTimestamp: at(over.second ?? 1) },
+    spec: { storageClassName, ...over.spec },
+    status: { phase: over.phase ?? "Pending" },
+  };
+}
+
+function set(storageClassName: string | undefined, second = 0): StatefulSet {
+  const spec = { volumeClaimTemplates: [{ spec: { storageClassName } }] };
+  return { metadata: { name: "demo-nodes", creationTimestamp: at(second) }, spec } as StatefulSet;
+}
+
+/** The status says that the nodes use the class `typo`. */
+function edited(storageClassName: string | undefined, over: Partial<ClusterObservation>, wasBound = false) {
+  const seen = observe({ nodes: { storage: { storageClassName } } }, over);
+  const volumes = { nodes: { wasBound, storageClassName: "typo" } };
+  return { ...seen, live: { ...seen.live, status: { ...seen.live.status, volumes } } };
+}
+
+const running: Pod = { metadata: { name: "demo-nodes-0", labels }, status: { phase: "Running" } };
+
+test.each<[string, ClusterObservation, string]>([
+  ["the StatefulSet goes first", edited("good", { sets: [set("typo")], claims: [claim("typo")] }), "Retry 1 0"],
+  ["then its claims", edited("good", { claims: [claim("typo")] }), "Retry 0 1"],
+  ["also for the default class", edited(undefined, { claims: [claim("typo")] }), "Retry 0 1"],
+  ["and one that came late", edited("good", { sets: [set("good")], claims: [claim("typo")] }), "Retry 0 1"],
+  [
+    "a claim of the default class stays",
+    edited(undefined, { sets: [set(undefined)], claims: [claim("standard")] }),
+    "Complete 0 0",
+  ],
+  [
+    "a class that a webhook has set stays",
+    edited("typo", { sets: [set("forced")], claims: [claim("forced", { second: 30 })] }),
+    "Complete 0 0",
+  ],
+  [
+    "one bound claim keeps all",
+    edited("good", { sets: [set("typo")], claims: [claim("typo"), claim("typo", { phase: "Bound" })] }),
+    "Fail 0 0",
+  ],
+  [
+    "so does a restore",
+    edited("good", { sets: [set("typo")], claims: [claim("typo", { spec: { volumeName: "v" } })] }),
+    "Fail 0 0",
+  ],
+  ["a running pod", edited("good", { sets: [set("typo")], pods: [running] }), "Fail 0 0"],
+  [
+    "and a claim that was bound once",
+    edited("good", { sets: [set("typo")], claims: [claim("typo")] }, true),
+    "Fail 0 0",
+  ],
+])("after a change of the class: %s", (_, observation, expected) => {
+  const { result, sets, claims } = planUnbound(observation);
+  expect(`${result.kind} ${sets.length} ${claims.length}`).toBe(expected);
+});
+
+test("an edit that came too late can be taken back, because the status keeps the class in use", () => {
+  const observation = edited("good", { sets: [set("typo")], claims: [claim("typo", { phase: "Bound" })] });
+  expect(volumesStatusOf(observation).nodes).toEqual({ wasBound: true, storageClassName: "typo" });
+  expect(planUnbound(observation).result).toMatchObject({ message: expect.stringContaining('set it back to "typo"') });
+});
+
+test("the class is named where the scheduler only speaks of unbound claims", () => {
+  const message = "0/3 nodes are available: pod has unbound immediate PersistentVolumeClaims.";
+  const conditions = [{ type: "PodScheduled", status: "False", reason: "Unschedulable", message }];
+  const pods = [{ ...running, status: { phase: "Pending", conditions } }];
+  expect(diagnosePods(edited("typo", { pods, claims: [claim("typo")] }), "node")).toEqual({
+    reason: "WaitingForVolumes",
+    message: expect.stringMatching(/StorageClass "typo" does not exist.*spec.nodes.storage.storageClassName can still/),
+  });
+});

@@ -1,0 +1,62 @@
+import { expect, test } from "vitest";
+import type { Claim, LiveCluster } from "../../../../operator/controllers/core/cluster-observation.ts";
+import { OrphanVolumes } from "../../../../operator/controllers/volumes/orphan-volumes.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+const GONE_MS = Date.parse("2026-01-01T00:10:00Z");
+const cluster = (deletionPolicy: string, clusterID = "c1", uid = "u1"): LiveCluster => ({
+  metadata: { namespace: "team", name: "demo", uid },
+  spec: { deletionPolicy },
+  status: { clusterID },
+});
+const claim = (creationTimestamp: string, over: object = {}): Claim => ({
+  metadata: { name: "data-demo-nodes-2", creationTimestamp, annotations: { "pika.io/cluster-id": "c1" }, ...over },
+});
+
+function plan(gone: LiveCluster, claims: readonly Claim[], live?: LiveCluster) {
+  const orphans = new OrphanVolumes(new VirtualClock(GONE_MS));
+  orphans.note(gone);
+  return orphans.plan("team/demo", live, claims).map(({ body }) => body);
+}
+
+const late = claim("2026-01-01T00:09:59Z");
+
+test("a volume that was made while its cluster was deleted goes with it", () => {
+  const ownerReferences = [{ apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", name: "demo", uid: "u1" }];
+  expect(plan(cluster("Delete"), [late])).toEqual([{ metadata: { ownerReferences } }]);
+  // Another cluster that was made at once must not go on with it.
+  expect(plan(cluster("Delete"), [late], cluster("Retain", "c2", "u2"))).toHaveLength(1);
+});
+
+test.each<[string, LiveCluster, Claim, LiveCluster | undefined]>([
+  ["whose cluster keeps its volumes", cluster("Retain"), late, undefined],
+  ["that was there before", cluster("Delete"), claim("2026-01-01T00:08:00Z"), undefined],
+  ["of another cluster", cluster("Delete", "c9"), late, undefined],
+  [
+    "that was restored from a backup once the cluster was gone",
+    cluster("Delete"),
+    claim("2026-01-01T00:12:00Z"),
+    undefined,
+  ],
+  [
+    "that is made from a snapshot right away",
+    cluster("Delete"),
+    { ...late, spec: { dataSource: { kind: "VolumeSnapshot", name: "s" } } } as Claim,
+    undefined,
+  ],
+  [
+    "whose cluster was deleted with --cascade=orphan",
+    { ...cluster("Delete"), metadata: { ...cluster("Delete").metadata, finalizers: ["orphan"] } },
+    late,
+    undefined,
+  ],
+  [
+    "that has an owner",
+    cluster("Delete"),
+    claim("2026-01-01T00:09:59Z", { ownerReferences: [{ uid: "x" }] }),
+    undefined,
+  ],
+  ["that a cluster of now goes on with", cluster("Delete"), late, cluster("Retain", "c1", "u2")],
+])("a volume stays %s", (_, gone, volume, live) => {
+  expect(plan(gone, [volume], live)).toEqual([]);
+});
