@@ -14,7 +14,7 @@ import type { NodeReply, TableReply } from "../../node/meta/api/manager-api.ts";
 import type { RangesReply } from "../../node/meta/api/ranges-api.ts";
 import type { UsersReply } from "../../node/meta/api/users-api.ts";
 import type { Topology } from "../../node/meta/topology/topology.ts";
-import { isAtRest } from "../../operator/cli/move-wait.ts";
+import { isAtRest } from "../../operator/cli/steps/move-wait.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import type {
   ClusterInfo,

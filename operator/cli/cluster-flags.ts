@@ -2,7 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { OperatingError } from "../../node/base/errors.ts";
-import { DEFAULT_DATA_DIR, listClusters, StateDirectory } from "./state-directory.ts";
+import { DEFAULT_DATA_DIR, listClusters, StateDirectory } from "./local/state-directory.ts";
 
 /** Where managers are, and by what they are known. */
 export interface ManagerAccess {

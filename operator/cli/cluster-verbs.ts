@@ -4,16 +4,16 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { DEFAULT_RANGES, MAX_RANGES, MEASURES, type Measure, MIN_RANGES } from "../../node/meta/api/ranges-api.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
-import { runAcceptLoss } from "./accept-loss.ts";
-import type { StepDeps } from "./at-epoch.ts";
 import type { ClusterFinder, FoundCluster } from "./cluster-finder.ts";
-import { formatFinding } from "./findings-text.ts";
-import { runFailover, runHandOver } from "./leader-steps.ts";
-import { runCancel, runMove, runRebalance } from "./move-steps.ts";
-import { runDrain, runRetire } from "./node-steps.ts";
 import type { Output } from "./output.ts";
-import { runStatus } from "./status.ts";
-import { CHECK_CODES, CHECK_HELP, type CheckCode } from "./status-check.ts";
+import { CHECK_CODES, CHECK_HELP, type CheckCode } from "./status/check.ts";
+import { formatFinding } from "./status/findings-text.ts";
+import { runStatus } from "./status/status.ts";
+import { runAcceptLoss } from "./steps/accept-loss.ts";
+import type { StepDeps } from "./steps/at-epoch.ts";
+import { runFailover, runHandOver } from "./steps/leader-steps.ts";
+import { runCancel, runMove, runRebalance } from "./steps/move-steps.ts";
+import { runDrain, runRetire } from "./steps/node-steps.ts";
 import { addVerb, type VerbGroup } from "./verb-groups.ts";
 
 export interface ClusterVerbDeps extends StepDeps {
@@ -76,7 +76,7 @@ async function showStatus(cluster: FoundCluster, flags: StatusFlags, output: Out
     const options = { isJson: flags.output === "json", target: cluster.describe() };
     if (flags.table === undefined)
       return await runStatus(managers, { ...options, processFindings: await cluster.listFindings() }, output);
-    const { runTableStatus } = await import("./table-status.ts");
+    const { runTableStatus } = await import("./status/table-status.ts");
     return await runTableStatus(managers, { ...options, table: flags.table }, output);
   } catch (error) {
     throw await explainOutage(error, cluster);

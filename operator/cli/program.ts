@@ -14,15 +14,15 @@ import { addBackup, addRestore, type BackupFunctions } from "./backup/backup-ver
 import { collect, dataDir, type ManagerAccess, onlyCluster } from "./cluster-flags.ts";
 import { addClusterVerbs } from "./cluster-verbs.ts";
 import { addCompletion } from "./completion/completion-verb.ts";
-import { runDown } from "./down.ts";
 import { addExport, type ExportVerbDeps } from "./export-verb.ts";
 import { addImport, type ImportVerbDeps } from "./import-verb.ts";
 import { addInspectionVerbs, type InspectionDeps } from "./inspection-verbs.ts";
-import { createLocalFinder } from "./local-finder.ts";
-import { DEFAULT_HOST, parseLocalHost } from "./local-host.ts";
-import { HIGHEST_BASE } from "./local-ports.ts";
+import { runDown } from "./local/down.ts";
+import { createLocalFinder } from "./local/finder.ts";
+import { DEFAULT_HOST, parseLocalHost } from "./local/host.ts";
+import { HIGHEST_BASE } from "./local/ports.ts";
+import type { UpDeps } from "./local/up.ts";
 import type { Output } from "./output.ts";
-import type { UpDeps } from "./up.ts";
 import { addVerb, groupHelp } from "./verb-groups.ts";
 
 /** A long-running process of the program: `pika node`, `pika manager`. */
@@ -145,8 +145,8 @@ function addUp(program: Command, deps: ProgramDeps): void {
     .action(async (flags: UpFlags) => {
       const { file: files, dataDir, portBase, host, etcd } = flags;
       const options = { files, dataDir, portBase, host, etcd };
-      if (flags.detach) await (await import("./detach.ts")).startDetached(options, deps);
-      else await (await import("./up.ts")).runUp(options, deps);
+      if (flags.detach) await (await import("./local/detach.ts")).startDetached(options, deps);
+      else await (await import("./local/up.ts")).runUp(options, deps);
     });
 }
 
@@ -157,7 +157,7 @@ function addApply(program: Command, deps: ProgramDeps): void {
     .addOption(dataDir())
     .option("--wait", "wait until replicas have moved, tables are restored and PikaBackups are ready", false)
     .action(async (flags: { file: string[]; dataDir: string; wait: boolean }) => {
-      const { runApply } = await import("./apply.ts");
+      const { runApply } = await import("./local/apply.ts");
       await runApply({ files: flags.file, dataDir: flags.dataDir, waits: flags.wait }, deps);
     });
 }

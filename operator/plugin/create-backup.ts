@@ -1,8 +1,8 @@
 /** `kubectl pika backup create`: creates a PikaBackup, and can wait until its moment is restorable. */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import type { StepDeps } from "../cli/at-epoch.ts";
-import { quote } from "../cli/state-directory.ts";
+import { quote } from "../cli/local/state-directory.ts";
+import type { StepDeps } from "../cli/steps/at-epoch.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { type Condition, conditionOf, describeCondition } from "./cluster-objects.ts";
 import { listScopeWords } from "./kube-scope.ts";

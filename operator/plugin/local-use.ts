@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { isRunning } from "../../node/base/process/process-mark.ts";
 import { walkCommands } from "../cli/completion/command-walk.ts";
-import { listClusters, StateDirectory } from "../cli/state-directory.ts";
+import { listClusters, StateDirectory } from "../cli/local/state-directory.ts";
 import { SCOPE_FLAGS } from "./kube-scope.ts";
 
 const LOCAL_FLAGS = ["--data-dir", "--manager", "--url"];

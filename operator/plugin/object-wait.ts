@@ -2,7 +2,7 @@
 
 import { delay } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
-import type { StepDeps } from "../cli/at-epoch.ts";
+import type { StepDeps } from "../cli/steps/at-epoch.ts";
 
 const POLL_MS = 1000;
 

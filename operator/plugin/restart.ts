@@ -4,8 +4,8 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
-import type { StepDeps } from "../cli/at-epoch.ts";
 import { formatCount } from "../cli/output.ts";
+import type { StepDeps } from "../cli/steps/at-epoch.ts";
 import { RESTARTED_AT, RESTARTS_SINCE } from "../resources/child-names.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { SystemClock } from "../../node/base/clock.ts";
 import type { TableQuota } from "../../node/meta/tables/table-quota.ts";
-import { StateDirectory } from "../../operator/cli/state-directory.ts";
+import { StateDirectory } from "../../operator/cli/local/state-directory.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { RespClient } from "./resp-client.ts";

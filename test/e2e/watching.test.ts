@@ -4,7 +4,7 @@ import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 import { Output } from "../../operator/cli/output.ts";
-import { runTableStatus } from "../../operator/cli/table-status.ts";
+import { runTableStatus } from "../../operator/cli/status/table-status.ts";
 import { run } from "../support/local-cluster.ts";
 import { putTableRequest } from "../support/managers.ts";
 import { ProcessCluster } from "../support/process-cluster.ts";

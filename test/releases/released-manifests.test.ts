@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { readManifest } from "../../operator/api/v1alpha1/manifest.ts";
-import { planLocalCluster } from "../../operator/cli/local-plan.ts";
+import { planLocalCluster } from "../../operator/cli/local/plan.ts";
 import { releasePath, releasesWith } from "./releases.ts";
 
 const examples = releasesWith("examples").flatMap((release) => {

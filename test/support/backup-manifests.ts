@@ -2,8 +2,8 @@
 
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { readManifest } from "../../operator/api/v1alpha1/manifest.ts";
-import type { LocalPlan } from "../../operator/cli/local-plan.ts";
-import { planManifest } from "../../operator/cli/up.ts";
+import type { LocalPlan } from "../../operator/cli/local/plan.ts";
+import { planManifest } from "../../operator/cli/local/up.ts";
 
 const HEAD = "apiVersion: pika.io/v1alpha1, kind";
 

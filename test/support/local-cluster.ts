@@ -10,7 +10,7 @@ import { Redis } from "ioredis";
 import { SystemClock } from "../../node/base/clock.ts";
 import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import { ARCHIVER_PORT_OFFSET } from "../../operator/cli/backup/backup-plan.ts";
-import { type ClusterRecord, StateDirectory } from "../../operator/cli/state-directory.ts";
+import { type ClusterRecord, StateDirectory } from "../../operator/cli/local/state-directory.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { freeBlock } from "./free-port.ts";

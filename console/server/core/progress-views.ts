@@ -2,7 +2,7 @@
 
 import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import type { MoveSummary, ShownMove } from "../../../node/meta/api/moves-api.ts";
-import { describeMoves } from "../../../operator/cli/move-wait.ts";
+import { describeMoves } from "../../../operator/cli/steps/move-wait.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import type { BackupView, MovesView, NamedBackupView } from "../../api/views.ts";
 import type { Snapshot, Target } from "./snapshot.ts";

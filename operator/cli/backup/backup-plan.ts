@@ -17,7 +17,7 @@ import type { Located, Manifest, ManifestProblem } from "../../api/v1alpha1/mani
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../../api/v1alpha1/pika-table.ts";
 import { secretValue } from "../../api/v1alpha1/secret.ts";
-import type { Variables } from "../supervisor.ts";
+import type { Variables } from "../local/supervisor.ts";
 
 /** "" is not set. */
 export interface LocalStore {

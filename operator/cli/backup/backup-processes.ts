@@ -3,11 +3,11 @@
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { hostPort } from "../../../node/base/network/host-port.ts";
-import { restoreCertificateArgs } from "../local-client-certificates.ts";
-import type { LocalPlan, LocalTable } from "../local-plan.ts";
-import { managerUrls } from "../local-processes.ts";
-import type { StateDirectory } from "../state-directory.ts";
-import type { ProcessSpec } from "../supervisor.ts";
+import { restoreCertificateArgs } from "../local/client-certificates.ts";
+import type { LocalPlan, LocalTable } from "../local/plan.ts";
+import { managerUrls } from "../local/processes.ts";
+import type { StateDirectory } from "../local/state-directory.ts";
+import type { ProcessSpec } from "../local/supervisor.ts";
 import type { LocalBackup, LocalRestore, LocalStore } from "./backup-plan.ts";
 
 export const ARCHIVER = "archiver";

@@ -7,7 +7,6 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { z } from "zod";
 import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";
 import { parseClusterId } from "../../../node/meta/ids.ts";
-import type { StepDeps } from "../at-epoch.ts";
 import {
   addClusterOptions,
   type ClusterFlags,
@@ -17,7 +16,8 @@ import {
   findManagers,
   type ManagerAccess,
 } from "../cluster-flags.ts";
-import type { Variables } from "../supervisor.ts";
+import type { Variables } from "../local/supervisor.ts";
+import type { StepDeps } from "../steps/at-epoch.ts";
 import { addVerb } from "../verb-groups.ts";
 import type { NamedBackupSource } from "./create-backup.ts";
 

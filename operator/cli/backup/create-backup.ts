@@ -6,7 +6,7 @@ import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts"
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { BackupRequest, NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
-import type { StepDeps } from "../at-epoch.ts";
+import type { StepDeps } from "../steps/at-epoch.ts";
 import { formatTime } from "./backup-status.ts";
 
 export interface NamedBackupSource {

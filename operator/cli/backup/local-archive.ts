@@ -3,8 +3,8 @@
 import { existsSync, readdirSync } from "node:fs";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { formatProblem, readManifest } from "../../api/v1alpha1/manifest.ts";
-import { readFiles } from "../manifest-files.ts";
-import { StateDirectory } from "../state-directory.ts";
+import { readFiles } from "../local/manifest-files.ts";
+import { StateDirectory } from "../local/state-directory.ts";
 import { type LocalStore, planBackup } from "./backup-plan.ts";
 import { ARCHIVER, caFileOf } from "./backup-processes.ts";
 

@@ -11,10 +11,10 @@ import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import { makeDirectory } from "../../../node/base/files/directories.ts";
 import type { BackupRequest, NamedBackup, NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
 import type { StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
-import type { ProcessExit } from "../exit-reason.ts";
-import type { LocalPlan } from "../local-plan.ts";
-import type { ClusterRecord, StateDirectory } from "../state-directory.ts";
-import type { Supervisor } from "../supervisor.ts";
+import type { ProcessExit } from "../local/exit-reason.ts";
+import type { LocalPlan } from "../local/plan.ts";
+import type { ClusterRecord, StateDirectory } from "../local/state-directory.ts";
+import type { Supervisor } from "../local/supervisor.ts";
 import {
   ARCHIVER,
   type BackupProcess,

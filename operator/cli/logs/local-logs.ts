@@ -4,7 +4,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { type Clock, delay } from "../../../node/base/clock.ts";
-import type { StateDirectory } from "../state-directory.ts";
+import type { StateDirectory } from "../local/state-directory.ts";
 import { splitLines } from "../text-lines.ts";
 import type { LogRead, LogSource, RawLine } from "./log-source.ts";
 

@@ -7,10 +7,10 @@ import { isRunning } from "../../../node/base/process/process-mark.ts";
 import { formatProblem, readManifest } from "../../api/v1alpha1/manifest.ts";
 import { nameOfTable } from "../../api/v1alpha1/pika-table.ts";
 import type { TableAccess, TableLogin } from "../cluster-finder.ts";
-import { DEFAULT_HOST } from "../local-host.ts";
-import { planPasswords } from "../local-logins.ts";
-import { readFiles } from "../manifest-files.ts";
-import type { StateDirectory } from "../state-directory.ts";
+import { DEFAULT_HOST } from "../local/host.ts";
+import { planPasswords } from "../local/logins.ts";
+import { readFiles } from "../local/manifest-files.ts";
+import type { StateDirectory } from "../local/state-directory.ts";
 import { ANY_PASSWORD, chooseLogin, chooseTls } from "./table-login.ts";
 
 /** @throws OperatingError if the cluster is not running, or has no such table or user. */

@@ -6,9 +6,9 @@ import { escapeBytes } from "../../../node/base/text/escape-bytes.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { ProposalQuery, ProposalReply, ShownRange } from "../../../node/meta/api/ranges-api.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
-import type { StepDeps } from "../at-epoch.ts";
-import { describeMissing, quoteKey } from "../insight-text.ts";
 import { formatCount, type Output } from "../output.ts";
+import { describeMissing, quoteKey } from "../status/insight-text.ts";
+import type { StepDeps } from "../steps/at-epoch.ts";
 import { formatSplitKeys, formatVisibleJson } from "./split-keys-text.ts";
 
 /** A manager does not wait long for a node's sample, but keeps one that comes late for the next call. */

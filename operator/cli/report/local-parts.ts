@@ -3,9 +3,9 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import { hostPort } from "../../../node/base/network/host-port.ts";
 import { readManifest } from "../../api/v1alpha1/manifest.ts";
-import { DEFAULT_HOST } from "../local-host.ts";
-import { readFiles } from "../manifest-files.ts";
-import type { StateDirectory } from "../state-directory.ts";
+import { DEFAULT_HOST } from "../local/host.ts";
+import { readFiles } from "../local/manifest-files.ts";
+import type { StateDirectory } from "../local/state-directory.ts";
 import { dataPart, type ReportPart, readMetrics } from "./report-part.ts";
 
 export function listLocalParts(state: StateDirectory, clock: Clock): ReportPart[] {

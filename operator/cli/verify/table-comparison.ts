@@ -9,7 +9,7 @@ import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
 import { VERIFY_LEVEL } from "../../../node/meta/api/verify-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment, Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
-import { type StepDeps, untilAnswered } from "../at-epoch.ts";
+import { type StepDeps, untilAnswered } from "../steps/at-epoch.ts";
 import { compareSlot, type SlotAttempt, type StepSender } from "./slot-comparison.ts";
 import { judgeSlot, type ReplicaResult, type SlotVerdict } from "./slot-verdict.ts";
 

@@ -1,7 +1,7 @@
 /** `pika verify`: compares the replicas of a table's slots, and reports those that differ. */
 
 import { every } from "../../../node/base/clock.ts";
-import type { StepDeps } from "../at-epoch.ts";
+import type { StepDeps } from "../steps/at-epoch.ts";
 import { TableComparison, type VerifySource, type VerifyTarget } from "./table-comparison.ts";
 import { printReport, summarize } from "./verify-report.ts";
 

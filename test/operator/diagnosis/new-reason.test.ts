@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { diagnoseCluster } from "../../../console/server/core/problems.ts";
 import { type NodeReply, statusReplySchema, type TableReply } from "../../../node/meta/api/manager-api.ts";
 import { Output } from "../../../operator/cli/output.ts";
-import { runStatus } from "../../../operator/cli/status.ts";
+import { runStatus } from "../../../operator/cli/status/status.ts";
 import { SHARED_RULES } from "../../../operator/diagnosis/diagnose.ts";
 import type { Rule } from "../../../operator/diagnosis/facts.ts";
 import { makeFinding } from "../../../operator/diagnosis/finding.ts";

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { present } from "../../../node/base/assert.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { isRunning } from "../../../node/base/process/process-mark.ts";
-import { type ClusterRecord, StateDirectory } from "../../../operator/cli/state-directory.ts";
+import { type ClusterRecord, StateDirectory } from "../../../operator/cli/local/state-directory.ts";
 import { connectManagers } from "../../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { Child } from "../../kube/child.ts";

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
 import { formatProblem, readManifest } from "../../../operator/api/v1alpha1/manifest.ts";
-import { planLocalCluster } from "../../../operator/cli/local-plan.ts";
+import { planLocalCluster } from "../../../operator/cli/local/plan.ts";
 import { TestAuthority } from "../../support/certificates.ts";
 import { schemaLines } from "../../support/surface-schemas.ts";
 import { s3Secret } from "../cluster/s3-stand-in.ts";

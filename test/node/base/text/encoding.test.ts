@@ -5,7 +5,7 @@ import { afterAll, describe, expect, test } from "vitest";
 import { readSecrets } from "../../../../node/base/auth/cluster-secret.ts";
 import { decodeText } from "../../../../node/base/text/encoding.ts";
 import { readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
-import { readFiles } from "../../../../operator/cli/manifest-files.ts";
+import { readFiles } from "../../../../operator/cli/local/manifest-files.ts";
 import { readEtcdCredentials } from "../../../../operator/manager/store/etcd-credentials.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "pika-encodings-"));

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { messageOf } from "../../../../node/base/errors.ts";
+import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { createProgram, type ProgramDeps } from "../../../../operator/cli/program.ts";
-import { StateDirectory } from "../../../../operator/cli/state-directory.ts";
 import { clusterText, secretText } from "../../../support/backup-manifests.ts";
 import { listVerbs } from "../../../support/reference/cli-page.ts";
 

@@ -6,9 +6,9 @@ import { issueAuthority, issueCertificate } from "../../../../node/base/tls/cert
 import type { NamedBackup, RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
 import type { StatusReply } from "../../../../node/meta/api/manager-api.ts";
 import { LocalBackups } from "../../../../operator/cli/backup/local-backups.ts";
-import type { ProcessExit } from "../../../../operator/cli/exit-reason.ts";
-import { StateDirectory } from "../../../../operator/cli/state-directory.ts";
-import { type ProcessSpec, Supervisor } from "../../../../operator/cli/supervisor.ts";
+import type { ProcessExit } from "../../../../operator/cli/local/exit-reason.ts";
+import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
+import { type ProcessSpec, Supervisor } from "../../../../operator/cli/local/supervisor.ts";
 import { clusterText, namedBackupText, planOf, secretText, tableText } from "../../../support/backup-manifests.ts";
 import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
 

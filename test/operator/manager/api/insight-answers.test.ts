@@ -5,7 +5,7 @@ import { OperatingError } from "../../../../node/base/errors.ts";
 import { liveReplySchema, slotsReplySchema } from "../../../../node/meta/api/insight-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { Output } from "../../../../operator/cli/output.ts";
-import { runTableStatus } from "../../../../operator/cli/table-status.ts";
+import { runTableStatus } from "../../../../operator/cli/status/table-status.ts";
 import { mapSlots } from "../../../../operator/manager/insight/core/slot-map.ts";
 import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 

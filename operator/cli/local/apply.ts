@@ -1,0 +1,150 @@
+/**
+ * `pika apply -f FILE…`: gives a running local cluster new manifests (nodes, tables, replicas), as kubectl would.
+ * Checks them first, hands them to the supervising `pika up`, and waits until they are true.
+ * Refuses other slot counts, and fewer nodes at feature level 1. Tables that are left out are kept.
+ */
+
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { OptionTable } from "../../../node/base/options.ts";
+import { isRunning } from "../../../node/base/process/process-mark.ts";
+import { readManifest } from "../../api/v1alpha1/manifest.ts";
+import { describeBackups } from "../backup/local-backups.ts";
+import { formatCount, type Output } from "../output.ts";
+import { longestApplyMs } from "./local-cluster.ts";
+import { readFiles } from "./manifest-files.ts";
+import type { LocalPlan } from "./plan.ts";
+import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
+import { describeReady, describeWaiting, planManifest, refuseOrphans } from "./up.ts";
+
+/** Unless replicas are being copied, the supervising process gives up first, and this one so much later. */
+const GRACE_MS = 30_000;
+const POLL_MS = 50;
+
+export interface ApplyDeps {
+  readonly output: Output;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** What `spec.nodes.config` may have. */
+  readonly nodeOptions: OptionTable;
+}
+
+/** @throws OperatingError that says what is wrong with the manifest, or why it did not become true. */
+export async function runApply(
+  options: { readonly files: readonly string[]; readonly dataDir: string; readonly waits: boolean },
+  deps: ApplyDeps,
+): Promise<void> {
+  const files = readFiles(options.files);
+  const { nodeOptions } = deps;
+  const manifest = readManifest(files);
+  const draft = planManifest(manifest, { portBase: 0, hasEtcd: true, nodeOptions });
+  const state = new StateDirectory(options.dataDir, draft.cluster);
+  const record = state.readRecord();
+  if (!record || !isRunning(record.supervisor)) {
+    if (record) refuseOrphans(record, state);
+    throw new OperatingError(
+      "NotRunning",
+      `no local cluster ${draft.cluster} runs from ${options.dataDir}; start it with ${state.commandFor("up")}`,
+    );
+  }
+  refuseScaleInAtLevelOne(draft, record);
+  for (const notice of describeChange(draft, record)) deps.output.line(notice);
+  state.writeManifest(files);
+  process.kill(record.supervisor.pid, "SIGHUP");
+  const deadlineMs = longestApplyMs(draft.tables.length) + GRACE_MS;
+  const applied = await untilApplied(state, { generation: record.generation, deadlineMs, waits: options.waits }, deps);
+  const plan = planManifest(manifest, { portBase: record.portBase, host: record.host, hasEtcd: true, nodeOptions });
+  for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
+  for (const line of describeReady(plan, state, applied.deferred)) deps.output.line(line);
+  for (const line of describeBackups(plan, state, applied.restoring)) deps.output.line(line);
+}
+
+function refuseScaleInAtLevelOne(plan: LocalPlan, record: ClusterRecord): void {
+  if (plan.heldLevel.featureLevel === 1 && plan.nodes.length < record.nodes.length) {
+    throw new OperatingError(
+      "NotSupported",
+      `spec.nodes.replicas: ${record.nodes.length} → ${plan.nodes.length} is not supported: spec.featureLevel holds the cluster at 1, where replicas cannot move`,
+    );
+  }
+}
+
+/** What will and will not happen, before it does. */
+function describeChange(plan: LocalPlan, record: ClusterRecord): string[] {
+  const lines: string[] = [];
+  const added = plan.nodes.length - record.nodes.length;
+  if (added > 0) lines.push(`${formatCount(added, "more node")}: ${describeGrowth(plan)}`);
+  if (added < 0) {
+    const names = record.nodes.slice(added).map(({ name }) => name);
+    const data = plan.onScaleIn === "Delete" ? "deleted" : "kept";
+    lines.push(`${names.join(", ")} will be drained, stopped and retired; data directories are ${data}`);
+  }
+  const changed = new Set(
+    [...Object.entries(plan.startFlags), ...Object.entries(record.startFlags)].map(([flag]) => flag),
+  );
+  for (const flag of [...changed].toSorted()) {
+    if (plan.startFlags[flag] === record.startFlags[flag]) continue;
+    lines.push(`--${flag} takes effect when the nodes restart: run \`pika down\`, then \`pika up\``);
+  }
+  const wanted = new Set(plan.tables.map(({ name }) => name));
+  for (const { name } of record.tables) {
+    if (!wanted.has(name)) lines.push(`table ${name} is not in the manifests: it is kept with its data`);
+  }
+  if (record.heldBackups && !plan.backup)
+    lines.push("spec.backup is not in the manifests: the archiver stops, and the archive is kept");
+  for (const name of record.heldBackups ?? []) {
+    if (plan.backup?.held.every((held) => held.name !== name))
+      lines.push(`PikaBackup ${name} is not in the manifests: it is released, and retention will delete it`);
+  }
+  return lines;
+}
+
+function describeGrowth({ heldLevel, placement }: LocalPlan): string {
+  if (heldLevel.featureLevel === 1) return "at feature level 1 only new tables and replicas are placed there";
+  return `replicas move there ${placement.placement?.rebalance === "Manual" ? "with `pika rebalance`" : "until the nodes are even"}`;
+}
+
+/**
+ * Copies and moves take as long as their data need, so with `waits` the deadline ends once the manifests are taken up.
+ * A conversion to another engine always suspends it.
+ */
+async function untilApplied(
+  state: StateDirectory,
+  {
+    generation,
+    deadlineMs,
+    waits,
+  }: { readonly generation: number; readonly deadlineMs: number; readonly waits: boolean },
+  deps: ApplyDeps,
+): Promise<ClusterRecord> {
+  let endMs = deps.clock.monotonicMs() + deadlineMs;
+  let told = "";
+  while (deps.clock.monotonicMs() < endMs) {
+    const record = state.readRecord();
+    if (!record || !isRunning(record.supervisor))
+      throw new OperatingError("NotRunning", "the cluster was stopped before the manifests were applied");
+    const moves = record.generation > generation && record.phase === "ready" && waits ? record.moves : undefined;
+    if (moves?.obstacle !== undefined) {
+      deps.output.status("");
+      throw new OperatingError("MovesBlocked", moves.obstacle);
+    }
+    if ((waits || record.isConverting) && record.generation > generation) endMs = deps.clock.monotonicMs() + deadlineMs;
+    if (!moves && record.generation > generation && record.phase === "ready") {
+      deps.output.status("");
+      for (const note of record.message.split("\n").filter((line) => line !== "")) deps.output.line(`note: ${note}`);
+      return record;
+    }
+    if (record.generation > generation && record.phase === "failed") {
+      throw new OperatingError("NotApplied", record.message);
+    }
+    if (record.generation > generation && record.phase === "starting" && record.message !== told) {
+      told = record.message;
+      if (told !== "") deps.output.line(describeWaiting(told));
+    }
+    deps.output.status(moves?.text || (record.generation > generation && record.progress) || "applying");
+    await delay(deps.clock, POLL_MS, deps.signal);
+  }
+  throw new OperatingError(
+    "NotReady",
+    `not ready after ${deadlineMs / 1000} s; ${state.commandFor("status")} says what is missing`,
+  );
+}

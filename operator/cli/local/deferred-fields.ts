@@ -1,0 +1,84 @@
+/**
+ * Applies a spec of which the managers refuse some fields until the feature level has risen. The refusal names the field and the
+ * level, so a new field needs no code here. An existing object keeps the stored value of such a field, and gets all other changes. A new
+ * table is not created, because it would lack a guarantee that its manifest asks for.
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import { codeOf } from "../../../node/base/errors.ts";
+import { dropAbsent } from "../../../node/base/plain-data.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import { makeFinding } from "../../diagnosis/finding.ts";
+import { type FieldLevel, readLevelRefusal } from "../../manager/core/field-levels.ts";
+
+export interface DeferredField extends FieldLevel {
+  /** Absent for a field of the cluster. */
+  readonly table?: string | undefined;
+  /** What became of the rest of the spec. */
+  readonly rest: "applied" | "unchanged" | "notCreated";
+}
+
+/**
+ * @param stored the spec that the managers have, if any.
+ * @returns the fields that wait; none if the whole spec was applied.
+ */
+export async function putOrDefer<Spec extends object>(
+  wanted: Spec,
+  stored: Spec | undefined,
+  put: (spec: Spec) => Promise<unknown>,
+): Promise<DeferredField[]> {
+  const refused: FieldLevel[] = [];
+  const finish = (rest: DeferredField["rest"]) => refused.map((field) => ({ ...field, rest }));
+  for (let spec = wanted; ; ) {
+    try {
+      await put(spec);
+      return finish("applied");
+    } catch (error) {
+      const later = readLevelRefusal(error);
+      // The stored value of a field may not fit the rest of the new spec.
+      if (later === undefined && refused.length > 0 && codeOf(error) === "NotSupported") return finish("unchanged");
+      if (later === undefined) throw error;
+      if (!refused.some(({ field }) => field === later.field)) refused.push(later);
+      if (stored === undefined) return finish("notCreated");
+      const reduced = dropAbsent({ ...spec, [later.field]: stored[later.field as keyof Spec] }) as Spec;
+      if (isDeepStrictEqual(reduced, spec)) return finish("unchanged");
+      spec = reduced;
+    }
+  }
+}
+
+/** The plan without the tables and the logins that were not created. */
+export function withoutDeferredTables<Plan extends { readonly tables: readonly { readonly name: string }[] }>(
+  plan: Plan,
+  deferred: readonly DeferredField[],
+): Plan {
+  const missing = new Set(deferred.filter(({ rest }) => rest === "notCreated").map(({ table }) => table));
+  const userless = new Set(deferred.filter(({ field }) => field === "users").map(({ table }) => table));
+  const tables = plan.tables.filter(({ name }) => !missing.has(name));
+  return { ...plan, tables: tables.map((table) => (userless.has(table.name) ? { ...table, logins: [] } : table)) };
+}
+
+const MEANWHILE: Readonly<Record<DeferredField["rest"], string>> = {
+  applied: "all other fields are applied",
+  unchanged: "no other change of it is applied before that",
+  notCreated: "the table is created then",
+};
+
+const WHEN_APPLIED =
+  "the feature level rises after ten healthy minutes, unless spec.featureLevel holds it; `pika up` then applies the waiting fields";
+
+export function findDeferred(deferred: readonly DeferredField[]): Finding[] {
+  return deferred.map(({ table, field, level, rest }) =>
+    makeFinding("FieldDeferred", {
+      title: `spec.${field} waits for feature level ${level}`,
+      text: `${table === undefined ? "cluster" : `table ${table}`}: spec.${field} waits for feature level ${level}; ${MEANWHILE[rest]}`,
+      remedy: WHEN_APPLIED,
+      tables: table === undefined ? [] : [table],
+    }),
+  );
+}
+
+/** One note for each field, and one about when the level rises. */
+export function describeDeferred(deferred: readonly DeferredField[]): string[] {
+  return deferred.length === 0 ? [] : [...findDeferred(deferred).map(({ text }) => text), WHEN_APPLIED];
+}

@@ -1,0 +1,91 @@
+/** `pika up -d`: starts the supervising process in the background and returns when the cluster is ready or failed. */
+
+import { readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { OptionTable } from "../../../node/base/options.ts";
+import { isRunning, markOf } from "../../../node/base/process/process-mark.ts";
+import { describeBackups } from "../backup/local-backups.ts";
+import type { Output } from "../output.ts";
+import { longestApplyMs } from "./local-cluster.ts";
+import { readFiles } from "./manifest-files.ts";
+import { StateDirectory } from "./state-directory.ts";
+import { describeReady, describeWaiting, planAgain, refuseRunning, type UpOptions } from "./up.ts";
+
+export interface DetachDeps {
+  readonly output: Output;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** What `spec.nodes.config` may have. */
+  readonly nodeOptions: OptionTable;
+  readonly detach: (args: readonly string[], logFile: string) => number;
+}
+
+/** The background process itself gives up before: so much later than its own deadline this one does. */
+const GRACE_MS = 30_000;
+const POLL_MS = 50;
+
+/** @throws OperatingError with what the background process said when it failed to start. */
+export async function startDetached(options: UpOptions, deps: DetachDeps): Promise<void> {
+  const files = readFiles(options.files);
+  const plan = planAgain(files, options, deps.nodeOptions);
+  const state = new StateDirectory(options.dataDir, plan.cluster);
+  refuseRunning(state.readRecord(), state);
+  state.prepare();
+  // What was read: standard input cannot be read twice.
+  state.writeManifest(files);
+  const logFile = join(state.path, "up.log");
+  const etcdArgs = options.etcd.flatMap((url) => ["--etcd", url]);
+  const args = [
+    "up",
+    "-f",
+    resolve(state.manifestFile),
+    "--data-dir",
+    resolve(options.dataDir),
+    "--port-base",
+    `${options.portBase}`,
+    "--host",
+    plan.host,
+    ...etcdArgs,
+  ];
+  const background = markOf(deps.detach(args, logFile));
+  const { pid } = background;
+  deps.output.status(`starting ${plan.cluster}`);
+  const longestMs = longestApplyMs(plan.tables.length) + GRACE_MS;
+  let deadlineMs = deps.clock.monotonicMs() + longestMs;
+  let told = "";
+  while (deps.clock.monotonicMs() < deadlineMs) {
+    const record = state.readRecord();
+    if (record?.supervisor.pid === pid && record.phase === "starting" && record.message !== told) {
+      told = record.message;
+      if (told !== "") deps.output.line(describeWaiting(told));
+    }
+    if (record?.supervisor.pid === pid && record.isConverting) deadlineMs = deps.clock.monotonicMs() + longestMs;
+    if (record?.supervisor.pid === pid && record.progress) deps.output.status(record.progress);
+    if (record?.supervisor.pid === pid && record.phase === "ready") {
+      deps.output.status("");
+      for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
+      for (const line of describeReady(plan, state, record.deferred)) deps.output.line(line);
+      for (const line of describeBackups(plan, state, record.restoring)) deps.output.line(line);
+      deps.output.line(
+        `runs in the background (process ${pid}, log ${logFile}); stop it with ${state.commandFor("down")}`,
+      );
+      return;
+    }
+    if (record?.supervisor.pid === pid && record.phase === "failed")
+      throw new OperatingError("NotReady", record.message);
+    if (!isRunning(background)) throw new OperatingError("NotStarted", lastSaid(logFile));
+    await delay(deps.clock, POLL_MS, deps.signal);
+  }
+  throw new OperatingError(
+    "NotReady",
+    `not ready after ${longestMs / 1000} s; ${logFile} and ${state.commandFor("status")} say what is missing`,
+  );
+}
+
+/** The reason that the background process gave, which is the last line of its log. */
+function lastSaid(logFile: string): string {
+  const last = readFileSync(logFile, "utf8").trimEnd().split("\n").at(-1) ?? "";
+  return last.startsWith("pika: ") ? last.slice("pika: ".length) : `did not start; ${logFile} says why: ${last}`;
+}

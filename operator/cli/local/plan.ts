@@ -1,0 +1,344 @@
+/**
+ * From manifests to the local processes of one cluster: pure, so that `up` and `apply` decide alike.
+ * Locally node i listens on a loopback address: client port base + 21 + 10·i, peer + 1, HTTP + 2; managers on base, base + 1, …
+ * and the archiver on base + 10 (base 9200, so the first node's client port is 9221).
+ * Refuses what this release does not do, with the field and the reason; what only means something on Kubernetes
+ * (pods, volumes, Services) is named in a notice, never dropped in silence.
+ */
+
+import type { OptionTable } from "../../../node/base/options.ts";
+import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
+import { USERS_LEVEL } from "../../../node/meta/tables/table-users.ts";
+import type { ClientRouting } from "../../../node/meta/topology/topology.ts";
+import { failoverOf, minInSyncOf } from "../../api/v1alpha1/cluster/failover.ts";
+import { findHeldBelow, heldLevelOf } from "../../api/v1alpha1/cluster/held-level.ts";
+import { findLevelFaults, LEVEL_IS_HELD } from "../../api/v1alpha1/cluster/level-faults.ts";
+import { findConfigFault, liveConfigOf, startFlagsOf } from "../../api/v1alpha1/cluster/node-config.ts";
+import type { Located, Manifest, ManifestProblem } from "../../api/v1alpha1/manifest.ts";
+import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
+import { nameOfTable, type PikaTable } from "../../api/v1alpha1/pika-table.ts";
+import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
+import { type KeyLayout, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
+import { clusterPlacementOf, tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
+import {
+  type LocalBackup,
+  type LocalRestore,
+  listIgnoredFields,
+  planBackup,
+  planRestore,
+} from "../backup/backup-plan.ts";
+import { formatCount } from "../output.ts";
+import { type ClientCertificateFiles, planClientCertificates } from "./client-certificates.ts";
+import { DEFAULT_HOST } from "./host.ts";
+import {
+  findSharedBindings,
+  type LocalFeatures,
+  type LocalPasswords,
+  listPasswordDoubts,
+  planFeatures,
+  planPasswords,
+} from "./logins.ts";
+import { type LocalTls, planLocalTls } from "./tls.ts";
+
+export interface LocalNode {
+  readonly index: number;
+  /** `demo-nodes-0`, as its pod would be called. */
+  readonly name: string;
+  readonly zone: string;
+  readonly clientPort: number;
+  readonly peerPort: number;
+  readonly httpPort: number;
+}
+
+export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayout, LocalPasswords, LocalFeatures {
+  readonly name: string;
+  readonly replicas: number;
+  readonly minInSyncReplicas?: number | undefined;
+  /** Absent: Asynchronous. */
+  readonly consistency?: "Consistent";
+  readonly clientRouting: ClientRouting;
+  readonly connectionSecret?: string;
+  readonly connectionSecretOmitsSsl?: true;
+  readonly restore?: LocalRestore;
+}
+
+export interface LocalPlan {
+  readonly cluster: string;
+  /** The address that all processes listen on, without brackets. */
+  readonly host: string;
+  readonly nodes: readonly LocalNode[];
+  /** Members beyond the wanted number. They run until their replicas have moved. */
+  readonly leaving: readonly LocalNode[];
+  readonly onScaleIn: "Retain" | "Delete";
+  /** Absent: each node keeps its engine. */
+  readonly engine?: StorageEngine | undefined;
+  readonly managerPorts: readonly number[];
+  /** From `spec.nodes.config`: the startup options by flag, and the options that nodes apply while they run. */
+  readonly startFlags: Readonly<Record<string, string>>;
+  readonly liveConfig: Readonly<Record<string, string>>;
+  /** Above which the feature level does not rise. */
+  readonly heldLevel: ReturnType<typeof heldLevelOf>;
+  readonly failover: ReturnType<typeof failoverOf>;
+  readonly placement: ReturnType<typeof clusterPlacementOf>;
+  /** Absent where clients have no TLS. */
+  readonly tls?: LocalTls;
+  readonly clientCertificates?: ClientCertificateFiles;
+  readonly backup?: LocalBackup;
+  readonly tables: readonly LocalTable[];
+  /** "" for none: as in a Redis without a password, the default table's connections are administrators. */
+  readonly adminPassword: string;
+  readonly previousAdminPassword?: string;
+  /** What a person should know: fields without a meaning here, fewer managers than asked for. */
+  readonly notices: readonly string[];
+}
+
+export type LocalPlanResult =
+  | { readonly ok: true; readonly plan: LocalPlan }
+  | { readonly ok: false; readonly problems: readonly ManifestProblem[] };
+
+export interface LocalPlanOptions {
+  readonly portBase: number;
+  readonly host?: string | undefined;
+  /** With etcd all managers run; the embedded store has room for one. */
+  readonly hasEtcd: boolean;
+  /** What `spec.nodes.config` may have. */
+  readonly nodeOptions: OptionTable;
+  /** How many nodes the cluster of that name has already. */
+  readonly countMembers?: (cluster: string) => number;
+}
+
+const CLIENT_PORT_OFFSET = 21;
+const PORTS_PER_NODE = 10;
+/** More local nodes than this do not fit between the base and the end of the ports. */
+const MAX_LOCAL_NODES = 64;
+
+/** Decides the processes and tables of the one cluster in a manifest, or says what is wrong with it. */
+export function planLocalCluster(manifest: Manifest, options: LocalPlanOptions): LocalPlanResult {
+  const problems: ManifestProblem[] = [...manifest.problems];
+  const cluster = manifest.clusters[0];
+  if (problems.length > 0) return { ok: false, problems };
+  if (!cluster) return { ok: false, problems: [missingCluster(manifest)] };
+  for (const other of manifest.clusters.slice(1)) {
+    problems.push(other.problem(["metadata", "name"], "is a second PikaCluster; run one `pika up` for each"));
+  }
+  problems.push(...refuseUnsupported(cluster, options));
+  const tables: LocalTable[] = [];
+  for (const located of manifest.tables) {
+    const table = planTable(located, cluster.object, manifest);
+    if (table.ok) tables.push(table.table);
+    else problems.push(...table.problems);
+  }
+  const admin = planPasswords(cluster.object.spec.auth?.adminSecretRef, manifest);
+  if (typeof admin === "string") problems.push(cluster.problem(["spec", "auth", "adminSecretRef"], admin));
+  const { tls, notice, problem } = planLocalTls(cluster, manifest);
+  const { files: clientCertificates, problems: ofClients } = planClientCertificates(cluster, manifest);
+  const { backup, problems: ofBackup } = planBackup(cluster, manifest, options.portBase);
+  problems.push(...findSharedBindings(manifest), ...(problem ? [problem] : []), ...ofClients, ...ofBackup);
+  if (problems.length > 0 || typeof admin === "string") return { ok: false, problems };
+  const plan = assemble(cluster.object, tables, { ...options, admin });
+  const ignored = listIgnoredFields(cluster.object, manifest).map(describeIgnored);
+  const notices = [
+    ...plan.notices,
+    ...ignored,
+    ...listPasswordDoubts(manifest, cluster.object),
+    ...(notice ? [notice] : []),
+  ];
+  const secure = tls && { tls, liveConfig: { ...plan.liveConfig, tlsMode: tls.mode } };
+  const certified = clientCertificates && { clientCertificates };
+  return { ok: true, plan: { ...plan, ...secure, ...certified, ...(backup && { backup }), notices } };
+}
+
+function assemble(
+  cluster: PikaCluster,
+  tables: readonly LocalTable[],
+  options: LocalPlanOptions & { readonly admin: LocalPasswords },
+): LocalPlan {
+  const { spec } = cluster;
+  const managerCount = options.hasEtcd ? spec.manager.replicas : 1;
+  const notices: string[] = [];
+  if (managerCount < spec.manager.replicas) {
+    notices.push(
+      `1 manager instead of ${spec.manager.replicas}: the embedded metadata store serves one process; use --etcd URL for all`,
+    );
+  }
+  const wantedCount = spec.nodes.replicas;
+  const nodeCount = Math.max(wantedCount, options.countMembers?.(cluster.metadata.name) ?? 0);
+  const all = Array.from({ length: nodeCount }, (_, index) => planNode(cluster, index, options.portBase));
+  const nodes = spec.featureLevel === "1" ? all : all.slice(0, wantedCount);
+  if (nodeCount > wantedCount) {
+    const fate =
+      nodes === all
+        ? "all of them run, since nothing moves at feature level 1"
+        : "the last ones leave once their replicas have moved";
+    notices.push(
+      `spec.nodes.replicas is ${wantedCount}, and the cluster has ${formatCount(nodeCount, "node")}: ${fate}`,
+    );
+  }
+  notices.push(...kubernetesOnly(cluster).map(describeIgnored));
+  return {
+    cluster: cluster.metadata.name,
+    host: options.host ?? DEFAULT_HOST,
+    nodes,
+    leaving: all.slice(nodes.length),
+    onScaleIn: spec.nodes.storage.onScaleIn,
+    engine: spec.nodes.storage.engine,
+    managerPorts: Array.from({ length: managerCount }, (_, index) => options.portBase + index),
+    startFlags: startFlagsOf(spec.nodes.config, options.nodeOptions),
+    liveConfig: liveConfigOf(spec.nodes.config, options.nodeOptions),
+    heldLevel: heldLevelOf(spec),
+    failover: failoverOf(spec),
+    placement: clusterPlacementOf(spec),
+    tables,
+    adminPassword: options.admin.password,
+    ...(options.admin.previousPassword !== undefined && { previousAdminPassword: options.admin.previousPassword }),
+    notices,
+  };
+}
+
+function planNode(cluster: PikaCluster, index: number, portBase: number): LocalNode {
+  const clientPort = portBase + CLIENT_PORT_OFFSET + PORTS_PER_NODE * index;
+  const zones = cluster.spec.nodes.zones.map(({ name }) => name).toSorted();
+  return {
+    index,
+    name: `${cluster.metadata.name}-nodes-${index}`,
+    zone: zones.length === 0 ? "" : (zones[index % zones.length] ?? ""),
+    clientPort,
+    peerPort: clientPort + 1,
+    httpPort: clientPort + 2,
+  };
+}
+
+function missingCluster(manifest: Manifest): ManifestProblem {
+  const first = manifest.tables[0]?.problem([], "");
+  return {
+    file: first?.file ?? "the manifest",
+    line: first?.line ?? 1,
+    column: 1,
+    field: "",
+    message: "there is no PikaCluster in these files; give the file that has it with another -f",
+  };
+}
+
+/** What the cluster asks for that a local cluster cannot do. */
+function refuseUnsupported(located: Located<PikaCluster>, options: LocalPlanOptions): ManifestProblem[] {
+  const { spec } = located.object;
+  const problems: ManifestProblem[] = [];
+  const refuse = (path: readonly string[], reason: string) => {
+    problems.push(located.problem(["spec", ...path], `not supported: ${reason}`));
+  };
+  for (const { field, reason } of findLevelFaults(spec)) refuse([field], reason);
+  if (spec.etcd?.external && !options.hasEtcd) {
+    refuse(["etcd", "external"], "locally the store is embedded; give the endpoints with --etcd URL");
+  }
+  if (spec.version !== "") refuse(["version"], "a local cluster runs the version of this program; leave it out");
+  if (spec.suspend) refuse(["suspend"], "stop a local cluster with `pika down`");
+  const fault = findConfigFault(spec.nodes.config, options.nodeOptions);
+  if (fault) problems.push(located.problem(["spec", "nodes", "config", fault.option], fault.message));
+  if (spec.nodes.replicas > MAX_LOCAL_NODES) {
+    refuse(["nodes", "replicas"], `at most ${MAX_LOCAL_NODES} nodes run on one machine`);
+  }
+  return problems;
+}
+
+function describeIgnored(field: string): string {
+  return `${field} has no effect outside Kubernetes and is ignored`;
+}
+
+/** Fields that were set and have no meaning for local processes. */
+function kubernetesOnly(cluster: PikaCluster): string[] {
+  const { spec } = cluster;
+  const set: [string, boolean][] = [
+    ["spec.image", spec.image !== ""],
+    ["spec.nodes.podTemplate", spec.nodes.podTemplate !== undefined],
+    ["spec.manager.podTemplate", spec.manager.podTemplate !== undefined],
+    ["spec.nodes.storage.storageClassName", spec.nodes.storage.storageClassName !== undefined],
+    ["spec.etcd.managed", spec.etcd?.managed !== undefined],
+    ["spec.service.type", spec.service.type !== "ClusterIP"],
+    ["spec.service.announce", spec.service.announce !== undefined],
+    ["spec.networkPolicy.clients", spec.networkPolicy.clients !== undefined],
+    ["spec.monitoring", spec.monitoring.serviceMonitor || spec.monitoring.prometheusRule || spec.monitoring.dashboard],
+  ];
+  return set.filter(([, isSet]) => isSet).map(([field]) => field);
+}
+
+type TableResult =
+  | { readonly ok: true; readonly table: LocalTable }
+  | { readonly ok: false; readonly problems: readonly ManifestProblem[] };
+
+function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: Manifest): TableResult {
+  const { spec } = located.object;
+  const problems: ManifestProblem[] = [];
+  const report = (path: readonly string[], message: string) => {
+    problems.push(located.problem(["spec", ...path], message));
+  };
+  if (spec.clusterRef.name !== cluster.metadata.name) {
+    report(["clusterRef", "name"], `is not the PikaCluster in these files, which is ${cluster.metadata.name}`);
+  }
+  const isConsistent = spec.consistency === "Consistent";
+  const held = isConsistent ? findHeldBelow(CONSISTENT_LEVEL, cluster.spec.featureLevel) : undefined;
+  if (held !== undefined) report(["consistency"], `not supported: ${held}`);
+  const replicas =
+    spec.replicas ?? (isConsistent ? DEFAULT_CONSISTENT_REPLICAS : Math.min(2, cluster.spec.nodes.replicas));
+  if (replicas > cluster.spec.nodes.replicas) {
+    const origin = spec.replicas === undefined ? " by default in a consistent table" : "";
+    report(
+      ["replicas"],
+      `is ${replicas}${origin}; the cluster has ${formatCount(cluster.spec.nodes.replicas, "node")}, one replica each at most`,
+    );
+  }
+  const placed = tablePlacementOf(spec);
+  if (cluster.spec.featureLevel === "1")
+    for (const field of Object.keys(placed)) report([field], `not supported: ${LEVEL_IS_HELD}`);
+  const allowed = placed.placement && countAllowed(cluster, placed.placement);
+  if (allowed !== undefined && allowed < replicas)
+    report(["placement"], `allows ${allowed} of the ${cluster.spec.nodes.replicas} nodes, and replicas is ${replicas}`);
+  const { minInSyncReplicas = 0 } = spec;
+  if (minInSyncReplicas >= replicas) {
+    report(
+      ["minInSyncReplicas"],
+      `is ${minInSyncReplicas}; it counts followers, so it must be below replicas, which is ${replicas}`,
+    );
+  } else if (minInSyncReplicas > 0 && cluster.spec.featureLevel === "1") {
+    report(["minInSyncReplicas"], `not supported: ${LEVEL_IS_HELD}`);
+  }
+  const passwords = planPasswords(spec.passwordSecretRef, manifest);
+  if (typeof passwords === "string") report(["passwordSecretRef"], passwords);
+  const { clientRouting, connectionSecret } = spec;
+  const { problems: ofFeatures, ...features } = planFeatures(located, manifest);
+  const { restore, problems: ofRestore } = planRestore(located, cluster, manifest);
+  problems.push(...ofFeatures, ...refuseHeld(located, cluster, features), ...ofRestore);
+  if (problems.length > 0 || typeof passwords === "string") return { ok: false, problems };
+  return {
+    ok: true,
+    table: {
+      name: nameOfTable(located.object),
+      ...keyLayoutOf(spec),
+      replicas,
+      clientRouting,
+      ...passwords,
+      ...features,
+      ...(connectionSecret ? { connectionSecret } : {}),
+      ...(spec.connectionSecretOmitsSsl && { connectionSecretOmitsSsl: true }),
+      ...(isConsistent && { consistency: "Consistent" }),
+      ...minInSyncOf(spec),
+      ...placed,
+      ...(restore && { restore }),
+    },
+  };
+}
+
+/** These fields would wait for ever. */
+function refuseHeld(located: Located<PikaTable>, cluster: PikaCluster, { features }: LocalFeatures): ManifestProblem[] {
+  const held = findHeldBelow(USERS_LEVEL, cluster.spec.featureLevel);
+  if (held === undefined) return [];
+  const { clientRouting, distribution, orderedKeys } = located.object.spec;
+  const routing = clientRouting === "Standalone" ? ["clientRouting"] : [];
+  const order = distribution === "Range" ? ["distribution"] : orderedKeys ? ["orderedKeys"] : [];
+  const fields = [...Object.keys(features ?? {}), ...routing, ...order];
+  return fields.map((field) => located.problem(["spec", field], `not supported: ${held}`));
+}
+
+function countAllowed(cluster: PikaCluster, { zones, nodes }: NonNullable<LocalTable["placement"]>): number {
+  const all = Array.from({ length: cluster.spec.nodes.replicas }, (_, index) => planNode(cluster, index, 0));
+  return all.filter(({ zone, name }) => (zones?.includes(zone) ?? true) && (nodes?.includes(name) ?? true)).length;
+}

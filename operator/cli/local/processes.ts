@@ -1,0 +1,65 @@
+/** The command lines of a local cluster's processes: managers first, nodes behind them. */
+
+import { hostPort } from "../../../node/base/network/host-port.ts";
+import { shareMemory } from "../../../node/base/process/memory-limit.ts";
+import { measurePlace } from "../../../node/base/process/place.ts";
+import { CLIENT_CA_FILE } from "../../api/v1alpha1/cluster/client-tls.ts";
+import { clientCertificatePath } from "./client-certificates.ts";
+import type { LocalPlan } from "./plan.ts";
+import type { StateDirectory } from "./state-directory.ts";
+import type { ProcessSpec } from "./supervisor.ts";
+
+const MANAGER_GROUP = 0;
+const NODE_GROUP = 1;
+
+export function managerUrls({ host, managerPorts }: LocalPlan): string[] {
+  return managerPorts.map((port) => `http://${hostPort(host, port)}`);
+}
+
+/** What `pika` is called with for each process of the plan. */
+export function specifyProcesses(
+  plan: LocalPlan,
+  options: {
+    readonly state: StateDirectory;
+    readonly etcd: readonly string[];
+    /** The id of a cluster that has run before. Its nodes then rebuild an empty store, instead of being refused by a new cluster. */
+    readonly clusterId?: string | undefined;
+  },
+): ProcessSpec[] {
+  const { state, etcd, clusterId } = options;
+  const urls = managerUrls(plan).join(",");
+  const managers = plan.managerPorts.map((port, index) => {
+    const name = `manager-${index}`;
+    const store = etcd.length > 0 ? ["--etcd", etcd.join(",")] : ["--data-dir", state.dataOf(name)];
+    const flags = ["--host", plan.host, "--port", `${port}`, "--announce-url", `http://${hostPort(plan.host, port)}`];
+    const identity = ["--prefix", `/pika/local/${plan.cluster}`, "--secret-file", state.secretFile];
+    if (clusterId !== undefined) identity.push("--rebuild-cluster-id", clusterId);
+    return { name, group: MANAGER_GROUP, args: ["manager", ...flags, ...store, ...identity] };
+  });
+  const all = [...plan.nodes, ...plan.leaving];
+  const memoryBytes = shareMemory(measurePlace().memoryBytes, all.length);
+  const memory = "memory-bytes" in plan.startFlags ? [] : ["--memory-bytes", `${memoryBytes}`];
+  const nodes = all.map((node) => {
+    const name = `node-${node.index}`;
+    const ports = [
+      "--port",
+      `${node.clientPort}`,
+      "--peer-port",
+      `${node.peerPort}`,
+      "--http-port",
+      `${node.httpPort}`,
+    ];
+    const identity = ["--name", node.name, "--zone", node.zone, "--secret-file", state.secretFile];
+    const place = ["--host", plan.host, "--announce-host", plan.host, "--data-dir", state.dataOf(name)];
+    // It is read only once TLS is turned on, which then needs no restart.
+    place.push("--tls-dir", state.tlsDirectory);
+    if (plan.clientCertificates) place.push("--tls-client-ca-file", clientCertificatePath(state, CLIENT_CA_FILE));
+    const config = Object.entries(plan.startFlags).flatMap(([flag, value]) => [`--${flag}`, value]);
+    return {
+      name,
+      group: NODE_GROUP,
+      args: ["node", ...ports, ...place, ...identity, "--managers", urls, ...memory, ...config],
+    };
+  });
+  return [...managers, ...nodes];
+}

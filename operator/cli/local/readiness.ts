@@ -1,0 +1,17 @@
+/** Asks a local node what its start waits for. The managers cannot know that before the node has registered. */
+
+import { hostPort } from "../../../node/base/network/host-port.ts";
+import type { HttpClient } from "../../../node/base/network/http-client.ts";
+
+const TIMEOUT_MS = 2000;
+
+/** The text of /readyz, such as `waiting for its start`; undefined if the node is ready. Never rejects. */
+export async function askReadiness(http: HttpClient, host: string, port: number): Promise<string | undefined> {
+  try {
+    const url = `http://${hostPort(host, port)}/readyz`;
+    const { status, body } = await http.send({ method: "GET", url, timeoutMs: TIMEOUT_MS });
+    return status === 200 ? undefined : body.toString("utf8").trim();
+  } catch {
+    return "waiting for its process";
+  }
+}

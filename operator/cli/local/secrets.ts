@@ -1,0 +1,97 @@
+/**
+ * Writes what Kubernetes would have in Secrets as files of a local cluster: the certificate for clients, and a directory for
+ * each `connectionSecret`, as a pod would mount it.
+ */
+
+import { X509Certificate } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { makeDirectory } from "../../../node/base/files/directories.ts";
+import { issueAuthority, issueCertificate } from "../../../node/base/tls/certificate-issuer.ts";
+import { createServerCredentials } from "../../../node/base/tls/credentials.ts";
+import { bindingEntries } from "../../api/v1alpha1/table/binding.ts";
+import { writeClientCertificates } from "./client-certificates.ts";
+import type { LocalPlan } from "./plan.ts";
+import type { StateDirectory } from "./state-directory.ts";
+import type { LocalCertificate } from "./tls.ts";
+
+const DAY_MS = 86_400_000;
+const LIFE_MS = 365 * DAY_MS;
+/** With less left, the next `up` or `apply` makes authority and certificate anew. */
+const RENEWAL_MS = 30 * DAY_MS;
+
+/** Before the nodes are told to use it. Where TLS is off the files stay, since a node may still be reading them. */
+export async function writeCertificate(plan: LocalPlan, state: StateDirectory, nowMs: number): Promise<void> {
+  if (plan.tls === undefined) return;
+  writeClientCertificates(plan.clientCertificates, state);
+  const certificate = plan.tls.certificate ?? readTrial(state, plan.host, nowMs) ?? (await issueTrial(plan, nowMs));
+  if (plan.tls.certificate === undefined) writeFiles(state, trialDirectory(state), filesOf(certificate));
+  writeFiles(state, state.tlsDirectory, filesOf(certificate));
+}
+
+/** Once the nodes have the passwords and the mode that these name. */
+export function writeBindings({ host, tables, nodes, tls }: LocalPlan, state: StateDirectory): void {
+  const caFile = join(state.tlsDirectory, "ca.crt");
+  const secure = tls && { ca: existsSync(caFile) ? readFileSync(caFile, "utf8") : "" };
+  const place = { host, port: nodes[0]?.clientPort ?? 0, tls: secure };
+  const logins = tables.flatMap((table) =>
+    [table, ...(table.logins ?? [])].map((login) => ({ ...login, omitsSsl: table.connectionSecretOmitsSsl })),
+  );
+  for (const { name, password, connectionSecret, omitsSsl } of logins) {
+    if (connectionSecret === undefined) continue;
+    writeFiles(
+      state,
+      join(state.bindingsDirectory, connectionSecret),
+      bindingEntries({ ...place, table: name, password, omitsSsl }),
+    );
+  }
+  removeOthers(
+    state.bindingsDirectory,
+    logins.map(({ connectionSecret }) => connectionSecret),
+  );
+}
+
+/** Apart from the one in use, so that clients can go on trusting it after a Secret was tried. */
+function trialDirectory(state: StateDirectory): string {
+  return join(state.path, "tls-trial");
+}
+
+function readTrial(state: StateDirectory, host: string, nowMs: number): LocalCertificate | undefined {
+  const read = (name: string) => readFileSync(join(trialDirectory(state), name), "utf8");
+  try {
+    const certificate = { cert: read("tls.crt"), key: read("tls.key"), ca: read("ca.crt") };
+    if (new X509Certificate(certificate.cert).checkIP(host) === undefined) return undefined;
+    return createServerCredentials(certificate).validity.untilMs - nowMs > RENEWAL_MS ? certificate : undefined;
+  } catch {
+    // There is none yet, or it is damaged: another one is as good.
+    return undefined;
+  }
+}
+
+/** The authority's key is not kept, so whoever trusts it trusts this one certificate. */
+async function issueTrial({ cluster, host }: LocalPlan, nowMs: number): Promise<LocalCertificate> {
+  const validity = { notBeforeMs: nowMs - DAY_MS, notAfterMs: nowMs + LIFE_MS };
+  const authority = await issueAuthority(cluster, validity, "trial");
+  const leaf = await issueCertificate(authority, {
+    ...validity,
+    commonName: cluster,
+    names: [...new Set(["localhost", "127.0.0.1", host])],
+  });
+  return { cert: leaf.certificate, key: leaf.key, ca: authority.certificate };
+}
+
+function filesOf({ cert, key, ca }: LocalCertificate): Record<string, string> {
+  return { "tls.crt": cert, "tls.key": key, ...(ca === "" ? {} : { "ca.crt": ca }) };
+}
+
+function writeFiles(state: StateDirectory, directory: string, files: Readonly<Record<string, string>>): void {
+  makeDirectory(directory);
+  for (const [name, text] of Object.entries(files)) state.replace(join(directory, name), text);
+  removeOthers(directory, Object.keys(files));
+}
+
+function removeOthers(directory: string, kept: readonly (string | undefined)[]): void {
+  for (const name of existsSync(directory) ? readdirSync(directory) : []) {
+    if (!kept.includes(name)) rmSync(join(directory, name), { recursive: true, force: true });
+  }
+}

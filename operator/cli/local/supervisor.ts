@@ -1,0 +1,173 @@
+/**
+ * Keeps processes running, as Kubernetes would: starts each, starts it again when it dies (with backoff that
+ * forgets after a while of running well), and stops all of them in reverse order of the groups.
+ * How a process is made is injected, so that nothing here knows nodes or managers.
+ * Invariant: after `stop()` no process of it runs.
+ */
+
+import { backoffMs } from "../../../node/base/backoff.ts";
+import type { Clock, Timer } from "../../../node/base/clock.ts";
+import { messageOf } from "../../../node/base/errors.ts";
+import { describeExit, type ProcessExit } from "./exit-reason.ts";
+
+/** Environment variables. As a change, undefined removes one. */
+export type Variables = Readonly<Record<string, string | undefined>>;
+
+export interface ProcessSpec {
+  /** Unique: `node-0`. */
+  readonly name: string;
+  /** Lower groups start first and stop last. */
+  readonly group: number;
+  /** What the program is called with. A spec with other arguments replaces a running process. */
+  readonly args: readonly string[];
+  /** Changes to the environment that it inherits. */
+  readonly variables?: Variables;
+  /** After one of these exit codes it is not started again, and is forgotten. */
+  readonly finalCodes?: readonly number[];
+}
+
+export interface ChildProcess {
+  readonly pid: number;
+  /** Resolves when it has ended. */
+  readonly exited: Promise<ProcessExit>;
+  kill(signal: "SIGTERM" | "SIGKILL"): void;
+}
+
+export type Launch = (spec: ProcessSpec) => ChildProcess;
+
+export interface SupervisorEvents {
+  onStart(name: string, pid: number): void;
+  onExit(name: string, how: string, restartMs: number): void;
+  /** It has exited with one of its `finalCodes`. */
+  onFinish?(name: string, exit: ProcessExit): void;
+}
+
+export interface SupervisorDeps {
+  readonly launch: Launch;
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly events: SupervisorEvents;
+}
+
+/** A process that ran for this long starts again at the first step of the backoff. */
+const HEALTHY_AFTER_MS = 10_000;
+const RESTART = { initialMs: 200, maxMs: 10_000 } as const;
+/** A process that does not end after SIGTERM is killed after this long. */
+const STOP_DEADLINE_MS = 15_000;
+
+interface Managed {
+  spec: ProcessSpec;
+  child: ChildProcess | undefined;
+  startedAtMs: number;
+  attempt: number;
+  restart: Timer | undefined;
+  /** Set once it is told to end. */
+  ended: Promise<void> | undefined;
+}
+
+export class Supervisor {
+  readonly #deps: SupervisorDeps;
+  readonly #processes = new Map<string, Managed>();
+  #isStopped = false;
+
+  constructor(deps: SupervisorDeps) {
+    this.#deps = deps;
+  }
+
+  /** Processes that run now. */
+  running(): { readonly name: string; readonly pid: number }[] {
+    return [...this.#processes.values()].flatMap(({ spec, child }) =>
+      child ? [{ name: spec.name, pid: child.pid }] : [],
+    );
+  }
+
+  /** Starts what is new in `specs`. What runs and is no longer there, or has other arguments, is left as it is. */
+  ensure(specs: readonly ProcessSpec[]): void {
+    for (const spec of specs.toSorted((a, b) => a.group - b.group)) {
+      const existing = this.#processes.get(spec.name);
+      if (existing) {
+        existing.spec = spec;
+        continue;
+      }
+      const managed: Managed = {
+        spec,
+        child: undefined,
+        startedAtMs: 0,
+        attempt: 0,
+        restart: undefined,
+        ended: undefined,
+      };
+      this.#processes.set(spec.name, managed);
+      this.#start(managed);
+    }
+  }
+
+  /** The processes that it keeps running, also those that are between two starts. */
+  names(): string[] {
+    return [...this.#processes.keys()];
+  }
+
+  /** Ends one process, if it has that. Once this has resolved, `ensure` would start it anew. */
+  async remove(name: string): Promise<void> {
+    const managed = this.#processes.get(name);
+    if (managed) await this.#end(managed);
+    this.#processes.delete(name);
+  }
+
+  /** Ends all processes, the highest group first, each group at once. Idempotent. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    const groups = new Set([...this.#processes.values()].map(({ spec }) => spec.group));
+    for (const group of [...groups].toSorted((a, b) => b - a)) {
+      const members = [...this.#processes.values()].filter(({ spec }) => spec.group === group);
+      await Promise.all(members.map((managed) => this.#end(managed)));
+    }
+  }
+
+  #start(managed: Managed): void {
+    if (this.#isStopped) return;
+    managed.restart = undefined;
+    managed.startedAtMs = this.#deps.clock.monotonicMs();
+    let child: ChildProcess;
+    try {
+      child = this.#deps.launch(managed.spec);
+    } catch (error) {
+      this.#startAgain(managed, `not started: ${messageOf(error)}`);
+      return;
+    }
+    managed.child = child;
+    this.#deps.events.onStart(managed.spec.name, child.pid);
+    void child.exited.then((exit) => {
+      managed.child = undefined;
+      if (managed.ended) return;
+      const { name, finalCodes } = managed.spec;
+      if (!finalCodes?.some((code) => code === exit.code)) return this.#startAgain(managed, describeExit(exit));
+      this.#processes.delete(name);
+      this.#deps.events.onFinish?.(name, exit);
+    });
+  }
+
+  #startAgain(managed: Managed, how: string): void {
+    if (this.#isStopped) return;
+    const ranMs = this.#deps.clock.monotonicMs() - managed.startedAtMs;
+    managed.attempt = ranMs >= HEALTHY_AFTER_MS ? 0 : managed.attempt + 1;
+    const waitMs = backoffMs(RESTART, managed.attempt, this.#deps.random());
+    this.#deps.events.onExit(managed.spec.name, how, waitMs);
+    managed.restart = this.#deps.clock.after(waitMs, () => this.#start(managed));
+  }
+
+  #end(managed: Managed): Promise<void> {
+    managed.ended ??= this.#terminate(managed);
+    return managed.ended;
+  }
+
+  async #terminate(managed: Managed): Promise<void> {
+    managed.restart?.cancel();
+    const { child } = managed;
+    if (!child) return;
+    child.kill("SIGTERM");
+    const deadline = this.#deps.clock.after(STOP_DEADLINE_MS, () => child.kill("SIGKILL"));
+    await child.exited;
+    deadline.cancel();
+  }
+}

@@ -1,0 +1,51 @@
+/** `spec.tls` on this machine: the certificate of a Secret in the manifests, or else one of an authority that `pika up` makes. */
+
+import { messageOf } from "../../../node/base/errors.ts";
+import { createServerCredentials } from "../../../node/base/tls/credentials.ts";
+import type { Located, Manifest, ManifestProblem } from "../../api/v1alpha1/manifest.ts";
+import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
+import { secretValue } from "../../api/v1alpha1/secret.ts";
+
+/** PEM texts; `ca` is "" where the Secret has none. */
+export interface LocalCertificate {
+  readonly cert: string;
+  readonly key: string;
+  readonly ca: string;
+}
+
+export interface LocalTls {
+  readonly mode: "preferred" | "required";
+  /** Undefined where `pika up` makes one. */
+  readonly certificate: LocalCertificate | undefined;
+}
+
+interface LocalTlsResult {
+  readonly tls?: LocalTls;
+  readonly notice?: string;
+  readonly problem?: ManifestProblem;
+}
+
+export function planLocalTls(cluster: Located<PikaCluster>, { secrets }: Manifest): LocalTlsResult {
+  const { mode, secretRef, certManager } = cluster.object.spec.tls;
+  if (mode === "Disabled") return {};
+  const tls = { mode: mode === "Required" ? "required" : "preferred", certificate: undefined } as const;
+  if (certManager !== undefined)
+    return { tls, notice: "spec.tls.certManager has no effect outside Kubernetes: using a generated test certificate" };
+  if (secretRef === undefined) return { tls };
+  const secret = secrets.findLast(({ object }) => object.metadata.name === secretRef.name)?.object;
+  if (secret === undefined) {
+    return {
+      tls,
+      notice: `there is no Secret ${secretRef.name} in these files: using a generated test certificate`,
+    };
+  }
+  const [cert = "", key = "", ca = ""] = ["tls.crt", "tls.key", "ca.crt"].map((name) => secretValue(secret, name));
+  try {
+    createServerCredentials({ cert, key, ca });
+    return { tls: { ...tls, certificate: { cert, key, ca } } };
+  } catch (error) {
+    return {
+      problem: cluster.problem(["spec", "tls", "secretRef"], `in the Secret ${secretRef.name} ${messageOf(error)}`),
+    };
+  }
+}

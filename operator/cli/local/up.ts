@@ -1,0 +1,437 @@
+/**
+ * `pika up -f FILE…`: a whole cluster as local processes, supervised by this one until Ctrl-C or `pika down`.
+ * `pika apply` writes new manifests to the state directory and sends SIGHUP; this process makes them true.
+ * Refuses a bad manifest before anything starts, a second supervisor of the same cluster, and ports in use.
+ */
+
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { hostPort } from "../../../node/base/network/host-port.ts";
+import { HttpClient } from "../../../node/base/network/http-client.ts";
+import type { OptionTable } from "../../../node/base/options.ts";
+import { isRunning, markOf } from "../../../node/base/process/process-mark.ts";
+import { formatProblem, type Manifest, type ManifestFile, readManifest } from "../../api/v1alpha1/manifest.ts";
+import { type BackupManagerPort, describeBackups, LocalBackups } from "../backup/local-backups.ts";
+import type { Output } from "../output.ts";
+import { type DeferredField, describeDeferred, withoutDeferredTables } from "./deferred-fields.ts";
+import { DEFAULT_HOST } from "./host.ts";
+import { describeProgress, LocalCluster, type ManagerPort, type Progress, STORE_DEADLINE_MS } from "./local-cluster.ts";
+import type { LocalLogin } from "./logins.ts";
+import { readFiles } from "./manifest-files.ts";
+import { countLocalMembers, findLocalClusterId } from "./members.ts";
+import { type LocalPlan, type LocalPlanOptions, planLocalCluster } from "./plan.ts";
+import { refuseBusyPorts } from "./ports.ts";
+import { managerUrls, specifyProcesses } from "./processes.ts";
+import { askReadiness } from "./readiness.ts";
+import { writeBindings, writeCertificate } from "./secrets.ts";
+import { type ClusterRecord, quote, StateDirectory } from "./state-directory.ts";
+import { type Launch, type ProcessSpec, Supervisor } from "./supervisor.ts";
+
+export interface UpOptions {
+  readonly files: readonly string[];
+  readonly dataDir: string;
+  readonly portBase: number;
+  /** The loopback address that all processes listen on. Default: 127.0.0.1. */
+  readonly host?: string | undefined;
+  /** Endpoints of etcd; none: the embedded store. */
+  readonly etcd: readonly string[];
+}
+
+export interface UpDeps {
+  readonly output: Output;
+  readonly clock: Clock;
+  readonly random: () => number;
+  /** Starts a process of this program whose output goes to the file. */
+  readonly launch: (logFile: string) => Launch;
+  readonly connect: (options: {
+    readonly urls: readonly string[];
+    readonly secretFile: string;
+  }) => ManagerPort & BackupManagerPort;
+  readonly hashPassword: (password: string) => string;
+  /** What `spec.nodes.config` may have. */
+  readonly nodeOptions: OptionTable;
+  /** Aborts at Ctrl-C or SIGTERM. */
+  readonly signal: AbortSignal;
+  /** Calls `reload` at SIGHUP. */
+  readonly onReload: (reload: () => void) => void;
+}
+
+/** Between two looks at the cluster for the status line. */
+const STATUS_MS = 1000;
+/** So often at most the record says how far an `apply` is. */
+const PROGRESS_MS = 2000;
+
+/** The plan of manifests. @throws OperatingError `InvalidManifest` with all problems, a line each. */
+export function planManifest(manifest: Manifest, options: LocalPlanOptions): LocalPlan {
+  const result = planLocalCluster(manifest, options);
+  if (result.ok) return result.plan;
+  throw new OperatingError("InvalidManifest", result.problems.map(formatProblem).join("\n"));
+}
+
+/** The same of a cluster that may have run before in `dataDir`. */
+export function planAgain(files: readonly ManifestFile[], options: UpOptions, nodeOptions: OptionTable): LocalPlan {
+  const { portBase, host, etcd, dataDir } = options;
+  const countMembers = (cluster: string) => countLocalMembers(new StateDirectory(dataDir, cluster).path);
+  return planManifest(readManifest(files), { portBase, host, hasEtcd: etcd.length > 0, nodeOptions, countMembers });
+}
+
+/** Runs until the signal aborts, then stops everything in order. */
+export async function runUp(options: UpOptions, deps: UpDeps): Promise<void> {
+  const files = readFiles(options.files);
+  const plan = planAgain(files, options, deps.nodeOptions);
+  const state = new StateDirectory(options.dataDir, plan.cluster);
+  refuseRunning(state.readRecord(), state);
+  await refuseBusyPorts(plan, options.portBase);
+  state.prepare();
+  state.writeManifest(files);
+  const run = new UpRun({ options, deps, state, plan });
+  await run.untilStopped();
+}
+
+/** @throws OperatingError where a supervisor of the cluster runs, or what one left. */
+export function refuseRunning(record: ClusterRecord | undefined, state: StateDirectory): void {
+  if (!record) return;
+  const { cluster, supervisor } = record;
+  if (isRunning(supervisor)) {
+    throw new OperatingError(
+      "AlreadyRunning",
+      `cluster ${cluster} already runs (process ${supervisor.pid}); change it with ${state.commandFor("apply")}, stop it with ${state.commandFor("down")}`,
+    );
+  }
+  refuseOrphans(record, state);
+}
+
+/** @throws OperatingError where nobody supervises what still runs: an `up` that was killed. */
+export function refuseOrphans({ cluster, children }: ClusterRecord, state: StateDirectory): void {
+  const left = children.filter(isRunning);
+  if (left.length === 0) return;
+  const names = left.map(({ name, pid }) => `${name} (${pid})`).join(", ");
+  throw new OperatingError(
+    "ProcessesLeft",
+    `the supervisor of cluster ${cluster} is gone but its processes still run: ${names}; stop them with ${state.commandFor("down")}`,
+  );
+}
+
+interface UpRunOptions {
+  readonly options: UpOptions;
+  readonly deps: UpDeps;
+  readonly state: StateDirectory;
+  readonly plan: LocalPlan;
+}
+
+/** One life of the supervising process. */
+class UpRun {
+  readonly #options: UpOptions;
+  readonly #deps: UpDeps;
+  readonly #state: StateDirectory;
+  readonly #supervisor: Supervisor;
+  readonly #manager: ManagerPort & BackupManagerPort;
+  readonly #cluster: LocalCluster;
+  readonly #backups: LocalBackups;
+  #clusterId: string | undefined;
+  #restoring: readonly string[] = [];
+  #plan: LocalPlan;
+  #generation = 1;
+  #phase: ClusterRecord["phase"] = "starting";
+  #message = "";
+  #progress = "";
+  #isConverting = false;
+  readonly #http: HttpClient;
+  #moves: ClusterRecord["moves"];
+  #deferred: readonly DeferredField[] = [];
+  /** How each process ended last, by its name. */
+  readonly #exits = new Map<string, { readonly name: string; readonly how: string; readonly at: string }>();
+  #progressToldMs = 0;
+  #tokenFault = "";
+  /** Aborts the running `apply` when a newer manifest comes. */
+  #applying = new AbortController();
+  #applied = Promise.resolve();
+
+  constructor({ options, deps, state, plan }: UpRunOptions) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#state = state;
+    this.#plan = plan;
+    this.#clusterId = findLocalClusterId(state.path);
+    this.#supervisor = new Supervisor({
+      launch: (spec) => deps.launch(state.logFile(spec.name))(spec),
+      clock: deps.clock,
+      random: deps.random,
+      events: {
+        onStart: () => this.#record(),
+        onFinish: (name, exit) => {
+          this.#backups.noteFinish(name, exit);
+          if (exit.code === 0) this.#exits.delete(name);
+          this.#record();
+        },
+        onExit: (name, how, restartMs) => {
+          this.#exits.set(name, { name, how, at: new Date(deps.clock.wallMs()).toISOString() });
+          this.#record();
+          deps.output.line(
+            `${name} exited (${how}); restarting it in ${Math.round(restartMs)} ms. Log: ${state.logFile(name)}`,
+          );
+        },
+      },
+    });
+    this.#manager = deps.connect({ urls: managerUrls(plan), secretFile: state.secretFile });
+    this.#http = new HttpClient(deps.clock);
+    this.#cluster = new LocalCluster({
+      supervisor: this.#supervisor,
+      manager: this.#manager,
+      clock: deps.clock,
+      hashPassword: deps.hashPassword,
+      specify: (wanted) => this.#specify(wanted),
+      askReadiness: ({ httpPort }) => askReadiness(this.#http, plan.host, httpPort),
+      removeData: (name) => state.removeDataOf(name),
+    });
+    const say = (line: string) => deps.output.line(line);
+    this.#backups = new LocalBackups({
+      supervisor: this.#supervisor,
+      manager: this.#manager,
+      state,
+      clock: deps.clock,
+      say,
+    });
+  }
+
+  #specify(plan: LocalPlan): ProcessSpec[] {
+    return specifyProcesses(plan, { state: this.#state, etcd: this.#options.etcd, clusterId: this.#clusterId });
+  }
+
+  async untilStopped(): Promise<void> {
+    const { signal, output } = this.#deps;
+    this.#deps.onReload(() => this.#reload());
+    try {
+      this.#beginApply();
+      while (!signal.aborted) {
+        await delay(this.#deps.clock, STATUS_MS, signal);
+        this.#followSecret();
+        await this.#showStatus();
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      output.status("");
+      output.line("stopping");
+      this.#setPhase("stopping", "");
+      await this.#supervisor.stop();
+      this.#http.close();
+      this.#state.removeRecord();
+    }
+  }
+
+  /** A full disk must not end the supervisor. The next round tries again. */
+  #followSecret(): void {
+    try {
+      this.#state.updateReadOnlyToken();
+    } catch (error) {
+      const fault = `cannot update ${this.#state.readOnlyTokenFile}: ${codeOf(error) ?? messageOf(error)}`;
+      if (fault !== this.#tokenFault) this.#deps.output.line(fault);
+      this.#tokenFault = fault;
+    }
+  }
+
+  /** The last plan ends first, or it might retire a node that this one has just started. */
+  #beginApply(): void {
+    this.#applying.abort(new OperatingError("Superseded", "superseded by a newer manifest"));
+    this.#applying = new AbortController();
+    const signal = AbortSignal.any([this.#applying.signal, this.#deps.signal]);
+    const wish = { plan: this.#plan, generation: this.#generation, signal };
+    this.#moves = undefined;
+    this.#deferred = [];
+    this.#setPhase("starting", "");
+    this.#applied = this.#applied.then(() => this.#apply(wish));
+  }
+
+  async #apply(wish: {
+    readonly plan: LocalPlan;
+    readonly generation: number;
+    readonly signal: AbortSignal;
+  }): Promise<void> {
+    const { output } = this.#deps;
+    const { plan, generation, signal } = wish;
+    if (signal.aborted) return;
+    for (const notice of plan.notices) output.line(`note: ${notice}`);
+    const noteMoves = (moves: ClusterRecord["moves"], notes: readonly string[] = []) => {
+      if (signal.aborted || isDeepStrictEqual(moves, this.#moves)) return;
+      if (moves?.obstacle && moves.obstacle !== this.#moves?.obstacle) output.line(`obstacle: ${moves.obstacle}`);
+      this.#moves = moves;
+      this.#setPhase("ready", notes.join("\n"), generation);
+    };
+    try {
+      await writeCertificate(plan, this.#state, this.#deps.clock.wallMs());
+      await this.#backups.runArchiver(plan);
+      signal.throwIfAborted();
+      const status = await this.#cluster.apply({
+        ...wish,
+        onProgress: (progress) => this.#showProgress(progress, generation),
+      });
+      signal.throwIfAborted();
+      this.#deferred = status.deferred;
+      // The managers of a new cluster get its id at their next start.
+      this.#clusterId = status.clusterId;
+      this.#supervisor.ensure(this.#specify(plan).filter(({ args }) => args[0] === "manager"));
+      this.#restoring = await this.#backups.runRestores(plan);
+      writeBindings(withoutDeferredTables(plan, status.deferred), this.#state);
+      output.status("");
+      for (const note of status.notes) output.line(`note: ${note}`);
+      for (const line of describeReady(plan, this.#state, status.deferred)) output.line(line);
+      for (const line of describeBackups(plan, this.#state, this.#restoring)) output.line(line);
+      noteMoves({ text: "applying" });
+      let { notes } = await this.#cluster.settle(plan, noteMoves, signal);
+      await this.#backups.settle(plan, noteMoves, signal);
+      // The earlier notes said that tables are closed.
+      if (this.#restoring.length > 0) ({ notes } = await this.#cluster.settle(plan, noteMoves, signal));
+      this.#restoring = [];
+      noteMoves(undefined, notes);
+    } catch (error) {
+      if (signal.aborted) return;
+      output.status("");
+      output.line(`error: ${messageOf(error)}`);
+      this.#setPhase("failed", messageOf(error), generation);
+    }
+  }
+
+  /** A fault is a line of its own, once, as a status line may have no room for it; others read it in the record. */
+  #showProgress({ text, fault, isConverting = false }: Progress, generation: number): void {
+    const { output, signal } = this.#deps;
+    if (signal.aborted) return;
+    const told = fault ?? "";
+    if (this.#message !== told) {
+      if (told !== "") output.line(describeWaiting(told));
+      this.#setPhase("starting", told, generation);
+    }
+    output.status(fault === undefined ? text : "");
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (generation !== this.#generation || nowMs - this.#progressToldMs < PROGRESS_MS) return;
+    this.#progressToldMs = nowMs;
+    this.#progress = text;
+    this.#isConverting = isConverting;
+    this.#record();
+  }
+
+  #reload(): void {
+    const { output } = this.#deps;
+    // Refused or not, `pika apply` waits for what becomes of this one.
+    this.#generation++;
+    try {
+      this.#plan = planAgain(readFiles([this.#state.manifestFile]), this.#options, this.#deps.nodeOptions);
+    } catch (error) {
+      output.line(`error: ${messageOf(error)}`);
+      this.#setPhase("failed", messageOf(error));
+      return;
+    }
+    output.line("applying new manifests");
+    this.#beginApply();
+  }
+
+  async #showStatus(): Promise<void> {
+    if (this.#phase === "starting") return;
+    try {
+      const status = await this.#manager.status();
+      const wait = this.#restoring.length > 0 && this.#moves ? ` · ${this.#moves.text}` : "";
+      const backup = status.backup ? ` · backup ${status.backup.health}` : "";
+      this.#deps.output.status(`${describeProgress(status)}${backup}${wait}`);
+      // A new leading manager prunes nothing until it has the list. A refusal is in the status of the backup.
+      if (status.backup) await this.#backups.hold(this.#plan).catch(() => undefined);
+      if (!this.#deferred.some(({ level }) => level <= status.featureLevel)) return;
+      this.#deps.output.line(`the feature level is now ${status.featureLevel}: applying the fields that waited for it`);
+      this.#beginApply();
+    } catch (error) {
+      this.#deps.output.status(`manager: ${messageOf(error)} (nodes keep serving clients)`);
+    }
+  }
+
+  /** What becomes of older manifests is no news any more once newer ones came, though they were refused. */
+  #setPhase(phase: ClusterRecord["phase"], message: string, generation = this.#generation): void {
+    if (generation !== this.#generation) return;
+    this.#phase = phase;
+    this.#message = message;
+    this.#progress = "";
+    this.#isConverting = false;
+    this.#progressToldMs = this.#deps.clock.monotonicMs();
+    this.#record();
+  }
+
+  /** What cannot be written (a full disk, a directory that was removed) is said, and keeps nothing from running or ending. */
+  #record(): void {
+    try {
+      this.#state.writeRecord(this.#currentRecord());
+    } catch (error) {
+      this.#deps.output.line(
+        `error: ${messageOf(error)}; \`pika\` cannot find this cluster until that file can be written`,
+      );
+    }
+  }
+
+  #currentRecord(): ClusterRecord {
+    const plan = this.#plan;
+    return {
+      schema: "local-cluster",
+      version: 1,
+      cluster: plan.cluster,
+      supervisor: markOf(process.pid),
+      portBase: this.#options.portBase,
+      host: plan.host,
+      managers: managerUrls(plan),
+      nodes: plan.nodes.map(({ name, clientPort, httpPort }) => ({ name, clientPort, httpPort })),
+      tables: plan.tables.map(({ name, password }) => ({ name, hasPassword: password !== "" })),
+      children: this.#supervisor.running().map(({ name, pid }) => ({ name, ...markOf(pid) })),
+      startFlags: plan.startFlags,
+      generation: this.#generation,
+      phase: this.#phase,
+      message: this.#message,
+      progress: this.#progress,
+      isConverting: this.#isConverting || undefined,
+      moves: this.#moves,
+      deferred: [...this.#deferred],
+      heldBackups: plan.backup?.held.map(({ name }) => name),
+      restoring: [...this.#restoring],
+      failures: this.#backups.failures,
+      exits: [...this.#exits.values()],
+    };
+  }
+}
+
+/** What to tell a person while an `apply` cannot go on for a fault outside of the cluster. */
+export function describeWaiting(fault: string): string {
+  return `waiting, for at most ${STORE_DEADLINE_MS / 60_000} minutes: ${fault}`;
+}
+
+/** What to tell a person once the cluster serves. */
+export function describeReady(
+  plan: LocalPlan,
+  state: StateDirectory,
+  deferred: readonly DeferredField[] = [],
+): string[] {
+  const addresses = plan.nodes.map(({ clientPort }) => hostPort(plan.host, clientPort));
+  const first = plan.nodes[0]?.clientPort ?? 0;
+  const lines = [`ready: cluster ${plan.cluster} at ${addresses.join(", ")} (any node answers for all)`];
+  const ca = plan.tls?.certificate?.ca === "" ? "" : ` --cacert ${quote(join(state.tlsDirectory, "ca.crt"))}`;
+  const host = plan.host === DEFAULT_HOST ? "" : ` -h ${plan.host}`;
+  const client = `redis-cli${host} -p ${first}${plan.tls ? ` --tls${ca}` : ""}${plan.clientCertificates ? " --cert FILE --key FILE" : ""}`;
+  if (plan.tls) lines.push(`  TLS is ${plan.tls.mode}: rediss://${addresses[0]}`);
+  const describeBinding = (secret: string | undefined, indent: string) =>
+    secret ? [`${indent}its connection Secret: ${join(state.bindingsDirectory, secret)}/`] : [];
+  for (const table of withoutDeferredTables(plan, deferred).tables) {
+    const { name, slots, replicas, connectionSecret } = table;
+    const isDeferred = deferred.some(
+      (one) => one.table === name && (one.field === "consistency" || one.rest === "unchanged"),
+    );
+    const mode = table.consistency === undefined || isDeferred ? "" : ", consistent";
+    lines.push(`  table ${name}: ${slots} slots × ${replicas}${mode}   ${client}${describeLogin(table)}`);
+    lines.push(...describeBinding(connectionSecret, "    "));
+    for (const login of table.logins ?? []) {
+      lines.push(`    user ${login.name}   ${client}${describeLogin(login)}`);
+      lines.push(...describeBinding(login.connectionSecret, "      "));
+    }
+  }
+  return [...lines, ...describeDeferred(deferred).map((note) => `note: ${note}`)];
+}
+
+function describeLogin({ name, password }: LocalLogin): string {
+  if (password !== "") return ` --user ${name} --pass …`;
+  return name === "default" ? "" : `, then SELECT ${name}`;
+}

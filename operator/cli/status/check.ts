@@ -1,0 +1,17 @@
+/** The exit code of `pika status --check`. Pure. */
+
+import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
+
+/** 2 is a usage error. Monitoring plugins also use 3 for an unknown state. */
+export const CHECK_CODES = { served: 0, unserved: 1, unknown: 3 } as const;
+export type CheckCode = (typeof CHECK_CODES)[keyof typeof CHECK_CODES];
+
+export const CHECK_HELP = `
+With --check, the exit code is ${CHECK_CODES.served} if every slot is served, and ${CHECK_CODES.unserved} if a slot has no serving leader.
+It is ${CHECK_CODES.unknown} if that is not known: the cluster or table is not found, no manager answers, or the manager was just elected.`;
+
+/** @param reply the status of a cluster or of one table. */
+export function checkSlots({ slots, isSettling }: Pick<StatusReply, "slots" | "isSettling">): CheckCode {
+  if (isSettling) return CHECK_CODES.unknown;
+  return slots.withLeader < slots.total ? CHECK_CODES.unserved : CHECK_CODES.served;
+}

@@ -1,0 +1,20 @@
+/** How the verbs print what the managers have asked of the nodes: keys, and the nodes whose part is missing. Pure. */
+
+import type { MissingNode } from "../../../node/meta/api/insight-api.ts";
+
+const MISSING_TEXTS: Readonly<Record<MissingNode["reason"], string>> = {
+  down: "is down",
+  silent: "did not answer in time",
+  tooOld: "runs a version before 0.3.0",
+};
+
+/** As redis-cli reads it back. @param escaped with all but the quotes escaped (node/base/text/escape-bytes.ts). */
+export function quoteKey(escaped: string): string {
+  return `"${escaped.replaceAll('"', '\\"')}"`;
+}
+
+/** One note for each node and reason. */
+export function describeMissing(missing: readonly MissingNode[]): string[] {
+  const lines = missing.map(({ node, reason }) => `note: ${node} ${MISSING_TEXTS[reason]}, so its figures are missing`);
+  return [...new Set(lines)];
+}

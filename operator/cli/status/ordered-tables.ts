@@ -1,0 +1,31 @@
+/** The part of `pika status` about ordered keys. A cluster without such a table prints nothing here. */
+
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import { describeIndexWait } from "../../../node/meta/reports/ordered-keys-report.ts";
+import { distributionOf } from "../../api/v1alpha1/table/distribution.ts";
+import { formatCount, type Output } from "../output.ts";
+
+export function printOrderedTables(tables: readonly TableReply[], output: Output): void {
+  const rows = tables
+    .filter(({ orderedKeys }) => orderedKeys !== undefined)
+    .map((table) => [table.name, distributionOf(table.spec).toLowerCase(), describeIndex(table)]);
+  if (rows.length === 0) return;
+  output.line();
+  output.table(["ORDERED", "DISTRIBUTION", "INDEX"], rows);
+}
+
+/** For the head of `pika status --table`; undefined for a table without ordered keys. */
+export function describeOrderedKeys(table: TableReply): string | undefined {
+  if (table.orderedKeys === undefined) return undefined;
+  const distribution = table.spec.splitKeys ? formatCount(table.slots.total, "range") : "hash distribution";
+  return `${distribution}, index ${describeIndex(table)}`;
+}
+
+function describeIndex({ orderedKeys, isSettling }: TableReply): string {
+  if (orderedKeys === undefined || isSettling) return "not known yet";
+  const { isReady, percent, readyReplicas, replicas, silentNodes } = orderedKeys;
+  if (isReady) return "ready";
+  const silence = silentNodes ? `, no report from ${silentNodes.join(", ")}` : "";
+  const wait = describeIndexWait(orderedKeys);
+  return `building: ${percent}%, ${readyReplicas} of ${formatCount(replicas, "replica")} complete${silence}${wait ? `; ${wait}` : ""}`;
+}

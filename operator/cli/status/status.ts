@@ -1,0 +1,152 @@
+/** `pika status`: a cluster's problems, then its nodes, tables and slots, as text or JSON. */
+
+import { hostPort } from "../../../node/base/network/host-port.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import type { NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
+import { FAILOVER_LEVEL, rollbackLimitText } from "../../../node/meta/protocol-version.ts";
+import { engineOf } from "../../../node/meta/reports/engine-report.ts";
+import type { CommandTarget } from "../../diagnosis/commands.ts";
+import { describeFinding } from "../../diagnosis/finding.ts";
+import { type NodeStateWord, nodeStateOf } from "../../diagnosis/node-state.ts";
+import { readFindings } from "../../diagnosis/read-findings.ts";
+import { mergeFindings } from "../../diagnosis/remarks.ts";
+import { listProgress, printArchive, summarizeBackup } from "../backup/backup-status.ts";
+import type { Output } from "../output.ts";
+import { describeMoves } from "../steps/move-wait.ts";
+import { type CheckCode, checkSlots } from "./check.ts";
+import { printProblems, printRemarks } from "./findings-text.ts";
+import { printOrderedTables } from "./ordered-tables.ts";
+import { printQuotas, printUsers } from "./table-limits.ts";
+
+export interface StatusSource {
+  status(): Promise<StatusReply>;
+  nodes(): Promise<readonly NodeReply[]>;
+  tables(): Promise<readonly TableReply[]>;
+  backups(): Promise<NamedBackupsReply>;
+}
+
+export interface StatusOptions {
+  readonly isJson: boolean;
+  /** How the commands in remedies are written. */
+  readonly target: CommandTarget;
+  /** What is known about the cluster's processes or pods, and not by its managers. */
+  readonly processFindings?: readonly Finding[];
+}
+
+/** Asks and prints. Returns the exit code for `--check`. @throws the client's OperatingError if no manager answers. */
+export async function runStatus(source: StatusSource, options: StatusOptions, output: Output): Promise<CheckCode> {
+  const [status, nodes, tables] = await Promise.all([source.status(), source.nodes(), source.tables()]);
+  const backups = status.backup && (await source.backups()).backups;
+  const findings = mergeFindings(readFindings({ status, nodes, tables, backups }), options.processFindings ?? []);
+  if (options.isJson) {
+    const recommendations = findings.filter(({ reason }) => reason === "OlderEngine").map(describeFinding);
+    output.line(JSON.stringify({ status, nodes, tables, backups, recommendations, findings }, null, 2));
+    return checkSlots(status);
+  }
+  printProblems(findings, options.target, output);
+  printHead(status, findings, output);
+  output.line();
+  printNodes(nodes, output);
+  output.line();
+  output.table(
+    ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING", "CONSISTENCY"],
+    tables.map(tableRow),
+  );
+  printOrderedTables(tables, output);
+  printQuotas(tables, output);
+  printUsers(tables, output);
+  if (status.backup) printArchive(status.backup, backups ?? [], output);
+  const incidents = (status.incidents ?? []).map(({ text }) => `event: ${text}`);
+  printRemarks({ findings, others: [...listProgress(backups ?? [], tables), ...incidents] }, options.target, output);
+  return checkSlots(status);
+}
+
+function printHead(status: StatusReply, findings: readonly Finding[], output: Output): void {
+  const { slots, featureLevel } = status;
+  output.line(`cluster   ${status.clusterId}   ${readinessOf(status, findings)}   epoch ${status.epoch}`);
+  output.plainLine(`manager   ${status.leader.url} leads, ${status.managers.length} in all`);
+  output.line(
+    `slots     ${slots.withLeader}/${slots.total} with a leader, ${slots.underReplicated} under-replicated, ${slots.lost} lost`,
+  );
+  if (status.moves) output.plainLine(`moves     ${describeMoves(status.moves)}`);
+  if (status.backup) output.plainLine(`backup    ${summarizeBackup(status.backup)}`);
+  const effect =
+    featureLevel < FAILOVER_LEVEL ? "no failover yet" : `with failover; ${rollbackLimitText(featureLevel)}`;
+  output.line(`features  level ${featureLevel}: ${effect}`);
+}
+
+/** A manager before 0.3.0 calls a cluster with a full disk ready. */
+function readinessOf({ isSettling, isReady, writeFaults }: StatusReply, findings: readonly Finding[]): string {
+  if (isSettling) return "not known yet";
+  const isDiskFull = findings.some(({ reason, severity }) => reason === "DiskFull" && severity === "error");
+  if (writeFaults !== undefined || isDiskFull) return "not ready: writes fail";
+  return isReady ? "ready" : "not ready";
+}
+
+function printNodes(nodes: readonly NodeReply[], output: Output): void {
+  const hasMachines = nodes.some(({ machine }) => machine !== undefined);
+  const columns = ["NODE", "CLIENTS", "ZONE", "STATE", "LEADS", "REPLICAS", "OPS/S", "MEMORY", "DISK", "ENGINE"];
+  output.table(
+    [...columns, ...(hasMachines ? ["MACHINE"] : [])],
+    nodes.map((node) => [...nodeRow(node, nodeStateOf(node, nodes)), ...(hasMachines ? [machineOf(node)] : [])]),
+  );
+}
+
+/** It has no space, so that the columns can be split. */
+function stateOf({ state, isRelieved, isBarred }: NodeReply, word: NodeStateWord): string {
+  if (word === "retired") return word;
+  return [
+    ...(state === "active" ? [word] : word === "ready" ? [state] : [word, state]),
+    ...(isRelieved ? ["leaders-evicted"] : []),
+    ...(isBarred ? ["lease-revoked"] : []),
+  ].join(",");
+}
+
+function nodeRow(node: NodeReply, word: NodeStateWord): string[] {
+  // The last report of a node that is down or retired is no longer true.
+  const load = word === "down" || word === "retired" ? null : node.load;
+  return [
+    node.name,
+    hostPort(node.announceHost, node.announcePort),
+    node.zone === "" ? "-" : node.zone,
+    stateOf(node, word),
+    `${node.leads}`,
+    `${node.replicas}`,
+    load && word !== "busy" ? `${Math.round(load.executedPerSecond ?? load.opsPerSecond)}` : "-",
+    load ? formatBytes(load.memoryBytes) : "-",
+    load ? formatBytes(load.diskBytes) : "-",
+    (word === "retired" ? undefined : engineOf(node.load)) ?? "-",
+  ];
+}
+
+function machineOf({ machine = "-", machineZone }: NodeReply): string {
+  return machineZone === undefined ? machine : `${machine} (${machineZone})`;
+}
+
+function tableRow(table: TableReply): string[] {
+  return [
+    table.name,
+    tableReadinessOf(table),
+    `${table.slots.withLeader}/${table.slots.total}`,
+    `${table.replicas}`,
+    table.spec.passwordHashes.length > 0 ? "yes" : "NONE",
+    `${table.keys}`,
+    formatBytes(table.bytes),
+    table.isTogether === undefined ? "spread" : table.isTogether ? "together" : "gathering",
+    `${table.slots.migrating ?? 0}`,
+    modeOf(table),
+  ];
+}
+
+function tableReadinessOf({ isSettling, isReady, restore }: TableReply): string {
+  if (isSettling) return "?";
+  if (restore?.state === "restoring") return "restoring";
+  return isReady ? "yes" : "no";
+}
+
+function modeOf({ spec, presentConsistency }: TableReply): string {
+  const wanted = spec.consistency === "Consistent" ? "consistent" : "asynchronous";
+  return presentConsistency === undefined ? wanted : `becoming ${wanted}`;
+}

@@ -1,0 +1,51 @@
+/** The part of `pika status` about quotas and users. A cluster that has neither prints nothing here. */
+
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import { loginOf } from "../../../node/meta/tables/table-users.ts";
+import type { Output } from "../output.ts";
+
+/** `pika status --json` has the whole text. */
+const MAX_SHOWN_RULES = 80;
+
+export function printQuotas(tables: readonly TableReply[], output: Output): void {
+  const rows = tables.filter(({ spec }) => spec.quota !== undefined).map(quotaRow);
+  if (rows.length === 0) return;
+  output.line();
+  output.table(["QUOTA", "STATE", "USED", "MAX BYTES", "POLICY", "EVICTED", "OPS/S", "MAX OPS/S"], rows);
+}
+
+function quotaRow(table: TableReply): string[] {
+  const { name, bytes, quota } = table;
+  const { maxBytes, maxOpsPerSecond, evictionPolicy = "noeviction" } = table.spec.quota ?? {};
+  const share = maxBytes === undefined ? "" : ` (${Math.round((100 * bytes) / maxBytes)}%)`;
+  return [
+    name,
+    quotaStateOf(table),
+    `${formatBytes(bytes)}${share}`,
+    maxBytes === undefined ? "-" : formatBytes(maxBytes),
+    maxBytes === undefined ? "-" : evictionPolicy,
+    `${quota?.evictedKeys ?? 0}`,
+    maxOpsPerSecond === undefined ? "-" : `${quota?.opsPerSecond ?? 0}`,
+    `${maxOpsPerSecond ?? "-"}`,
+  ];
+}
+
+function quotaStateOf({ quota, isSettling }: TableReply): string {
+  if (isSettling) return "?";
+  return [...(quota?.isFull ? ["full"] : []), ...(quota?.isThrottled ? ["throttled"] : [])].join(",") || "ok";
+}
+
+export function printUsers(tables: readonly TableReply[], output: Output): void {
+  const rows = tables.flatMap(({ name: table, spec, dynamicUsers = [] }) => [
+    ...(spec.users ?? []).map(({ name, rules }) => [loginOf(table, name), "spec", shorten(rules)]),
+    ...dynamicUsers.map((name) => [loginOf(table, name), "ACL SETUSER", "see ACL GETUSER"]),
+  ]);
+  if (rows.length === 0) return;
+  output.line();
+  output.table(["USER", "SOURCE", "RULES"], rows);
+}
+
+function shorten(text: string): string {
+  return text.length > MAX_SHOWN_RULES ? `${text.slice(0, MAX_SHOWN_RULES - 1).toWellFormed()}…` : text;
+}

@@ -1,0 +1,229 @@
+/** `pika status --table`: one table's slots by node, its quota and backup, its slow commands, and its hottest and largest keys. */
+
+import { codeOf } from "../../../node/base/errors.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
+import {
+  type KeysReply,
+  MAX_KEY_BYTES,
+  type SlotsReply,
+  type SlowCommandsReply,
+  type Traffic,
+} from "../../../node/meta/api/insight-api.ts";
+import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
+import { nodeStateOf } from "../../diagnosis/node-state.ts";
+import { readTableFindings } from "../../diagnosis/read-findings.ts";
+import type { ManagerClient } from "../../manager/api/client.ts";
+import { formatTime, listProgress, printArchive } from "../backup/backup-status.ts";
+import { formatCount, type Output } from "../output.ts";
+import { type CheckCode, checkSlots } from "./check.ts";
+import { printProblems, printRemarks } from "./findings-text.ts";
+import { describeMissing, quoteKey } from "./insight-text.ts";
+import { describeOrderedKeys } from "./ordered-tables.ts";
+import type { StatusOptions } from "./status.ts";
+import { printQuotas } from "./table-limits.ts";
+
+/** The limit for each list. The JSON has more. */
+const MAX_ROWS = 10;
+const MAX_COMMAND_LENGTH = 120;
+
+const IDLE: Traffic = {
+  commandsPerSecond: 0,
+  errorsPerSecond: 0,
+  hitsPerSecond: 0,
+  missesPerSecond: 0,
+  clients: 0,
+  latencyMs: null,
+};
+
+export type TableStatusSource = Pick<
+  ManagerClient,
+  "table" | "status" | "nodes" | "live" | "tableSlots" | "tableKeys" | "slowCommands"
+>;
+
+/** What managers before 0.3.0 cannot show. */
+interface TableDetails {
+  readonly traffic: Traffic;
+  readonly slots: SlotsReply;
+  /** Absent with the read-only token. */
+  readonly keys: KeysReply | undefined;
+  readonly slowCommands: SlowCommandsReply;
+}
+
+/** Asks and prints. Returns the exit code for `--check`. @throws the client's OperatingError where no manager answers, or there is no such table. */
+export async function runTableStatus(
+  source: TableStatusSource,
+  options: Pick<StatusOptions, "isJson" | "target"> & { readonly table: string },
+  output: Output,
+): Promise<CheckCode> {
+  const table = await source.table(options.table);
+  const [status, nodes, details] = await Promise.all([
+    source.status(),
+    source.nodes(),
+    readDetails(source, table.name),
+  ]);
+  const findings = readTableFindings({ status, nodes }, table);
+  const backup = status.backup && {
+    ...status.backup,
+    tables: status.backup.tables.filter(({ id }) => id === table.id),
+  };
+  if (options.isJson) {
+    output.line(JSON.stringify({ table, backup, ...details, findings }, null, 2));
+    return checkSlots(table);
+  }
+  printProblems(findings, options.target, output);
+  printHead({ table, backup, details }, output);
+  if (details) printSlots(details.slots, nodes, output);
+  printQuotas([table], output);
+  if (backup) printArchive(backup, [], output);
+  if (details) {
+    printSlowCommands(details.slowCommands, output);
+    if (details.keys) printKeys(details.keys, output);
+  }
+  printRemarks({ findings, others: [...listProgress([], [table]), ...describeGaps(details)] }, options.target, output);
+  return checkSlots(table);
+}
+
+async function readDetails(source: TableStatusSource, name: string): Promise<TableDetails | undefined> {
+  try {
+    const [live, slots, keys, slowCommands] = await Promise.all([
+      source.live(),
+      source.tableSlots(name),
+      source.tableKeys(name).catch(ignoreReadOnly),
+      source.slowCommands(name),
+    ]);
+    const { name: _, ...traffic } = live.tables.find((table) => table.name === name) ?? { name, ...IDLE };
+    return { traffic, slots, keys, slowCommands };
+  } catch (error) {
+    if (codeOf(error) === "ManagerTooOld") return undefined;
+    throw error;
+  }
+}
+
+function printHead(
+  what: {
+    readonly table: TableReply;
+    readonly backup: BackupStatus | undefined;
+    readonly details: TableDetails | undefined;
+  },
+  output: Output,
+): void {
+  const { table, backup, details } = what;
+  const { withLeader, total, underReplicated, lost } = table.slots;
+  const readiness = table.isSettling ? "not known yet" : table.isReady ? "ready" : "not ready";
+  const mode = (table.presentConsistency ?? table.spec.consistency).toLowerCase();
+  output.line(`table     ${table.name}   ${readiness}   ${mode}, ${formatCount(table.replicas, "replica")}`);
+  output.line(`data      ${formatCount(table.keys, "key")}, ${formatBytes(table.bytes)}`);
+  output.line(`slots     ${withLeader}/${total} with a leader, ${underReplicated} under-replicated, ${lost} lost`);
+  if (table.spec.passwordHashes.length === 0) output.line("password  NONE: clients need no password for this table");
+  const order = describeOrderedKeys(table);
+  if (order !== undefined) output.line(`ordered   ${order}`);
+  if (details) {
+    output.line(`lag       ${describeLag(details.slots)}`);
+    output.line(`traffic   ${describeTraffic(details.traffic)}`);
+  }
+  if (table.spec.quota === undefined) output.line("quota     none");
+  if (!backup?.tables.length)
+    output.line(`backup    ${backup?.health === "unknown" ? "not known yet" : "not archived"}`);
+}
+
+function describeLag({ lagEntries }: SlotsReply): string {
+  const most = lagEntries.reduce((highest, lag) => Math.max(highest, lag), 0);
+  if (most === 0) return "none";
+  const count = lagEntries.filter((lag) => lag > 0).length;
+  const entries = most === 1 ? "1 entry" : `${most} entries`;
+  return `followers are behind in ${formatCount(count, "slot")}, most in slot ${lagEntries.indexOf(most)} by ${entries}`;
+}
+
+function describeTraffic({ commandsPerSecond, errorsPerSecond, clients, latencyMs }: Traffic): string {
+  const latency = latencyMs ? `, p50 ${latencyMs.p50} ms, p99 ${latencyMs.p99} ms` : "";
+  return `${commandsPerSecond} commands/s, ${errorsPerSecond} errors/s, ${formatCount(clients, "client")}${latency}`;
+}
+
+function printSlots({ nodes, moves }: SlotsReply, members: readonly NodeReply[], output: Output): void {
+  if (nodes.length === 0) return;
+  const states = new Map(members.map((node) => [node.name, nodeStateOf(node, members)]));
+  output.line();
+  output.table(
+    ["NODE", "STATE", "LEADS", "FOLLOWS", "LEARNS", "OUT OF SYNC", "SIZE", "KEYS LED", "OPS/S"],
+    nodes.map((node) => [
+      node.name,
+      states.get(node.name) ?? "unknown",
+      ...[node.leads, node.follows, node.learns, node.outOfSync].map(String),
+      formatBytes(node.bytes),
+      `${node.keys ?? "-"}`,
+      `${node.opsPerSecond}`,
+    ]),
+  );
+  if (moves.length === 0) return;
+  output.line();
+  output.table(
+    ["MOVING SLOT", "FROM", "TO", "STAGE", "COPIED"],
+    moves
+      .slice(0, MAX_ROWS)
+      .map(({ slot, from, to, stage, bytes, copiedBytes }) => [
+        `${slot}`,
+        from,
+        to ?? "-",
+        stage,
+        `${formatBytes(copiedBytes)} of ${formatBytes(bytes)}`,
+      ]),
+  );
+  if (moves.length > MAX_ROWS) output.line(`and ${moves.length - MAX_ROWS} more`);
+}
+
+function ignoreReadOnly(error: unknown): undefined {
+  if (codeOf(error) !== "ReadOnly") throw error;
+  return undefined;
+}
+
+function printSlowCommands({ commands }: SlowCommandsReply, output: Output): void {
+  const rows = commands.map(({ atMs, durationMicros, node, client, args }) => {
+    const line = args.map((arg) => (/^[^ "]+$/.test(arg) ? arg : quoteKey(arg))).join(" ");
+    const shown = line.length > MAX_COMMAND_LENGTH ? `${line.slice(0, MAX_COMMAND_LENGTH - 1).toWellFormed()}…` : line;
+    return [formatTime(atMs).replace(".000", ""), `${(durationMicros / 1000).toFixed(1)} ms`, node, client, shown];
+  });
+  printList({ title: "slow commands", headings: ["TIME", "TOOK", "NODE", "CLIENT", "COMMAND"], rows }, output);
+}
+
+function printKeys({ hot, large, sampledKeys, totalKeys }: KeysReply, output: Output): void {
+  const place = ({ database, slot, node, key, keyBytes }: KeysReply["hot" | "large"][number]) => [
+    `${database}`,
+    `${slot}`,
+    node,
+    keyBytes > MAX_KEY_BYTES ? `${quoteKey(key)}… (${keyBytes} bytes)` : quoteKey(key),
+  ];
+  const headings = ["DB", "SLOT", "NODE", "KEY"];
+  const hottest = hot.map((key) => [
+    `${key.opsPerSecond}`,
+    `±${key.errorPerSecond}`,
+    `${(100 * key.share).toFixed(1)}%`,
+    ...place(key),
+  ]);
+  printList(
+    { title: "hottest keys (sampled)", headings: ["OPS/S", "ERROR", "SHARE", ...headings], rows: hottest },
+    output,
+  );
+  const title = `largest keys (of those in recent use, and ${sampledKeys} of ${totalKeys} drawn at random)`;
+  const rows = large.map((key) => [formatBytes(key.sizeBytes), key.type, ...place(key)]);
+  printList({ title, headings: ["SIZE", "TYPE", ...headings], rows }, output);
+}
+
+function printList(
+  list: { readonly title: string; readonly headings: readonly string[]; readonly rows: readonly string[][] },
+  output: Output,
+): void {
+  output.line();
+  output.line(`${list.title}:${list.rows.length === 0 ? " none" : ""}`);
+  if (list.rows.length > 0) output.table(list.headings, list.rows.slice(0, MAX_ROWS));
+}
+
+function describeGaps(details: TableDetails | undefined): string[] {
+  if (details === undefined)
+    return ["note: managers before 0.3.0 cannot show slots by node, traffic, slow commands, or hot and large keys"];
+  const { slots, keys, slowCommands } = details;
+  return [
+    ...describeMissing([slots, keys, slowCommands].flatMap((reply) => reply?.missing ?? [])),
+    ...(keys ? [] : ["note: the read-only token shows no hot or large keys, and no arguments of slow commands"]),
+  ];
+}

@@ -1,0 +1,47 @@
+/**
+ * `pika accept-loss`: recreates, as empty slots, those slots of a table whose data is on no node,
+ * and replaces the majorities that no node can bring back.
+ */
+
+import type { AcceptLossRequest, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
+import type { Output } from "../output.ts";
+import { atEpoch } from "./at-epoch.ts";
+
+export interface LossSource {
+  status(): Promise<StatusReply>;
+  table(name: string): Promise<TableReply>;
+  acceptLoss(name: string, request: AcceptLossRequest): Promise<{ readonly epoch: number }>;
+}
+
+/** @throws the client's OperatingError where the step is refused. */
+export async function runAcceptLoss(source: LossSource, table: string, output: Output): Promise<void> {
+  const {
+    total,
+    withLeader,
+    lost,
+    withoutMajority = 0,
+    isChanged,
+  } = await atEpoch(source, async (expectedEpoch) => {
+    const { slots } = await source.table(table);
+    const isNeeded = slots.lost > 0 || (slots.withoutMajority ?? 0) > 0;
+    return {
+      ...slots,
+      isChanged: isNeeded && (await source.acceptLoss(table, { expectedEpoch })).epoch !== expectedEpoch,
+    };
+  });
+  // The manager skips a slot while one of its nodes is down, and its reply does not say which.
+  const stuck =
+    isChanged && withoutMajority > 0 ? ((await source.table(table)).slots.withoutMajority ?? 0) : withoutMajority;
+  const recreated = isChanged ? lost : 0;
+  // A lost slot of a consistent table has no majority either.
+  const replaced = Math.max(0, withoutMajority - stuck - recreated);
+  if (recreated > 0) output.line(`${recreated} of ${total} slots of ${table} were recreated empty`);
+  if (replaced > 0)
+    output.line(
+      `the lost majority of ${replaced} of ${total} slots of ${table} was replaced: acknowledged writes may be lost`,
+    );
+  if (recreated + replaced === 0) output.line(`no slot of ${table} is known to be lost: nothing was changed`);
+  if (stuck > 0) output.line(`${stuck} slots still have no majority: \`pika status\` names their nodes and the remedy`);
+  const waiting = total - withLeader - recreated - replaced - stuck;
+  if (waiting > 0) output.line(`${waiting} slots without a leader are unchanged: a node may still have their data`);
+}

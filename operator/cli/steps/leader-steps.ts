@@ -1,0 +1,69 @@
+/** `pika failover` and `pika handover`: a person changes who leads. Both fail if a slot stays where it was, unless a failover has replaced the lost majorities. */
+
+import { delay } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { ManagerClient } from "../../manager/api/client.ts";
+import { formatCount } from "../output.ts";
+import { PATIENCE_MS, POLL_MS, type StepDeps, untilAnswered } from "./at-epoch.ts";
+
+export type LeaderStepSource = Pick<ManagerClient, "status" | "node" | "failOver" | "handOver">;
+
+interface FailoverOptions {
+  readonly target: Parameters<ManagerClient["failOver"]>[0];
+  /** The name or id of a node. */
+  readonly to?: string | undefined;
+  readonly acceptsDataLoss: boolean;
+}
+
+/** @throws OperatingError `SlotsLeft` with the manager's reason, or the client's error. */
+export async function runFailover(source: LeaderStepSource, options: FailoverOptions, deps: StepDeps): Promise<void> {
+  const { target, acceptsDataLoss } = options;
+  const { moved, left, reason, majorities } = await untilAnswered(deps, async () => {
+    const to = options.to === undefined ? undefined : (await source.node(options.to)).id;
+    const { epoch } = await source.status();
+    return await source.failOver(target, { expectedEpoch: epoch, to, acceptsDataLoss });
+  });
+  const what = (count: number) =>
+    "node" in target ? `${formatCount(count, "slot")} of ${target.node}` : `slot ${target.table}/${target.slot}`;
+  const replaced = majorities?.replaced ?? 0;
+  if (replaced > 0)
+    deps.output.line(`the lost majority of ${what(replaced)} was replaced: acknowledged writes may be lost`);
+  if (moved > replaced) deps.output.line(`${what(moved - replaced)} got a new leader`);
+  if (left > 0) {
+    const text = `${what(left)} got no new leader: ${reason}`;
+    if (replaced === 0 || majorities?.left !== 0) throw new OperatingError("SlotsLeft", text);
+    deps.output.line(`warning: ${text}`);
+  }
+  if (moved === 0)
+    deps.output.line(
+      `${"node" in target && !options.to ? "the node leads no slot" : "no slot has to move"}: nothing was changed`,
+    );
+}
+
+/** @throws OperatingError `SlotsLeft` if the node still leads slots, or the client's error. */
+export async function runHandOver(
+  source: LeaderStepSource,
+  { node, isUndone }: { readonly node: string; readonly isUndone: boolean },
+  deps: StepDeps,
+): Promise<void> {
+  const { output, clock, signal } = deps;
+  const ask = () => untilAnswered(deps, () => source.handOver(node, { isRelieved: !isUndone }));
+  let reply = await ask();
+  if (isUndone) return output.line(`${node} will lead its share of slots again`);
+  for (let untilMs = clock.monotonicMs() + PATIENCE_MS; reply.pending > 0 && clock.monotonicMs() < untilMs; ) {
+    const { pending } = reply;
+    await delay(clock, POLL_MS, signal);
+    reply = await ask();
+    if (reply.pending < pending) untilMs = clock.monotonicMs() + PATIENCE_MS;
+  }
+  output.line(`leaders are evicted from ${node} until it restarts, or until \`pika handover ${node} --undo\``);
+  const { pending, kept } = reply;
+  if (pending + kept === 0) return output.line("it leads no slot");
+  const reasons = [
+    ...(pending > 0 ? [`${pending} will go once a follower has caught up`] : []),
+    ...(kept > 0 ? [`no other node can take ${kept}, which will pause if it stops`] : []),
+  ];
+  const { isAlive } = await source.node(node);
+  const why = isAlive ? reasons.join("; ") : `it is unreachable, so use \`pika failover ${node}\``;
+  throw new OperatingError("SlotsLeft", `${node} still leads ${formatCount(pending + kept, "slot")}: ${why}`);
+}

@@ -1,0 +1,77 @@
+/** Waiting for moves: how far they are, and when waiting longer is of no use. */
+
+import { type Clock, delay } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
+import type { MoveSummary, Obstacle } from "../../../node/meta/api/moves-api.ts";
+import { type StepDeps, untilAnswered } from "./at-epoch.ts";
+
+export const MOVES_POLL_MS = 250;
+/** A node that restarts is back within this time. */
+const STANDSTILL_MS = 20_000;
+
+export function isAtRest({ running, pending }: MoveSummary): boolean {
+  return running + pending === 0;
+}
+
+export function describeMoves(moves: MoveSummary): string {
+  const { percent, running, pending, bytes } = moves;
+  if (!isAtRest(moves))
+    return `${percent} % done, ${running} running, ${pending} to come, ${formatBytes(bytes)} to copy`;
+  if (moves.obstacles.length > 0) return "none can run";
+  return moves.isBalanced
+    ? "none, the replicas are spread evenly"
+    : "none, but `pika rebalance` would even out the nodes";
+}
+
+/** Obstacles end a wait once the moves that they do not hinder are over, or once nothing has gone on for a while. */
+export class Standstill {
+  readonly #clock: Clock;
+  #seen = "";
+  #sinceMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The texts of those obstacles that `matter`, a line each; undefined while the wait should go on. */
+  explain(moves: MoveSummary, matter: (obstacle: Obstacle) => boolean): string | undefined {
+    const obstacles = moves.obstacles.filter(matter);
+    const seen = [moves.running, moves.pending, moves.bytes, obstacles.length].join();
+    if (seen !== this.#seen) this.#sinceMs = this.#clock.monotonicMs();
+    this.#seen = seen;
+    const isFinal = isAtRest(moves) && obstacles.some(({ reason }) => reason !== "NodeAway");
+    const isOver = isFinal || this.#clock.monotonicMs() - this.#sinceMs >= STANDSTILL_MS;
+    return isOver && obstacles.length > 0 ? obstacles.map(({ text }) => text).join("\n") : undefined;
+  }
+}
+
+interface Goal {
+  isReached(moves: MoveSummary): boolean | Promise<boolean>;
+  readonly isHinderedBy: (obstacle: Obstacle) => boolean;
+}
+
+/** Shows progress until the goal is reached. @throws OperatingError `MovesBlocked`, or the client's error. */
+export async function awaitMoves(
+  source: { status(): Promise<StatusReply> },
+  goal: Goal,
+  deps: StepDeps,
+): Promise<void> {
+  const standstill = new Standstill(deps.clock);
+  const isDone = async () => {
+    const { moves } = await source.status();
+    if (moves === undefined) return false;
+    if (await goal.isReached(moves)) return true;
+    const why = standstill.explain(moves, goal.isHinderedBy);
+    if (why !== undefined) throw new OperatingError("MovesBlocked", why);
+    deps.output.status(`moves: ${describeMoves(moves)}`);
+    return false;
+  };
+  try {
+    while (!(await untilAnswered(deps, isDone, "ManagerUnavailable")))
+      await delay(deps.clock, MOVES_POLL_MS, deps.signal);
+  } finally {
+    deps.output.status("");
+  }
+}

@@ -1,0 +1,93 @@
+/** `pika drain` and `pika retire`: a node on its way out of a cluster. At feature level 1 it keeps what it holds. */
+
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import type {
+  DrainRequest,
+  NodeReply,
+  NodeStepReply,
+  RetireRequest,
+  StatusReply,
+  TableHolding,
+} from "../../../node/meta/api/manager-api.ts";
+import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { atEpoch, type StepDeps, untilAnswered } from "./at-epoch.ts";
+import { awaitMoves } from "./move-wait.ts";
+
+export interface NodeStepSource {
+  status(): Promise<StatusReply>;
+  node(idOrName: string): Promise<NodeReply>;
+  drain(idOrName: string, request: DrainRequest): Promise<NodeStepReply>;
+  retire(idOrName: string, request: RetireRequest): Promise<NodeStepReply>;
+}
+
+/** The owner of drains that people requested. The operator has its own, and cancels no others. */
+const OWNER = "cli";
+
+/** @throws OperatingError `MovesBlocked` or `NotDraining` where the node keeps replicas, or the client's error. */
+export async function runDrain(
+  source: NodeStepSource,
+  options: { readonly node: string; readonly isCancelled: boolean; readonly waits: boolean },
+  deps: StepDeps,
+): Promise<void> {
+  const { output } = deps;
+  const request = { isDraining: !options.isCancelled, owner: OWNER };
+  const { node } = await untilAnswered(deps, () =>
+    atEpoch(source, (expectedEpoch) => source.drain(options.node, { ...request, expectedEpoch })),
+  );
+  if (options.isCancelled) {
+    output.line(`${node.name} is active: it takes new replicas again`);
+    return;
+  }
+  output.line(`${node.name} is draining: it gets no new replicas`);
+  if (node.replicas > 0) {
+    const isMoved = await hasMoves(source);
+    const fate = isMoved ? "they move to other nodes" : `they stay until feature level ${FAILOVER_LEVEL}`;
+    output.line(`it holds ${node.replicas} replicas and leads ${node.leads} slots; ${fate}:`);
+    output.table(["TABLE", "REPLICAS", "LEADS", "NOWHERE ELSE"], (node.tables ?? []).map(holdingRow));
+    if (!isMoved || !options.waits) return;
+    await untilEmpty(source, node, deps);
+  }
+  output.line("it holds nothing: once it is stopped it can be retired");
+}
+
+async function hasMoves(source: NodeStepSource): Promise<boolean> {
+  return (await source.status()).featureLevel >= FAILOVER_LEVEL;
+}
+
+function untilEmpty(source: NodeStepSource, { id, name }: NodeReply, deps: StepDeps): Promise<void> {
+  const isReached = async () => {
+    const { state, replicas } = await source.node(id);
+    if (state === "active") throw new OperatingError("NotDraining", `the drain of ${name} was cancelled`);
+    return replicas === 0;
+  };
+  return awaitMoves(
+    source,
+    { isReached, isHinderedBy: ({ reason, nodes }) => reason === "Cancelled" || nodes.includes(name) },
+    deps,
+  );
+}
+
+function holdingRow({ table, replicas, leads, only }: TableHolding): string[] {
+  return [table, `${replicas}`, `${leads}`, `${only}`];
+}
+
+/** @throws OperatingError `MovesBlocked` or `NotDraining` where the node keeps replicas, or the client's error. */
+export async function runRetire(
+  source: NodeStepSource,
+  options: { readonly node: string; readonly isForced: boolean },
+  deps: StepDeps,
+): Promise<void> {
+  const { output } = deps;
+  // By its id, so that nobody else of that name is meant should the answer be lost.
+  const node = await source.node(options.node);
+  const { isForced } = options;
+  const retire = () => atEpoch(source, (expectedEpoch) => source.retire(node.id, { expectedEpoch, isForced }));
+  await retire().catch(async (error: unknown) => {
+    if (codeOf(error) !== "HoldsReplicas" || isForced || !(await hasMoves(source))) throw error;
+    output.line(`${node.name} still holds replicas: waiting for them to move`);
+    await untilEmpty(source, node, deps);
+    await retire();
+  });
+  output.line(`${node.name} (${node.id}) is retired: it is no longer a member of the cluster`);
+  output.line("if it starts again with its old disk, it quarantines the data and joins as a new node");
+}

@@ -1,0 +1,53 @@
+import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
+import {
+  planClientCertificates,
+  restoreCertificateArgs,
+  writeClientCertificates,
+} from "../../../../operator/cli/local/client-certificates.ts";
+import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
+import { TestAuthority } from "../../../support/certificates.ts";
+
+const dataDir = mkdtempSync(join(tmpdir(), "local-client-certificates-"));
+afterAll(() => rmSync(dataDir, { recursive: true }));
+
+function plan(stringData: Readonly<Record<string, string>>) {
+  const tls = { mode: "Required", clientCertificates: { caSecretRef: { name: "s", key: "ca.crt" } } };
+  const restore = { url: "s3://bucket", clientCertificateSecretRef: { name: "s" } };
+  const apiVersion = "pika.io/v1alpha1";
+  const objects = [
+    { apiVersion, kind: "PikaCluster", metadata: { name: "demo" }, spec: { nodes: {}, tls } },
+    { apiVersion, kind: "PikaTable", metadata: { name: "copy" }, spec: { clusterRef: { name: "demo" }, restore } },
+    { apiVersion: "v1", kind: "Secret", metadata: { name: "s" }, stringData },
+  ];
+  const manifest = readManifest([
+    { name: "m.yaml", text: objects.map((each) => JSON.stringify(each)).join("\n---\n") },
+  ]);
+  const [cluster] = manifest.clusters;
+  if (!cluster) throw new Error(JSON.stringify(manifest.problems));
+  return planClientCertificates(cluster, manifest);
+}
+
+test("a restore gets its certificate as private files, and a bad Secret is refused with its field", async () => {
+  const { ca, cert, key } = await (await TestAuthority.create("ca")).identity("restore");
+  const { files, problems } = plan({ "ca.crt": ca, "tls.crt": cert, "tls.key": key });
+  expect(problems).toEqual([]);
+  const state = new StateDirectory(dataDir, "demo");
+  writeClientCertificates(files, state);
+  const [, certFile = "", , keyFile = ""] = restoreCertificateArgs(files, "copy", state);
+  expect([readFileSync(certFile, "utf8"), readFileSync(keyFile, "utf8"), statSync(keyFile).mode & 0o777]).toEqual([
+    cert,
+    key,
+    0o600,
+  ]);
+  expect(restoreCertificateArgs(files, "other", state)).toEqual([]);
+  expect(
+    plan({ "ca.crt": cert, "tls.crt": cert }).problems.map(({ field, message }) => `${field}: ${message}`),
+  ).toEqual([
+    expect.stringMatching(/^spec.tls.clientCertificates.caSecretRef: .* is not a CA certificate$/),
+    expect.stringMatching(/^spec.restore.clientCertificateSecretRef: .* tls.key/),
+  ]);
+});

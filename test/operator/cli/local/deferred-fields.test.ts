@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { readRefusal } from "../../../../node/base/auth/proven-caller.ts";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import type { HttpReply } from "../../../../node/base/network/http-client.ts";
+import { putOrDefer } from "../../../../operator/cli/local/deferred-fields.ts";
+import { faultOf } from "../../../../operator/manager/api/api-reply.ts";
+import { describeLevelRefusal } from "../../../../operator/manager/core/field-levels.ts";
+
+/** A spec with fields that no release has, to show that only the refusal matters. */
+interface Spec {
+  readonly password: string;
+  readonly colour?: string;
+  readonly shape?: string;
+}
+
+function managerAt(currentLevel: number) {
+  const accepted: Spec[] = [];
+  const put = async (spec: Spec) => {
+    const later = [
+      { field: "colour", level: 7, isUsed: spec.colour === "red" },
+      { field: "shape", level: 8, isUsed: spec.shape !== undefined },
+    ].find(({ level, isUsed }) => isUsed && level > currentLevel);
+    if (later) {
+      // Through the wire format, and in other words than the manager's.
+      const { status, body } = faultOf({ code: "NotSupported", ...describeLevelRefusal(later), message: "later" });
+      throw readRefusal({ status, body: Buffer.from(JSON.stringify(body)) } as HttpReply);
+    }
+    if (spec.password === "") throw new OperatingError("NotSupported", "it needs a password");
+    accepted.push(spec);
+  };
+  return { accepted, put };
+}
+
+const WANTED: Spec = { password: "new", colour: "red", shape: "round" };
+const STORED: Spec = { password: "old", colour: "grey" };
+
+test.each([
+  [6, ["colour 7", "shape 8"], { password: "new", colour: "grey" }],
+  [7, ["shape 8"], { password: "new", colour: "red" }],
+  [8, [], WANTED],
+])("at level %i, %j wait and keep their stored values", async (level, waiting, spec) => {
+  const { accepted, put } = managerAt(level);
+  const deferred = await putOrDefer(WANTED, STORED, put);
+  expect(deferred.map((one) => `${one.field} ${one.level}`)).toEqual(waiting);
+  expect(accepted).toStrictEqual([spec]);
+});
+
+test.each([
+  ["a new table", WANTED, undefined, "notCreated"],
+  ["a table whose stored value is refused too", WANTED, WANTED, "unchanged"],
+  ["a table whose reduced spec is refused", { password: "", colour: "red" }, STORED, "unchanged"],
+])("%s is left alone", async (_what, wanted, stored, rest) => {
+  const { accepted, put } = managerAt(6);
+  expect(await putOrDefer<Spec>(wanted, stored, put)).toEqual([{ field: "colour", level: 7, rest }]);
+  expect(accepted).toEqual([]);
+});
+
+test("any other refusal is an error", async () => {
+  await expect(putOrDefer({ password: "" }, STORED, managerAt(8).put)).rejects.toThrow("it needs a password");
+});

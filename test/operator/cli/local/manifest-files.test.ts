@@ -1,0 +1,57 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
+import { readFiles } from "../../../../operator/cli/local/manifest-files.ts";
+import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
+
+let folder: string;
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "pika-manifests-"));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const secret = (name: string, password: string) =>
+  `apiVersion: v1\nkind: Secret\nmetadata: {name: ${name}}\nstringData:\n  password: ${password}\n`;
+
+function write(name: string, content: string | Buffer): string {
+  const path = join(folder, name);
+  writeFileSync(path, content);
+  return path;
+}
+
+const passwordsOf = (names: readonly string[]) => {
+  const { secrets, problems } = readManifest(readFiles(names));
+  return [...problems, ...secrets.map(({ object }) => object.stringData?.password)];
+};
+
+const big = Buffer.from(`\uFEFF${secret("a", "grün")}`, "utf16le").swap16();
+
+test.each([
+  ["UTF-8", Buffer.from(secret("a", "grün"))],
+  ["UTF-8 with a mark", `\uFEFF${secret("a", "grün")}`],
+  ["UTF-8 with a mark in the middle", `\uFEFF# nothing yet\r\n---\r\n\uFEFF${secret("a", "grün")}`],
+  ["UTF-16 of Windows", Buffer.from(`\uFEFF${secret("a", "grün").replaceAll("\n", "\r\n")}`, "utf16le")],
+  ["UTF-16, high byte first", big],
+])("%s is read", (_what, content) => {
+  expect(passwordsOf([write("a.yaml", content)])).toEqual(["grün"]);
+});
+
+test("what is kept of several files reads as they do, however each begins", () => {
+  const files = [
+    write("a.yaml", secret("a", "one")),
+    write("b.yaml", `\uFEFF%YAML 1.2\n---\n${secret("b", "two")}---\n${secret("c", "three")}`),
+    write("c.yaml", `---\r\n${secret("d", "four")}# the end`),
+    write("d.yaml", secret("e", "five")),
+  ];
+  const state = new StateDirectory(folder, "demo");
+  state.prepare();
+  state.writeManifest(readFiles(files));
+  expect(passwordsOf([state.manifestFile])).toEqual(["one", "two", "three", "four", "five"]);
+  expect(passwordsOf(files)).toEqual(["one", "two", "three", "four", "five"]);
+});
+
+test("a file that is not there is named", () => {
+  expect(() => readFiles([join(folder, "nothing.yaml")])).toThrow(/cannot read .*nothing.yaml: ENOENT/);
+});

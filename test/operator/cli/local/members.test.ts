@@ -1,0 +1,45 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { encodeTopology } from "../../../../node/meta/topology/codec.ts";
+import type { Topology } from "../../../../node/meta/topology/topology.ts";
+import { countLocalMembers } from "../../../../operator/cli/local/members.ts";
+import { CLUSTER, topologyNode } from "../../../support/topology-arbitrary.ts";
+
+let path: string;
+beforeEach(() => {
+  path = mkdtempSync(join(tmpdir(), "pika-members-"));
+});
+afterEach(() => rmSync(path, { recursive: true }));
+
+/** What node `index` keeps: the cluster had these nodes at that epoch. */
+function keep(index: number, epoch: number, names: readonly string[]): void {
+  const nodes = names.map((name, i) =>
+    topologyNode(i + 1, { name, state: name.includes("gone") ? "retired" : "active" }),
+  );
+  const topology: Topology = {
+    clusterId: CLUSTER,
+    epoch,
+    nodes: new Map(nodes.map((node) => [node.id, node])),
+    tables: new Map(),
+    assignments: new Map(),
+    adminPasswordHashes: [],
+    nodeConfig: {},
+    featureLevel: 1,
+    managers: [],
+  };
+  mkdirSync(join(path, `node-${index}`), { recursive: true });
+  writeFileSync(join(path, `node-${index}`, "topology.json"), JSON.stringify(encodeTopology(topology)));
+}
+
+test("the members of the newest topology count, up to the highest number, and not those that were retired", () => {
+  expect(countLocalMembers(join(path, "none"))).toBe(0);
+  expect(countLocalMembers(path)).toBe(0);
+  keep(0, 5, ["demo-nodes-0", "demo-nodes-1"]);
+  expect(countLocalMembers(path)).toBe(2);
+  keep(1, 9, ["demo-nodes-0", "demo-nodes-3", "gone-nodes-7"]);
+  expect(countLocalMembers(path)).toBe(4);
+  writeFileSync(join(path, "node-1", "topology.json"), "{");
+  expect(countLocalMembers(path)).toBe(2);
+});

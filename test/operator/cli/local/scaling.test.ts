@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import type { LocalPlan } from "../../../../operator/cli/local/plan.ts";
+import { type ScalingDeps, shrink } from "../../../../operator/cli/local/scaling.ts";
+
+const ACTIVE = { state: "active", replicas: 4, drainedBy: null };
+const DRAINING = { state: "draining", replicas: 4, drainedBy: "local" };
+const EMPTY = { ...DRAINING, replicas: 0 };
+
+/** One step towards a cluster of one node. Each of the members has a process. */
+async function stepsOf(members: readonly object[], { onScaleIn = "Retain", isAlive = false } = {}) {
+  const steps: string[] = [];
+  const deps = {
+    supervisor: {
+      names: () => ["manager-1", ...members.map((_, index) => `node-${index}`)],
+      remove: async (name: string) => steps.push(`stop ${name}`),
+    },
+    manager: {
+      status: async () => ({ epoch: 1 }),
+      nodes: async () => members.map((member, id) => ({ id, name: `demo-nodes-${id}`, ...member })),
+      drain: async (id: string, request: { isDraining: boolean }) =>
+        steps.push(`${request.isDraining ? "drain" : "lift"} ${id}`),
+      retire: async (id: string) => {
+        if (isAlive) throw new OperatingError("NodeAlive", "it was heard of lately");
+        steps.push(`retire ${id}`);
+      },
+    },
+    removeData: (name: string) => steps.push(`delete ${name}`),
+  };
+  const plan = { cluster: "demo", nodes: [{}], onScaleIn } as unknown as LocalPlan;
+  const isDone = await shrink(plan, deps as unknown as ScalingDeps).catch(() => false);
+  return isDone ? [...steps, "done"] : steps;
+}
+
+test.each([
+  ["drains all that leave at once", [ACTIVE, ACTIVE, { ...ACTIVE, replicas: 0 }], ["drain 1", "drain 2"]],
+  ["stops no node that holds something", [ACTIVE, DRAINING], []],
+  ["takes out the last node first", [ACTIVE, EMPTY, EMPTY], ["stop node-2", "retire 2"]],
+  ["lifts its drain from a node that is wanted again", [DRAINING], ["lift 0", "done"]],
+  ["leaves a person's drain", [{ ...DRAINING, drainedBy: "cli" }], ["done"]],
+  [
+    "stops a process that is no member, and leaves a stranger",
+    [ACTIVE, { ...ACTIVE, name: "x-nodes-1" }],
+    ["stop node-1"],
+  ],
+])("%s", async (_what, members, steps) => {
+  expect(await stepsOf(members)).toEqual(steps);
+});
+
+test("deletes data only by policy, and only of a node that it has retired", async () => {
+  const onScaleIn = "Delete";
+  expect(await stepsOf([ACTIVE, EMPTY], { onScaleIn })).toEqual(["stop node-1", "retire 1", "delete node-1"]);
+  expect(await stepsOf([ACTIVE, EMPTY], { onScaleIn, isAlive: true })).toEqual(["stop node-1"]);
+  expect(await stepsOf([ACTIVE, { state: "retired" }], { onScaleIn })).toEqual(["stop node-1"]);
+});

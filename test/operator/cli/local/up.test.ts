@@ -1,0 +1,162 @@
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { SystemClock } from "../../../../node/base/clock.ts";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import { nodeOptions } from "../../../../node/options/node-options.ts";
+import type { BackupManagerPort } from "../../../../operator/cli/backup/local-backups.ts";
+import { listLocalFindings } from "../../../../operator/cli/local/findings.ts";
+import type { ManagerPort } from "../../../../operator/cli/local/local-cluster.ts";
+import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
+import type { ChildProcess } from "../../../../operator/cli/local/supervisor.ts";
+import { runUp } from "../../../../operator/cli/local/up.ts";
+import { Output } from "../../../../operator/cli/output.ts";
+import { findTable } from "../../../../operator/manager/core/cluster-state.ts";
+import { putTable } from "../../../../operator/manager/core/desired-state.ts";
+import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
+import { planState } from "../../../../operator/manager/core/plan.ts";
+import { clusterWith, planContext, withTable } from "../../../support/cluster-states.ts";
+import { findPortBase } from "../../../support/local-cluster.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const MANIFEST = `apiVersion: pika.io/v1alpha1
+kind: PikaCluster
+metadata: {name: demo}
+spec: {nodes: {replicas: 1}}
+`;
+
+let dataDir: string;
+beforeEach(() => {
+  dataDir = mkdtempSync(join(tmpdir(), "up-"));
+});
+afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
+
+interface Launched {
+  readonly name: string;
+  readonly end: (signal: string) => void;
+}
+
+/** `pika up` with processes that do nothing but end when they are told to. */
+async function start(manifest = MANIFEST, answers: Partial<ManagerPort> = {}) {
+  const launched: Launched[] = [];
+  const lines: string[] = [];
+  const stopping = new AbortController();
+  const manager: ManagerPort & BackupManagerPort = {
+    backups: () => expect.unreachable(),
+    holdBackups: () => expect.unreachable(),
+    cluster: async () => ({ generation: 0 }),
+    putCluster: async () => undefined,
+    nodes: async () => [],
+    moves: async () => ({ count: 0 }),
+    drain: () => expect.unreachable(),
+    retire: () => expect.unreachable(),
+    tables: async () => [],
+    putTable: async () => undefined,
+    status: async () => ({ isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 0 } }) as never,
+    ...answers,
+  };
+  const file = join(dataDir, "m.yaml");
+  writeFileSync(file, manifest);
+  let reload = () => {};
+  const ended = runUp(
+    { files: [file], dataDir, portBase: await findPortBase(1), etcd: [] },
+    {
+      output: new Output({ isTty: false, columns: 80, write: (text) => lines.push(text) }),
+      clock: new SystemClock(),
+      random: () => 0,
+      launch: () => (spec) => {
+        const exited = Promise.withResolvers<Awaited<ChildProcess["exited"]>>();
+        const end = (signal: string) => exited.resolve({ code: null, signal });
+        launched.push({ name: spec.name, end });
+        return { pid: -1, exited: exited.promise, kill: end };
+      },
+      connect: () => manager,
+      hashPassword: (password) => password,
+      nodeOptions,
+      signal: stopping.signal,
+      onReload: (again) => {
+        reload = again;
+      },
+    },
+  );
+  const state = new StateDirectory(dataDir, "demo");
+  await waitFor(() => state.readRecord()?.phase === "ready");
+  return { launched, lines, stopping, ended, state, reload: () => reload() };
+}
+
+test("without its state directory a cluster is kept running, and can be stopped", async () => {
+  const { launched, lines, stopping, ended, state } = await start();
+  expect(launched.map(({ name }) => name)).toEqual(["manager-0", "node-0"]);
+  rmSync(state.path, { recursive: true });
+  launched[1]?.end("SIGKILL");
+  await waitFor(() => launched.length === 3);
+  expect(lines.join("")).toMatch(/error: .*cluster\.json/);
+  stopping.abort();
+  await ended;
+  expect(existsSync(state.path)).toBe(false);
+});
+
+test("manifests that it refuses are a generation too: `pika apply` hears of it", async () => {
+  const { stopping, ended, state, reload } = await start();
+  const before = state.readRecord()?.generation ?? 0;
+  state.writeManifest([{ text: MANIFEST.replace("spec: {", "spec: {etcd: {external: {endpoints: [http://e:1]}}, ") }]);
+  reload();
+  expect(state.readRecord()).toMatchObject({ generation: before + 1, phase: "failed" });
+  stopping.abort();
+  await ended;
+});
+
+test("how a process ended is kept for `pika status`", async () => {
+  const { launched, stopping, ended, state } = await start();
+  launched[1]?.end("SIGBUS");
+  await waitFor(() => state.readRecord()?.exits?.length === 1);
+  const [exit] = state.readRecord()?.exits ?? [];
+  expect(exit).toMatchObject({ name: "node-0", how: expect.stringMatching(/^SIGBUS: the disk gave a read error/) });
+  stopping.abort();
+  await ended;
+});
+
+test("over data of feature level 1 it serves, says what waits, and applies that when the level has risen", async () => {
+  let stored = planState(withTable(clusterWith([""]), "old", { slots: 4, replicas: 1 }), planContext());
+  const table = (name: string) =>
+    `\n---\n{apiVersion: pika.io/v1alpha1, kind: PikaTable, metadata: {name: ${name}}, ` +
+    "spec: {clusterRef: {name: demo}, slots: 4, leaders: Together, clientRouting: Redirect}}";
+  const { lines, stopping, ended, state } = await start(MANIFEST + table("old") + table("new"), {
+    tables: async () => [...stored.tables.values()].map((record) => ({ ...record, name: record.table.name })),
+    putTable: async (name, request) => {
+      const input = { name, request: { ...request, adopt: stored.clusterId }, nowMs: 0, hashSeed: "0".repeat(16) };
+      const result = putTable(stored, input);
+      if (!result.ok) throw new OperatingError(result.fault.code, result.fault.message);
+      stored = result.state;
+    },
+    status: async () => {
+      const { featureLevel } = stored.settings;
+      return {
+        isReady: true,
+        featureLevel,
+        notes: [],
+        nodes: {},
+        slots: {},
+        tables: { total: stored.tables.size },
+      } as never;
+    },
+  });
+  const specs = () => ["old", "new"].map((name) => findTable(stored, name)?.spec);
+  expect(specs().map((spec) => spec && [spec.clientRouting, spec.leaders])).toEqual([
+    ["Redirect", undefined],
+    undefined,
+  ]);
+  const notes = [
+    "table old: spec.leaders waits for feature level 2; all other fields are applied",
+    "table new: spec.leaders waits for feature level 2; the table is created then",
+  ];
+  expect(listLocalFindings(state).map(({ text }) => text)).toEqual(notes);
+  for (const note of notes) expect(lines.join("")).toContain(note);
+  expect(lines.join("")).not.toContain("table new: 4 slots");
+  stored = withLevel(stored, 2);
+  await waitFor(() => specs().every((spec) => spec?.leaders === "Together") && state.readRecord()?.phase === "ready");
+  expect(listLocalFindings(state)).toEqual([]);
+  stopping.abort();
+  await ended;
+});

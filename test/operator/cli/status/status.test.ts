@@ -1,0 +1,192 @@
+import { expect, test } from "vitest";
+import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { Output } from "../../../../operator/cli/output.ts";
+import { runStatus, type StatusOptions, type StatusSource } from "../../../../operator/cli/status/status.ts";
+import { makeFinding } from "../../../../operator/diagnosis/finding.ts";
+import { leads, memberReply } from "../../../support/cluster-observations.ts";
+
+function sourceOf(over: Partial<StatusReply>, node: Partial<NodeReply>, table: Partial<TableReply>): StatusSource {
+  const status = leads(1, over).status;
+  const addresses = { announceHost: "127.0.0.1", announcePort: 9221, load: null };
+  const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
+  const tables = [
+    { name: "t", slots, replicas: 1, spec: { passwordHashes: [] }, notes: [], keys: 0, bytes: 0, ...table },
+  ];
+  return {
+    status: async () => status,
+    nodes: async () => [memberReply("n", { ...addresses, ...node })],
+    tables: async () => tables as unknown as TableReply[],
+    backups: async () => ({ backups: [], isHeldKnown: true }),
+  };
+}
+
+async function printText(source: StatusSource, options: Partial<StatusOptions> = {}): Promise<string> {
+  let text = "";
+  const write = (more: string) => {
+    text += more;
+  };
+  const target = { program: "pika", flags: [] } as const;
+  await runStatus(source, { isJson: false, target, ...options }, new Output({ isTty: false, columns: 80, write }));
+  return text;
+}
+
+async function print(...parts: Parameters<typeof sourceOf>): Promise<string[][]> {
+  return (await printText(sourceOf(...parts))).split("\n").map((line) => line.split(/\s{2,}/));
+}
+
+test("tells how the cluster is", async () => {
+  const lines = await print({ isReady: true }, { isReady: true }, { isReady: true });
+  expect(lines[0]).toContain("ready");
+  expect(lines.find(([name]) => name === "n")).toContain("ready");
+  expect(lines.find(([name]) => name === "t")).toEqual(expect.arrayContaining(["yes", "NONE"]));
+});
+
+test("puts problems first with their remedies and remarks last, as text and in JSON", async () => {
+  const slots = { total: 8, withLeader: 0, underReplicated: 8, lost: 8 };
+  const quota = { isFull: true, isThrottled: false, opsPerSecond: 0, evictedKeys: 0 };
+  const source = sourceOf({}, { isAlive: false }, { slots, quota });
+  const processFindings = [makeFinding("PodNotReady", { title: "", text: "pod \u001b[2J\nerror: forged" })];
+  const target = { program: "kubectl pika", flags: ["-n", "shop"] } as const;
+  const text = await printText(source, { processFindings, target });
+  expect(text).toMatch(/^error: table t: 8 of 8 slots .*\n {2}remedy: `kubectl pika accept-loss t -n shop`/);
+  expect(text).toMatch(/^error: n is down.*^error: table t: .*OOM.*^warning: pod .*^cluster .*^n .* down .*^note: /ms);
+  expect(text).toContain("pod \\x1b[2J\\nerror: forged\n");
+  const json = JSON.parse(await printText(source, { processFindings, isJson: true }));
+  expect(Object.keys(json)).toEqual(["status", "nodes", "tables", "recommendations", "findings"]);
+  expect(json.findings.map(({ reason }: { reason: string }) => reason)).toEqual([
+    "SlotsLost",
+    "NodeDown",
+    "TableFull",
+    "PodNotReady",
+    "SingleReplica",
+  ]);
+});
+
+test("shows a blocked node as busy, with its table and command", async () => {
+  const busy = { durationMs: 4000, table: "t", command: "LTRIM", within: "EVAL" };
+  const text = await printText(sourceOf({}, { isAlive: false, busy }, {}));
+  expect(text).toMatch(/^warning: n is busy.* LTRIM \(in EVAL\) on table t.*^n .* busy /ms);
+  expect(text).not.toContain("n is down");
+});
+
+test("shows the commands that a node executes, or those of its clients if it is older", async () => {
+  const load = { opsPerSecond: 7, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] };
+  const rateOf = async (node: Partial<NodeReply>) => (await print({}, node, {})).find(([name]) => name === "n")?.[6];
+  expect(await rateOf({ load: { ...load, executedPerSecond: 900 } })).toBe("900");
+  expect(await rateOf({ load })).toBe("7");
+  expect(await rateOf({ load, isAlive: false })).toBe("-");
+});
+
+test("does not tell what a manager that was just elected does not know", async () => {
+  const settling = { isReady: false, isSettling: true };
+  const notes = ["just elected"];
+  const lines = await print({ ...settling, notes }, { ...settling, isAlive: false }, settling);
+  expect(lines.find(([name]) => name === "cluster")).toContain("not known yet");
+  expect(lines.find(([name]) => name === "n")).toContain("unknown");
+  expect(lines.find(([name]) => name === "t")).toContain("?");
+  expect(lines.flat()).toContain("warning: just elected");
+});
+
+test("names a wrong clock and the slots that are ahead, with their offsets", async () => {
+  const clock = { offsetMs: 600_000, machines: 3, isWrong: true };
+  const slotsAhead = [{ table: "t", count: 2, slots: [1, 5], aheadMs: 60_000 }];
+  const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [], clock, slotsAhead };
+  expect((await print({}, { load }, {})).join("\n")).toMatch(
+    /warning: the clock of n .*n: 600 s ahead of the median of 3.*warning: the time of slots t\/1, t\/5 .*t: up to 60 s ahead/s,
+  );
+});
+
+test("shows evicted leaders, a revoked lease, what a restart costs, and failovers", async () => {
+  const incidents = [{ kind: "Failover", atMs: 1, text: "followers took over" }];
+  const text = (
+    await print({ featureLevel: 2, incidents }, { isAlive: false, isRelieved: true, isBarred: true }, {})
+  ).join("\n");
+  expect(text).toMatch(
+    /no way back.*down,leaders-evicted,lease-revoked.*note: table t: each slot has one replica.*event: followers took over/s,
+  );
+});
+
+test("shows moves and what blocks them", async () => {
+  const obstacles = [{ reason: "NoRoom", text: "n is full", nodes: [] }];
+  const moves = { running: 2, pending: 5, bytes: 3e9, percent: 40, isBalanced: false, obstacles };
+  const lines = await print({ moves }, {}, { isTogether: false });
+  expect(lines).toContainEqual(["moves", "40 % done, 2 running, 5 to come, 2.8 GiB to copy"]);
+  expect(lines.flat().filter((line) => line.includes("is full"))).toEqual(["warning: n is full"]);
+  expect(lines.find(([name]) => name === "t")).toContain("gathering");
+});
+
+test("shows no load of a retired node", async () => {
+  const load = { opsPerSecond: 5, connectedClients: 1, memoryBytes: 9, diskBytes: 9, tables: [] };
+  const lines = await print({}, { state: "retired", isRelieved: true, load }, {});
+  expect(lines.find(([name]) => name === "n")?.join(" ")).toMatch(/ retired \d+ \d+ - - - -$/);
+});
+
+test("tells of a table that fills its node, and not of a spread one", async () => {
+  const load = { opsPerSecond: 0, memoryBytes: 0, diskBytes: 9e9, roomBytes: 1e9, tables: [[1, 1, 1]] } as never;
+  const text = async (table: object) =>
+    (await print({}, { load }, { id: 1, bytes: 7e9, ...table } as never)).join("\n");
+  expect(await text({ isTogether: true })).toMatch(/^warning: table t: n leads all slots.*leaders: Spread/ms);
+  expect(await text({})).not.toContain("leads all slots");
+});
+
+test("shows machines and colocated replicas only where nodes report a machine", async () => {
+  const colocations = [{ reason: "SharedMachine", table: "t", slots: 3, text: "table t: shared" }];
+  const lines = await print({ spread: { machines: 1, zones: 1, colocations } }, { machine: "m", machineZone: "a" }, {});
+  expect(lines.flat()).toEqual(expect.arrayContaining(["MACHINE", "m (a)", "note: table t: shared"]));
+  expect((await print({}, {}, {})).flat()).not.toContain("MACHINE");
+});
+
+test("shows each node's engine and blocker, and recommends RocksDB only at level 3 to those who have not chosen", async () => {
+  const text = async (featureLevel: number, storage?: object): Promise<string> => {
+    const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 9, diskBytes: 9, tables: [], storage };
+    return (await print({ featureLevel }, { load }, {})).join("\n");
+  };
+  expect(await text(3, { engine: "LevelDB" })).toMatch(/,ready,.*,LevelDB\n.*note: .*nodes\.storage\.engine/s);
+  expect(await text(2)).toContain(",LevelDB\n");
+  expect(await text(2, { engine: "LevelDB" })).not.toContain("storage.engine");
+  expect(await text(3, { engine: "RocksDB" })).not.toContain("storage.engine");
+  expect(await text(3, { engine: "LevelDB", requested: "LevelDB" })).not.toContain("storage.engine");
+  const blocked = await text(3, { engine: "LevelDB", requested: "RocksDB", blocker: "No room." });
+  expect(blocked).toMatch(/^warning: .*No room/m);
+});
+
+test("shows a table's mode, a change of it, and what to do about a lost majority", async () => {
+  const spec = { consistency: "Consistent", passwordHashes: [] } as unknown as TableReply["spec"];
+  const modeOf = async (table: Partial<TableReply>) =>
+    (await print({}, {}, table)).find(([name]) => name === "t")?.at(-1);
+  expect(await modeOf({})).toBe("asynchronous");
+  expect(await modeOf({ spec })).toBe("consistent");
+  expect(await modeOf({ spec, presentConsistency: "Asynchronous" })).toBe("becoming consistent");
+  const slots = { total: 8, withLeader: 0, underReplicated: 8, lost: 0, withoutMajority: 8 };
+  expect((await print({}, {}, { spec, slots })).join("\n")).toMatch(
+    /^error: table t: 8 of 8 slots have lost the majority .*--accept-data-loss/s,
+  );
+});
+
+test("shows quotas with their use, and users, only where a table has them", async () => {
+  const users = [{ name: "reader", rules: `on ~\u001b[2J${"k".repeat(100)}` }];
+  const spec = { passwordHashes: [], users, quota: { maxBytes: 4e9, maxOpsPerSecond: 50 } } as never;
+  const quota = { isFull: true, isThrottled: true, opsPerSecond: 49, evictedKeys: 0 };
+  const lines = await print({}, {}, { spec, quota, bytes: 3.9e9, dynamicUsers: ["job"] });
+  expect(lines).toContainEqual(["t", "full,throttled", "3.6 GiB (98%)", "3.7 GiB", "noeviction", "0", "49", "50"]);
+  expect(lines).toContainEqual(["t_reader", "spec", expect.stringMatching(/^on ~\\x1b\[2Jk+…$/)]);
+  expect(lines).toContainEqual(["t_job", "ACL SETUSER", "see ACL GETUSER"]);
+  expect(lines.join("\n")).toMatch(/^error: table t: .*OOM.*^warning: table t: .*delayed/ms);
+  expect((await print({}, {}, {})).join("\n")).not.toMatch(/QUOTA|USER/);
+});
+
+test("lists the tables with ordered keys, and how far their indexes are built", async () => {
+  const orderedKeys = { isReady: false, percent: 40, readyReplicas: 3, replicas: 8, silentNodes: ["n"] };
+  const spec = { passwordHashes: [], splitKeys: ["g"] } as unknown as TableReply["spec"];
+  expect(await print({}, {}, { orderedKeys, spec })).toContainEqual([
+    "t",
+    "range",
+    "building: 40%, 3 of 8 replicas complete, no report from n",
+  ]);
+  expect(await print({}, {}, { orderedKeys: { ...orderedKeys, isReady: true } })).toContainEqual([
+    "t",
+    "hash",
+    "ready",
+  ]);
+  expect((await print({}, {}, {})).flat()).not.toContain("ORDERED");
+});

@@ -1,0 +1,76 @@
+import { expect, test, vi } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
+import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
+import { Output } from "../../../../operator/cli/output.ts";
+import { createProgram, type ProgramDeps } from "../../../../operator/cli/program.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
+
+/** Runs the command line against a manager that gives these replies, the last one for ever. A string is a refusal's code. */
+async function run(line: string, ...replies: (object | string)[]) {
+  const step = vi.fn(async () => {
+    const reply = replies.length > 1 ? replies.shift() : replies[0];
+    if (typeof reply === "string") throw new OperatingError(reply, reply);
+    return reply;
+  });
+  const source = {
+    status: async () => ({ epoch: step.mock.calls.length }),
+    node: async (name: string) => ({ id: `id of ${name}`, isAlive: name !== "dead" }),
+    failOver: step,
+    handOver: step,
+  };
+  const texts: string[] = [];
+  const output = new Output({ isTty: false, columns: 80, write: (text) => texts.push(text) });
+  const clock = new VirtualClock();
+  const deps = { version: "0", processes: [], output, clock, connectManagers: () => source };
+  const program = createProgram(deps as unknown as ProgramDeps);
+  for (const command of program.commands) command.configureOutput({ writeErr: () => {} });
+  const done = program
+    .parseAsync(`${line} --manager http://127.0.0.1:1 --secret-file s`.split(" "), { from: "user" })
+    .then(() => "", messageOf);
+  while ((await Promise.race([done, nextTurn()])) === undefined) clock.advance(1000);
+  return { step, text: texts.join(""), error: await done };
+}
+
+test("failover asks again with the newest epoch", async () => {
+  const { step, ...said } = await run("failover t/3 --to b --accept-data-loss", "ManagerSettling", "EpochChanged", {
+    moved: 1,
+    left: 0,
+  });
+  expect(step).toHaveBeenLastCalledWith(
+    { table: "t", slot: 3 },
+    { expectedEpoch: 2, to: "id of b", acceptsDataLoss: true },
+  );
+  expect(said).toEqual({ text: "slot t/3 got a new leader\n", error: "" });
+});
+
+test("failover succeeds once the lost majorities are replaced, and reports the other slots", async () => {
+  const reply = { moved: 9, left: 2, reason: "why", majorities: { replaced: 8, left: 0 } };
+  expect(await run("failover a --accept-data-loss", reply)).toMatchObject({
+    text:
+      "the lost majority of 8 slots of a was replaced: acknowledged writes may be lost\n" +
+      "1 slot of a got a new leader\n" +
+      "warning: 2 slots of a got no new leader: why\n",
+    error: "",
+  });
+});
+
+test("handover waits until the node leads nothing, and can be undone", async () => {
+  expect(await run("handover a", { pending: 2, kept: 0 }, { pending: 0, kept: 0 })).toMatchObject({
+    text: expect.stringContaining("it leads no slot"),
+    error: "",
+  });
+  const { step, error } = await run("handover a --undo", { pending: 0, kept: 4 });
+  expect([step.mock.calls, error]).toEqual([[["a", { isRelieved: false }]], ""]);
+});
+
+test.each<[string, object | string, string]>([
+  ["failover a", { moved: 1, left: 2, reason: "why" }, "2 slots of a got no new leader: why"],
+  ["failover a --accept-data-loss", { moved: 1, left: 2, reason: "why", majorities: { replaced: 1, left: 2 } }, "why"],
+  ["failover a", "EpochChanged", "EpochChanged"],
+  ["failover t/x", {}, "a slot such as orders/3"],
+  ["handover a", { pending: 1, kept: 0 }, "a still leads 1 slot: 1 will go once"],
+  ["handover a", { pending: 0, kept: 3 }, "no other node can take 3"],
+  ["handover dead", { pending: 0, kept: 3 }, "use `pika failover dead`"],
+])("%s fails on %j", async (line, reply, words) => {
+  expect((await run(line, reply)).error).toContain(words);
+});

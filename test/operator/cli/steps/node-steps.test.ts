@@ -1,0 +1,85 @@
+import { expect, test } from "vitest";
+import { SystemClock } from "../../../../node/base/clock.ts";
+import { Output } from "../../../../operator/cli/output.ts";
+import { createProgram } from "../../../../operator/cli/program.ts";
+import { type NodeStepSource, runDrain, runRetire } from "../../../../operator/cli/steps/node-steps.ts";
+
+const clock = new SystemClock();
+const { signal } = new AbortController();
+const node = { id: "a".repeat(32), name: "demo-nodes-2", replicas: 0, leads: 0, tables: [] as object[] };
+
+function source(over: object = {}) {
+  const asked: unknown[] = [];
+  const say = (verb: string) => async (name: string, request: object) => {
+    asked.push([verb, name, request]);
+    return { node: { ...node, ...over } };
+  };
+  const answers = {
+    status: async () => ({ epoch: 7, featureLevel: 1 }),
+    node: async () => node,
+    drain: say("drain"),
+    retire: say("retire"),
+  };
+  return { asked, source: answers as unknown as NodeStepSource };
+}
+
+function screen() {
+  const texts: string[] = [];
+  const output = new Output({ isTty: false, columns: 80, write: (text) => texts.push(text) });
+  return { output, text: () => texts.join("") };
+}
+
+test("at feature level 1 drain says what stays on the node, by table", async () => {
+  const tables = [{ table: "orders", replicas: 21, leads: 10, only: 3 }];
+  const { source: holder, asked } = source({ replicas: 21, leads: 10, tables });
+  const { output, text } = screen();
+  await runDrain(holder, { node: "demo-nodes-2", isCancelled: false, waits: true }, { output, clock, signal });
+  expect(asked).toEqual([["drain", "demo-nodes-2", { expectedEpoch: 7, isDraining: true, owner: "cli" }]]);
+  expect(text()).toBe(
+    "demo-nodes-2 is draining: it gets no new replicas\n" +
+      "it holds 21 replicas and leads 10 slots; they stay until feature level 2:\n" +
+      "TABLE   REPLICAS  LEADS  NOWHERE ELSE\n" +
+      "orders  21        10     3\n",
+  );
+});
+
+test("drain of an empty node, cancelled and retired, in words", async () => {
+  const empty = source();
+  const { output, text } = screen();
+  await runDrain(empty.source, { node: "demo-nodes-2", isCancelled: false, waits: true }, { output, clock, signal });
+  await runDrain(empty.source, { node: "demo-nodes-2", isCancelled: true, waits: true }, { output, clock, signal });
+  await runRetire(empty.source, { node: "demo-nodes-2", isForced: true }, { output, clock, signal });
+  expect(text()).toContain("it holds nothing: once it is stopped it can be retired");
+  expect(text()).toContain("demo-nodes-2 is active");
+  expect(text()).toContain(`demo-nodes-2 (${node.id}) is retired`);
+  expect(empty.asked.slice(1)).toEqual([
+    ["drain", "demo-nodes-2", { expectedEpoch: 7, isDraining: false, owner: "cli" }],
+    ["retire", node.id, { expectedEpoch: 7, isForced: true }],
+  ]);
+});
+
+test.each([
+  [["drain", "n"], [["drain", "n", { expectedEpoch: 7, isDraining: true, owner: "cli" }]]],
+  [["drain", "n", "--cancel"], [["drain", "n", { expectedEpoch: 7, isDraining: false, owner: "cli" }]]],
+  [["retire", "n"], [["retire", node.id, { expectedEpoch: 7, isForced: false }]]],
+  [["retire", "n", "--force"], [["retire", node.id, { expectedEpoch: 7, isForced: true }]]],
+])("the command line %j", async (args, expected) => {
+  const { source: answers, asked } = source();
+  const { output } = screen();
+  const targets: unknown[] = [];
+  const deps = {
+    version: "0",
+    environment: {},
+    processes: [],
+    output,
+    clock,
+    connectManagers: (target: unknown) => {
+      targets.push(target);
+      return answers;
+    },
+  } as unknown as Parameters<typeof createProgram>[0];
+  const where = ["--manager", "http://m:1,http://m:2", "--secret-file", "s"];
+  await createProgram(deps).parseAsync(["node", "pika", ...args, ...where]);
+  expect(targets).toEqual([{ urls: ["http://m:1", "http://m:2"], secretFile: "s" }]);
+  expect(asked).toEqual(expected);
+});
