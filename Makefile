@@ -149,7 +149,7 @@ install-yaml: install ## render the chart to dist/install.yaml (needs helm, or m
 
 .PHONY: docs
 docs: install ## write docs/reference/ and the chart's CRDs (crds/ links to them), alerts and dashboard from the program
-	$(NODE) test/support/write-references.ts
+	$(NODE) test/support/reference/write-references.ts
 
 .PHONY: bench
 bench: install redis-tools ## measure beside redis-server and Kvrocks, and print each result with its floor and goal

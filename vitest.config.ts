@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
-import { BUILT_PIKA } from "./test/support/built-program.ts";
-import { ClosingLine } from "./test/support/closing-line.ts";
 import { hangLimitMs, seedOr, USUAL_SEED } from "./test/support/random-budget.ts";
-import { SlowFirst } from "./test/support/slow-first.ts";
+import { BUILT_PIKA } from "./test/support/runner/built-program.ts";
+import { ClosingLine } from "./test/support/runner/closing-line.ts";
+import { SlowFirst } from "./test/support/runner/slow-first.ts";
 
 /** The same cases in each run, so that only a change can make a test fail. `make nightly` tries new seeds. */
 const seed = seedOr(USUAL_SEED);
@@ -52,7 +52,7 @@ const FEWER_COLLECTIONS = [
   "--external-memory-accounted-in-global-limit",
 ];
 
-const ON_BUILT_PROGRAM = { globalSetup: ["test/support/built-program.ts"], env: { TEST_PROGRAM: BUILT_PIKA } };
+const ON_BUILT_PROGRAM = { globalSetup: ["test/support/runner/built-program.ts"], env: { TEST_PROGRAM: BUILT_PIKA } };
 
 function project(name: string, options: TestProjectInlineConfiguration["test"]): TestProjectInlineConfiguration {
   // Node runs the sources itself, as it does in a checkout. Vite would transform each file and turn each use of an import into a call.
@@ -71,7 +71,7 @@ export default defineConfig({
         include: ["test/**/*.test.ts"],
         exclude: [E2E, CONTROL_PLANE, CLUSTER, SWEEP, IMAGE, PROMETHEUS],
         provide: { seed },
-        setupFiles: ["test/support/unit-setup.ts"],
+        setupFiles: ["test/support/runner/unit-setup.ts"],
         testTimeout: hangLimitMs(),
       }),
       project("kube", { include: [CONTROL_PLANE] }),

@@ -13,9 +13,9 @@ import {
   findMissingFiles,
   findMissingHeadings,
   findWrongImplementers,
-} from "./support/citations.ts";
-import { findLongSignatures } from "./support/long-signatures.ts";
-import { exportedNames, listPaths, readSources, type SourceFile } from "./support/source-files.ts";
+} from "./support/tidy/citations.ts";
+import { findLongSignatures } from "./support/tidy/long-signatures.ts";
+import { exportedNames, listPaths, readSources, type SourceFile } from "./support/tidy/source-files.ts";
 
 const FORMATS = ["node/base", "node/resp", "node/meta", "node/wire"];
 const DATA = [...FORMATS, "node/engine", "node/binlog", "node/datatypes", "node/commands", "node/shard"];
@@ -208,7 +208,7 @@ const texts = listPaths()
   .filter((path) =>
     /\.(tsx?|css|html|md|go|sh|yaml|tpl|txt|py|rb)$|^(Makefile|Dockerfile|bin\/pika|\.ci\/.*)$/.test(path),
   )
-  .filter((path) => !/^test\/(releases\/[0-9a-f]{7}\/|support\/citations\.test\.ts)/.test(path))
+  .filter((path) => !/^test\/(releases\/[0-9a-f]{7}\/|support\/tidy\/citations\.test\.ts)/.test(path))
   .map((path) => ({ path, text: readFileSync(join(import.meta.dirname, "..", path), "utf8") }));
 const byPath = new Map([...sources, ...tests].map((file) => [file.path, file]));
 

@@ -3,8 +3,8 @@
 import { execFileSync } from "node:child_process";
 import { RespClient } from "../bench/resp-client.ts";
 import { REDIS, ServerProcess } from "../bench/server-process.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
-import { findRedisServer } from "../support/redis-releases.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { findRedisServer } from "../support/redis/redis-releases.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { Balancer } from "./balancer.ts";
 

@@ -3,8 +3,8 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { assert } from "../../node/base/assert.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
-import { type S3Server, startS3Server } from "../support/s3-server.ts";
+import { type S3Server, startS3Server } from "../support/backup/s3-server.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { formatJudgement, type Judged } from "./judgement.ts";
 import { rowOf, tableOf, until } from "./moves.ts";
 import { RespClient } from "./resp-client.ts";

@@ -10,7 +10,7 @@ import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
 import { BLOCK, type DataCommand } from "../../node/commands/table/command.ts";
 import { engineOptions } from "../../node/engine/engine-options.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
-import { EngineHarness } from "../support/engine-harness.ts";
+import { EngineHarness } from "../support/storage/engine-harness.ts";
 
 const SIZES = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [1_000, 1_000_000];
 const OPERATIONS = 100_000;

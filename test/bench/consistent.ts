@@ -1,7 +1,7 @@
 /** What a consistent table costs: rates against an asynchronous table, and the pause at a leader's death. */
 
 import { findSealLack } from "../chaos/sealed.ts";
-import { hasEtcd } from "../support/etcd.ts";
+import { hasEtcd } from "../support/managers/etcd.ts";
 import { canRun } from "../support/not-run.ts";
 import { BenchCluster } from "./bench-cluster.ts";
 import { benchFailover } from "./failover.ts";

@@ -6,7 +6,7 @@
 
 import type { Profiler } from "node:inspector";
 import { Session } from "node:inspector/promises";
-import { LiveNode } from "../support/live-node.ts";
+import { LiveNode } from "../support/nodes/live-node.ts";
 import { runRedisBenchmark } from "./redis-benchmark.ts";
 import { formatSpread, spreadOf } from "./statistics.ts";
 

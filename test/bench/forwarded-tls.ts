@@ -1,7 +1,7 @@
 /** What TLS between nodes costs: forwarded commands in a cluster with inner TLS, against the same in a plain one. */
 
-import { TestAuthority } from "../support/certificates.ts";
-import { type ClusterMember, type MemberOptions, ProcessCluster } from "../support/process-cluster.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
+import { type ClusterMember, type MemberOptions, ProcessCluster } from "../support/processes/process-cluster.ts";
 import { runRedisBenchmark } from "./redis-benchmark.ts";
 import { RespClient } from "./resp-client.ts";
 import { cpuSecondsOf } from "./server-process.ts";

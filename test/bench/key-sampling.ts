@@ -7,7 +7,7 @@ import { Argv } from "../../node/base/argv.ts";
 import { commandNamed } from "../../node/commands/registry.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import { KeySampler, LARGE_COMMAND_BYTES } from "../../node/shard/sampling/key-sampler.ts";
-import { TestDataPlane, TestDisk } from "../support/test-data-plane.ts";
+import { TestDataPlane, TestDisk } from "../support/storage/test-data-plane.ts";
 
 const KEYS = 20_000;
 const ROUNDS = 120;

@@ -15,10 +15,10 @@ import { Executor } from "../../operator/manager/executor.ts";
 import { beginMoves, finishMove, slotsOf, stageOf } from "../../operator/manager/moves/core/move-marks.ts";
 import { planMoves } from "../../operator/manager/moves/core/plan-moves.ts";
 import { EtcdMetadataStore } from "../../operator/manager/store/etcd-store.ts";
-import { askEtcd } from "../support/etcd.ts";
-import { EtcdMembersGround } from "../support/etcd-members.ts";
-import { ALL_WELL } from "../support/planned-clusters.ts";
-import { PromptNodes } from "../support/prompt-nodes.ts";
+import { askEtcd } from "../support/managers/etcd.ts";
+import { EtcdMembersGround } from "../support/managers/etcd-members.ts";
+import { ALL_WELL } from "../support/managers/planned-clusters.ts";
+import { PromptNodes } from "../support/managers/prompt-nodes.ts";
 import { CLUSTER } from "../support/topology-arbitrary.ts";
 
 const MOVES = 10_000;

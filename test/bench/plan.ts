@@ -5,8 +5,8 @@ import type { NodeId } from "../../node/meta/ids.ts";
 import type { ClusterState } from "../../operator/manager/core/cluster-state.ts";
 import { ReplicaIdSource } from "../../operator/manager/core/placement.ts";
 import { planMoves } from "../../operator/manager/moves/core/plan-moves.ts";
-import { withTable } from "../support/cluster-states.ts";
-import { ALL_WELL, placedCluster } from "../support/planned-clusters.ts";
+import { withTable } from "../support/managers/cluster-states.ts";
+import { ALL_WELL, placedCluster } from "../support/managers/planned-clusters.ts";
 import { formatSpread, spreadOf } from "./statistics.ts";
 
 const NODES = 1000;

@@ -12,8 +12,8 @@ import { Prng } from "../../node/base/prng.ts";
 import type { TableQuota } from "../../node/meta/tables/table-quota.ts";
 import { RecencySketch } from "../../node/quota/core/recency-sketch.ts";
 import { VictimPool } from "../../node/quota/core/victim-pool.ts";
-import { findPortBase } from "../support/local-cluster.ts";
-import { RedisServer, ReplySocket } from "../support/redis-server.ts";
+import { findPortBase } from "../support/processes/local-cluster.ts";
+import { RedisServer, ReplySocket } from "../support/redis/redis-server.ts";
 import { BenchCluster } from "./bench-cluster.ts";
 
 const { values: given } = parseArgs({

@@ -12,8 +12,8 @@
 
 import { parseArgs } from "node:util";
 import { findSealLack } from "../chaos/sealed.ts";
-import { hasEtcd } from "../support/etcd.ts";
-import { canLimitMemory } from "../support/memory-group.ts";
+import { canLimitMemory } from "../support/limits/memory-group.ts";
+import { hasEtcd } from "../support/managers/etcd.ts";
 import { canRun } from "../support/not-run.ts";
 import { benchBackup } from "./backup.ts";
 import { benchBeyondMemory, TENFOLD_DATA, USUAL_DATA } from "./beyond-memory/beyond-memory.ts";

@@ -12,7 +12,7 @@ import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { NodeFigures } from "../../node/status/node-figures.ts";
 import { type ObservedNode, observeNode } from "../../node/status/node-metrics.ts";
 import { TableSeries } from "../../node/status/table-series.ts";
-import { LiveNode } from "../support/live-node.ts";
+import { LiveNode } from "../support/nodes/live-node.ts";
 import { formatSpread, spreadOf } from "./statistics.ts";
 
 const TABLE_COUNT = 1000;

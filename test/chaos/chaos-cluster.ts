@@ -11,11 +11,11 @@ import { SystemClock } from "../../node/base/clock.ts";
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
 import { Child } from "../kube/child.ts";
-import { askEtcd, etcdProgram } from "../support/etcd.ts";
-import { PIKA } from "../support/local-cluster.ts";
-import { readLostWrites } from "../support/lost-writes.ts";
-import { putClusterRequest, putTableRequest, SECRET } from "../support/managers.ts";
-import { SmallDisk } from "../support/small-disk.ts";
+import { SmallDisk } from "../support/limits/small-disk.ts";
+import { askEtcd, etcdProgram } from "../support/managers/etcd.ts";
+import { putClusterRequest, putTableRequest, SECRET } from "../support/managers/managers.ts";
+import { PIKA } from "../support/processes/local-cluster.ts";
+import { readLostWrites } from "../support/processes/lost-writes.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { Network } from "./network.ts";
 

@@ -6,7 +6,7 @@
 import { Redis } from "ioredis";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { hashLayout, slotOf } from "../../node/meta/slot.ts";
-import { UNKNOWN_OUTCOME } from "../support/list-writers.ts";
+import { UNKNOWN_OUTCOME } from "../support/clients/list-writers.ts";
 import { type ChaosCluster, CLIENT_PORT, patiently } from "./chaos-cluster.ts";
 import type { Operation } from "./history.ts";
 

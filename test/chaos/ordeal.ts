@@ -5,7 +5,7 @@ import { present } from "../../node/base/assert.ts";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
-import { compareReplicas } from "../support/stored-digests.ts";
+import { compareReplicas } from "../support/processes/stored-digests.ts";
 import { ChaosCluster, patiently } from "./chaos-cluster.ts";
 import { FAULTS, type Fault, type FaultName } from "./faults.ts";
 import { describeErrors, findAnomalies, findLongestPauseMs } from "./history.ts";

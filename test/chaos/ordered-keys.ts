@@ -10,14 +10,14 @@ import { connect, type Socket } from "node:net";
 import { parseArgs } from "node:util";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { ReplyChecker } from "../support/clients/reply-checker.ts";
+import { type Decoded, decodeReplies } from "../support/clients/reply-decoder.ts";
+import { encode } from "../support/clients/resp-client.ts";
 import { chooseSplitKeys } from "../support/ordered-model/keys.ts";
 import { ModelClient } from "../support/ordered-model/model-client.ts";
 import type { Commands, Testbed, World } from "../support/ordered-model/testbed.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { seedOr } from "../support/random-budget.ts";
-import { ReplyChecker } from "../support/reply-checker.ts";
-import { type Decoded, decodeReplies } from "../support/reply-decoder.ts";
-import { encode } from "../support/resp-client.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const NODES = [0, 1, 2, 3];

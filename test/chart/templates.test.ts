@@ -9,8 +9,8 @@ import { Metrics } from "../../node/base/metrics.ts";
 import { AdminHttp } from "../../node/base/network/admin-http.ts";
 import { flagName, readOptions } from "../../node/base/options.ts";
 import { operatorOptions } from "../../operator/operator-options.ts";
-import { hasIPv6 } from "../support/ipv6.ts";
-import { references } from "../support/references.ts";
+import { hasIPv6 } from "../support/network/ipv6.ts";
+import { references } from "../support/reference/references.ts";
 import { CHART, hasHelm, type Rendered, readObjects, render } from "./helm.ts";
 
 const DIGEST = `sha256:${"0".repeat(64)}`;

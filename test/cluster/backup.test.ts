@@ -10,9 +10,9 @@ import { hasCluster } from "../kube/cluster-needs.ts";
 import type { Audit, TransferReport } from "../kube/pod-transfers.ts";
 import { type OwnStage, Stage } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
-import { TestAuthority } from "../support/certificates.ts";
-import { KubectlPlugin } from "../support/kubectl-plugin.ts";
-import { hasS3Server, type S3Server, startS3Server } from "../support/s3-server.ts";
+import { hasS3Server, type S3Server, startS3Server } from "../support/backup/s3-server.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
+import { KubectlPlugin } from "../support/operator/kubectl-plugin.ts";
 
 const PASSWORD = "of the bank";
 const LOGIN = { username: "ledger", password: PASSWORD };

@@ -11,7 +11,7 @@ import { hasCluster } from "../kube/cluster-needs.ts";
 import { PROGRAM_LAYOUT } from "../kube/image-layout.ts";
 import { type OwnStage, Stage } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
-import { TestAuthority } from "../support/certificates.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const NAMESPACE = "team";

@@ -12,7 +12,7 @@ import { IMAGES, PROGRAM_LAYOUT } from "../kube/image-layout.ts";
 import type { Pod } from "../kube/network-policies.ts";
 import type { OwnStage } from "../kube/stage.ts";
 import { StageNamespace } from "../kube/stage-namespace.ts";
-import { TestAuthority } from "../support/certificates.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
 

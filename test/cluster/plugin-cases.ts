@@ -7,7 +7,7 @@ import type { Overview, SessionReply } from "../../console/api/views.ts";
 import { render } from "../chart/helm.ts";
 import type { Stage } from "../kube/stage.ts";
 import type { StageNamespace } from "../kube/stage-namespace.ts";
-import { findLeaks, KubectlPlugin, unpackReport } from "../support/kubectl-plugin.ts";
+import { findLeaks, KubectlPlugin, unpackReport } from "../support/operator/kubectl-plugin.ts";
 
 interface PluginGround {
   readonly stage: Stage;

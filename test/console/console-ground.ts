@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { Redis } from "ioredis";
 import type { Locator, Page } from "playwright-core";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
-import { PikaProcess } from "../support/pika-process.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { PikaProcess } from "../support/processes/pika-process.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const LINKS = /http:\/\/127\.0\.0\.1:\d+\/#token=[\w-]+/g;

@@ -7,10 +7,10 @@
 import { nextTurn } from "../../node/base/clock.ts";
 import { sessionCommands } from "../../node/clients/commands/session-commands.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
-import { LinkedNodes } from "../support/linked-nodes.ts";
+import { LinkedNodes } from "../support/nodes/linked-nodes.ts";
 import type { RedisVersion } from "../support/random-commands/family.ts";
-import { findRedisServer } from "../support/redis-releases.ts";
-import { RedisServer, ReplySocket } from "../support/redis-server.ts";
+import { findRedisServer } from "../support/redis/redis-releases.ts";
+import { RedisServer, ReplySocket } from "../support/redis/redis-server.ts";
 import { BEGINNING, CONNECTION_COUNT, DATABASES, Round, type Step, type Words } from "./round.ts";
 import { elementsOf, findDifference, movesKeys } from "./same-reply.ts";
 import { SharedClock } from "./shared-clock.ts";

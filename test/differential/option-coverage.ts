@@ -1,9 +1,9 @@
 /** Which commands and options of redis-server the rounds never send. Redis itself says which there are, by COMMAND DOCS. */
 
 import { dataCommands } from "../../node/commands/registry.ts";
+import { type Decoded, decodeReplies } from "../support/clients/reply-decoder.ts";
 import type { RedisVersion } from "../support/random-commands/family.ts";
-import type { ReplySocket } from "../support/redis-server.ts";
-import { type Decoded, decodeReplies } from "../support/reply-decoder.ts";
+import type { ReplySocket } from "../support/redis/redis-server.ts";
 import { Round, type Step } from "./round.ts";
 
 /** Each is `command` or `command option`, in lower case. Only commands over data count, and only those that Redis has. */

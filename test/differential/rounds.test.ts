@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { hasMicromamba, MICROMAMBA_ADVICE } from "../support/conda.ts";
 import { canRun } from "../support/not-run.ts";
 import { seeds } from "../support/random-budget.ts";
-import { hasRedis } from "../support/redis-side-by-side.ts";
+import { hasRedis } from "../support/redis/side-by-side.ts";
 import { Comparison } from "./comparison.ts";
 import { findUnsent } from "./option-coverage.ts";
 import { findDifference } from "./same-reply.ts";

@@ -9,7 +9,7 @@ import { CONDITIONS } from "../../operator/controllers/core/reasons/condition-ty
 import { EVENT_REASONS } from "../../operator/controllers/core/reasons/event-reasons.ts";
 import { READY_REASONS } from "../../operator/controllers/core/reasons/ready-reasons.ts";
 import { REASONS } from "../../operator/diagnosis/reasons.ts";
-import { readSources } from "../support/source-files.ts";
+import { readSources } from "../support/tidy/source-files.ts";
 
 const FOLDER = "operator/controllers/core/reasons";
 

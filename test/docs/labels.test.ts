@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { readSources } from "../support/source-files.ts";
+import { readSources } from "../support/tidy/source-files.ts";
 
 const page = readFileSync(join(import.meta.dirname, "../../docs/reference/labels.md"), "utf8");
 

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { readSources } from "../support/source-files.ts";
+import { readSources } from "../support/tidy/source-files.ts";
 
 const TEXT = readFileSync(join(import.meta.dirname, "../../docs/operations/troubleshoot.md"), "utf8");
 const TABLE = [...TEXT.matchAll(/\n\| reason of Ready .*\n\|[-|]+\n((?:\|.*\n)+)/g)].map(([, rows]) => rows).join("");

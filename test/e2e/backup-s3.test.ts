@@ -4,9 +4,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { eventually, LocalClusterProcess, PIKA } from "../support/local-cluster.ts";
-import { type S3Proxy, startS3Proxy } from "../support/s3-proxy.ts";
-import { hasS3Server, type S3Server, startS3Server } from "../support/s3-server.ts";
+import { type S3Proxy, startS3Proxy } from "../support/backup/s3-proxy.ts";
+import { hasS3Server, type S3Server, startS3Server } from "../support/backup/s3-server.ts";
+import { eventually, LocalClusterProcess, PIKA } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const ACCOUNTS = Array.from({ length: 40 }, (_, i) => `account-${i}`);

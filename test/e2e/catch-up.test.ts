@@ -8,9 +8,9 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterEach, expect, test } from "vitest";
-import { ListWriter } from "../support/list-writers.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
-import { compareReplicas } from "../support/stored-digests.ts";
+import { ListWriter } from "../support/clients/list-writers.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { compareReplicas } from "../support/processes/stored-digests.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const NODES = [0, 1];

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { FAULTS } from "../chaos/faults.ts";
 import type { OrdealOptions } from "../chaos/ordeal.ts";
 import { findSealLack, runSealed } from "../chaos/sealed.ts";
-import { hasEtcd } from "../support/etcd.ts";
+import { hasEtcd } from "../support/managers/etcd.ts";
 import { canRun } from "../support/not-run.ts";
 import { seedOr } from "../support/random-budget.ts";
 

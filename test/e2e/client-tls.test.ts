@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, expect, test } from "vitest";
-import { TestAuthority } from "../support/certificates.ts";
-import { LocalClusterProcess, PIKA, run } from "../support/local-cluster.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
+import { LocalClusterProcess, PIKA, run } from "../support/processes/local-cluster.ts";
 
 const manifest = (mode: string) => `apiVersion: pika.io/v1alpha1
 kind: PikaCluster

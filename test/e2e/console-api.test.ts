@@ -11,10 +11,10 @@ import { expect, onTestFinished, test } from "vitest";
 import type { EventsView, TableView } from "../../console/api/views.ts";
 import { ConsoleClient, findLinks } from "../console/server/served-console.ts";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
-import { BUILT_START } from "../support/built-program.ts";
 import { freePort } from "../support/free-port.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
-import { PikaProcess } from "../support/pika-process.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { PikaProcess } from "../support/processes/pika-process.ts";
+import { BUILT_START } from "../support/runner/built-program.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const RELEASE = "40b0731";

@@ -9,9 +9,9 @@ import { Redis } from "ioredis";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { listLevelTables } from "../../node/base/level-files/level-tables.ts";
 import { freePort } from "../support/free-port.ts";
-import { putClusterRequest, putTableRequest } from "../support/managers.ts";
-import type { PikaProcess } from "../support/pika-process.ts";
-import { ProcessCluster } from "../support/process-cluster.ts";
+import { putClusterRequest, putTableRequest } from "../support/managers/managers.ts";
+import type { PikaProcess } from "../support/processes/pika-process.ts";
+import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const VALUE = "x".repeat(900);

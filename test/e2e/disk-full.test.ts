@@ -8,11 +8,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterEach, describe, expect, test } from "vitest";
-import { ListWriter } from "../support/list-writers.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
-import { NodeProcess } from "../support/node-process.ts";
-import { canMount, SmallDisk } from "../support/small-disk.ts";
-import { compareReplicas } from "../support/stored-digests.ts";
+import { ListWriter } from "../support/clients/list-writers.ts";
+import { canMount, SmallDisk } from "../support/limits/small-disk.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { NodeProcess } from "../support/processes/node-process.ts";
+import { compareReplicas } from "../support/processes/stored-digests.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

@@ -2,8 +2,8 @@
 
 import { Redis } from "ioredis";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
-import { canMount, SmallDisk } from "../support/small-disk.ts";
+import { canMount, SmallDisk } from "../support/limits/small-disk.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

@@ -3,11 +3,11 @@
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { startCountingProxy } from "../support/counting-proxy.ts";
-import { type Etcd, hasEtcd, startEtcd } from "../support/etcd.ts";
-import { ListWriter } from "../support/list-writers.ts";
-import { LocalClusterProcess, ROOT } from "../support/local-cluster.ts";
-import { spreadQuickstart } from "../support/spread-quickstart.ts";
+import { ListWriter } from "../support/clients/list-writers.ts";
+import { type Etcd, hasEtcd, startEtcd } from "../support/managers/etcd.ts";
+import { startCountingProxy } from "../support/network/counting-proxy.ts";
+import { LocalClusterProcess, ROOT } from "../support/processes/local-cluster.ts";
+import { spreadQuickstart } from "../support/processes/spread-quickstart.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const QUICKSTART = join(ROOT, "examples/quickstart.yaml");

@@ -3,11 +3,11 @@
 import { join } from "node:path";
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { PIKA, run } from "../support/local-cluster.ts";
-import { readLostWrites } from "../support/lost-writes.ts";
-import { putClusterRequest } from "../support/managers.ts";
+import { putClusterRequest } from "../support/managers/managers.ts";
+import { PIKA, run } from "../support/processes/local-cluster.ts";
+import { readLostWrites } from "../support/processes/lost-writes.ts";
+import { WrittenCluster } from "../support/processes/written-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { WrittenCluster } from "../support/written-cluster.ts";
 
 const PATIENT = { timeout: 60_000 };
 const cluster = new WrittenCluster();

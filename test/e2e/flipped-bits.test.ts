@@ -5,11 +5,11 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { filesIn, flipBit } from "../support/disk-stores.ts";
+import { ListWriter } from "../support/clients/list-writers.ts";
 import { freePort } from "../support/free-port.ts";
-import { ListWriter } from "../support/list-writers.ts";
-import { putClusterRequest, putTableRequest } from "../support/managers.ts";
-import { ProcessCluster } from "../support/process-cluster.ts";
+import { putClusterRequest, putTableRequest } from "../support/managers/managers.ts";
+import { ProcessCluster } from "../support/processes/process-cluster.ts";
+import { filesIn, flipBit } from "../support/storage/disk-stores.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const KEYS = Array.from({ length: 4000 }, (_, i) => `key-${i}`);

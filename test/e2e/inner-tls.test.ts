@@ -11,10 +11,10 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SystemClock } from "../../node/base/clock.ts";
 import { HttpClient } from "../../node/base/network/http-client.ts";
 import { fixedTls } from "../../node/base/tls/credentials.ts";
-import { TestAuthority } from "../support/certificates.ts";
-import { ListWriter } from "../support/list-writers.ts";
-import type { PikaProcess } from "../support/pika-process.ts";
-import { type ClusterMember, ProcessCluster } from "../support/process-cluster.ts";
+import { ListWriter } from "../support/clients/list-writers.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
+import type { PikaProcess } from "../support/processes/pika-process.ts";
+import { type ClusterMember, ProcessCluster } from "../support/processes/process-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const clock = new SystemClock();

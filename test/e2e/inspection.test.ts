@@ -4,8 +4,8 @@ import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
-import { findLeaks, startCommand, unpackReport } from "../support/kubectl-plugin.ts";
-import { LocalClusterProcess, PIKA, run } from "../support/local-cluster.ts";
+import { findLeaks, startCommand, unpackReport } from "../support/operator/kubectl-plugin.ts";
+import { LocalClusterProcess, PIKA, run } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const MANIFEST = `

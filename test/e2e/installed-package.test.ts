@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, describe, expect, test } from "vitest";
-import { findPortBase, ROOT } from "../support/local-cluster.ts";
 import { canRun } from "../support/not-run.ts";
+import { findPortBase, ROOT } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 /** npm fetches about 160 packages each time, Node among them, and more where it builds the program first. */

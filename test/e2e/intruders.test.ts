@@ -19,10 +19,10 @@ import { FrameWriter } from "../../node/wire/frame.ts";
 import { HANDSHAKE_MAGIC } from "../../node/wire/handshake-messages.ts";
 import { HANDSHAKE_MESSAGES } from "../../node/wire/messages.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
-import { ListWriter } from "../support/list-writers.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
-import { IGNORED_BY_DIALER, topologyOf } from "../support/peer-node.ts";
-import { PikaProcess } from "../support/pika-process.ts";
+import { ListWriter } from "../support/clients/list-writers.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { PikaProcess } from "../support/processes/pika-process.ts";
+import { IGNORED_BY_DIALER, topologyOf } from "../support/replication/peer-node.ts";
 import { nodeIdOf, topologyNode } from "../support/topology-arbitrary.ts";
 import { waitFor } from "../support/wait-for.ts";
 

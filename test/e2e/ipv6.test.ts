@@ -5,8 +5,8 @@ import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { LocalClusterProcess, run } from "../support/local-cluster.ts";
 import { canRun } from "../support/not-run.ts";
+import { LocalClusterProcess, run } from "../support/processes/local-cluster.ts";
 
 const MANIFEST = `
 {apiVersion: pika.io/v1alpha1, kind: PikaCluster, metadata: {name: six}, spec: {nodes: {replicas: 2}, tls: {mode: Preferred, secretRef: {name: none}}}}

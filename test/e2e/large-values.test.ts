@@ -7,7 +7,7 @@
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

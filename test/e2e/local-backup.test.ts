@@ -2,8 +2,8 @@
 
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { clusterText, namedBackupText, secretText, tableText } from "../support/backup-manifests.ts";
-import { type CommandResult, LocalClusterProcess } from "../support/local-cluster.ts";
+import { clusterText, namedBackupText, secretText, tableText } from "../support/backup/backup-manifests.ts";
+import { type CommandResult, LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const PASSWORD = "passwordSecretRef: {name: s, key: k}";

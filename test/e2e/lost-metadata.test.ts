@@ -4,9 +4,9 @@ import { rmSync } from "node:fs";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import type { Topology } from "../../node/meta/topology/topology.ts";
-import { hasEtcd } from "../support/etcd.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
-import { RestoredCluster } from "../support/restored-cluster.ts";
+import { hasEtcd } from "../support/managers/etcd.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { RestoredCluster } from "../support/processes/restored-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const HEAD = "apiVersion: pika.io/v1alpha1, kind";

@@ -5,11 +5,11 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { PROGRAM_LAYOUT } from "../kube/image-layout.ts";
-import { BUILT_START } from "../support/built-program.ts";
-import { LoadClient } from "../support/load-client.ts";
-import { canLimitMemory, MemoryGroup } from "../support/memory-group.ts";
-import { PlacedNode } from "../support/placed-node.ts";
-import { RespClient } from "../support/resp-client.ts";
+import { LoadClient } from "../support/clients/load-client.ts";
+import { RespClient } from "../support/clients/resp-client.ts";
+import { canLimitMemory, MemoryGroup } from "../support/limits/memory-group.ts";
+import { PlacedNode } from "../support/processes/placed-node.ts";
+import { BUILT_START } from "../support/runner/built-program.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

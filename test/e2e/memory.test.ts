@@ -14,8 +14,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
-import { LoadClient } from "../support/load-client.ts";
-import { PIKA } from "../support/local-cluster.ts";
+import { LoadClient } from "../support/clients/load-client.ts";
+import { PIKA } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
@@ -56,7 +56,10 @@ afterAll(async () => {
 async function launch(): Promise<{ node: ChildProcess; port: number }> {
   const flags = ["--host", "127.0.0.1", "--port", "0", "--peer-port", "0", "--http-port", "0", "--data-dir", root];
   const sizes = ["--standalone-slots", "16", "--cache-bytes", String(CACHE_BYTES), "--fsync", "no"];
-  const env = { ...process.env, NODE_OPTIONS: `--import=${new URL("../support/memory-probe.ts", import.meta.url)}` };
+  const env = {
+    ...process.env,
+    NODE_OPTIONS: `--import=${new URL("../support/processes/memory-probe.ts", import.meta.url)}`,
+  };
   const launched = spawn(PIKA, ["node", ...flags, ...sizes], { env, stdio: ["ignore", "ignore", "pipe"] });
   let said = "";
   createInterface(launched.stderr).on("line", (line) => {

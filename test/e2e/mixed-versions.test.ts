@@ -16,10 +16,10 @@ import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
 import { readAlone } from "../releases/release-set.ts";
 import { levelOf, releasesWith } from "../releases/releases.ts";
 import { writeFirstPart, writeSecondPart } from "../releases/sample-parts.ts";
-import { PIKA, PIKA_FROM_SOURCES, run } from "../support/local-cluster.ts";
-import { putClusterRequest, putTableRequest } from "../support/managers.ts";
-import { ProcessCluster } from "../support/process-cluster.ts";
-import { WrittenCluster } from "../support/written-cluster.ts";
+import { putClusterRequest, putTableRequest } from "../support/managers/managers.ts";
+import { PIKA, PIKA_FROM_SOURCES, run } from "../support/processes/local-cluster.ts";
+import { ProcessCluster } from "../support/processes/process-cluster.ts";
+import { WrittenCluster } from "../support/processes/written-cluster.ts";
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key ${i}`);
 const LARGE = "x".repeat(3_000_000);
@@ -107,7 +107,7 @@ async function checkRangesWait(cluster: ProcessCluster): Promise<void> {
 
 /** Today's manager, which raises the level after two healthy seconds. The imported module changes a class of the sources. */
 async function startHastyManager(cluster: ProcessCluster): Promise<void> {
-  vi.stubEnv("NODE_OPTIONS", `--import=${new URL("../support/hasty-level.ts", import.meta.url)}`);
+  vi.stubEnv("NODE_OPTIONS", `--import=${new URL("../support/processes/hasty-level.ts", import.meta.url)}`);
   await cluster.startManager({ program: PIKA_FROM_SOURCES }).finally(() => vi.unstubAllEnvs());
 }
 

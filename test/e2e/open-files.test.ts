@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { Redis } from "ioredis";
 import { afterEach, expect, test } from "vitest";
 import { openFileBudget } from "../../node/limits/open-files.ts";
-import { PlacedNode } from "../support/placed-node.ts";
+import { PlacedNode } from "../support/processes/placed-node.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const LIMIT = 300;

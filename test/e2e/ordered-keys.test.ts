@@ -2,7 +2,7 @@
 
 import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { eventually, LocalClusterProcess } from "../support/local-cluster.ts";
+import { eventually, LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const PATIENCE_MS = 90_000;

@@ -2,10 +2,10 @@
 
 import { connect } from "node:net";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { putTableRequest } from "../support/managers.ts";
-import { type ClusterMember, ProcessCluster } from "../support/process-cluster.ts";
+import { putTableRequest } from "../support/managers/managers.ts";
+import { command, RawClient } from "../support/nodes/server-harness.ts";
+import { type ClusterMember, ProcessCluster } from "../support/processes/process-cluster.ts";
 import { budget, hangLimitMs } from "../support/random-budget.ts";
-import { command, RawClient } from "../support/server-harness.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const DEADLINE_MS = 30_000;

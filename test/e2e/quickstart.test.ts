@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { eventually, LocalClusterProcess, PIKA_FROM_SOURCES, run } from "../support/local-cluster.ts";
-import { spreadQuickstart } from "../support/spread-quickstart.ts";
+import { eventually, LocalClusterProcess, PIKA_FROM_SOURCES, run } from "../support/processes/local-cluster.ts";
+import { spreadQuickstart } from "../support/processes/spread-quickstart.ts";
 
 const NODES = [0, 1, 2];
 

@@ -12,7 +12,7 @@ import { connectTable, NODES, readCluster } from "../releases/release-set.ts";
 import { releasesWith } from "../releases/releases.ts";
 import { USER_PASSWORD } from "../releases/sample-level-three.ts";
 import { importKeys } from "../releases/stored-keys.ts";
-import { type Etcd, hasEtcd, startEtcd } from "../support/etcd.ts";
+import { type Etcd, hasEtcd, startEtcd } from "../support/managers/etcd.ts";
 
 /** A cluster is started twice, and all its tables are read. */
 const TIMEOUT_MS = 300_000;

@@ -6,8 +6,8 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { markMoment } from "../support/archived-node.ts";
-import { eventually, LocalClusterProcess, PIKA } from "../support/local-cluster.ts";
+import { markMoment } from "../support/backup/archived-node.ts";
+import { eventually, LocalClusterProcess, PIKA } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const ACCOUNTS = Array.from({ length: 50 }, (_, i) => `account-${i}`);

@@ -4,8 +4,8 @@
  */
 
 import { afterEach, expect, test } from "vitest";
-import { hasEtcd } from "../support/etcd.ts";
-import { RestoredCluster, type StoreKind } from "../support/restored-cluster.ts";
+import { hasEtcd } from "../support/managers/etcd.ts";
+import { RestoredCluster, type StoreKind } from "../support/processes/restored-cluster.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `key-${i}`);
 

@@ -10,8 +10,8 @@ import { Redis } from "ioredis";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { freePort } from "../support/free-port.ts";
-import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers.ts";
-import { PikaProcess } from "../support/pika-process.ts";
+import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers/managers.ts";
+import { PikaProcess } from "../support/processes/pika-process.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const KEYS = Array.from({ length: 400 }, (_, i) => `key-${i}`);

@@ -7,7 +7,7 @@ import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 
 const PATIENT = { timeout: 90_000 };
 const PACE_MS = 20;

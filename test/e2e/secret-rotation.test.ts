@@ -8,7 +8,7 @@ import { secretIdOf } from "../../node/base/auth/cluster-secret.ts";
 import { readOnlyTokenOf } from "../../node/base/auth/read-only-token.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import { connectManagers } from "../../operator/connect-managers.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const MANIFEST = `

@@ -2,8 +2,8 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import type { NodeReply } from "../../node/meta/api/manager-api.ts";
-import { ListWriter } from "../support/list-writers.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { ListWriter } from "../support/clients/list-writers.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 
 const manifest = (engine: string): string => `apiVersion: pika.io/v1alpha1
 kind: PikaCluster

@@ -2,8 +2,8 @@
 
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
-import { putTableRequest } from "../support/managers.ts";
-import { ProcessCluster } from "../support/process-cluster.ts";
+import { putTableRequest } from "../support/managers/managers.ts";
+import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const PROGRESS = { doneSlots: 4, totalSlots: 4, doneBytes: 9, totalBytes: 9, keyCount: 2, bytesPerSecond: 3 };

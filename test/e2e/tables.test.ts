@@ -2,7 +2,7 @@
 
 import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 
 /** @param defaultPassword none where it is absent */
 const manifest = (ordersPassword: string, defaultPassword?: string) => `

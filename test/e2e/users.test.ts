@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { ListeningClient } from "../support/listening-client.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { ListeningClient } from "../support/clients/listening-client.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const NODES = [0, 1, 2];

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../node/engine/engine-options.ts";
 import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
 import type { VerifyReport } from "../../operator/cli/verify/verify-report.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 
 const MANIFEST = `
 apiVersion: pika.io/v1alpha1

@@ -5,9 +5,9 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 import { Output } from "../../operator/cli/output.ts";
 import { runTableStatus } from "../../operator/cli/status/table-status.ts";
-import { run } from "../support/local-cluster.ts";
-import { putTableRequest } from "../support/managers.ts";
-import { ProcessCluster } from "../support/process-cluster.ts";
+import { putTableRequest } from "../support/managers/managers.ts";
+import { run } from "../support/processes/local-cluster.ts";
+import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const BINARY_KEY = Buffer.from("<b>\x1b[2J\xff\n", "latin1");

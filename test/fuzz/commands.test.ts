@@ -4,11 +4,11 @@
  */
 
 import { afterEach, expect, test } from "vitest";
-import { LiveNode } from "../support/live-node.ts";
+import { RespClient } from "../support/clients/resp-client.ts";
+import { LiveNode } from "../support/nodes/live-node.ts";
 import { seeds } from "../support/random-budget.ts";
 import { RandomSource } from "../support/random-commands/family.ts";
 import { hostileCommand, transactionCommand } from "../support/random-commands/hostile.ts";
-import { RespClient } from "../support/resp-client.ts";
 
 const CLIENTS = 4;
 const BATCHES = 40;

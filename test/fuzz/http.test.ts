@@ -15,8 +15,8 @@ import { AdminHttp } from "../../node/base/network/admin-http.ts";
 import { ROUTES } from "../../operator/manager/api/routes.ts";
 import type { Manager } from "../../operator/manager/manager.ts";
 import type { MetadataStore } from "../../operator/manager/store/metadata-store.ts";
-import { measureHeldBuffers } from "../support/held-buffers.ts";
-import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers.ts";
+import { measureHeldBuffers } from "../support/limits/held-buffers.ts";
+import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers/managers.ts";
 import { budget } from "../support/random-budget.ts";
 import { waitFor } from "../support/wait-for.ts";
 

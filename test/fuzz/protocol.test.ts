@@ -6,13 +6,13 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { measureHeldBuffers } from "../support/held-buffers.ts";
-import { LiveNode } from "../support/live-node.ts";
+import { ReplyChecker } from "../support/clients/reply-checker.ts";
+import { encode, RespClient } from "../support/clients/resp-client.ts";
+import { measureHeldBuffers } from "../support/limits/held-buffers.ts";
+import { LiveNode } from "../support/nodes/live-node.ts";
 import { seeds } from "../support/random-budget.ts";
 import { RandomSource } from "../support/random-commands/family.ts";
 import { hostileCommand } from "../support/random-commands/hostile.ts";
-import { ReplyChecker } from "../support/reply-checker.ts";
-import { encode, RespClient } from "../support/resp-client.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const CONNECTIONS = 60;

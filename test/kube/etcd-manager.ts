@@ -15,9 +15,9 @@ import type { Manager, ManagerOptions } from "../../operator/manager/manager.ts"
 import { followEtcdCredentials, readEtcdCredentials } from "../../operator/manager/store/etcd-credentials.ts";
 import { EtcdMetadataStore } from "../../operator/manager/store/etcd-store.ts";
 import { managerOptions } from "../../operator/manager-options.ts";
+import { HastyClock } from "../support/clocks/hasty-clock.ts";
 import { freePort } from "../support/free-port.ts";
-import { HastyClock } from "../support/hasty-clock.ts";
-import type { Playground, RunningManager } from "../support/managers.ts";
+import type { Playground, RunningManager } from "../support/managers/managers.ts";
 import type { KubeApi, KubeObject } from "./kube-api.ts";
 
 interface KeyRef {

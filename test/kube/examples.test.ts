@@ -17,7 +17,7 @@ import { nameOfTable } from "../../operator/api/v1alpha1/pika-table.ts";
 import { judgeMemory } from "../../operator/controllers/status/core/judge-memory.ts";
 import { CHART, hasHelm, readObjects as readRendered, render } from "../chart/helm.ts";
 import { canRun } from "../support/not-run.ts";
-import { RedisServer } from "../support/redis-server.ts";
+import { RedisServer } from "../support/redis/redis-server.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { ControlPlane } from "./control-plane.ts";
 import { KubeApi } from "./kube-api.ts";

@@ -21,7 +21,7 @@ import type { Topology } from "../../node/meta/topology/topology.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
 import type { Manager } from "../../operator/manager/manager.ts";
 import type { MetadataStore } from "../../operator/manager/store/metadata-store.ts";
-import { Playground, type RunningNode } from "../support/managers.ts";
+import { Playground, type RunningNode } from "../support/managers/managers.ts";
 import { EtcdManager, isOnExternalEtcd, type ManagerPod, type ManagerWaits } from "./etcd-manager.ts";
 import type { KubeApi, KubeObject } from "./kube-api.ts";
 import { WatchedList } from "./watched-list.ts";

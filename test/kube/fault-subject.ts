@@ -18,7 +18,7 @@ import { Reflector } from "../../operator/kube/reflector.ts";
 import { ReflectorMetrics } from "../../operator/kube/reflector-metrics.ts";
 import { Controller } from "../../operator/runtime/controller.ts";
 import { ControllerMetrics } from "../../operator/runtime/controller-metrics.ts";
-import { HastyClock } from "../support/hasty-clock.ts";
+import { HastyClock } from "../support/clocks/hasty-clock.ts";
 import { seededRandom } from "../support/random-budget.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { FaultProxy } from "./fault-proxy.ts";

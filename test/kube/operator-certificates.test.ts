@@ -2,8 +2,8 @@
 
 import { X509Certificate } from "node:crypto";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { TestAuthority } from "../support/certificates.ts";
-import { LateClock } from "../support/late-clock.ts";
+import { LateClock } from "../support/clocks/late-clock.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { Deception } from "./deceived-operator.ts";
 import type { KubeObject } from "./kube-api.ts";

@@ -2,8 +2,8 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { textsOf } from "../../operator/controllers/tls/certificate-reader.ts";
-import { TestAuthority } from "../support/certificates.ts";
-import { base64 } from "../support/cluster-observations.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
+import { base64 } from "../support/operator/cluster-observations.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { OperatorAccount } from "./operator-account.ts";
 import { conditionOf, OperatorGround } from "./operator-ground.ts";

@@ -4,9 +4,9 @@
  */
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { TestAuthority } from "../support/certificates.ts";
-import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../support/etcd.ts";
-import { EtcdMembersGround } from "../support/etcd-members.ts";
+import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../support/managers/etcd.ts";
+import { EtcdMembersGround } from "../support/managers/etcd-members.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { KubeObject } from "./kube-api.ts";
 import { type Condition, type Custom, conditionOf, type Manifest, OperatorGround } from "./operator-ground.ts";

@@ -9,8 +9,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFin
 import type { ManagerPort } from "../../operator/controllers/manager-port.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { freePort } from "../support/free-port.ts";
-import { NodeProcess } from "../support/node-process.ts";
 import { canRun } from "../support/not-run.ts";
+import { NodeProcess } from "../support/processes/node-process.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { KubeObject } from "./kube-api.ts";
 import { type Custom, conditionOf, type Manifest, OperatorGround, type RunningOperator } from "./operator-ground.ts";

@@ -3,8 +3,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { sha256 } from "../../node/base/auth/mac.ts";
 import { textsOf } from "../../operator/controllers/tls/certificate-reader.ts";
-import { TestAuthority } from "../support/certificates.ts";
-import { base64 } from "../support/cluster-observations.ts";
+import { TestAuthority } from "../support/network/certificates.ts";
+import { base64 } from "../support/operator/cluster-observations.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { OperatorAccount } from "./operator-account.ts";
 import { type Custom, conditionOf, OperatorGround, type OperatorPlace, readExample } from "./operator-ground.ts";

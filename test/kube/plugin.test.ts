@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { readOnlyTokenOf } from "../../node/base/auth/read-only-token.ts";
 import { hasHelm, readObjects, render } from "../chart/helm.ts";
-import { findLeaks, KubectlPlugin, unpackReport } from "../support/kubectl-plugin.ts";
+import { findLeaks, KubectlPlugin, unpackReport } from "../support/operator/kubectl-plugin.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { type Manifest, OperatorGround, type OperatorPlace } from "./operator-ground.ts";
 import { hasControlPlane, type SharedCluster, shareControlPlane } from "./shared-control-plane.ts";

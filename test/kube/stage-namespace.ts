@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { messageOf } from "../../node/base/errors.ts";
-import { spreadQuickstart } from "../support/spread-quickstart.ts";
+import { spreadQuickstart } from "../support/processes/spread-quickstart.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { ClientPod } from "./client-pod.ts";
 import type { KubeObject } from "./kube-api.ts";

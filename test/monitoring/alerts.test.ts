@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { type Rule, type RuleGroup, ruleGroupOf } from "../../operator/resources/monitoring/rule-group.ts";
 import { hasHelm } from "../chart/helm.ts";
-import { hasPrometheus, type Labels, promtool } from "../support/prometheus.ts";
+import { hasPrometheus, type Labels, promtool } from "../support/operator/prometheus.ts";
 import {
   type AlertCase,
   CLUSTER_CASES,

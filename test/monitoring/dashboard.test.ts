@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { dashboardOf } from "../../operator/resources/monitoring/dashboard.ts";
-import { hasPrometheus, promtool } from "../support/prometheus.ts";
+import { hasPrometheus, promtool } from "../support/operator/prometheus.ts";
 import { ALERTS_FILE, chartMonitoringFiles, DASHBOARD_FILE } from "./chart-files.ts";
 import { type Dashboard, type GrafanaPanel, interpolate, panelsOf, queriesOf } from "./installed.ts";
 

@@ -7,8 +7,8 @@ import type { ReplicaId } from "../../node/meta/ids.ts";
 import { hashLayout } from "../../node/meta/slot.ts";
 import { progressOf } from "../../node/replication/core/follower-track.ts";
 import { budget } from "../support/random-budget.ts";
-import { TestDataPlane, TestDisk } from "../support/test-data-plane.ts";
-import { LOG_DIRECTORY, TABLE } from "../support/test-log.ts";
+import { TestDataPlane, TestDisk } from "../support/storage/test-data-plane.ts";
+import { LOG_DIRECTORY, TABLE } from "../support/storage/test-log.ts";
 import { nodeIdOf } from "../support/topology-arbitrary.ts";
 import { waitFor } from "../support/wait-for.ts";
 

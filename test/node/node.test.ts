@@ -8,7 +8,7 @@ import { readOptions } from "../../node/base/options.ts";
 import { createNode, type RunningNode } from "../../node/node.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { freePort } from "../support/free-port.ts";
-import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers.ts";
+import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers/managers.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 let directory: string;

@@ -8,8 +8,8 @@ import { readOptions } from "../../node/base/options.ts";
 import { readEnvironment } from "../../operator/etcd-member-environment.ts";
 import { etcdMemberOptions } from "../../operator/etcd-member-options.ts";
 import { runEtcdMember } from "../../operator/etcd-member-process.ts";
-import { askEtcd, etcdProgram, hasEtcd } from "../support/etcd.ts";
 import { freePort } from "../support/free-port.ts";
+import { askEtcd, etcdProgram, hasEtcd } from "../support/managers/etcd.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 describe("variables of etcd, as its configuration file has them", () => {

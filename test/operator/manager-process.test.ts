@@ -5,9 +5,9 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 import { readOptions } from "../../node/base/options.ts";
 import { managerOptions } from "../../operator/manager-options.ts";
 import { runManager } from "../../operator/manager-process.ts";
-import { type CountingProxy, startCountingProxy } from "../support/counting-proxy.ts";
-import { type Etcd, hasEtcd, startEtcd } from "../support/etcd.ts";
 import { freePort } from "../support/free-port.ts";
+import { type Etcd, hasEtcd, startEtcd } from "../support/managers/etcd.ts";
+import { type CountingProxy, startCountingProxy } from "../support/network/counting-proxy.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 let directory: string;

@@ -16,8 +16,8 @@ import { OperatorGround } from "../kube/operator-ground.ts";
 import { hasControlPlane } from "../kube/shared-control-plane.ts";
 import { DASHBOARD_FILE } from "../monitoring/chart-files.ts";
 import { chartGroups, type Dashboard, interpolate, OPERATOR_LABELS, queriesOf } from "../monitoring/installed.ts";
-import { eventually, LocalClusterProcess, ROOT } from "../support/local-cluster.ts";
-import { hasPrometheus, type Labels, Prometheus, type Series, type Target } from "../support/prometheus.ts";
+import { hasPrometheus, type Labels, Prometheus, type Series, type Target } from "../support/operator/prometheus.ts";
+import { eventually, LocalClusterProcess, ROOT } from "../support/processes/local-cluster.ts";
 
 const clock = new SystemClock();
 const DASHBOARD = JSON.parse(readFileSync(join(ROOT, DASHBOARD_FILE), "utf8")) as Dashboard;

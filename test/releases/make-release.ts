@@ -8,10 +8,10 @@
 import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Redis } from "ioredis";
-import { hasEtcd, startEtcd } from "../support/etcd.ts";
-import { putClusterRequest, putTableRequest } from "../support/managers.ts";
-import { ProcessCluster } from "../support/process-cluster.ts";
-import { conditionLines } from "../support/surface-conditions.ts";
+import { hasEtcd, startEtcd } from "../support/managers/etcd.ts";
+import { putClusterRequest, putTableRequest } from "../support/managers/managers.ts";
+import { ProcessCluster } from "../support/processes/process-cluster.ts";
+import { conditionLines } from "../support/reference/surface-conditions.ts";
 import { readFormatRows } from "./format-rows.ts";
 import { ProgramCopy } from "./program-copy.ts";
 import { connectTable, NODES, packSet, type ReleaseContents, readAlone, readCluster, tablesAt } from "./release-set.ts";

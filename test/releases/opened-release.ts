@@ -4,7 +4,7 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Redis } from "ioredis";
-import { ProcessCluster } from "../support/process-cluster.ts";
+import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { type ReleaseContents, unpackSet } from "./release-set.ts";
 import { levelOf, releasePath } from "./releases.ts";
 import { type KeyContents, readKey } from "./table-contents.ts";

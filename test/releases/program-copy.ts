@@ -4,8 +4,8 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ROOT } from "../support/local-cluster.ts";
 import { canRun } from "../support/not-run.ts";
+import { ROOT } from "../support/processes/local-cluster.ts";
 
 /** Whether the commit can be had here. Throws under CI=true where it cannot. @param what the tests that want it. */
 export function hasCommit(commit: string, what: string): boolean {

@@ -11,7 +11,7 @@ import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { Redis } from "ioredis";
 import { sha256 } from "../../node/base/auth/mac.ts";
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
-import type { ProcessCluster } from "../support/process-cluster.ts";
+import type { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { USER_PASSWORD } from "./sample-level-three.ts";
 import { type KeyContents, readLibraries, readTable, readUsers } from "./table-contents.ts";
 

@@ -3,7 +3,7 @@
 import { watch } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { PIKA } from "../support/local-cluster.ts";
+import { PIKA } from "../support/processes/local-cluster.ts";
 import { change, comparable, OpenedRelease } from "./opened-release.ts";
 import { readAlone } from "./release-set.ts";
 import { releasesWith } from "./releases.ts";

@@ -9,7 +9,7 @@ import { Engine } from "../../node/engine/engine.ts";
 import { engineOptions } from "../../node/engine/engine-options.ts";
 import { generationRange, KIND_PAGE, recordKeyOffset } from "../../node/engine/format/key-codec.ts";
 import type { StoreEntry } from "../../node/engine/store/store.ts";
-import { createDiskStore, putAll } from "../support/disk-stores.ts";
+import { createDiskStore, putAll } from "../support/storage/disk-stores.ts";
 import { unpackSet } from "./release-set.ts";
 import { releasePath } from "./releases.ts";
 

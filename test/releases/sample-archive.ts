@@ -5,7 +5,7 @@
 
 import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
-import { type CommandResult, LocalClusterProcess } from "../support/local-cluster.ts";
+import { type CommandResult, LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { packSet, type ReleaseContents } from "./release-set.ts";
 import { writeFirstPart, writeSecondPart } from "./sample-parts.ts";
 import { type KeyContents, readLibraries, readTable } from "./table-contents.ts";

@@ -1,6 +1,6 @@
 /** The metadata that managers keep in etcd, as a file that etcd can be given again. */
 
-import { askEtcd } from "../support/etcd.ts";
+import { askEtcd } from "../support/managers/etcd.ts";
 
 /** Key and value in base64, as etcd's JSON gateway has them. */
 interface StoredKey {

@@ -5,11 +5,11 @@
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
 import { isRetired } from "../../operator/manager/core/cluster-state.ts";
-import { tableSpec } from "../support/cluster-states.ts";
-import { MemoryMetadata } from "../support/memory-metadata-store.ts";
+import { VirtualClock } from "../support/clocks/virtual-clock.ts";
+import { tableSpec } from "../support/managers/cluster-states.ts";
+import { MemoryMetadata } from "../support/managers/memory-metadata-store.ts";
+import { History, SimulatedManager, SimulatedNode, type World } from "../support/managers/simulated-managers.ts";
 import { seeds } from "../support/random-budget.ts";
-import { History, SimulatedManager, SimulatedNode, type World } from "../support/simulated-managers.ts";
-import { VirtualClock } from "../support/virtual-clock.ts";
 
 const NODE_COUNT = 4;
 const STEP_COUNT = 150;

@@ -2,7 +2,7 @@
  * Replication of several slots between three nodes under a virtual clock and network, all from one seed: writes, link
  * breaks, crashes with and without power loss, logs that are cut short, leaders that change, managers that go away.
  * Whatever happened, once it is quiet all replicas agree; what is checked all the time is in
- * test/support/replication-cluster.ts.
+ * test/support/replication/replication-cluster.ts.
  */
 
 import fc from "fast-check";
@@ -12,7 +12,7 @@ import { commandNamed } from "../../node/commands/registry.ts";
 import { hashLayout } from "../../node/meta/slot.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import { budget } from "../support/random-budget.ts";
-import { NODE_COUNT, SimulatedCluster, SLOT_COUNT, TABLE } from "../support/replication-cluster.ts";
+import { NODE_COUNT, SimulatedCluster, SLOT_COUNT, TABLE } from "../support/replication/replication-cluster.ts";
 
 type Step = (cluster: SimulatedCluster) => unknown;
 

@@ -10,9 +10,9 @@ import type { TableId } from "../../node/meta/ids.ts";
 import type { Replica, Topology } from "../../node/meta/topology/topology.ts";
 import { answerStatus } from "../../operator/manager/api/answers.ts";
 import { findTable } from "../../operator/manager/core/cluster-state.ts";
-import { tableSpec } from "../support/cluster-states.ts";
+import { tableSpec } from "../support/managers/cluster-states.ts";
+import { type HistoryNode, RestoredHistory } from "../support/managers/restored-history.ts";
 import { seeds } from "../support/random-budget.ts";
-import { type HistoryNode, RestoredHistory } from "../support/restored-history.ts";
 
 const NAMES = ["alpha", "beta", "gamma", "delta"];
 const NODE_COUNT = 3;

@@ -4,8 +4,8 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, realpathSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ProgramCopy } from "../releases/program-copy.ts";
-import { BUILT_PIKA, setup } from "../support/built-program.ts";
-import { ROOT } from "../support/local-cluster.ts";
+import { ROOT } from "../support/processes/local-cluster.ts";
+import { BUILT_PIKA, setup } from "../support/runner/built-program.ts";
 import type { Program } from "./cluster/swarm-cluster.ts";
 
 export type PreparedProgram = Program & { remove(): void };

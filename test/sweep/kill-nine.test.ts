@@ -9,8 +9,8 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
-import { ModelWriter } from "../support/model-writer.ts";
-import { NodeProcess } from "../support/node-process.ts";
+import { ModelWriter } from "../support/clients/model-writer.ts";
+import { NodeProcess } from "../support/processes/node-process.ts";
 import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";
 
 const CONNECTIONS = 4;

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { OperatorGround } from "../kube/operator-ground.ts";
 import { hasControlPlane } from "../kube/shared-control-plane.ts";
-import { HastyClock } from "../support/hasty-clock.ts";
+import { HastyClock } from "../support/clocks/hasty-clock.ts";
 import { restingPlace } from "./resting-place.ts";
 
 const clock = new SystemClock();

@@ -7,11 +7,11 @@
 
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
-import { ListWriter } from "../support/list-writers.ts";
-import { LocalClusterProcess } from "../support/local-cluster.ts";
-import { readLostWrites } from "../support/lost-writes.ts";
+import { ListWriter } from "../support/clients/list-writers.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { readLostWrites } from "../support/processes/lost-writes.ts";
+import { compareReplicas } from "../support/processes/stored-digests.ts";
 import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";
-import { compareReplicas } from "../support/stored-digests.ts";
 
 const NODES = [0, 1, 2];
 const KILLS = budget(6);

@@ -10,7 +10,7 @@
  * Byte ranges that are given must not lie in pages of the same tree; Views that are given out are valid until the
  * tree is changed.
  *
- * Invariants (checked by test/support/tree-invariants.ts)
+ * Invariants (checked by test/support/storage/tree-invariants.ts)
  * - Descriptor and inner pages have the exact counts and sizes of what is below them.
  * - No page but an empty tree's root is empty; two neighbours under one parent that fit into one page of
  *   MERGE_LEAF_BYTES (MERGE_INNER_BYTES) have been merged. The root of a tree with height has two children at least.

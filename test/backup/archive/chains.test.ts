@@ -3,7 +3,7 @@ import { readNewestLog } from "../../../backup/archive/catalog.ts";
 import { walkChains } from "../../../backup/archive/chains.ts";
 import { findMoment } from "../../../backup/archive/moments.ts";
 import { Prng } from "../../../node/base/prng.ts";
-import { drawSome, ModelArchive } from "../../support/model-archive.ts";
+import { drawSome, ModelArchive } from "../../support/backup/model-archive.ts";
 import { seeds } from "../../support/random-budget.ts";
 
 test.each(seeds({ first: 1, count: 10 }))(

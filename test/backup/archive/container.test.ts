@@ -11,7 +11,7 @@ import {
   unpackHeader,
 } from "../../../backup/archive/container.ts";
 import { codeOf } from "../../../node/base/errors.ts";
-import { anyBytes } from "../../support/codec-suite.ts";
+import { anyBytes } from "../../support/replication/codec-suite.ts";
 
 const key = "the/key";
 const DAMAGED = { code: "ArchiveDamaged", data: { key } };

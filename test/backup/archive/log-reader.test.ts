@@ -4,7 +4,7 @@ import { listLogsBackwards, newestLogKeys, readLogHeader } from "../../../backup
 import { logKey } from "../../../backup/archive/names.ts";
 import { packLog } from "../../../backup/archive/objects.ts";
 import type { ListCall } from "../../../backup/store/object-store.ts";
-import { MemoryObjectStore } from "../../support/memory-object-store.ts";
+import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
 import { seededRandom } from "../../support/random-budget.ts";
 
 const TABLE = "c/1-a/";

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { formatTime } from "../../../backup/archive/core/spans.ts";
 import { findMoment, type MomentQuery, momentAt } from "../../../backup/archive/moments.ts";
 import { tableKey } from "../../../backup/archive/names.ts";
-import { MemoryObjectStore } from "../../support/memory-object-store.ts";
-import { HOUR_MS, ModelArchive, START_MS } from "../../support/model-archive.ts";
+import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
+import { HOUR_MS, ModelArchive, START_MS } from "../../support/backup/model-archive.ts";
 
 const OTHER_CLUSTER = "d".repeat(32);
 

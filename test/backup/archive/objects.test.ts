@@ -10,7 +10,7 @@ import {
   unpackPart,
 } from "../../../backup/archive/objects.ts";
 import { ByteWriter } from "../../../node/base/bytes/byte-writer.ts";
-import { anyBytes, anyU16, anyU32, anyU64 } from "../../support/codec-suite.ts";
+import { anyBytes, anyU16, anyU32, anyU64 } from "../../support/replication/codec-suite.ts";
 
 const key = "the/key";
 const few = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: 3 });

@@ -4,7 +4,7 @@ import { namedBackupKey } from "../../../backup/archive/names.ts";
 import { ABANDONED_AFTER_MS, type PruneOptions, prune } from "../../../backup/archive/prune.ts";
 import { verifyTable } from "../../../backup/archive/verify-table.ts";
 import { Prng } from "../../../node/base/prng.ts";
-import { drawSome, HOUR_MS, ModelArchive, START_MS } from "../../support/model-archive.ts";
+import { drawSome, HOUR_MS, ModelArchive, START_MS } from "../../support/backup/model-archive.ts";
 import { seeds } from "../../support/random-budget.ts";
 
 function pruneAt(archive: ModelArchive, horizonMs: number, changes: Partial<PruneOptions> = {}) {

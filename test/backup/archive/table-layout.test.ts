@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { describeLayout, readLayout } from "../../../backup/archive/table-layout.ts";
-import { ModelArchive } from "../../support/model-archive.ts";
+import { ModelArchive } from "../../support/backup/model-archive.ts";
 
 test("a table.json without the fields is that of a hash table, which needs no description", () => {
   const layout = readLayout(new ModelArchive().table);

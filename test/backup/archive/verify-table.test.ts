@@ -6,7 +6,7 @@ import { prune } from "../../../backup/archive/prune.ts";
 import { verifyTable } from "../../../backup/archive/verify-table.ts";
 import { codeOf } from "../../../node/base/errors.ts";
 import { Prng } from "../../../node/base/prng.ts";
-import { drawSome, ModelArchive } from "../../support/model-archive.ts";
+import { drawSome, ModelArchive } from "../../support/backup/model-archive.ts";
 import { seeds } from "../../support/random-budget.ts";
 
 function verify({ store, table, folder }: ModelArchive) {

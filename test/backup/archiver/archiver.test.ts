@@ -9,7 +9,7 @@ import { namedBackupSchema, unpackPart } from "../../../backup/archive/objects.t
 import { OperatingError } from "../../../node/base/errors.ts";
 import { isIndexKind } from "../../../node/engine/format/key-codec.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
-import { ArchiverWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/archiver-world.ts";
+import { ArchiverWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/backup/archiver-world.ts";
 import { budget } from "../../support/random-budget.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
 

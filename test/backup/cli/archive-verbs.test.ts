@@ -9,8 +9,8 @@ import { verifyBackups } from "../../../backup/cli/verify-backups.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import type { ArchiveQuery } from "../../../operator/cli/backup/backup-verbs.ts";
 import { Output } from "../../../operator/cli/output.ts";
-import { ModelArchive } from "../../support/model-archive.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { ModelArchive } from "../../support/backup/model-archive.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 /** Runs the verb on a copy of the archive. Its text has short names for the directory, ids and folders. */
 async function runVerb(

@@ -2,7 +2,6 @@
 
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { hasNewerServers, NEWER_SERVERS, programOf, startNewer } from "../../support/field-servers.ts";
 import {
   importBetween,
   makeFolder,
@@ -11,8 +10,8 @@ import {
   startRedis,
   startTable,
   type TestEnd,
-} from "../../support/import-bench.ts";
-import { FAR_MS, numbered } from "../../support/rdb-data.ts";
+} from "../../support/backup/import-bench.ts";
+import { FAR_MS, numbered } from "../../support/backup/rdb-data.ts";
 import {
   exportFile,
   importFile,
@@ -23,7 +22,8 @@ import {
   startFrom,
   text,
   time,
-} from "../../support/rdb-files.ts";
+} from "../../support/backup/rdb-files.ts";
+import { hasNewerServers, NEWER_SERVERS, programOf, startNewer } from "../../support/redis/field-servers.ts";
 
 const SIZES = { small: 6, large: 1500 };
 /** Makes every value look too large for DUMP. */

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
-import { importBetween, startRedis } from "../../support/import-bench.ts";
-import { QuotaNodes } from "../../support/quota-nodes.ts";
+import { importBetween, startRedis } from "../../support/backup/import-bench.ts";
+import { QuotaNodes } from "../../support/nodes/quota-nodes.ts";
 
 async function importInto(quota: TableQuota) {
   const [source, nodes] = await Promise.all([startRedis(), QuotaNodes.open(quota)]);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { importBetween, startRedis, startTable } from "../../support/import-bench.ts";
+import { importBetween, startRedis, startTable } from "../../support/backup/import-bench.ts";
 
 const load = (name: string, result: number) => [
   ...["FUNCTION", "LOAD"],

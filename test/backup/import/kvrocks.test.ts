@@ -2,7 +2,6 @@
 
 import { existsSync } from "node:fs";
 import { beforeAll, describe, expect, test } from "vitest";
-import { condaProgramPath, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "../../support/conda.ts";
 import {
   importBetween,
   readAll,
@@ -10,7 +9,8 @@ import {
   startProxy,
   startTable,
   type TestEnd,
-} from "../../support/import-bench.ts";
+} from "../../support/backup/import-bench.ts";
+import { condaProgramPath, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "../../support/conda.ts";
 import { canRun } from "../../support/not-run.ts";
 
 const KVROCKS = { name: "kvrocks", version: "2.14.0" };

@@ -10,7 +10,7 @@ import {
   readAll,
   startProxy,
   startRedis,
-} from "../../support/import-bench.ts";
+} from "../../support/backup/import-bench.ts";
 
 const numbered = (count: number) => Array.from({ length: count }, (_, i) => String(i));
 const asString = (name: string) => [name, "new"];

@@ -8,8 +8,8 @@ import { SystemClock } from "../../../node/base/clock.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
 import { Server } from "../../../operator/redis/server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
-import { importBetween, makeFolder, readAll, startProxy, startRedis } from "../../support/import-bench.ts";
-import { asPika } from "../../support/pika-stand-in.ts";
+import { importBetween, makeFolder, readAll, startProxy, startRedis } from "../../support/backup/import-bench.ts";
+import { asPika } from "../../support/redis/pika-stand-in.ts";
 
 test.each(["one run", "a new run for each page"])("each key of a Pika is listed once, by %s", async (runs) => {
   const pika = await startRedis();

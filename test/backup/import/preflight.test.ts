@@ -3,9 +3,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { TestAuthority } from "../../support/certificates.ts";
+import { importBetween, makeFolder, startProxy, startRedis, startTable } from "../../support/backup/import-bench.ts";
 import { freePort } from "../../support/free-port.ts";
-import { importBetween, makeFolder, startProxy, startRedis, startTable } from "../../support/import-bench.ts";
+import { TestAuthority } from "../../support/network/certificates.ts";
 
 test("an end that is unfit is refused by name, and nothing is copied", async () => {
   const [redis, other, halfUpgraded] = await Promise.all([startRedis(), startRedis(), startTable({ level: () => 1 })]);

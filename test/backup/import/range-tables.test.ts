@@ -16,11 +16,11 @@ import {
   startProxy,
   startRedis,
   startTable,
-} from "../../support/import-bench.ts";
+} from "../../support/backup/import-bench.ts";
+import { fillSmall, numbered, readEverything } from "../../support/backup/rdb-data.ts";
+import { exportFile, importFile } from "../../support/backup/rdb-files.ts";
+import { UsersCluster } from "../../support/nodes/users-cluster.ts";
 import { seedOr } from "../../support/random-budget.ts";
-import { fillSmall, numbered, readEverything } from "../../support/rdb-data.ts";
-import { exportFile, importFile } from "../../support/rdb-files.ts";
-import { UsersCluster } from "../../support/users-cluster.ts";
 
 const SEED = seedOr(1);
 /** The range of `g` holds nothing else, and that of `n` ends right behind the keys that continue with two zero bytes. */

@@ -2,7 +2,6 @@
 
 import { expect, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
-import { freePort } from "../../support/free-port.ts";
 import {
   importBetween,
   makeFolder,
@@ -12,10 +11,11 @@ import {
   startRedis,
   startTable,
   type TestEnd,
-} from "../../support/import-bench.ts";
-import { asPika } from "../../support/pika-stand-in.ts";
+} from "../../support/backup/import-bench.ts";
+import { drawValue } from "../../support/commands/random-values.ts";
+import { freePort } from "../../support/free-port.ts";
 import { seedOr } from "../../support/random-budget.ts";
-import { drawValue } from "../../support/random-values.ts";
+import { asPika } from "../../support/redis/pika-stand-in.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const SEED = seedOr(1);

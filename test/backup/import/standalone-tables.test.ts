@@ -6,8 +6,8 @@ import { readAddress } from "../../../operator/redis/address.ts";
 import { RoutedServer } from "../../../operator/redis/routed-server.ts";
 import { Server } from "../../../operator/redis/server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
-import { importBetween, readAll, startRedis, startTable } from "../../support/import-bench.ts";
-import { UsersCluster } from "../../support/users-cluster.ts";
+import { importBetween, readAll, startRedis, startTable } from "../../support/backup/import-bench.ts";
+import { UsersCluster } from "../../support/nodes/users-cluster.ts";
 
 const table = { clientRouting: "standalone" } as const;
 

@@ -12,9 +12,9 @@ import { Prng } from "../../../node/base/prng.ts";
 import { finishSteps } from "../../../node/base/steps.ts";
 import { measureLzf, unpackLzf } from "../../../node/datatypes/dump/lzf.ts";
 import { RefusedPayload } from "../../../node/datatypes/dump/rdb-reader.ts";
+import { type Bytes, bytesOf, inMemory, key, length, rdbFile, text, time } from "../../support/backup/rdb-files.ts";
+import { EXAMPLES, STREAMS } from "../../support/commands/rdb-examples.ts";
 import { budget, seedOr } from "../../support/random-budget.ts";
-import { EXAMPLES, STREAMS } from "../../support/rdb-examples.ts";
-import { type Bytes, bytesOf, inMemory, key, length, rdbFile, text, time } from "../../support/rdb-files.ts";
 
 const SEED = seedOr(1);
 const survey = (bytes: Buffer) =>

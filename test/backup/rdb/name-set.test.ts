@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { NameSet } from "../../../backup/rdb/name-set.ts";
 import { Prng } from "../../../node/base/prng.ts";
-import { makeFolder } from "../../support/import-bench.ts";
+import { makeFolder } from "../../support/backup/import-bench.ts";
 import { seedOr } from "../../support/random-budget.ts";
 
 const SEED = seedOr(1);

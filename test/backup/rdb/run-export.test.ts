@@ -5,10 +5,17 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { makeFolder, type Rewrite, readAll, startProxy, startRedis, startTable } from "../../support/import-bench.ts";
+import {
+  makeFolder,
+  type Rewrite,
+  readAll,
+  startProxy,
+  startRedis,
+  startTable,
+} from "../../support/backup/import-bench.ts";
+import { FAR_MS, fillLarge, fillSmall, numbered, readEverything } from "../../support/backup/rdb-data.ts";
+import { exportFile, importFile, startFrom } from "../../support/backup/rdb-files.ts";
 import { seedOr } from "../../support/random-budget.ts";
-import { FAR_MS, fillLarge, fillSmall, numbered, readEverything } from "../../support/rdb-data.ts";
-import { exportFile, importFile, startFrom } from "../../support/rdb-files.ts";
 
 const SEED = seedOr(1);
 const newPath = () => join(makeFolder(), "dump.rdb");

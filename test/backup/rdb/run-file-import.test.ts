@@ -4,8 +4,6 @@ import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { beforeAll, describe, expect, test } from "vitest";
-import { condaProgramPath, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "../../support/conda.ts";
-import { freePort } from "../../support/free-port.ts";
 import {
   makeFolder,
   readAll,
@@ -14,12 +12,8 @@ import {
   startRedis,
   startTable,
   type TestEnd,
-} from "../../support/import-bench.ts";
-import { canRun } from "../../support/not-run.ts";
-import { seedOr } from "../../support/random-budget.ts";
-import { readValue } from "../../support/random-values.ts";
-import { FAR_MS, fillLarge, fillSmall, LIBRARY, numbered, readEverything } from "../../support/rdb-data.ts";
-import { EXAMPLES, STREAMS } from "../../support/rdb-examples.ts";
+} from "../../support/backup/import-bench.ts";
+import { FAR_MS, fillLarge, fillSmall, LIBRARY, numbered, readEverything } from "../../support/backup/rdb-data.ts";
 import {
   bytesOf,
   exportFile,
@@ -32,7 +26,13 @@ import {
   startFrom,
   text,
   time,
-} from "../../support/rdb-files.ts";
+} from "../../support/backup/rdb-files.ts";
+import { readValue } from "../../support/commands/random-values.ts";
+import { EXAMPLES, STREAMS } from "../../support/commands/rdb-examples.ts";
+import { condaProgramPath, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "../../support/conda.ts";
+import { freePort } from "../../support/free-port.ts";
+import { canRun } from "../../support/not-run.ts";
+import { seedOr } from "../../support/random-budget.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const SEED = seedOr(1);

@@ -6,9 +6,9 @@ import { beforeAll, expect, test } from "vitest";
 import { ArchiveReader } from "../../../backup/restore/archive-reader.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { Output } from "../../../operator/cli/output.ts";
-import { ArchivedNode } from "../../support/archived-node.ts";
-import { HastyClock } from "../../support/hasty-clock.ts";
-import { MemoryObjectStore } from "../../support/memory-object-store.ts";
+import { ArchivedNode } from "../../support/backup/archived-node.ts";
+import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
+import { HastyClock } from "../../support/clocks/hasty-clock.ts";
 
 const DOWN = new OperatingError("StoreUnavailable", "the server answers 503");
 const FOREVER_SECONDS = 999_999;

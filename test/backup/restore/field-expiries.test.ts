@@ -1,7 +1,7 @@
 /** A restore brings back the expiries of hash fields, from a base copy and from the log, whole and in pieces. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { RestoreBench } from "../../support/restore-bench.ts";
+import { RestoreBench } from "../../support/backup/restore-bench.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const FAR_MS = 4_000_000_000_000;

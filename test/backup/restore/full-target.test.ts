@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { Quotas } from "../../../node/quota/quotas.ts";
-import { RestoreBench } from "../../support/restore-bench.ts";
+import { RestoreBench } from "../../support/backup/restore-bench.ts";
 
 test("a restore stops at the quota, and warns where the cache is nearly full", async () => {
   const bench = await RestoreBench.start();

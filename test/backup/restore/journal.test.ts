@@ -6,10 +6,10 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { restoreExitCodeOf } from "../../../backup/restore/exit-codes.ts";
 import { JOURNAL_KEY } from "../../../backup/restore/journal.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
-import { markMoment } from "../../support/archived-node.ts";
+import { markMoment } from "../../support/backup/archived-node.ts";
+import { RestoreBench } from "../../support/backup/restore-bench.ts";
 import { freePort } from "../../support/free-port.ts";
-import { RestoreBench } from "../../support/restore-bench.ts";
-import { canMount, SmallDisk } from "../../support/small-disk.ts";
+import { canMount, SmallDisk } from "../../support/limits/small-disk.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key-${i}`);

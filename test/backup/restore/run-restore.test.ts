@@ -4,10 +4,10 @@ import { readdirSync } from "node:fs";
 import { afterEach, expect, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 import type { Command } from "../../../operator/redis/connection.ts";
-import { markMoment } from "../../support/archived-node.ts";
+import { markMoment } from "../../support/backup/archived-node.ts";
+import { type BenchShapes, RestoreBench } from "../../support/backup/restore-bench.ts";
+import { drawValue } from "../../support/commands/random-values.ts";
 import { seeds } from "../../support/random-budget.ts";
-import { drawValue } from "../../support/random-values.ts";
-import { type BenchShapes, RestoreBench } from "../../support/restore-bench.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const FAR_MS = 4_000_000_000_000;

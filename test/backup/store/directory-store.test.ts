@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { afterAll, describe, expect, test } from "vitest";
 import { openStore } from "../../../backup/store/open-store.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
-import { canMount, SmallDisk } from "../../support/small-disk.ts";
+import { canMount, SmallDisk } from "../../support/limits/small-disk.ts";
 import { describeObjectStore } from "./object-store.contract.ts";
 
 const root = mkdtempSync(join(tmpdir(), "pika-store-"));

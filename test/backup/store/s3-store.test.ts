@@ -9,11 +9,11 @@ import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test
 import type { ObjectStore, StoreLocation } from "../../../backup/store/object-store.ts";
 import { openStore } from "../../../backup/store/open-store.ts";
 import { MAX_ATTEMPTS, openS3Store } from "../../../backup/store/s3-store.ts";
-import { TestAuthority } from "../../support/certificates.ts";
+import { type S3Proxy, startS3Proxy } from "../../support/backup/s3-proxy.ts";
+import { hasS3Server, type S3Server, startS3Server } from "../../support/backup/s3-server.ts";
+import { HastyClock } from "../../support/clocks/hasty-clock.ts";
 import { freePort } from "../../support/free-port.ts";
-import { HastyClock } from "../../support/hasty-clock.ts";
-import { type S3Proxy, startS3Proxy } from "../../support/s3-proxy.ts";
-import { hasS3Server, type S3Server, startS3Server } from "../../support/s3-server.ts";
+import { TestAuthority } from "../../support/network/certificates.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { describeObjectStore } from "./object-store.contract.ts";
 

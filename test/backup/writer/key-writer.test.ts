@@ -9,7 +9,7 @@ import { codeOf } from "../../../node/base/errors.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
 import { RoutedServer } from "../../../operator/redis/routed-server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
-import { type Rewrite, startProxy, startRedis } from "../../support/import-bench.ts";
+import { type Rewrite, startProxy, startRedis } from "../../support/backup/import-bench.ts";
 
 const clock = new SystemClock();
 const NEW = Buffer.from("new");

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Progress, type ProgressSample } from "../../../backup/writer/progress.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 /** Returns a function that gives the status line after one more second, at the end of which `change` holds. */
 function watch(first: ProgressSample): (change: Partial<ProgressSample>) => string {

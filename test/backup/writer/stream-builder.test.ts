@@ -3,8 +3,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { condaProgramPath, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "../../support/conda.ts";
-import { hasNewerServers, NEWER_SERVERS, startNewer } from "../../support/field-servers.ts";
 import {
   importBetween,
   makeFolder,
@@ -15,11 +13,13 @@ import {
   startRedis,
   startTable,
   type TestEnd,
-} from "../../support/import-bench.ts";
+} from "../../support/backup/import-bench.ts";
+import { exportFile, importFile, saveFrom, startFrom } from "../../support/backup/rdb-files.ts";
+import { RestoreBench } from "../../support/backup/restore-bench.ts";
+import { condaProgramPath, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "../../support/conda.ts";
 import { canRun } from "../../support/not-run.ts";
-import { asPika } from "../../support/pika-stand-in.ts";
-import { exportFile, importFile, saveFrom, startFrom } from "../../support/rdb-files.ts";
-import { RestoreBench } from "../../support/restore-bench.ts";
+import { hasNewerServers, NEWER_SERVERS, startNewer } from "../../support/redis/field-servers.ts";
+import { asPika } from "../../support/redis/pika-stand-in.ts";
 
 const KVROCKS = { name: "kvrocks", version: "2.14.0" };
 const kvrocksProgram = condaProgramPath(KVROCKS, "kvrocks");

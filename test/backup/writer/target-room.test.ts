@@ -5,7 +5,7 @@ import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
 import { toError } from "../../../operator/redis/link.ts";
 import { ErrorReply } from "../../../operator/redis/reply-parser.ts";
-import { startRedis } from "../../support/import-bench.ts";
+import { startRedis } from "../../support/backup/import-bench.ts";
 
 test("a full target is blamed only for an OOM reply, whatever words the message has", async () => {
   const address = readAddress("target", await startRedis("--maxmemory", "1"));

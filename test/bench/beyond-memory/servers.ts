@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { installCondaProgram } from "../../support/conda.ts";
-import { MemoryGroup } from "../../support/memory-group.ts";
+import { MemoryGroup } from "../../support/limits/memory-group.ts";
 import { pause, pikaNode, type ServerCommand, ServerProcess } from "../server-process.ts";
 
 export const KVROCKS = { name: "kvrocks", version: "2.14.0" };

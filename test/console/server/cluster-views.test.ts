@@ -4,7 +4,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import type { EventsView, Manifest, NodePageView, Overview, TableView } from "../../../console/api/views.ts";
 import type { ConsoleOptions } from "../../../console/server/run-console.ts";
 import type { ClusterSpec, NodeLoad } from "../../../node/meta/api/manager-api.ts";
-import { Playground, putTableRequest, SECRET, waitForLeader } from "../../support/managers.ts";
+import { Playground, putTableRequest, SECRET, waitForLeader } from "../../support/managers/managers.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { ConsoleClient, ON_KUBERNETES, serveConsole } from "./served-console.ts";
 

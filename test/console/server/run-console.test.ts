@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { MAX_BODY_BYTES } from "../../../console/server/console-app.ts";
 import type { ConsoleOptions } from "../../../console/server/run-console.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
-import { Playground, waitForLeader } from "../../support/managers.ts";
+import { Playground, waitForLeader } from "../../support/managers/managers.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { ConsoleClient, findLinks, serveConsole } from "./served-console.ts";
 

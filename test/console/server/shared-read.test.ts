@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { presentValueOf, SharedRead } from "../../../console/server/shared-read.ts";
 import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 function setUp() {
   const clock = new VirtualClock();

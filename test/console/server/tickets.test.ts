@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { PREVIEW_LIFE_MS } from "../../../console/server/actions.ts";
 import { Tickets } from "../../../console/server/tickets.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 test("a ticket ends with its time, whatever the wall clock does", () => {
   const clock = new VirtualClock();

@@ -4,7 +4,7 @@ import { DurationHistogram } from "../../../node/base/durations.ts";
 import { Metrics, STEP_CHARACTERS } from "../../../node/base/metrics.ts";
 import { Pace } from "../../../node/base/time/pace.ts";
 import { TimeAccount } from "../../../node/base/time/time-account.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 test("what is observed is asked for at each reading; a name that ends with _total is a counter", async () => {
   const metrics = new Metrics();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Rests } from "../../../node/base/rests.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 test.each([
   { machine: "with cores to spare", waitMs: 0, gapMs: 0, restsMs: [0, 0, 0] },

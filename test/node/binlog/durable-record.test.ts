@@ -4,11 +4,18 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import type { Binlog } from "../../../node/binlog/binlog.ts";
 import { recoverLog } from "../../../node/binlog/recovery.ts";
-import { LinkedNodes } from "../../support/linked-nodes.ts";
-import { ListeningClient } from "../../support/listening-client.ts";
-import type { MemoryFileSystem } from "../../support/memory-file-system.ts";
-import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
-import { appendSet, LOG_DIRECTORY, LOG_IDENTITY, REPLICA, readValues, TestLog } from "../../support/test-log.ts";
+import { ListeningClient } from "../../support/clients/listening-client.ts";
+import { LinkedNodes } from "../../support/nodes/linked-nodes.ts";
+import type { MemoryFileSystem } from "../../support/storage/memory-file-system.ts";
+import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
+import {
+  appendSet,
+  LOG_DIRECTORY,
+  LOG_IDENTITY,
+  REPLICA,
+  readValues,
+  TestLog,
+} from "../../support/storage/test-log.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
 
 const VALUE = "acknowledged";

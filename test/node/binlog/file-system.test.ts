@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { NodeFileSystem } from "../../../node/binlog/file-system.ts";
 import { describeFileSystem } from "../../contract/file-system.contract.ts";
-import { MemoryFileSystem } from "../../support/memory-file-system.ts";
+import { MemoryFileSystem } from "../../support/storage/memory-file-system.ts";
 
 const root = mkdtempSync(join(tmpdir(), "files-"));
 let count = 0;

@@ -3,7 +3,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { EntryHeader, isWellFormedEntry } from "../../../node/binlog/entry.ts";
 import { isGrouped, readGroupLink } from "../../../node/binlog/group-link.ts";
 import { appendGroup } from "../../../node/binlog/group-writer.ts";
-import { TestShards } from "../../support/test-shards.ts";
+import { TestShards } from "../../support/storage/test-shards.ts";
 
 test("the entries of a group name each other in a ring, and one alone is no group", async () => {
   const { log, replicas, shards } = await new TestShards().leadAll();

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import type { Binlog } from "../../../node/binlog/binlog.ts";
-import { appendSet, REPLICA, TABLE, TestLog } from "../../support/test-log.ts";
+import { appendSet, REPLICA, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
 const VALUES = [randomBytes(7_000_000), randomBytes(7_000_000)];
 

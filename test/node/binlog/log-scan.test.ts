@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { SlotLog } from "../../../node/binlog/log-index.ts";
 import { LogScan } from "../../../node/binlog/log-scan.ts";
-import { appendSet, TestLog } from "../../support/test-log.ts";
+import { appendSet, TestLog } from "../../support/storage/test-log.ts";
 
 function scan(machine: TestLog, appliedOf: (log: SlotLog) => number): string[] {
   const log = machine.open({ tailBytes: 0 });

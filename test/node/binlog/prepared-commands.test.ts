@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import type { Binlog } from "../../../node/binlog/binlog.ts";
 import { PreparedCommands, STEP_BYTES } from "../../../node/binlog/prepared-commands.ts";
-import { appendSet, REPLICA, readValues, TABLE, TestLog } from "../../support/test-log.ts";
+import { appendSet, REPLICA, readValues, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
 const STAMP = { nowMs: 1_700_000_000_000, seed: 5, level: 1 };
 const LONG = Argv.of("SET", "key", randomBytes(3 * STEP_BYTES + 5));

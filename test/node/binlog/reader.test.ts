@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { appendSet, LOG_DIRECTORY, REPLICA, readValues, TABLE, TestLog } from "../../support/test-log.ts";
+import { appendSet, LOG_DIRECTORY, REPLICA, readValues, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
 test("what the log does not hold is said, nothing is visited", async () => {
   const machine = new TestLog();

@@ -7,7 +7,15 @@ import { frameRecord } from "../../../node/binlog/segment.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { budget } from "../../support/random-budget.ts";
-import { appendSet, LOG_DIRECTORY, LOG_IDENTITY, REPLICA, readValues, TABLE, TestLog } from "../../support/test-log.ts";
+import {
+  appendSet,
+  LOG_DIRECTORY,
+  LOG_IDENTITY,
+  REPLICA,
+  readValues,
+  TABLE,
+  TestLog,
+} from "../../support/storage/test-log.ts";
 
 function fileNamed(machine: TestLog, index: number) {
   const name = machine.files.list(LOG_DIRECTORY)[index] as string;

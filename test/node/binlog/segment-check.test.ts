@@ -7,10 +7,10 @@ import { Pace } from "../../../node/base/time/pace.ts";
 import { TimeAccount } from "../../../node/base/time/time-account.ts";
 import type { Segment } from "../../../node/binlog/log-index.ts";
 import { checkSegment } from "../../../node/binlog/segment-check.ts";
-import { flipBit } from "../../support/disk-stores.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { budget } from "../../support/random-budget.ts";
-import { appendSet, TestLog } from "../../support/test-log.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { flipBit } from "../../support/storage/disk-stores.ts";
+import { appendSet, TestLog } from "../../support/storage/test-log.ts";
 
 test("every flipped bit of a segment is found, in small records and in those longer than a read", async () => {
   const random = new Prng(inject("seed"));

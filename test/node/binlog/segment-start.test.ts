@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RaftStates } from "../../../node/binlog/raft-states.ts";
 import { makeSegmentStart } from "../../../node/binlog/segment-start.ts";
-import { LOG_DIRECTORY, LOG_IDENTITY, REPLICA, TABLE } from "../../support/test-log.ts";
+import { LOG_DIRECTORY, LOG_IDENTITY, REPLICA, TABLE } from "../../support/storage/test-log.ts";
 
 test("a start that has lost a promise and a position is filled to exactly its former size", () => {
   const place = { directory: LOG_DIRECTORY, identity: LOG_IDENTITY, firstSequence: 1 };

@@ -8,7 +8,7 @@ import {
   segmentName,
 } from "../../../node/binlog/segment.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { LOG_IDENTITY } from "../../support/test-log.ts";
+import { LOG_IDENTITY } from "../../support/storage/test-log.ts";
 
 const header = { ...LOG_IDENTITY, firstSequence: 2 ** 33, durable: { segment: 12, offset: 345 }, seal: 2 ** 31 };
 

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import type { Binlog, BinlogOptions } from "../../../node/binlog/binlog.ts";
 import { STAGED_FROM_BYTES } from "../../../node/binlog/staging.ts";
-import { appendSet, LOG_DIRECTORY, REPLICA, readValues, TABLE, TestLog } from "../../support/test-log.ts";
+import { appendSet, LOG_DIRECTORY, REPLICA, readValues, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
 const LONG = STAGED_FROM_BYTES;
 const SET = Argv.of("SET", "key", randomBytes(LONG));

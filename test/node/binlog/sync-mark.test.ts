@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import { SyncMark } from "../../../node/binlog/sync-mark.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
-import { MemoryFileSystem } from "../../support/memory-file-system.ts";
-import { ReplicaMachine } from "../../support/replica-machine.ts";
+import { ReplicaMachine } from "../../support/replication/replica-machine.ts";
+import { MemoryFileSystem } from "../../support/storage/memory-file-system.ts";
 
 type Step = "kill" | "powerCut" | "stop" | "reboot" | "caughtUp" | FsyncPolicy;
 

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { appendSet, TestLog } from "../../support/test-log.ts";
+import { appendSet, TestLog } from "../../support/storage/test-log.ts";
 
 test("always: a turn is durable when it ends", () => {
   const machine = new TestLog();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
-import { appendSet, LOG_DIRECTORY, readValues, TABLE, TestLog } from "../../support/test-log.ts";
+import { appendSet, LOG_DIRECTORY, readValues, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
 test("entries of several slots come back in order, also after a restart", () => {
   const machine = new TestLog();

@@ -11,12 +11,12 @@ import {
 } from "../../../node/engine/format/key-codec.ts";
 import type { SlotSpace } from "../../../node/engine/slot-space.ts";
 import type { StoreRange } from "../../../node/engine/store/store.ts";
-import { DAMAGE_TEXT, damageEntries } from "../../support/damaged-store.ts";
-import { importBetween, makeFolder, openEnd, startRedis, startTable } from "../../support/import-bench.ts";
-import { LiveNode, type LiveNodeOptions } from "../../support/live-node.ts";
-import { numberedKeys } from "../../support/ordered-nodes.ts";
-import { exportFile, importFile } from "../../support/rdb-files.ts";
-import { TestDisk } from "../../support/test-data-plane.ts";
+import { importBetween, makeFolder, openEnd, startRedis, startTable } from "../../support/backup/import-bench.ts";
+import { exportFile, importFile } from "../../support/backup/rdb-files.ts";
+import { LiveNode, type LiveNodeOptions } from "../../support/nodes/live-node.ts";
+import { numberedKeys } from "../../support/nodes/ordered-nodes.ts";
+import { DAMAGE_TEXT, damageEntries } from "../../support/storage/damaged-store.ts";
+import { TestDisk } from "../../support/storage/test-data-plane.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 type Commands = readonly (readonly string[])[];

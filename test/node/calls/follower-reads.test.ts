@@ -4,7 +4,7 @@ import { Cluster, Redis } from "ioredis";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { FRESH_MS } from "../../../node/replication/streams/freshness.ts";
-import { LinkedNodes } from "../../support/linked-nodes.ts";
+import { LinkedNodes } from "../../support/nodes/linked-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const system = new SystemClock();

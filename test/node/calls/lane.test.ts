@@ -4,8 +4,8 @@ import fc from "fast-check";
 import { afterEach, expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { tableId } from "../../../node/meta/ids.ts";
+import { command, Harness, type HarnessNode, type HarnessOptions } from "../../support/nodes/server-harness.ts";
 import { budget } from "../../support/random-budget.ts";
-import { command, Harness, type HarnessNode, type HarnessOptions } from "../../support/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const TABLE = tableId(1);

@@ -3,9 +3,9 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
-import { LinkedNodes } from "../../support/linked-nodes.ts";
-import { ReplySocket } from "../../support/redis-server.ts";
-import { decodeReplies } from "../../support/reply-decoder.ts";
+import { decodeReplies } from "../../support/clients/reply-decoder.ts";
+import { LinkedNodes } from "../../support/nodes/linked-nodes.ts";
+import { ReplySocket } from "../../support/redis/redis-server.ts";
 
 const SLOTS = 4;
 const REDIS_74: Partial<TopologyTable> = { redisVersion: "7.4" };

@@ -3,9 +3,9 @@
 import fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
-import { MovingSlots, SLOT_KEYS } from "../../support/moving-slots.ts";
+import { MovingSlots, SLOT_KEYS } from "../../support/nodes/moving-slots.ts";
+import { command, type RawClient } from "../../support/nodes/server-harness.ts";
 import { budget, hangLimitMs } from "../../support/random-budget.ts";
-import { command, type RawClient } from "../../support/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 let cluster: MovingSlots;

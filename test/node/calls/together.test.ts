@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { tableId } from "../../../node/meta/ids.ts";
 import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
-import { command, Harness } from "../../support/server-harness.ts";
+import { command, Harness } from "../../support/nodes/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const TABLE = tableId(1);

@@ -2,9 +2,9 @@
 
 import fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
-import { MovingSlots } from "../../support/moving-slots.ts";
+import { MovingSlots } from "../../support/nodes/moving-slots.ts";
+import type { RawClient } from "../../support/nodes/server-harness.ts";
 import { budget, hangLimitMs } from "../../support/random-budget.ts";
-import type { RawClient } from "../../support/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const OK = "+OK\r\n";

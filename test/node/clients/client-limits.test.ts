@@ -4,8 +4,8 @@ import { connect } from "node:net";
 import { afterEach, expect, it, onTestFinished } from "vitest";
 import type { Client } from "../../../node/clients/client.ts";
 import { OutputGuard } from "../../../node/clients/connection/output-limits.ts";
-import { command, Harness, type HarnessOptions, type RawClient } from "../../support/server-harness.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { command, Harness, type HarnessOptions, type RawClient } from "../../support/nodes/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

@@ -1,13 +1,13 @@
 /** Numbered databases as clients see them, beside a redis-server. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { startRedis } from "../../support/import-bench.ts";
-import { LiveNode } from "../../support/live-node.ts";
+import { startRedis } from "../../support/backup/import-bench.ts";
+import { type Decoded, decodeReplies } from "../../support/clients/reply-decoder.ts";
+import { LiveNode } from "../../support/nodes/live-node.ts";
+import { Harness, type HarnessOptions } from "../../support/nodes/server-harness.ts";
 import { budget, seedOr } from "../../support/random-budget.ts";
 import { RandomSource } from "../../support/random-commands/family.ts";
-import { ReplySocket } from "../../support/redis-server.ts";
-import { type Decoded, decodeReplies } from "../../support/reply-decoder.ts";
-import { Harness, type HarnessOptions } from "../../support/server-harness.ts";
+import { ReplySocket } from "../../support/redis/redis-server.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 type Ask = (...lines: readonly string[]) => Promise<Decoded[]>;

@@ -8,10 +8,10 @@ import { silentLogger } from "../../../node/base/log.ts";
 import { ExternalPort } from "../../../node/clients/connection/external-port.ts";
 import { replicaId, tableId } from "../../../node/meta/ids.ts";
 import type { ExternalAccess } from "../../../node/meta/topology/external-access.ts";
+import { ListeningClient } from "../../support/clients/listening-client.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { freePort } from "../../support/free-port.ts";
-import { ListeningClient } from "../../support/listening-client.ts";
-import { UsersCluster } from "../../support/users-cluster.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { UsersCluster } from "../../support/nodes/users-cluster.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const ORDERS = tableId(2);

@@ -3,7 +3,7 @@
 import { afterEach, expect, test } from "vitest";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
-import { command, Harness, type HarnessOptions } from "../../support/server-harness.ts";
+import { command, Harness, type HarnessOptions } from "../../support/nodes/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 let harness: Harness | undefined;

@@ -1,12 +1,12 @@
 /** What a table with `redisVersion: "7.4"` reports, and the connection commands that Redis 7.2 and 7.4 added. */
 
 import { describe, expect, onTestFinished, test } from "vitest";
+import { startProgram, startRedis, startTable, type TestEnd } from "../../support/backup/import-bench.ts";
 import { hasMicromamba, MICROMAMBA_ADVICE } from "../../support/conda.ts";
-import { startProgram, startRedis, startTable, type TestEnd } from "../../support/import-bench.ts";
+import { UsersCluster } from "../../support/nodes/users-cluster.ts";
 import { canRun } from "../../support/not-run.ts";
-import { findRedisServer } from "../../support/redis-releases.ts";
-import { hasRedis } from "../../support/redis-side-by-side.ts";
-import { UsersCluster } from "../../support/users-cluster.ts";
+import { findRedisServer } from "../../support/redis/redis-releases.ts";
+import { hasRedis } from "../../support/redis/side-by-side.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const hasRedis74 = canRun("comparisons with Redis 7.4", hasMicromamba() ? "" : MICROMAMBA_ADVICE);

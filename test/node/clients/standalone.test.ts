@@ -4,10 +4,10 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { keepFollowersOfTable } from "../../../node/clients/admin/info-replication.ts";
 import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
 import { replicaId, tableId } from "../../../node/meta/ids.ts";
-import { startRedis, startTable } from "../../support/import-bench.ts";
-import { hasRedis } from "../../support/redis-side-by-side.ts";
+import { startRedis, startTable } from "../../support/backup/import-bench.ts";
+import { UsersCluster } from "../../support/nodes/users-cluster.ts";
+import { hasRedis } from "../../support/redis/side-by-side.ts";
 import { nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";
-import { UsersCluster } from "../../support/users-cluster.ts";
 
 const NO_CLUSTER = { error: "ERR This instance has cluster support disabled" };
 

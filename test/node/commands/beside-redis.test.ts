@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { dataCommands } from "../../../node/commands/registry.ts";
 import type { DataCommand } from "../../../node/commands/table/command.ts";
-import { hasNewerServers, NEWER_SERVERS, programOf } from "../../support/field-servers.ts";
-import { RedisServer } from "../../support/redis-server.ts";
-import { hasRedis, startBesideRedis } from "../../support/redis-side-by-side.ts";
-import { type Decoded, decodeReplies } from "../../support/reply-decoder.ts";
+import { type Decoded, decodeReplies } from "../../support/clients/reply-decoder.ts";
+import { hasNewerServers, NEWER_SERVERS, programOf } from "../../support/redis/field-servers.ts";
+import { RedisServer } from "../../support/redis/redis-server.ts";
+import { hasRedis, startBesideRedis } from "../../support/redis/side-by-side.ts";
 
 /** Containers that are not here, or not wholly: scripts; ACL has a test of its own. */
 const ABSENT = new Set(["acl", "function", "script"]);

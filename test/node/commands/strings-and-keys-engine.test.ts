@@ -5,11 +5,11 @@ import { expect, test } from "vitest";
 import { keyCommands } from "../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../node/commands/string/strings.ts";
 import { hasRecordExpiry } from "../../../node/engine/format/record-format.ts";
-import { EngineCommands } from "../../support/engine-commands.ts";
-import { EngineHarness, TINY_CACHE_BYTES } from "../../support/engine-harness.ts";
-import { KeyModel } from "../../support/key-model.ts";
-import { keyStep } from "../../support/key-steps.ts";
+import { EngineCommands } from "../../support/commands/engine-commands.ts";
+import { KeyModel } from "../../support/commands/key-model.ts";
+import { keyStep } from "../../support/commands/key-steps.ts";
 import { budget } from "../../support/random-budget.ts";
+import { EngineHarness, TINY_CACHE_BYTES } from "../../support/storage/engine-harness.ts";
 
 const families = [...stringCommands, ...keyCommands];
 

@@ -4,10 +4,10 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { keyCommands } from "../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../node/commands/string/strings.ts";
-import { KeyModel } from "../../support/key-model.ts";
-import { keyStep } from "../../support/key-steps.ts";
+import { KeyModel } from "../../support/commands/key-model.ts";
+import { keyStep } from "../../support/commands/key-steps.ts";
+import { CommandRunner } from "../../support/commands/run-command.ts";
 import { budget } from "../../support/random-budget.ts";
-import { CommandRunner } from "../../support/run-command.ts";
 
 /** Every page belongs to the tree of a record that is stored, expired or not: nothing leaks, nothing is lost. */
 function countTrees(runner: CommandRunner): { readonly stored: number; readonly described: number } {

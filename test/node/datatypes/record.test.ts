@@ -3,7 +3,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { LiveRecord, TREE_FORM } from "../../../node/datatypes/record.ts";
 import { RECORD_HASH, RECORD_STRING } from "../../../node/engine/format/record-format.ts";
 import { View } from "../../../node/engine/transaction.ts";
-import { MapTransaction } from "../../support/map-transaction.ts";
+import { MapTransaction } from "../../support/storage/map-transaction.ts";
 
 const record = new LiveRecord();
 const key = Argv.of("k");

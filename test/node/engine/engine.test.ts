@@ -5,9 +5,9 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import type { Transaction } from "../../../node/engine/transaction.ts";
 import { inHashOrder, readText, scanAll, writeText } from "../../contract/transaction.contract.ts";
-import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../support/engine-harness.ts";
-import { event, Scenario } from "../../support/engine-scenario.ts";
 import { budget } from "../../support/random-budget.ts";
+import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../support/storage/engine-harness.ts";
+import { event, Scenario } from "../../support/storage/engine-scenario.ts";
 
 const CACHES = { "all cached": {}, "a tiny cache": { engine: { cacheBytes: TINY_CACHE_BYTES } } };
 

@@ -1,6 +1,6 @@
 import type { Transaction } from "../../../node/engine/transaction.ts";
 import { describeOrderedKeys, describeTransaction } from "../../contract/transaction.contract.ts";
-import { MapTransaction } from "../../support/map-transaction.ts";
+import { MapTransaction } from "../../support/storage/map-transaction.ts";
 
 function harnessOf(map: MapTransaction) {
   return {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { BufferRoom } from "../../../node/limits/buffer-room.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 test("collects garbage before it says that there is no room", () => {
   const clock = new VirtualClock();

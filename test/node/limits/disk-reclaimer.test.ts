@@ -5,7 +5,7 @@ import { COMPACT_STEP_BYTES } from "../../../node/engine/cleanup/garbage.ts";
 import { generationRange } from "../../../node/engine/format/key-codec.ts";
 import type { StoreRange } from "../../../node/engine/store/store.ts";
 import { DiskReclaimer } from "../../../node/limits/disk-reclaimer.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 const MIB = 1024 * 1024;
 

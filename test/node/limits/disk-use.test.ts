@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { DiskUse } from "../../../node/limits/disk-use.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 test("sums up the files of a directory and those below it but the reserve, again after a while", async () => {

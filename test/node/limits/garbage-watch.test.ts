@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { collectInSteps, GarbageWatch, heapCollector } from "../../../node/limits/garbage-watch.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

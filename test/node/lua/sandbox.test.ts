@@ -4,7 +4,7 @@ import { nextTurn } from "../../../node/base/clock.ts";
 import type { ScriptWorld } from "../../../node/lua/redis-library.ts";
 import { type Invocation, Sandbox } from "../../../node/lua/sandbox.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
-import { decodeReplies } from "../../support/reply-decoder.ts";
+import { decodeReplies } from "../../support/clients/reply-decoder.ts";
 
 const MEMORY_BYTES = 4 * 1024 * 1024;
 const [STOP, NO_MEMORY, NO_TIME] = [new Error("stop"), new Error("memory"), new Error("time")];

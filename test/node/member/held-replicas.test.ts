@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { HeldReplicas } from "../../../node/member/held-replicas.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 /** Replicas and peers as the parts of a node would tell of them. */
 function scene() {

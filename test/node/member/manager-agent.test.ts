@@ -6,7 +6,6 @@ import { afterEach, describe, expect, test } from "vitest";
 import { type Logger, silentLogger } from "../../../node/base/log.ts";
 import { fixedTls } from "../../../node/base/tls/credentials.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
-import { TestAuthority } from "../../support/certificates.ts";
 import { freePort } from "../../support/free-port.ts";
 import {
   Playground,
@@ -14,7 +13,8 @@ import {
   putTableRequest,
   type RunningNode,
   waitForLeader,
-} from "../../support/managers.ts";
+} from "../../support/managers/managers.ts";
+import { TestAuthority } from "../../support/network/certificates.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const play = new Playground();

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { ProvenCall } from "../../../node/base/auth/proven-caller.ts";
 import type { HttpReply } from "../../../node/base/network/http-client.ts";
 import { ManagerLink } from "../../../node/member/manager-link.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 function setUp() {
   const clock = new VirtualClock();

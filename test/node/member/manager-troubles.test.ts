@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { type Logger, silentLogger } from "../../../node/base/log.ts";
 import { ManagerTroubles } from "../../../node/member/manager-troubles.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 const refused = new OperatingError("HttpFailed", "GET http://m:9230/ failed", {
   cause: Object.assign(new Error("connect ECONNREFUSED"), { code: "ECONNREFUSED" }),

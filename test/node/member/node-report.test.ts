@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { NodeReporter, type ReportSources } from "../../../node/member/node-report.ts";
 import { REPLICA_CATCHING_UP, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
-import { ReplicaMachine } from "../../support/replica-machine.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { ReplicaMachine } from "../../support/replication/replica-machine.ts";
 
 test("a replica that is being dropped is not reported", async () => {
   const machine = await ReplicaMachine.withReplicas(2);

@@ -5,9 +5,9 @@ import { Peering } from "../../../node/member/peering.ts";
 import { type NodeId, replicaId, tableId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology, TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { DEFAULT_LINK_LIMITS } from "../../../node/peers/peer-link.ts";
-import { ABSENT_MANAGER } from "../../support/absent-manager.ts";
-import { ReplicaMachine } from "../../support/replica-machine.ts";
-import { createCalls } from "../../support/test-calls.ts";
+import { ABSENT_MANAGER } from "../../support/nodes/absent-manager.ts";
+import { createCalls } from "../../support/nodes/test-calls.ts";
+import { ReplicaMachine } from "../../support/replication/replica-machine.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";
 import { waitFor } from "../../support/wait-for.ts";
 

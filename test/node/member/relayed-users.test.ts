@@ -8,9 +8,9 @@ import type { QuotaReport } from "../../../node/meta/reports/quota-report.ts";
 import { MAX_WAITING_CHANGES, USER_CHANGE_TIMEOUT_MS } from "../../../node/meta/tables/user-store.ts";
 import { toTopology } from "../../../operator/manager/core/cluster-state.ts";
 import { withLevel } from "../../../operator/manager/core/feature-level.ts";
-import { clusterWith, withTable } from "../../support/cluster-states.ts";
-import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../support/managers.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { clusterWith, withTable } from "../../support/managers/cluster-states.ts";
+import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../support/managers/managers.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 describe("with a manager", () => {

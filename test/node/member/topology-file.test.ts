@@ -7,7 +7,7 @@ import { readTopologyFile, writeTopologyFile } from "../../../node/member/topolo
 import type { ClusterId } from "../../../node/meta/ids.ts";
 import { encodeTopology } from "../../../node/meta/topology/codec.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
-import { canMount, SmallDisk } from "../../support/small-disk.ts";
+import { canMount, SmallDisk } from "../../support/limits/small-disk.ts";
 import { CLUSTER, topologyArbitrary } from "../../support/topology-arbitrary.ts";
 
 const topology = fc.sample(topologyArbitrary(), { numRuns: 1, seed: 4 })[0] as Topology;

@@ -6,9 +6,9 @@ import { AdminHttp } from "../../../node/base/network/admin-http.ts";
 import { HttpClient } from "../../../node/base/network/http-client.ts";
 import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { BusyPeers, createStallProbe, NO_STALL } from "../../../node/peers/busy-peers.ts";
-import { PeerNode } from "../../support/peer-node.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { PeerNode } from "../../support/replication/peer-node.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 describe.each(["dialer", "acceptor"])("the %s of a link", (role) => {

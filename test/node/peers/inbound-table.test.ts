@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { InboundTable, isProtocolError } from "../../../node/peers/inbound-table.ts";
 import { FrameReader, FrameWriter } from "../../../node/wire/frame.ts";
 import { MESSAGES } from "../../../node/wire/messages.ts";
-import { IGNORED_BY_ACCEPTOR } from "../../support/peer-node.ts";
+import { IGNORED_BY_ACCEPTOR } from "../../support/replication/peer-node.ts";
 
 function frameOf(type: number, payload: Buffer): FrameReader {
   const out = new FrameWriter();

@@ -4,9 +4,9 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { DEFAULT_LINK_LIMITS } from "../../../node/peers/peer-link.ts";
 import { PART_BYTES } from "../../../node/wire/frame.ts";
-import { PeerNode } from "../../support/peer-node.ts";
-import { TRANSPORTS } from "../../support/transports.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { PeerNode } from "../../support/replication/peer-node.ts";
+import { TRANSPORTS } from "../../support/replication/transports.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const { windowBytes, pingIntervalMs, maxSilentIntervals } = DEFAULT_LINK_LIMITS;

@@ -5,8 +5,8 @@ import { expect, it } from "vitest";
 import { LinkReader, TURN_READ_BYTES } from "../../../node/peers/link-reader.ts";
 import { MESSAGES } from "../../../node/wire/messages.ts";
 import { LANES_VERSION } from "../../../node/wire/protocol-version.ts";
-import { framesOf, payloadOf } from "../../support/link-ends.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { framesOf, payloadOf } from "../../support/replication/link-ends.ts";
 
 const LONG = randomBytes(4 * TURN_READ_BYTES);
 const SHORT = Buffer.from("x");

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { LinkWriter, type MessageRow, TURN_WRITE_BYTES } from "../../../node/peers/link-writer.ts";
 import { FrameWriter, PART_BYTES } from "../../../node/wire/frame.ts";
 import { MESSAGES } from "../../../node/wire/messages.ts";
-import { messagesIn } from "../../support/link-ends.ts";
+import { messagesIn } from "../../support/replication/link-ends.ts";
 
 const MIB = 1024 * 1024;
 const rowOf = (type: number): MessageRow<Buffer> => ({

@@ -3,10 +3,10 @@ import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
-import { answering, PeerNode } from "../../support/peer-node.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { budget } from "../../support/random-budget.ts";
-import { TRANSPORTS } from "../../support/transports.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { answering, PeerNode } from "../../support/replication/peer-node.ts";
+import { TRANSPORTS } from "../../support/replication/transports.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const cleanups: (() => Promise<void> | void)[] = [];

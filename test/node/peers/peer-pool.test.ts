@@ -3,7 +3,7 @@ import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { type Logger, silentLogger } from "../../../node/base/log.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { freePort } from "../../support/free-port.ts";
-import { PeerNode, type PeerNodeOptions, topologyOf } from "../../support/peer-node.ts";
+import { PeerNode, type PeerNodeOptions, topologyOf } from "../../support/replication/peer-node.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { waitFor } from "../../support/wait-for.ts";
 

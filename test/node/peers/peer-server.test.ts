@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import { afterEach, expect, it } from "vitest";
 import type { ClusterId } from "../../../node/meta/ids.ts";
 import { FrameWriter } from "../../../node/wire/frame.ts";
-import { PeerNode, type PeerNodeOptions } from "../../support/peer-node.ts";
+import { PeerNode, type PeerNodeOptions } from "../../support/replication/peer-node.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const cleanups: (() => Promise<void> | void)[] = [];

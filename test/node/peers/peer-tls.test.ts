@@ -10,8 +10,8 @@ import {
   type TlsMaterial,
   type TlsSource,
 } from "../../../node/base/tls/credentials.ts";
-import { TestAuthority } from "../../support/certificates.ts";
-import { PeerNode, type PeerNodeOptions } from "../../support/peer-node.ts";
+import { TestAuthority } from "../../support/network/certificates.ts";
+import { PeerNode, type PeerNodeOptions } from "../../support/replication/peer-node.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 type Identity = Required<TlsMaterial>;

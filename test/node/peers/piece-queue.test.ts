@@ -3,8 +3,8 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { PieceQueue } from "../../../node/peers/piece-queue.ts";
 import { FRAME_HEADER_BYTES, FrameWriter, PART_BYTES } from "../../../node/wire/frame.ts";
-import { messagesIn } from "../../support/link-ends.ts";
 import { budget } from "../../support/random-budget.ts";
+import { messagesIn } from "../../support/replication/link-ends.ts";
 
 it("frames pieces of any sizes, at most two parts at a time", () => {
   const size = fc.constantFrom(0, 1, 100, PART_BYTES - 1, PART_BYTES, 3 * PART_BYTES + 1);

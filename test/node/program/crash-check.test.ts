@@ -6,7 +6,7 @@ import type { Clock } from "../../../node/base/clock.ts";
 import { listLevelTables } from "../../../node/base/level-files/level-tables.ts";
 import { LevelStore } from "../../../node/engine/leveldb/leveldb-store.ts";
 import { CrashCheck } from "../../../node/program/crash-check.ts";
-import { HastyClock } from "../../support/hasty-clock.ts";
+import { HastyClock } from "../../support/clocks/hasty-clock.ts";
 
 const hasty = new HastyClock(1000);
 /** Pauses end at once, and the time stands still: how much is read does not depend on the machine's speed. */

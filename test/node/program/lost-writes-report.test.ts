@@ -11,7 +11,7 @@ import {
 } from "../../../node/binlog/entry.ts";
 import { reportLostWrites } from "../../../node/program/lost-writes-report.ts";
 import { writeLostWrites } from "../../../node/shard/replica/lost-writes.ts";
-import { MemoryFileSystem } from "../../support/memory-file-system.ts";
+import { MemoryFileSystem } from "../../support/storage/memory-file-system.ts";
 
 const NOW_MS = Date.UTC(2026, 0, 2, 3, 4, 5, 678);
 

@@ -7,7 +7,13 @@ import { readOptions } from "../../../node/base/options.ts";
 import { DataDirectory } from "../../../node/engine/data-directory.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { askToBeReplaced } from "../../../node/program/replace-data.ts";
-import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../../support/managers.ts";
+import {
+  Playground,
+  putClusterRequest,
+  putTableRequest,
+  SECRET,
+  waitForLeader,
+} from "../../support/managers/managers.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const play = new Playground();

@@ -11,9 +11,15 @@ import { RocksStore } from "../../../node/engine/rocksdb/rocksdb-store.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { CrashCheck } from "../../../node/program/crash-check.ts";
 import { runNode } from "../../../node/program/run-node.ts";
+import { RespClient } from "../../support/clients/resp-client.ts";
 import { freePort } from "../../support/free-port.ts";
-import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../../support/managers.ts";
-import { RespClient } from "../../support/resp-client.ts";
+import {
+  Playground,
+  putClusterRequest,
+  putTableRequest,
+  SECRET,
+  waitForLeader,
+} from "../../support/managers/managers.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");

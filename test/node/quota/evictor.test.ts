@@ -3,8 +3,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { tableId } from "../../../node/meta/ids.ts";
 import { EVICTION_POLICIES } from "../../../node/meta/tables/table-quota.ts";
-import type { ListeningClient } from "../../support/listening-client.ts";
-import { QuotaNodes, sendMany } from "../../support/quota-nodes.ts";
+import type { ListeningClient } from "../../support/clients/listening-client.ts";
+import { QuotaNodes, sendMany } from "../../support/nodes/quota-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const VALUE = "v".repeat(1000);

@@ -3,9 +3,9 @@
 import { expect, onTestFinished, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 import { Quotas } from "../../../node/quota/quotas.ts";
-import { LiveNode } from "../../support/live-node.ts";
-import { QuotaNodes, sendMany } from "../../support/quota-nodes.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { LiveNode } from "../../support/nodes/live-node.ts";
+import { QuotaNodes, sendMany } from "../../support/nodes/quota-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 test("a node has a timer only while a table has a limit", async () => {

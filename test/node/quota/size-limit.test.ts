@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { Metrics } from "../../../node/base/metrics.ts";
 import type { Quotas } from "../../../node/quota/quotas.ts";
 import { observeQuotas } from "../../../node/status/quota-metrics.ts";
-import type { ListeningClient } from "../../support/listening-client.ts";
-import { QuotaNodes, sendMany } from "../../support/quota-nodes.ts";
+import type { ListeningClient } from "../../support/clients/listening-client.ts";
+import { QuotaNodes, sendMany } from "../../support/nodes/quota-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const OOM = "OOM command not allowed when used memory > 'maxmemory'.";

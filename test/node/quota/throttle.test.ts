@@ -4,9 +4,9 @@ import { describe, expect, test } from "vitest";
 import { every } from "../../../node/base/clock.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 import { Throttle } from "../../../node/quota/throttle.ts";
-import { QuotaNodes, sendMany } from "../../support/quota-nodes.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { QuotaNodes, sendMany } from "../../support/nodes/quota-nodes.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const NO_SIZES = { table: tableId(1), flags: { wantsSizes: false, canEvict: false }, sizes: [], coldness: 0 };

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ArchiveSource } from "../../../node/replication/archive-source.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import type { ArchiveEntries, ArchiveFetch } from "../../../node/wire/replication/archive.ts";
-import { ArchiverWorld, ORDERS } from "../../support/archiver-world.ts";
+import { ArchiverWorld, ORDERS } from "../../support/backup/archiver-world.ts";
 
 const START = { term: 0, index: 0, crc: 0 };
 const TABLE = { table: ORDERS.id, hashSeed: Buffer.from(ORDERS.hashSeed, "hex") };

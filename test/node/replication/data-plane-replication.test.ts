@@ -6,10 +6,10 @@ import { silentLogger } from "../../../node/base/log.ts";
 import { Peering } from "../../../node/member/peering.ts";
 import { type NodeId, replicaId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
-import { ABSENT_MANAGER } from "../../support/absent-manager.ts";
-import { createCalls } from "../../support/test-calls.ts";
-import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
-import { TABLE } from "../../support/test-log.ts";
+import { ABSENT_MANAGER } from "../../support/nodes/absent-manager.ts";
+import { createCalls } from "../../support/nodes/test-calls.ts";
+import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../support/storage/test-log.ts";
 import { CLUSTER, nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";
 import { waitFor } from "../../support/wait-for.ts";
 

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { Gate } from "../../../node/replication/gate.ts";
-import { settle } from "../../support/virtual-clock.ts";
+import { settle } from "../../support/clocks/virtual-clock.ts";
 
 it("runs no more than its limit at once, in order, and goes on after a failure", async () => {
   const gate = new Gate(2);

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import { replicaId } from "../../../node/meta/ids.ts";
 import { StopRecords } from "../../../node/replication/stop/stop-records.ts";
-import { makeEntries, ReplicaMachine } from "../../support/replica-machine.ts";
-import { TABLE } from "../../support/test-log.ts";
+import { makeEntries, ReplicaMachine } from "../../support/replication/replica-machine.ts";
+import { TABLE } from "../../support/storage/test-log.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 
 const PEER = nodeIdOf(1);

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { formatShortestDouble } from "../../../node/resp/shortest-double.ts";
+import { decodeReplies } from "../../support/clients/reply-decoder.ts";
 import { hasMicromamba, MICROMAMBA_ADVICE } from "../../support/conda.ts";
 import { canRun } from "../../support/not-run.ts";
 import { budget, seedOr } from "../../support/random-budget.ts";
 import { RandomSource } from "../../support/random-commands/family.ts";
-import { findRedisServer } from "../../support/redis-releases.ts";
-import { RedisServer } from "../../support/redis-server.ts";
-import { decodeReplies } from "../../support/reply-decoder.ts";
+import { findRedisServer } from "../../support/redis/redis-releases.ts";
+import { RedisServer } from "../../support/redis/redis-server.ts";
 
 it.each([
   [9.9, "9.9"],

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { LinkedNodes } from "../../support/linked-nodes.ts";
+import { decodeReplies } from "../../support/clients/reply-decoder.ts";
+import { randomScript } from "../../support/commands/random-scripts.ts";
+import { LinkedNodes } from "../../support/nodes/linked-nodes.ts";
 import { seeds } from "../../support/random-budget.ts";
 import { RandomSource } from "../../support/random-commands/family.ts";
-import { randomScript } from "../../support/random-scripts.ts";
-import { RedisServer, ReplySocket } from "../../support/redis-server.ts";
-import { hasRedis } from "../../support/redis-side-by-side.ts";
-import { decodeReplies } from "../../support/reply-decoder.ts";
+import { RedisServer, ReplySocket } from "../../support/redis/redis-server.ts";
+import { hasRedis } from "../../support/redis/side-by-side.ts";
 
 const SHA_OF_RETURN_1 = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
 

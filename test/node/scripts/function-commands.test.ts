@@ -4,10 +4,10 @@ import { RdbWriter } from "../../../node/base/bytes/rdb-payload.ts";
 import { codeOf } from "../../../node/base/errors.ts";
 import { createLibrary, decodeLibrary, encodeLibrary } from "../../../node/scripts/catalog.ts";
 import { readFunctionDump } from "../../../node/scripts/function-list.ts";
-import { LiveNode } from "../../support/live-node.ts";
+import { LiveNode } from "../../support/nodes/live-node.ts";
 import { budget } from "../../support/random-budget.ts";
-import { ReplySocket } from "../../support/redis-server.ts";
-import { hasRedis, startBesideRedis } from "../../support/redis-side-by-side.ts";
+import { ReplySocket } from "../../support/redis/redis-server.ts";
+import { hasRedis, startBesideRedis } from "../../support/redis/side-by-side.ts";
 
 const library = (name: string, body: string) => `#!lua name=${name}\n${body}`;
 const simple = (name: string, of = name) =>

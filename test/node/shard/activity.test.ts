@@ -5,7 +5,7 @@ import { Activity } from "../../../node/base/activity.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
 import { runningCommandSchema } from "../../../node/meta/reports/node-busy.ts";
 import { ActivityNames } from "../../../node/status/activity-names.ts";
-import { TestShards } from "../../support/test-shards.ts";
+import { TestShards } from "../../support/storage/test-shards.ts";
 
 const names = new ActivityNames(dataCommands.map(({ name }) => name));
 

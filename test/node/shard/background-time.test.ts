@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import type { ReplicaId } from "../../../node/meta/ids.ts";
-import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
-import { TABLE } from "../../support/test-log.ts";
+import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../support/storage/test-log.ts";
 
 const MIB = 1024 * 1024;
 const OPTIONS = { cacheBytes: 32 * MIB, segmentBytes: 32 * MIB };

@@ -7,9 +7,9 @@ import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { cutIntoRanges, describeRange } from "../../../node/shard/copies/copy-ranges.ts";
 import { writeText } from "../../contract/transaction.contract.ts";
 import { seeds } from "../../support/random-budget.ts";
-import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
-import { ONE_SLOT } from "../../support/test-log.ts";
-import { callOf, elements, longText, type Parts, TestRun } from "../../support/test-run.ts";
+import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
+import { ONE_SLOT } from "../../support/storage/test-log.ts";
+import { callOf, elements, longText, type Parts, TestRun } from "../../support/storage/test-run.ts";
 
 const DATABASES = [0, 1, 15];
 const KEYS = ["a", "b", "c"];

@@ -8,9 +8,9 @@ import type { ReplicaId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { WatchMark } from "../../../node/meta/watch-mark.ts";
 import { peekRecord } from "../../../node/shard/slot-data.ts";
-import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
-import { TABLE } from "../../support/test-log.ts";
-import { elements, outcomeOf, type Parts, runWhole, TestRun } from "../../support/test-run.ts";
+import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../support/storage/test-log.ts";
+import { elements, outcomeOf, type Parts, runWhole, TestRun } from "../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
 const KEY = { database: 0, key: Buffer.from("h") };

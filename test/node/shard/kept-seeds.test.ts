@@ -3,8 +3,8 @@ import { Argv } from "../../../node/base/argv.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { KeptSeeds } from "../../../node/shard/kept-seeds.ts";
-import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
-import { ONE_SLOT } from "../../support/test-log.ts";
+import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
+import { ONE_SLOT } from "../../support/storage/test-log.ts";
 
 const registry = new CommandRegistry<never>(dataCommands);
 /** More than any of the commands below should need; without an end they would go on for ever. */

@@ -5,9 +5,9 @@ import { KeyBlock } from "../../../node/engine/ordered/key-block.ts";
 import type { SlotIndex } from "../../../node/engine/ordered/slot-index.ts";
 import type { SlotSpace } from "../../../node/engine/slot-space.ts";
 import { describeNode } from "../../../node/status/node-info.ts";
-import { checkStoredIndex, type StoredIndex } from "../../support/stored-index.ts";
-import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
-import { TABLE } from "../../support/test-log.ts";
+import { checkStoredIndex, type StoredIndex } from "../../support/storage/stored-index.ts";
+import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../support/storage/test-log.ts";
 
 const OPTIONS = { level: () => 3, segmentBytes: 1 << 22, cacheBytes: 8 << 20 };
 const KEY_COUNT = 5;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { LogKeeper } from "../../../node/shard/log-keeper.ts";
-import { appendSet, REPLICA, TABLE, TestLog } from "../../support/test-log.ts";
+import { appendSet, REPLICA, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
 test("once a second old segments go; what pins them is flushed, a full disk borne", async () => {
   const machine = new TestLog();

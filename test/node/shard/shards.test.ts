@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
-import { TABLE } from "../../support/test-log.ts";
-import { TestShards } from "../../support/test-shards.ts";
+import { TABLE } from "../../support/storage/test-log.ts";
+import { TestShards } from "../../support/storage/test-shards.ts";
 
 test("slots are found by table and slot, leaders by table", async () => {
   const node = new TestShards();

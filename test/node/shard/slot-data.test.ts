@@ -1,7 +1,7 @@
 import { EngineSlotData } from "../../../node/shard/engine-slot-data.ts";
 import { describeSlotData } from "../../contract/slot-data.contract.ts";
-import { EngineHarness } from "../../support/engine-harness.ts";
-import { MapSlotData } from "../../support/map-slot-data.ts";
+import { EngineHarness } from "../../support/storage/engine-harness.ts";
+import { MapSlotData } from "../../support/storage/map-slot-data.ts";
 
 describeSlotData("EngineSlotData", async () => {
   const { engine, space } = await EngineHarness.open();

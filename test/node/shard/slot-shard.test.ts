@@ -4,10 +4,10 @@ import { Argv } from "../../../node/base/argv.ts";
 import { BLOCK, type DataCommand } from "../../../node/commands/table/command.ts";
 import { MISS } from "../../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
+import { testCommand } from "../../support/commands/test-command.ts";
 import { budget } from "../../support/random-budget.ts";
-import { testCommand } from "../../support/test-command.ts";
-import { ONE_SLOT } from "../../support/test-log.ts";
-import { TestShards } from "../../support/test-shards.ts";
+import { ONE_SLOT } from "../../support/storage/test-log.ts";
+import { TestShards } from "../../support/storage/test-shards.ts";
 
 test("a write makes an entry, a read or a write without effect makes none", async () => {
   const node = await new TestShards().leadAll();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { TurnLogGate } from "../../../node/shard/turn-log-gate.ts";
-import { TestShards } from "../../support/test-shards.ts";
+import { TestShards } from "../../support/storage/test-shards.ts";
 
 async function open() {
   const node = await new TestShards().leadAll();

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { StoredUsers } from "../../../node/standalone/stored-users.ts";
 import { toTopology } from "../../../operator/manager/core/cluster-state.ts";
-import { clusterWith, withTable } from "../../support/cluster-states.ts";
+import { clusterWith, withTable } from "../../support/managers/cluster-states.ts";
 
 const topology = toTopology(withTable(clusterWith([""]), "default"), []);
 const inner = { isConfirmed: true, current: () => topology, onChange: () => () => {} };

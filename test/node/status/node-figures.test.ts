@@ -13,8 +13,8 @@ import { KeyspaceCounts } from "../../../node/shard/keyspace-counts.ts";
 import { NodeFigures, type NodeFiguresDeps, STORE_WAIT_MS } from "../../../node/status/node-figures.ts";
 import { observeTables } from "../../../node/status/table-metrics.ts";
 import { STEP_TABLES, TableSeries } from "../../../node/status/table-series.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { parseSamples } from "../../support/metric-samples.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
 
 function setUp(shape: { tableCount: number; replicaCount: number; limit: number }) {
   const { tableCount, replicaCount, limit } = shape;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { describeNode } from "../../../node/status/node-info.ts";
-import { TestDataPlane, TestDisk } from "../../support/test-data-plane.ts";
+import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
 
 const follower = { table: 1, replica: 9, node: "b", mode: "streaming", isInSync: true, lagEntries: 0 };
 

@@ -9,8 +9,8 @@ import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { NodeFigures } from "../../../node/status/node-figures.ts";
 import { observeTables } from "../../../node/status/table-metrics.ts";
 import { TableSeries } from "../../../node/status/table-series.ts";
-import { type LinkedNode, LinkedNodes } from "../../support/linked-nodes.ts";
 import { parseSamples } from "../../support/metric-samples.ts";
+import { type LinkedNode, LinkedNodes } from "../../support/nodes/linked-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 async function start(isConsistent = false) {

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
 import { ALL_KEYS } from "../../../node/storage/conversion.ts";
-import { startDiskNode } from "../../support/disk-node.ts";
-import { createDiskStore, filesIn } from "../../support/disk-stores.ts";
-import { makeFolder, startTable } from "../../support/import-bench.ts";
-import { numberedKeys } from "../../support/ordered-nodes.ts";
-import { exportFile, importFile } from "../../support/rdb-files.ts";
+import { makeFolder, startTable } from "../../support/backup/import-bench.ts";
+import { exportFile, importFile } from "../../support/backup/rdb-files.ts";
+import { startDiskNode } from "../../support/nodes/disk-node.ts";
+import { numberedKeys } from "../../support/nodes/ordered-nodes.ts";
+import { createDiskStore, filesIn } from "../../support/storage/disk-stores.ts";
 
 const KEYS = numberedKeys("key:", 3000);
 const textOf = (key: string) => `${key} `.repeat(10);

@@ -6,7 +6,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { TimeAccount } from "../../../node/base/time/time-account.ts";
 import { DataCheck } from "../../../node/storage/data-check.ts";
-import { HastyClock } from "../../support/hasty-clock.ts";
+import { HastyClock } from "../../support/clocks/hasty-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

@@ -11,8 +11,8 @@ import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
 import { ALL_KEYS } from "../../../node/storage/conversion.ts";
 import { EngineChoice } from "../../../node/storage/engine-choice.ts";
 import { NodeStore } from "../../../node/storage/node-store.ts";
-import { createDiskStore, filesIn, flipBit, putAll } from "../../support/disk-stores.ts";
-import { canMount, SmallDisk } from "../../support/small-disk.ts";
+import { canMount, SmallDisk } from "../../support/limits/small-disk.ts";
+import { createDiskStore, filesIn, flipBit, putAll } from "../../support/storage/disk-stores.ts";
 
 const root = mkdtempSync(join(tmpdir(), "pika-engines-"));
 let count = 0;

@@ -13,9 +13,9 @@ import { isDataFault } from "../../../node/program/replace-data.ts";
 import { LAST_BATCH_FILE } from "../../../node/storage/batch-marks.ts";
 import { ALL_KEYS, convertDatabase } from "../../../node/storage/conversion.ts";
 import { NodeStore } from "../../../node/storage/node-store.ts";
-import { startDiskNode } from "../../support/disk-node.ts";
-import { createDiskStore, filesIn, putAll } from "../../support/disk-stores.ts";
-import { numberedKeys } from "../../support/ordered-nodes.ts";
+import { startDiskNode } from "../../support/nodes/disk-node.ts";
+import { numberedKeys } from "../../support/nodes/ordered-nodes.ts";
+import { createDiskStore, filesIn, putAll } from "../../support/storage/disk-stores.ts";
 
 const root = mkdtempSync(join(tmpdir(), "pika-lost-"));
 let count = 0;

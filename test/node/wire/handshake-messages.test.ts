@@ -5,7 +5,7 @@ import {
   helloCodec,
   proofCodec,
 } from "../../../node/wire/handshake-messages.ts";
-import { anyId128, anyU16, anyU32, describeCodec } from "../../support/codec-suite.ts";
+import { anyId128, anyU16, anyU32, describeCodec } from "../../support/replication/codec-suite.ts";
 
 const any32Bytes = fc.uint8Array({ minLength: 32, maxLength: 32 }).map((bytes) => Buffer.from(bytes));
 const ONES = "11".repeat(16);

@@ -5,7 +5,7 @@ import {
   heartbeatCodec,
   heartbeatReplyCodec,
 } from "../../../node/wire/heartbeat.ts";
-import { anyU16, anyU32, anyU64, describeCodec } from "../../support/codec-suite.ts";
+import { anyU16, anyU32, anyU64, describeCodec } from "../../support/replication/codec-suite.ts";
 
 const GRANT = { sequence: 5, epoch: 9, grantMs: 600, grantSet: 0, refused: [] };
 

@@ -26,7 +26,7 @@ import { protocolError } from "../../../node/wire/protocol-error.ts";
 import { binlogSyncRefusedCodec } from "../../../node/wire/replication/binlog-sync.ts";
 import { positionsAnswerCodec } from "../../../node/wire/replication/positions.ts";
 import { snapshotBeginCodec } from "../../../node/wire/replication/snapshot.ts";
-import { anyBytes, anyU16, anyU32, describeCodec, encodeMessage } from "../../support/codec-suite.ts";
+import { anyBytes, anyU16, anyU32, describeCodec, encodeMessage } from "../../support/replication/codec-suite.ts";
 
 const inputOf = (hex: string) => new ByteReader(protocolError, Buffer.from(hex.replaceAll(" ", ""), "hex"));
 

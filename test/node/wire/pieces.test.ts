@@ -6,7 +6,7 @@ import { forwardCodec, forwardPieces } from "../../../node/wire/forwarding/forwa
 import { forwardReplyCodec, forwardReplyPieces } from "../../../node/wire/forwarding/forward-reply.ts";
 import { forwardRunReplyCodec, runReplyPieces } from "../../../node/wire/forwarding/forward-run.ts";
 import { readJoined } from "../../../node/wire/pieces.ts";
-import { anyBytes, encodeMessage } from "../../support/codec-suite.ts";
+import { anyBytes, encodeMessage } from "../../support/replication/codec-suite.ts";
 
 function cutAt(pieces: readonly Buffer[], cuts: readonly number[]): Buffer[] {
   const whole = Buffer.concat(pieces);

@@ -6,9 +6,9 @@ import { runImport } from "../../../backup/import/run-import.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { addImport } from "../../../operator/cli/import-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";
-import { TestAuthority } from "../../support/certificates.ts";
+import { makeFolder, startRedis } from "../../support/backup/import-bench.ts";
 import { freePort } from "../../support/free-port.ts";
-import { makeFolder, startRedis } from "../../support/import-bench.ts";
+import { TestAuthority } from "../../support/network/certificates.ts";
 
 async function run(args: readonly string[], environment: Readonly<Record<string, string>> = {}) {
   const seen = { exitCode: 0, errors: "", failure: "" };

@@ -3,7 +3,7 @@ import { type OptionLayer, type OptionTable, type OptionValues, readOptions } fr
 import type { ManagerAccess } from "../../../operator/cli/cluster-flags.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { createProgram } from "../../../operator/cli/program.ts";
-import { leads } from "../../support/cluster-observations.ts";
+import { leads } from "../../support/operator/cluster-observations.ts";
 
 const options = {
   watchNamespace: { kind: "list", default: [], help: "namespaces" },

@@ -5,8 +5,8 @@ import { KubeClient } from "../../../operator/kube/kube-client.ts";
 import { ObjectStore, type ObjectStoreOptions } from "../../../operator/kube/object-store.ts";
 import { SecretReader } from "../../../operator/kube/secret-reader.ts";
 import type { OperatorRuntime } from "../../../operator/runtime/operator-runtime.ts";
-import { MemoryApi } from "../../support/memory-api.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { MemoryApi } from "../../support/operator/memory-api.ts";
 
 const named = (name: string, generation: number, spec: object = {}) => {
   const resourceVersion = String(generation);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { type Asker, ManagerLooks } from "../../../operator/controllers/manager-looks.ts";
 import type { ManagerPort } from "../../../operator/controllers/manager-port.ts";
-import { settle, VirtualClock } from "../../support/virtual-clock.ts";
+import { settle, VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 function setUp() {
   const clock = new VirtualClock();

@@ -11,10 +11,10 @@ import { makeFinding } from "../../../operator/diagnosis/finding.ts";
 import { REASONS, type Reason, type ReasonRow } from "../../../operator/diagnosis/reasons.ts";
 import { answerNodes, answerStatus, answerTables } from "../../../operator/manager/api/answers.ts";
 import { LOCAL } from "../../console/server/served-console.ts";
-import { leads } from "../../support/cluster-observations.ts";
-import { Reconciles } from "../../support/reconciles.ts";
+import { ScriptedNodes } from "../../support/managers/scripted-nodes.ts";
+import { leads } from "../../support/operator/cluster-observations.ts";
+import { Reconciles } from "../../support/operator/reconciles.ts";
 import { findingsText } from "../../support/reference/findings-page.ts";
-import { ScriptedNodes } from "../../support/scripted-nodes.ts";
 
 const ROW: ReasonRow = { severity: "warning", about: "node", manual: "README.md", meaning: "A node is too hot." };
 

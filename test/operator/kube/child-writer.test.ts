@@ -4,8 +4,8 @@ import { trimObject } from "../../../operator/kube/core/api-object.ts";
 import { KubeClient } from "../../../operator/kube/kube-client.ts";
 import { ObjectReader } from "../../../operator/kube/object-reader.ts";
 import { ObjectStore } from "../../../operator/kube/object-store.ts";
-import { MemoryApi } from "../../support/memory-api.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { MemoryApi } from "../../support/operator/memory-api.ts";
 
 const resource = { group: "", version: "v1", plural: "configmaps", kind: "ConfigMap", isNamespaced: true };
 const owner = { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", name: "c", uid: "owner-uid" };

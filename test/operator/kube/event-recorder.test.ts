@@ -4,8 +4,8 @@ import { Prng } from "../../../node/base/prng.ts";
 import { ApiError } from "../../../operator/kube/api-error.ts";
 import { EventRecorder, type ObjectNews } from "../../../operator/kube/event-recorder.ts";
 import { KubeClient } from "../../../operator/kube/kube-client.ts";
-import { MemoryApi } from "../../support/memory-api.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { MemoryApi } from "../../support/operator/memory-api.ts";
 
 const resource = { group: "pika.io", version: "v1alpha1", plural: "things", kind: "Thing", isNamespaced: true };
 const news = (message: string): ObjectNews => ({

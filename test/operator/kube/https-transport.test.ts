@@ -5,7 +5,7 @@ import { Metrics } from "../../../node/base/metrics.ts";
 import { ApiMetrics } from "../../../operator/kube/api-metrics.ts";
 import { HttpsTransport } from "../../../operator/kube/https-transport.ts";
 import type { ApiRequest } from "../../../operator/kube/transport.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 type Answer = (request: IncomingMessage, response: ServerResponse) => void;

@@ -4,8 +4,8 @@ import { silentLogger } from "../../../node/base/log.ts";
 import type { Lease } from "../../../operator/kube/core/lease-record.ts";
 import { KubeClient } from "../../../operator/kube/kube-client.ts";
 import { LeaseElector } from "../../../operator/kube/lease-elector.ts";
-import { MemoryApi } from "../../support/memory-api.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { MemoryApi } from "../../support/operator/memory-api.ts";
 
 const PATH = "/apis/coordination.k8s.io/v1/namespaces/ns/leases/lease";
 

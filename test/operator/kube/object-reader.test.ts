@@ -2,8 +2,8 @@ import { beforeEach, expect, test } from "vitest";
 import { KubeClient } from "../../../operator/kube/kube-client.ts";
 import { ObjectReader, REREAD_MS } from "../../../operator/kube/object-reader.ts";
 import { ObjectStore } from "../../../operator/kube/object-store.ts";
-import { MemoryApi } from "../../support/memory-api.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { MemoryApi } from "../../support/operator/memory-api.ts";
 
 const resource = { group: "", version: "v1", plural: "configmaps", kind: "ConfigMap", isNamespaced: true };
 const PATH = "/api/v1/namespaces/ns/configmaps/a";

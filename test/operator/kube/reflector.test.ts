@@ -5,8 +5,8 @@ import { ApiError } from "../../../operator/kube/api-error.ts";
 import { ObjectStore } from "../../../operator/kube/object-store.ts";
 import { Reflector, SILENCE_MS, STREAM_LIST_SILENCE_MS } from "../../../operator/kube/reflector.ts";
 import { ReflectorMetrics } from "../../../operator/kube/reflector-metrics.ts";
-import { MemoryObjects } from "../../support/memory-objects.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { MemoryObjects } from "../../support/operator/memory-objects.ts";
 
 let server: MemoryObjects;
 let store: ObjectStore;

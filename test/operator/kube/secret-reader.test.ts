@@ -3,8 +3,8 @@ import { KubeClient } from "../../../operator/kube/kube-client.ts";
 import { REREAD_MS } from "../../../operator/kube/object-reader.ts";
 import { ObjectStore } from "../../../operator/kube/object-store.ts";
 import { MAX_SECRETS, SecretReader } from "../../../operator/kube/secret-reader.ts";
-import { MemoryApi } from "../../support/memory-api.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { MemoryApi } from "../../support/operator/memory-api.ts";
 
 const pathOf = (name: string) => `/api/v1/namespaces/ns/secrets/${name}`;
 let api: MemoryApi;

@@ -3,8 +3,8 @@ import type { Condition } from "../../../operator/kube/core/status-change.ts";
 import { KubeClient } from "../../../operator/kube/kube-client.ts";
 import { ObjectStore } from "../../../operator/kube/object-store.ts";
 import { MIN_INTERVAL_MS, type ObjectWithStatus, StatusWriter } from "../../../operator/kube/status-writer.ts";
-import { MemoryApi } from "../../support/memory-api.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { MemoryApi } from "../../support/operator/memory-api.ts";
 
 const resource = { group: "pika.io", version: "v1alpha1", plural: "things", kind: "Thing", isNamespaced: true };
 const PATH = "/apis/pika.io/v1alpha1/namespaces/ns/things/a";

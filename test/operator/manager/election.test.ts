@@ -6,17 +6,17 @@ import { LeaderSession } from "../../../operator/manager/leader-session.ts";
 import type { Manager, ManagerOptions } from "../../../operator/manager/manager.ts";
 import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
 import type { MetadataChange } from "../../../operator/manager/store/metadata-store.ts";
-import { type Etcd, hasEtcd, startEtcd } from "../../support/etcd.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { type Etcd, hasEtcd, startEtcd } from "../../support/managers/etcd.ts";
 import {
   Playground,
   putClusterRequest,
   putTableRequest,
   type RunningManager,
   waitForLeader,
-} from "../../support/managers.ts";
-import { MemoryMetadata, MemoryMetadataStore } from "../../support/memory-metadata-store.ts";
-import { PausableClock, PausableStore } from "../../support/pausable.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+} from "../../support/managers/managers.ts";
+import { MemoryMetadata, MemoryMetadataStore } from "../../support/managers/memory-metadata-store.ts";
+import { PausableClock, PausableStore } from "../../support/managers/pausable.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 /** For tests that wait until a lease runs out: etcd grants none that is shorter. */

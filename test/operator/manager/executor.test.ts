@@ -4,8 +4,8 @@ import { type ClusterState, findTable } from "../../../operator/manager/core/clu
 import { Executor } from "../../../operator/manager/executor.ts";
 import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
 import type { MetadataStore, MetadataTransaction } from "../../../operator/manager/store/metadata-store.ts";
-import { clusterWith, withTable } from "../../support/cluster-states.ts";
-import { Playground } from "../../support/managers.ts";
+import { clusterWith, withTable } from "../../support/managers/cluster-states.ts";
+import { Playground } from "../../support/managers/managers.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
 
 const keys = new MetadataKeys("/p");

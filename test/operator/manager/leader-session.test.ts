@@ -16,10 +16,10 @@ import { answerDrain, answerRetire } from "../../../operator/manager/api/node-st
 import { LeaderSession } from "../../../operator/manager/leader-session.ts";
 import { NUMBERS_BEGIN_MS } from "../../../operator/manager/recovery/core/numbers.ts";
 import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
-import { registerRequest, tableSpec } from "../../support/cluster-states.ts";
-import { MemoryMetadata, MemoryMetadataStore } from "../../support/memory-metadata-store.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { registerRequest, tableSpec } from "../../support/managers/cluster-states.ts";
+import { MemoryMetadata, MemoryMetadataStore } from "../../support/managers/memory-metadata-store.ts";
 import { CLUSTER, nodeIdOf } from "../../support/topology-arbitrary.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const keys = new MetadataKeys("/p");
 const ALIVE_MS = 2000;

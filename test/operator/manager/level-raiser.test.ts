@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { planState } from "../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../operator/manager/core/registration.ts";
 import { LevelRaiser } from "../../../operator/manager/level-raiser.ts";
-import { clusterWith, planContext, registerRequest, withTable } from "../../support/cluster-states.ts";
+import { clusterWith, planContext, registerRequest, withTable } from "../../support/managers/cluster-states.ts";
 
 /** A new cluster of which two of three nodes have come. */
 function lateCluster(maxFeatureLevel: number) {

@@ -5,7 +5,13 @@ import { REPLICA_COPYING, REPLICA_IN_SYNC, type ReplicaPosition } from "../../..
 import { replicaId } from "../../../node/meta/ids.ts";
 import { ManagerClient } from "../../../operator/manager/api/client.ts";
 import type { MetadataStore, MetadataWatchListener } from "../../../operator/manager/store/metadata-store.ts";
-import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../../support/managers.ts";
+import {
+  Playground,
+  putClusterRequest,
+  putTableRequest,
+  SECRET,
+  waitForLeader,
+} from "../../support/managers/managers.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const play = new Playground();

@@ -13,10 +13,10 @@ import { configFileOf, type EtcdFlags } from "../../../operator/manager/member/c
 import { certificateNames, etcdPeerName } from "../../../operator/resources/certificates.ts";
 import { PORTS, type Role } from "../../../operator/resources/child-names.ts";
 import { etcdSet } from "../../../operator/resources/stateful-sets.ts";
-import { TestAuthority } from "../../support/certificates.ts";
-import { etcdProgram, hasEtcd } from "../../support/etcd.ts";
 import { freePort } from "../../support/free-port.ts";
-import { hasIPv6 } from "../../support/ipv6.ts";
+import { etcdProgram, hasEtcd } from "../../support/managers/etcd.ts";
+import { TestAuthority } from "../../support/network/certificates.ts";
+import { hasIPv6 } from "../../support/network/ipv6.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const BLUEPRINT = {

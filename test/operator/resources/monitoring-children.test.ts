@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { monitoringChildren } from "../../../operator/resources/monitoring/monitoring-children.ts";
-import { CLUSTER_ID, observe } from "../../support/cluster-observations.ts";
+import { CLUSTER_ID, observe } from "../../support/operator/cluster-observations.ts";
 
 function wantedOf(spec: object) {
   const cluster = { namespace: "team", name: "demo", clusterId: CLUSTER_ID, spec: observe(spec).spec };

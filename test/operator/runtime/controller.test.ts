@@ -4,7 +4,7 @@ import { Metrics } from "../../../node/base/metrics.ts";
 import { ApiError } from "../../../operator/kube/api-error.ts";
 import { Controller, type ReconcileResult } from "../../../operator/runtime/controller.ts";
 import { ControllerMetrics } from "../../../operator/runtime/controller-metrics.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 let clock: VirtualClock;
 let metrics: Metrics;

@@ -6,7 +6,7 @@ import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
-import { tableSpec } from "../../support/cluster-states.ts";
+import { tableSpec } from "../../support/managers/cluster-states.ts";
 import { Clients, type Command, hasSucceeded } from "./clients.ts";
 import { Invariants } from "./invariants.ts";
 import { Machine, type NodeProcess } from "./machine.ts";

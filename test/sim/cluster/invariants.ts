@@ -11,7 +11,7 @@
 import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
-import { History } from "../../support/simulated-managers.ts";
+import { History } from "../../support/managers/simulated-managers.ts";
 import type { NodeProcess } from "./machine.ts";
 import type { SimulatedWorld } from "./world.ts";
 

@@ -9,7 +9,7 @@ import { type ApiReply, fault } from "../../../operator/manager/api/api-reply.ts
 import { matchRoute } from "../../../operator/manager/api/routes.ts";
 import type { Pulse } from "../../../operator/manager/failover/node-pulse.ts";
 import type { LeaderSession } from "../../../operator/manager/leader-session.ts";
-import { SimulatedManager } from "../../support/simulated-managers.ts";
+import { SimulatedManager } from "../../support/managers/simulated-managers.ts";
 import type { Network } from "./network.ts";
 import { Process, type SimulatedWorld } from "./world.ts";
 

@@ -10,9 +10,9 @@ import { messageOf } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { NO_STALL, type Stall } from "../../../node/peers/busy-peers.ts";
-import { MemoryMetadata } from "../../support/memory-metadata-store.ts";
-import type { World } from "../../support/simulated-managers.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
+import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { MemoryMetadata } from "../../support/managers/memory-metadata-store.ts";
+import type { World } from "../../support/managers/simulated-managers.ts";
 
 /** What the wall clock of every process shows when a run begins. */
 export const WALL_START_MS = 1_700_000_000_000;

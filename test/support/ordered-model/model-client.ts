@@ -5,7 +5,7 @@
 
 import { messageOf } from "../../../node/base/errors.ts";
 import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
-import type { Decoded } from "../reply-decoder.ts";
+import type { Decoded } from "../clients/reply-decoder.ts";
 import { bytesOf, choosePattern, chooseStems, chooseTail, NOISE, show, TAG } from "./keys.ts";
 import { choosePage, listKeys, readPage, scanInScript, Walk } from "./reads.ts";
 import { errorOf, type Scope, type Step } from "./step.ts";

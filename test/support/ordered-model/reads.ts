@@ -1,6 +1,6 @@
 /** KEYS, SCAN and Pika's range commands, each checked against the model. */
 
-import type { Decoded } from "../reply-decoder.ts";
+import type { Decoded } from "../clients/reply-decoder.ts";
 import { choosePattern, NOISE, type Pattern, show } from "./keys.ts";
 import { errorOf, type Scope, type Step } from "./step.ts";
 import type { Span, TableModel } from "./table-model.ts";

@@ -1,6 +1,6 @@
 /** One command of the model's client, with what it must do to the model or find in it. */
 
-import type { Decoded } from "../reply-decoder.ts";
+import type { Decoded } from "../clients/reply-decoder.ts";
 import type { Span, TableModel } from "./table-model.ts";
 import type { World } from "./testbed.ts";
 

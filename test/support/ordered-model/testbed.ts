@@ -1,7 +1,7 @@
 /** What the model's client needs of a cluster. The simulation provides it, and so do real processes. */
 
 import type { Prng } from "../../../node/base/prng.ts";
-import type { Decoded } from "../reply-decoder.ts";
+import type { Decoded } from "../clients/reply-decoder.ts";
 
 export type Commands = readonly (readonly string[])[];
 

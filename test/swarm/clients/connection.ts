@@ -2,9 +2,9 @@
 
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { ReplyChecker } from "../../support/reply-checker.ts";
-import { type Decoded, decodeReplies, type ErrorReply } from "../../support/reply-decoder.ts";
-import { encode } from "../../support/resp-client.ts";
+import { ReplyChecker } from "../../support/clients/reply-checker.ts";
+import { type Decoded, decodeReplies, type ErrorReply } from "../../support/clients/reply-decoder.ts";
+import { encode } from "../../support/clients/resp-client.ts";
 
 export type Command = readonly (string | number)[];
 

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Decoded } from "../../support/reply-decoder.ts";
+import type { Decoded } from "../../support/clients/reply-decoder.ts";
 import type { Sequence } from "../plan/plan.ts";
 import { type Command, type Connection, WrongReply } from "./connection.ts";
 

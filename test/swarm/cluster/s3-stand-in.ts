@@ -6,7 +6,7 @@
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
-import { TestAuthority } from "../../support/certificates.ts";
+import { TestAuthority } from "../../support/network/certificates.ts";
 import { ARCHIVE } from "../plan/fields.ts";
 import { secret } from "../plan/setup.ts";
 

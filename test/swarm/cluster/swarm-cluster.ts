@@ -14,9 +14,9 @@ import { type ClusterRecord, StateDirectory } from "../../../operator/cli/local/
 import { connectManagers } from "../../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { Child } from "../../kube/child.ts";
-import { type CommandResult, run } from "../../support/local-cluster.ts";
-import { readLostWrites } from "../../support/lost-writes.ts";
-import { SmallDisk } from "../../support/small-disk.ts";
+import { SmallDisk } from "../../support/limits/small-disk.ts";
+import { type CommandResult, run } from "../../support/processes/local-cluster.ts";
+import { readLostWrites } from "../../support/processes/lost-writes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { ARCHIVE, forVersion } from "../plan/fields.ts";
 import { CLUSTER, clusterSettings, renderManifests, type Setup } from "../plan/setup.ts";

@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { HistoryBook, MAX_SAMPLES } from "../../../../console/server/core/history.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { IDLE_LOAD, nodeReply, snapshotOf, tableReply } from "./snapshots.ts";
 

@@ -10,7 +10,7 @@ import {
 } from "../../../../console/server/core/manifests.ts";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { pikaBackup } from "../../../../operator/api/v1alpha1/pika-backup.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { LOCAL, ON_KUBERNETES } from "../served-console.ts";
 import { tableReply } from "./snapshots.ts";
 

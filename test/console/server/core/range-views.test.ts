@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { diagnoseTable } from "../../../../console/server/core/problems.ts";
 import { viewRanges } from "../../../../console/server/core/range-views.ts";
 import { describeUneven } from "../../../../operator/manager/insight/core/uneven-range.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { snapshotOf, tableReply } from "./snapshots.ts";
 
 const TABLE = tableReply(1, {

@@ -3,7 +3,7 @@
 import type { Snapshot } from "../../../../console/server/core/snapshot.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { ClusterId, NodeId, TableId } from "../../../../node/meta/ids.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
 
 export const WHOLE = { total: 16, withLeader: 16, underReplicated: 0, lost: 0 };
 export const IDLE_LOAD = { opsPerSecond: 5, connectedClients: 0, memoryBytes: 100, diskBytes: 10, tables: [] };

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { describeTableRow, indexRates } from "../../../../console/server/core/table-rows.ts";
 import { viewUsers } from "../../../../console/server/core/user-views.ts";
 import type { LiveReply, MissingNode } from "../../../../node/meta/api/insight-api.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { nodeReply, tableReply } from "./snapshots.ts";
 
 const HASH = "ab".repeat(32);

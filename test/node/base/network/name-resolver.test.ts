@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { NameResolver, type Query } from "../../../../node/base/network/name-resolver.ts";
 import { findSealLack, runSealed } from "../../../chaos/sealed.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { canRun } from "../../../support/not-run.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const FOUND = [{ address: "127.0.0.1", family: 4 }];
 
@@ -60,7 +60,7 @@ test.runIf(canRun("look-ups against a DNS server of their own", findSealLack()))
       both: ["2001:db8::1", "10.0.0.1"],
       nobody: "ENOTFOUND",
     };
-    const script = join(import.meta.dirname, "../../../support/hanging-names.ts");
+    const script = join(import.meta.dirname, "../../../support/network/hanging-names.ts");
     const { output } = await runSealed(script, { names: Object.keys(expected) });
     const answers = Object.values(expected);
     expect(JSON.parse(output)).toEqual({ bySystem: answers, meanwhile: answers, hasFirstFailed: false });

@@ -6,7 +6,7 @@ import { Prng } from "../../../../node/base/prng.ts";
 import { Pace } from "../../../../node/base/time/pace.ts";
 import { REPLAY_ALLOWANCE, TICK_MS, TimeAccount } from "../../../../node/base/time/time-account.ts";
 import { WORK_KINDS, type WorkKind } from "../../../../node/base/time/work-kinds.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const KINDS = Object.keys(WORK_KINDS) as WorkKind[];
 

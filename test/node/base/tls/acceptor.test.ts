@@ -3,7 +3,7 @@ import { connect } from "node:tls";
 import { afterEach, beforeAll, expect, test } from "vitest";
 import { TlsAcceptor } from "../../../../node/base/tls/acceptor.ts";
 import { fixedTls, type TlsMaterial } from "../../../../node/base/tls/credentials.ts";
-import { TestAuthority } from "../../../support/certificates.ts";
+import { TestAuthority } from "../../../support/network/certificates.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const cleanups: (() => void)[] = [];

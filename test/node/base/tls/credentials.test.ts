@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { createTlsCredentials, fixedTls, type TlsMaterial } from "../../../../node/base/tls/credentials.ts";
-import { TestAuthority } from "../../../support/certificates.ts";
+import { TestAuthority } from "../../../support/network/certificates.ts";
 
 let authority: TestAuthority;
 let other: TestAuthority;

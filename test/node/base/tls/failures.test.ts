@@ -13,7 +13,7 @@ import {
   type TlsSource,
 } from "../../../../node/base/tls/credentials.ts";
 import { refusalOf } from "../../../../node/base/tls/failures.ts";
-import { TestAuthority, type TestCertificate } from "../../../support/certificates.ts";
+import { TestAuthority, type TestCertificate } from "../../../support/network/certificates.ts";
 
 type Identity = TestCertificate & { readonly ca: string };
 

@@ -3,9 +3,9 @@ import { type Logger, silentLogger } from "../../../../node/base/log.ts";
 import { Metrics } from "../../../../node/base/metrics.ts";
 import type { TlsMaterial } from "../../../../node/base/tls/credentials.ts";
 import { InnerTls } from "../../../../node/base/tls/inner-tls.ts";
-import { CertificateDirectory } from "../../../support/certificate-directory.ts";
-import { TestAuthority } from "../../../support/certificates.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { CertificateDirectory } from "../../../support/network/certificate-directory.ts";
+import { TestAuthority } from "../../../support/network/certificates.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 type Identity = Required<TlsMaterial>;

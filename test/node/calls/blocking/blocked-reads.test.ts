@@ -3,7 +3,7 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { command, Harness, type HarnessNode, type RawClient } from "../../../support/server-harness.ts";
+import { command, Harness, type HarnessNode, type RawClient } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TABLE = tableId(1);

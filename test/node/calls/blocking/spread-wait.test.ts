@@ -4,12 +4,12 @@ import { Redis } from "ioredis";
 import { afterEach, describe, expect, it } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { MAX_SPREAD_KEYS } from "../../../../node/calls/blocking/spread-wait.ts";
-import { MovingSlots, SLOT_KEYS } from "../../../support/moving-slots.ts";
+import { MovingSlots, SLOT_KEYS } from "../../../support/nodes/moving-slots.ts";
+import { command, type RawClient } from "../../../support/nodes/server-harness.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
-import { RedisServer, ReplySocket } from "../../../support/redis-server.ts";
-import { hasRedis } from "../../../support/redis-side-by-side.ts";
-import { command, type RawClient } from "../../../support/server-harness.ts";
+import { RedisServer, ReplySocket } from "../../../support/redis/redis-server.ts";
+import { hasRedis } from "../../../support/redis/side-by-side.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const NIL = "*-1\r\n";

@@ -3,7 +3,7 @@ import { findTakeovers } from "../../../../node/calls/core/takeovers.ts";
 import { replicaId, tableId } from "../../../../node/meta/ids.ts";
 import type { Bar } from "../../../../node/meta/lease-rules.ts";
 import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
-import { topologyOf } from "../../../support/peer-node.ts";
+import { topologyOf } from "../../../support/replication/peer-node.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const [A, B, C] = [nodeIdOf(1), nodeIdOf(2), nodeIdOf(3)];

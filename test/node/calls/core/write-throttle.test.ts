@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { WriteThrottle } from "../../../../node/calls/core/write-throttle.ts";
-import { command, Harness } from "../../../support/server-harness.ts";
+import { command, Harness } from "../../../support/nodes/server-harness.ts";
 
 /** The delays that a lane's writes get. After a delay the lane goes on `turnsApart` turns later. */
 function delaysOf(count: number, delayMs: number, { isSmall = true, turnsApart = 1 } = {}): number[] {

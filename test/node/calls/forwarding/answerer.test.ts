@@ -9,9 +9,9 @@ import type { Forward } from "../../../../node/wire/forwarding/forward.ts";
 import type { ForwardReply } from "../../../../node/wire/forwarding/forward-reply.ts";
 import type { ForwardRunReply } from "../../../../node/wire/forwarding/forward-run.ts";
 import type { WatchReply } from "../../../../node/wire/forwarding/watch.ts";
-import { Harness, type HarnessNode, type HarnessOptions } from "../../../support/server-harness.ts";
-import { createCalls } from "../../../support/test-calls.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { Harness, type HarnessNode, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
+import { createCalls } from "../../../support/nodes/test-calls.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

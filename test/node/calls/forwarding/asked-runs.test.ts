@@ -6,7 +6,7 @@ import { TableView } from "../../../../node/calls/tables.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { hashLayout } from "../../../../node/meta/slot.ts";
 import type { PeerLink } from "../../../../node/peers/peer-link.ts";
-import { askedCall } from "../../../support/test-calls.ts";
+import { askedCall } from "../../../support/nodes/test-calls.ts";
 
 /** What a link was given, and the end of its turn. */
 function setUp() {

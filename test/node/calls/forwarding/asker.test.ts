@@ -1,9 +1,9 @@
 /** What the client of a node that forwards sees of full, slow and broken links. */
 
 import { afterEach, describe, expect, it } from "vitest";
-import { command, Harness, type HarnessNode, type HarnessOptions } from "../../../support/server-harness.ts";
-import { TRANSPORTS } from "../../../support/transports.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { command, Harness, type HarnessNode, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
+import { TRANSPORTS } from "../../../support/replication/transports.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

@@ -4,12 +4,12 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { KeyRangeWalk } from "../../../../node/calls/multi-slot/key-range-walk.ts";
 import { KeyPage, STEP_RECORDS } from "../../../../node/commands/multi-slot/key-page.ts";
-import { randomName, randomRange } from "../../../support/name-range-model.ts";
+import { decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { randomName, randomRange } from "../../../support/commands/name-range-model.ts";
+import { Harness, type HarnessNode } from "../../../support/nodes/server-harness.ts";
 import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
-import { ReplySocket } from "../../../support/redis-server.ts";
-import { decodeReplies } from "../../../support/reply-decoder.ts";
-import { Harness, type HarnessNode } from "../../../support/server-harness.ts";
+import { ReplySocket } from "../../../support/redis/redis-server.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const NAMES = { from: "scanx", forward: "PKSCANRANGE", reverse: "PKRScanRange" };

@@ -10,8 +10,8 @@ import { keyPieceCommand } from "../../../../node/commands/keys/key-piece.ts";
 import { MAX_RESTARTS } from "../../../../node/commands/keys/scan-cursors.ts";
 import { SCAN_SKIPPED_KEYS } from "../../../../node/commands/keys/scan-pages.ts";
 import { OverlayTransaction } from "../../../../node/engine/transactions/overlay-transaction.ts";
-import type { ListeningClient } from "../../../support/listening-client.ts";
-import { randomName, randomRange } from "../../../support/name-range-model.ts";
+import type { ListeningClient } from "../../../support/clients/listening-client.ts";
+import { randomName, randomRange } from "../../../support/commands/name-range-model.ts";
 import {
   keysOf,
   numberedKeys,
@@ -19,10 +19,10 @@ import {
   type ScanPage,
   scanPages,
   setKeys,
-} from "../../../support/ordered-nodes.ts";
+} from "../../../support/nodes/ordered-nodes.ts";
+import { sha256 } from "../../../support/nodes/users-cluster.ts";
 import { budget, seedOr } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
-import { sha256 } from "../../../support/users-cluster.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const NAMES = { from: "SCANX", forward: "PKSCANRANGE", reverse: "PKRSCANRANGE" };

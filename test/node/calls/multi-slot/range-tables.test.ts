@@ -6,7 +6,7 @@ import { declaredRules } from "../../../../node/meta/acl/rules.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";
 import { ERRORS } from "../../../../node/resp/error-texts.ts";
-import { QuotaNodes, type QuotaNodesOptions, sendMany } from "../../../support/quota-nodes.ts";
+import { QuotaNodes, type QuotaNodesOptions, sendMany } from "../../../support/nodes/quota-nodes.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TABLE = tableId(1);

@@ -7,7 +7,7 @@ import { commandNamed } from "../../../../node/commands/registry.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import type { SlotShard } from "../../../../node/shard/slot-shard.ts";
-import { type LinkedNode, LinkedNodes } from "../../../support/linked-nodes.ts";
+import { type LinkedNode, LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
 
 let nodes: LinkedNodes;
 let leader: LinkedNode;

@@ -5,9 +5,9 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { type LinkedNode, LinkedNodes } from "../../../support/linked-nodes.ts";
-import { ListeningClient } from "../../../support/listening-client.ts";
-import { ONE_SLOT } from "../../../support/test-log.ts";
+import { ListeningClient } from "../../../support/clients/listening-client.ts";
+import { type LinkedNode, LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
+import { ONE_SLOT } from "../../../support/storage/test-log.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 let nodes: LinkedNodes;

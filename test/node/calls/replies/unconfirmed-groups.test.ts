@@ -6,8 +6,8 @@ import { MAX_BATCHES, UnconfirmedGroups } from "../../../../node/calls/replies/u
 import { TableView } from "../../../../node/calls/tables.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { hashLayout } from "../../../../node/meta/slot.ts";
-import { Harness } from "../../../support/server-harness.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { Harness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TABLE = tableId(1);

@@ -1,8 +1,8 @@
 /** Who has to wait for whom. Time here is what the test says that a command takes, so no machine's speed is asserted. */
 
 import { afterEach, expect, test } from "vitest";
-import { command, Harness, type HarnessNode } from "../../../support/server-harness.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { command, Harness, type HarnessNode } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 let harness: Harness | undefined;

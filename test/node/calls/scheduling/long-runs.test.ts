@@ -2,8 +2,8 @@
 
 import { afterEach, expect, test } from "vitest";
 import { replyLimit } from "../../../../node/resp/limits.ts";
-import { command, Harness } from "../../../support/server-harness.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { command, Harness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const VALUE = "0123456789".repeat(300_000);

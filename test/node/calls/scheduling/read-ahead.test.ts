@@ -4,8 +4,8 @@ import { Redis } from "ioredis";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { Dispatcher } from "../../../../node/clients/dispatch/dispatcher.ts";
-import { LiveNode } from "../../../support/live-node.ts";
-import { TestDisk } from "../../../support/test-data-plane.ts";
+import { LiveNode } from "../../../support/nodes/live-node.ts";
+import { TestDisk } from "../../../support/storage/test-data-plane.ts";
 
 const KEYS = Array.from({ length: 20 }, (_, i) => `{tag} ${i}`);
 const still = new Int32Array(new SharedArrayBuffer(4));

@@ -3,8 +3,8 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { SteppedRun } from "../../../../node/shard/long-runs/stepped-run.ts";
-import { command, Harness } from "../../../support/server-harness.ts";
-import { elements } from "../../../support/test-run.ts";
+import { command, Harness } from "../../../support/nodes/server-harness.ts";
+import { elements } from "../../../support/storage/test-run.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

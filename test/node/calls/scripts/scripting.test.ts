@@ -2,10 +2,10 @@ import { hash } from "node:crypto";
 import { afterEach, describe, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { replyLimit } from "../../../../node/resp/limits.ts";
-import { LiveNode } from "../../../support/live-node.ts";
-import { ReplySocket } from "../../../support/redis-server.ts";
-import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
-import { command, Harness, type HarnessNode } from "../../../support/server-harness.ts";
+import { type Decoded, decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { LiveNode } from "../../../support/nodes/live-node.ts";
+import { command, Harness, type HarnessNode } from "../../../support/nodes/server-harness.ts";
+import { ReplySocket } from "../../../support/redis/redis-server.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 type Ask = (...command: string[]) => Promise<Decoded>;

@@ -2,10 +2,10 @@
 
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
-import { LinkedNodes } from "../../../support/linked-nodes.ts";
-import { LiveNode } from "../../../support/live-node.ts";
-import { ReplySocket } from "../../../support/redis-server.ts";
-import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
+import { type Decoded, decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
+import { LiveNode } from "../../../support/nodes/live-node.ts";
+import { ReplySocket } from "../../../support/redis/redis-server.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 type Words = readonly string[];

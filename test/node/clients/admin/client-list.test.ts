@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from "vitest";
-import { command, Harness, type HarnessOptions, type RawClient } from "../../../support/server-harness.ts";
+import { command, Harness, type HarnessOptions, type RawClient } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 let harness: Harness | undefined;

@@ -2,7 +2,7 @@ import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { Harness } from "../../../support/server-harness.ts";
+import { Harness } from "../../../support/nodes/server-harness.ts";
 
 /** The Redis slot of the key `foo`. The first node leads the even slots. */
 const SLOT = 12182;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { hasRedis, startBesideRedis } from "../../../support/redis-side-by-side.ts";
+import { hasRedis, startBesideRedis } from "../../../support/redis/side-by-side.ts";
 
 /** What a section's lines say, by name; sections in their order. */
 function parse(text: string): Map<string, Map<string, string>> {

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { LatencyEvents, MAX_SAMPLES } from "../../../../node/clients/admin/latency-events.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { ListeningCluster } from "../../../support/listening-cluster.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { ListeningCluster } from "../../../support/nodes/listening-cluster.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 it("keeps the worst of each second from the threshold on, and the worst of all", async () => {

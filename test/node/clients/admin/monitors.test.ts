@@ -1,8 +1,8 @@
 import { afterEach, expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { MAX_SHOWN_BYTES, quoteCommand } from "../../../../node/clients/admin/monitor-line.ts";
-import type { ListeningClient } from "../../../support/listening-client.ts";
-import { ListeningCluster, SteppingClock } from "../../../support/listening-cluster.ts";
+import type { ListeningClient } from "../../../support/clients/listening-client.ts";
+import { ListeningCluster, SteppingClock } from "../../../support/nodes/listening-cluster.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 let cluster: ListeningCluster | undefined;

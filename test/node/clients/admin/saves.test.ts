@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { Saves } from "../../../../node/clients/admin/saves.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const START_SECONDS = 1_700_000_000;
 

@@ -3,9 +3,9 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { SlowLog } from "../../../../node/clients/admin/slow-log.ts";
 import type { Client } from "../../../../node/clients/client.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { decodeReplies } from "../../../support/reply-decoder.ts";
-import { command, Harness } from "../../../support/server-harness.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { command, Harness } from "../../../support/nodes/server-harness.ts";
 
 let harness: Harness | undefined;
 afterEach(async () => {

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { afterEach, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { command, Harness, type HarnessOptions } from "../../../support/server-harness.ts";
+import { command, Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 let harness: Harness | undefined;

@@ -3,7 +3,7 @@ import type { LogFields } from "../../../../node/base/log.ts";
 import { silentLogger } from "../../../../node/base/log.ts";
 import { AclLog, MAX_DENIALS } from "../../../../node/clients/auth/acl-log.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const ORDERS = tableId(2);
 const SESSIONS = tableId(3);

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { afterEach, describe, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
 import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
-import { Harness, type HarnessTable, type RawClient } from "../../../support/server-harness.ts";
+import { Harness, type HarnessTable, type RawClient } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const OLD = tableId(1);

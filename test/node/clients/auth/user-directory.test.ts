@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from "vitest";
 import { type LogFields, silentLogger } from "../../../../node/base/log.ts";
-import type { HarnessOptions } from "../../../support/server-harness.ts";
-import { sha256, UsersCluster } from "../../../support/users-cluster.ts";
+import type { HarnessOptions } from "../../../support/nodes/server-harness.ts";
+import { sha256, UsersCluster } from "../../../support/nodes/users-cluster.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 let cluster: UsersCluster;

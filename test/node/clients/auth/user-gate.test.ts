@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
-import type { ListeningClient } from "../../../support/listening-client.ts";
-import { SteppingClock } from "../../../support/listening-cluster.ts";
-import type { HarnessOptions } from "../../../support/server-harness.ts";
-import { UsersCluster } from "../../../support/users-cluster.ts";
+import type { ListeningClient } from "../../../support/clients/listening-client.ts";
+import { SteppingClock } from "../../../support/nodes/listening-cluster.ts";
+import type { HarnessOptions } from "../../../support/nodes/server-harness.ts";
+import { UsersCluster } from "../../../support/nodes/users-cluster.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 // Clients are at node 0, which leads the keys `a` and `b`. Node 1 leads `c`, and node 2 leads `d`.

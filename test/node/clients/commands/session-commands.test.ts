@@ -1,7 +1,7 @@
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { Harness } from "../../../support/server-harness.ts";
+import { Harness } from "../../../support/nodes/server-harness.ts";
 
 let harness: Harness;
 let redis: Redis;

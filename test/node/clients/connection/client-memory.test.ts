@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { ClientMemory, type MemoryHolder } from "../../../../node/clients/connection/client-memory.ts";
 import { replyLimit } from "../../../../node/resp/limits.ts";
-import { Harness, type HarnessOptions } from "../../../support/server-harness.ts";
+import { Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

@@ -9,10 +9,10 @@ import { REREAD_MS } from "../../../../node/base/files/followed-file.ts";
 import type { ClientServer } from "../../../../node/clients/client-server.ts";
 import type { ClientTlsOptions } from "../../../../node/clients/connection/client-tls.ts";
 import { GATE_MS, MAX_SURPLUS } from "../../../../node/clients/connection/tls-gate.ts";
-import { CertificateDirectory } from "../../../support/certificate-directory.ts";
-import { TestAuthority, type TestCertificate } from "../../../support/certificates.ts";
-import { command, Harness, RawClient } from "../../../support/server-harness.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { CertificateDirectory } from "../../../support/network/certificate-directory.ts";
+import { TestAuthority, type TestCertificate } from "../../../support/network/certificates.ts";
+import { command, Harness, RawClient } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const REQUIRED = "-ERR this port requires TLS: connect with rediss://, or with redis-cli --tls\r\n";

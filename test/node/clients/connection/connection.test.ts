@@ -2,7 +2,7 @@ import { connect } from "node:net";
 import { Redis } from "ioredis";
 import { afterEach, describe, expect, it } from "vitest";
 import { type Logger, silentLogger } from "../../../../node/base/log.ts";
-import { command, Harness, type HarnessOptions } from "../../../support/server-harness.ts";
+import { command, Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 let harness: Harness | undefined;

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
+import { command, Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { command, Harness, type HarnessOptions } from "../../../support/server-harness.ts";
 
 let harness: Harness | undefined;
 async function start(options: HarnessOptions = {}): Promise<Harness> {

@@ -3,11 +3,11 @@ import { type LogFields, type Logger, silentLogger } from "../../../../node/base
 import { ErrorHints } from "../../../../node/clients/dispatch/error-hints.ts";
 import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 import { ERRORS } from "../../../../node/resp/error-texts.ts";
+import { startRedis } from "../../../support/backup/import-bench.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { freePort } from "../../../support/free-port.ts";
-import { startRedis } from "../../../support/import-bench.ts";
-import { hasRedis } from "../../../support/redis-side-by-side.ts";
-import { command, Harness, type HarnessOptions } from "../../../support/server-harness.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { command, Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
+import { hasRedis } from "../../../support/redis/side-by-side.ts";
 
 function keepingLogger() {
   const lines: LogFields[] = [];

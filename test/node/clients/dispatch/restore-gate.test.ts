@@ -6,8 +6,8 @@ import { RESTORING } from "../../../../node/calls/replies/refusals.ts";
 import type { RelayRestoreStep } from "../../../../node/clients/dispatch/restore-gate.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import type { RestoreStep } from "../../../../node/meta/api/backup-api.ts";
-import { RespClient } from "../../../support/resp-client.ts";
-import { Harness } from "../../../support/server-harness.ts";
+import { RespClient } from "../../../support/clients/resp-client.ts";
+import { Harness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const LOADING = `-${RESTORING}\r\n`;

@@ -1,10 +1,10 @@
 import { connect } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { command, Harness, RawClient } from "../../../support/nodes/server-harness.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
-import { RedisServer } from "../../../support/redis-server.ts";
-import { hasRedis } from "../../../support/redis-side-by-side.ts";
-import { command, Harness, RawClient } from "../../../support/server-harness.ts";
+import { RedisServer } from "../../../support/redis/redis-server.ts";
+import { hasRedis } from "../../../support/redis/side-by-side.ts";
 
 const CHANNELS = ["", "a", "ab", "b\xff"];
 /** No channel matches two of them, since Redis gives such messages in no fixed order. */

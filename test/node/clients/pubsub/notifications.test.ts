@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { showEventClasses } from "../../../../node/meta/event-classes.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { LiveNode, type LiveNodeOptions } from "../../../support/live-node.ts";
-import { command, Harness, RawClient } from "../../../support/server-harness.ts";
+import { LiveNode, type LiveNodeOptions } from "../../../support/nodes/live-node.ts";
+import { command, Harness, RawClient } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const NAME = "notify-keyspace-events";

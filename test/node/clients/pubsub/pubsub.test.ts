@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { command, Harness, type HarnessOptions, type RawClient } from "../../../support/server-harness.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { command, Harness, type HarnessOptions, type RawClient } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 let harness: Harness;

@@ -2,8 +2,8 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { MAX_VISIT_BYTES, TOO_MANY_VISITS } from "../../../../node/clients/state/visits.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
-import type { ListeningClient } from "../../../support/listening-client.ts";
-import { ListeningCluster } from "../../../support/listening-cluster.ts";
+import type { ListeningClient } from "../../../support/clients/listening-client.ts";
+import { ListeningCluster } from "../../../support/nodes/listening-cluster.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TABLES = ["default", "orders", "open"];

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ListeningClient } from "../../../support/listening-client.ts";
-import { ListeningCluster } from "../../../support/listening-cluster.ts";
+import { ListeningClient } from "../../../support/clients/listening-client.ts";
+import { ListeningCluster } from "../../../support/nodes/listening-cluster.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
-import { RedisServer } from "../../../support/redis-server.ts";
-import { hasRedis } from "../../../support/redis-side-by-side.ts";
+import { RedisServer } from "../../../support/redis/redis-server.ts";
+import { hasRedis } from "../../../support/redis/side-by-side.ts";
 
 const OPTIONS = ["bcast", "BCAST", "optin", "optout", "noloop", "prefix a", "prefix ab", "prefix c", "redirect 0"];
 const KEYS = ["a", "ab", "b", "c", "d"];

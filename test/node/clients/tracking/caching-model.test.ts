@@ -7,10 +7,10 @@ import { afterEach, expect, it } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { Prng } from "../../../../node/base/prng.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import type { ListeningClient } from "../../../support/listening-client.ts";
-import { ListeningCluster } from "../../../support/listening-cluster.ts";
+import type { ListeningClient } from "../../../support/clients/listening-client.ts";
+import type { Decoded } from "../../../support/clients/reply-decoder.ts";
+import { ListeningCluster } from "../../../support/nodes/listening-cluster.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
-import type { Decoded } from "../../../support/reply-decoder.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const KEYS = [..."abcdefghijkl"];

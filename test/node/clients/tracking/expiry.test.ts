@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { ListeningClient } from "../../../support/listening-client.ts";
-import { LiveNode } from "../../../support/live-node.ts";
+import { ListeningClient } from "../../../support/clients/listening-client.ts";
+import { LiveNode } from "../../../support/nodes/live-node.ts";
 
 it("a key that expires is invalidated although nobody touches it, also for a writer with NOLOOP", async () => {
   const node = await LiveNode.start();

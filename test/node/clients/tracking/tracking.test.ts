@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { MAX_PREFIX_BYTES } from "../../../../node/clients/tracking/trackers.ts";
 import { DEFAULT_MAX_KEYS } from "../../../../node/clients/tracking/tracking.ts";
-import type { ListeningClient } from "../../../support/listening-client.ts";
-import { ListeningCluster, SteppingClock } from "../../../support/listening-cluster.ts";
-import type { HarnessOptions } from "../../../support/server-harness.ts";
+import type { ListeningClient } from "../../../support/clients/listening-client.ts";
+import { ListeningCluster, SteppingClock } from "../../../support/nodes/listening-cluster.ts";
+import type { HarnessOptions } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const ALL = ["invalidate", null];

@@ -1,8 +1,8 @@
 /** BITCOUNT and BITPOS in the steps of a long read, on the real engine. */
 
 import { expect, test } from "vitest";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { outcomeOf, runWhole, TestRun } from "../../../support/test-run.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { outcomeOf, runWhole, TestRun } from "../../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
 const ONES = 1_500_000;

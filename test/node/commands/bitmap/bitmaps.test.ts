@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { bitmapFamily } from "../../../support/random-commands/bitmaps.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
 import { hyperLogLogFamily } from "../../../support/random-commands/hyperloglogs.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
 
 const LAST_BIT = 2 ** 32 - 1;
 const MAX_BYTES = 2 ** 29;

@@ -1,14 +1,14 @@
 /** Bitmaps, HyperLogLogs and LCS on a live node with a small cache, byte by byte beside redis-server. */
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { LiveNode } from "../../../support/live-node.ts";
+import { LiveNode } from "../../../support/nodes/live-node.ts";
 import { budget, seeds } from "../../../support/random-budget.ts";
 import { bitmapFamily } from "../../../support/random-commands/bitmaps.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
 import { hyperLogLogFamily } from "../../../support/random-commands/hyperloglogs.ts";
 import { lcsFamily } from "../../../support/random-commands/lcs.ts";
-import { RedisServer, ReplySocket } from "../../../support/redis-server.ts";
-import { hasRedis } from "../../../support/redis-side-by-side.ts";
+import { RedisServer, ReplySocket } from "../../../support/redis/redis-server.ts";
+import { hasRedis } from "../../../support/redis/side-by-side.ts";
 
 type Line = readonly string[];
 

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { readyCommand } from "../../../../node/commands/blocking/ready.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 it("counts what a pop or a read would find, and refuses what a peer has malformed", () => {
   const runner = new CommandRunner([...dataCommands, readyCommand]);

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { hash32 } from "../../../../node/base/bytes/hash.ts";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 function makeRunner(members: readonly string[]): CommandRunner {
   const runner = new CommandRunner(setCommands);

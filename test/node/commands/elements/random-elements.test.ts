@@ -5,7 +5,7 @@ import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts
 import { InlineHash } from "../../../../node/datatypes/collections/hash-inline.ts";
 import { InlineSet } from "../../../../node/datatypes/collections/set-inline.ts";
 import { InlineZset } from "../../../../node/datatypes/zset/inline.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const MEMBERS = Array.from({ length: 100 }, (_, i) => `m${i}`);
 const DRAWS = 1000;

@@ -1,7 +1,9 @@
 import { connect } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { decodeReplies } from "../../../support/clients/reply-decoder.ts";
 import { hasMicromamba, MICROMAMBA_ADVICE } from "../../../support/conda.ts";
-import { LiveNode } from "../../../support/live-node.ts";
+import { LiveNode } from "../../../support/nodes/live-node.ts";
+import { command, RawClient } from "../../../support/nodes/server-harness.ts";
 import { canRun } from "../../../support/not-run.ts";
 import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
 import { bitmapFamily } from "../../../support/random-commands/bitmaps.ts";
@@ -16,11 +18,9 @@ import { sortFamily } from "../../../support/random-commands/sort.ts";
 import { sortedSetFamily } from "../../../support/random-commands/sorted-sets.ts";
 import { streamFamily } from "../../../support/random-commands/streams.ts";
 import { stringFamily } from "../../../support/random-commands/strings.ts";
-import { findRedisServer } from "../../../support/redis-releases.ts";
-import { RedisServer, ReplySocket } from "../../../support/redis-server.ts";
-import { hasRedis } from "../../../support/redis-side-by-side.ts";
-import { decodeReplies } from "../../../support/reply-decoder.ts";
-import { command, RawClient } from "../../../support/server-harness.ts";
+import { findRedisServer } from "../../../support/redis/redis-releases.ts";
+import { RedisServer, ReplySocket } from "../../../support/redis/redis-server.ts";
+import { hasRedis } from "../../../support/redis/side-by-side.ts";
 
 type Line = readonly string[];
 

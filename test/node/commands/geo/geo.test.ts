@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import { checkCollections } from "../../../support/collection-invariants.ts";
+import { checkCollections } from "../../../support/commands/collection-invariants.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
 import { geoFamily } from "../../../support/random-commands/geo.ts";
-import { expectSameAsRedis, hasRedis } from "../../../support/redis-side-by-side.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { callOf, elements, outcomeOf, runWhole } from "../../../support/test-run.ts";
+import { expectSameAsRedis, hasRedis } from "../../../support/redis/side-by-side.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { callOf, elements, outcomeOf, runWhole } from "../../../support/storage/test-run.ts";
 
 function start() {
   const runner = new CommandRunner(dataCommands, { check: checkCollections });

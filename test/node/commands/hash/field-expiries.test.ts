@@ -1,15 +1,15 @@
 /** The commands about field expiries beside Redis 7.4, Redis 8 and Valkey 9: replies, events and payloads. */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { hasNewerServers, NEWER_SERVERS, type NewerServer, startNewer } from "../../../support/field-servers.ts";
-import { startTable, type TestEnd } from "../../../support/import-bench.ts";
-import { LinkedNodes } from "../../../support/linked-nodes.ts";
-import { ListeningClient } from "../../../support/listening-client.ts";
+import { startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
+import { FAR_MS, numbered } from "../../../support/backup/rdb-data.ts";
+import { ListeningClient } from "../../../support/clients/listening-client.ts";
+import type { Decoded } from "../../../support/clients/reply-decoder.ts";
+import { LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
 import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
 import { drawFieldExpiryCommand } from "../../../support/random-commands/field-expiries.ts";
-import { FAR_MS, numbered } from "../../../support/rdb-data.ts";
-import type { Decoded } from "../../../support/reply-decoder.ts";
+import { hasNewerServers, NEWER_SERVERS, type NewerServer, startNewer } from "../../../support/redis/field-servers.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const SEED = seedOr(1);

@@ -3,13 +3,13 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
-import { HashModel, type ModelField } from "../../../support/hash-model.ts";
+import { type Decoded, decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { HashModel, type ModelField } from "../../../support/commands/hash-model.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
-import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { TABLE } from "../../../support/test-log.ts";
-import { type Parts, runWhole } from "../../../support/test-run.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
+import { type Parts, runWhole } from "../../../support/storage/test-run.ts";
 
 const KEYS = ["a", "b", "c"];
 const STEP_COUNT = 700;

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import { randomName, randomRange } from "../../../support/name-range-model.ts";
+import { decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { randomName, randomRange } from "../../../support/commands/name-range-model.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget, seedOr } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
-import { decodeReplies } from "../../../support/reply-decoder.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { elements, TestRun } from "../../../support/test-run.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { elements, TestRun } from "../../../support/storage/test-run.ts";
 
 const NAMES = { from: "HSCANX", forward: "PKHSCANRANGE", reverse: "PKHRSCANRANGE" };
 const NOT_INTEGER = "ERR value is not an integer or out of range";

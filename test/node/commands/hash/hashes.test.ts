@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hashCommands } from "../../../../node/commands/hash/hashes.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
-import { checkCollections } from "../../../support/collection-invariants.ts";
+import type { Decoded } from "../../../support/clients/reply-decoder.ts";
+import { checkCollections } from "../../../support/commands/collection-invariants.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget } from "../../../support/random-budget.ts";
-import type { Decoded } from "../../../support/reply-decoder.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
 
 const WRONG_TYPE = "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 

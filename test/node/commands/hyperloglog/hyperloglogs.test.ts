@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const HEADER = `HYLL\x01${"\x00".repeat(10)}\x80`;
 const CORRUPT = { error: "INVALIDOBJ Corrupted HLL object detected" };

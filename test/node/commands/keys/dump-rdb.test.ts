@@ -2,12 +2,12 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
-import { LiveNode } from "../../../support/live-node.ts";
+import { type Decoded, decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { type Ask, drawValue, readStream, readValue } from "../../../support/commands/random-values.ts";
+import { DAMAGED, EXAMPLES, STREAMS, seal } from "../../../support/commands/rdb-examples.ts";
+import { LiveNode } from "../../../support/nodes/live-node.ts";
 import { seeds } from "../../../support/random-budget.ts";
-import { type Ask, drawValue, readStream, readValue } from "../../../support/random-values.ts";
-import { DAMAGED, EXAMPLES, STREAMS, seal } from "../../../support/rdb-examples.ts";
-import { RedisServer, ReplySocket } from "../../../support/redis-server.ts";
-import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
+import { RedisServer, ReplySocket } from "../../../support/redis/redis-server.ts";
 
 const BAD_DATA = { error: "ERR Bad data format" };
 const BAD_FOOTER = { error: "ERR DUMP payload version or checksum are wrong" };

@@ -6,10 +6,10 @@ import { createSizeGuard, MAX_RESTORED_BYTES } from "../../../../node/commands/k
 import { levelTooLowText } from "../../../../node/meta/protocol-version.ts";
 import { commandLimit, replyLimit } from "../../../../node/resp/limits.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { LiveNode } from "../../../support/live-node.ts";
-import { packedRun, seal } from "../../../support/rdb-examples.ts";
-import { ReplySocket } from "../../../support/redis-server.ts";
-import { decodeReplies } from "../../../support/reply-decoder.ts";
+import { decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { packedRun, seal } from "../../../support/commands/rdb-examples.ts";
+import { LiveNode } from "../../../support/nodes/live-node.ts";
+import { ReplySocket } from "../../../support/redis/redis-server.ts";
 
 const FIRST_FORMAT = Buffer.from("016869000135d1c178", "hex").toString("latin1");
 const REDIS_FORMAT = seal("00 02 6869");

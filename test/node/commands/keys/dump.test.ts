@@ -6,7 +6,7 @@ import { setCommands } from "../../../../node/commands/set/sets.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
 import { encodeDump } from "../../../../node/datatypes/dump/dump-format.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 let run: CommandRunner;
 

@@ -3,7 +3,7 @@ import { hashCommands } from "../../../../node/commands/hash/hashes.ts";
 import { objectCommands } from "../../../../node/commands/keys/object.ts";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 let run: CommandRunner;
 

@@ -20,8 +20,8 @@ import type { DataCommand } from "../../../../node/commands/table/command.ts";
 import { lookups } from "../../../../node/datatypes/record.ts";
 import { RECORD_STRING } from "../../../../node/engine/format/record-format.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 const ALL: KeySearch = { low: "", high: END, isReverse: false, pattern: undefined, type: undefined };
 const name = fc.string({ unit: fc.constantFrom("a", "$", "\r", "\n", "\0", "\xff"), minLength: 1 });

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { keyCommands } from "../../../../node/commands/keys/keys.ts";
 import { typeName, typeNamed } from "../../../../node/commands/keys/type-name.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 let run: CommandRunner;
 

@@ -3,7 +3,7 @@ import { hashCommands } from "../../../../node/commands/hash/hashes.ts";
 import { memoryUsageCommands } from "../../../../node/commands/keys/memory.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const run = new CommandRunner([...stringCommands, ...hashCommands, ...sortedSetCommands, ...memoryUsageCommands]);
 const usage = (...rest: readonly string[]) => run.call("memory|usage", "USAGE", ...rest);

@@ -4,8 +4,8 @@ import { objectHelpCommands } from "../../../../node/clients/commands/object-hel
 import { keyCommands } from "../../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { decodeReplies } from "../../../support/reply-decoder.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 let run: CommandRunner;
 

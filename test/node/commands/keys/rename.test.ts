@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const LONG = "abcdefgh".repeat(4000);
 const OTHER = "z".repeat(30_000);

@@ -2,8 +2,8 @@ import fc from "fast-check";
 import { beforeEach, expect, test } from "vitest";
 import { keyCommands } from "../../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
 
 let run: CommandRunner;
 

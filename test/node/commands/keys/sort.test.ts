@@ -1,12 +1,12 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { replyLimit } from "../../../../node/resp/limits.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
 import { sortFamily } from "../../../support/random-commands/sort.ts";
-import { expectSameAsRedis, hasRedis } from "../../../support/redis-side-by-side.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { elements } from "../../../support/test-run.ts";
+import { expectSameAsRedis, hasRedis } from "../../../support/redis/side-by-side.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { elements } from "../../../support/storage/test-run.ts";
 
 const NOT_DOUBLE = { error: "ERR One or more scores can't be converted into double" };
 

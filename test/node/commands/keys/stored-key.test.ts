@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { inlineStringOf, openStoredKey, setCommandOf, treeBytesOf } from "../../../../node/commands/keys/stored-key.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 
 const KEY = Buffer.from("k");
 const NO_PAGES = { hashKey: { k0: 1, k1: 2 }, readPage: () => undefined };

@@ -8,12 +8,12 @@ import { listCommands } from "../../../../node/commands/list/lists.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { isRecordTree, recordPayloadStart } from "../../../../node/engine/format/record-format.ts";
 import { ListTree } from "../../../../node/engine/trees/list-tree.ts";
-import { ListModel } from "../../../support/list-model.ts";
-import type { MapTransaction } from "../../../support/map-transaction.ts";
+import type { Decoded } from "../../../support/clients/reply-decoder.ts";
+import { ListModel } from "../../../support/commands/list-model.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget } from "../../../support/random-budget.ts";
-import type { Decoded } from "../../../support/reply-decoder.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
-import { checkTree } from "../../../support/tree-invariants.ts";
+import type { MapTransaction } from "../../../support/storage/map-transaction.ts";
+import { checkTree } from "../../../support/storage/tree-invariants.ts";
 
 interface Step {
   readonly call: readonly (string | number)[];

@@ -4,8 +4,8 @@ import { keyCommands } from "../../../../node/commands/keys/keys.ts";
 import { ScanJoin } from "../../../../node/commands/multi-slot/scan-join.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { type Decoded, decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 function makeSlots(count: number): CommandRunner[] {
   return Array.from({ length: count }, () => new CommandRunner([...stringCommands, ...keyCommands]));

@@ -5,7 +5,7 @@ import { commandNamed } from "../../../../node/commands/registry.ts";
 import type { Transaction } from "../../../../node/engine/transaction.ts";
 import { TrialTransaction } from "../../../../node/engine/transactions/trial-transaction.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 function run(tx: Transaction, line: string) {
   const [argv, reply] = [Argv.of(...line.split(" ")), new ReplyWriter()];

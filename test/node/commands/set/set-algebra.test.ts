@@ -3,8 +3,8 @@ import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { setAlgebraCommands } from "../../../../node/commands/set/set-algebra.ts";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
 
 const member = fc.integer({ min: 0, max: 150 }).map((n) => `member:${n}`);
 const sets = fc.array(fc.array(member, { maxLength: 200, size: "max" }), { minLength: 1, maxLength: 12, size: "max" });

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from "vitest";
 import { replyLimit } from "../../../../node/resp/limits.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { elements, runWhole } from "../../../support/test-run.ts";
-import { TestShards } from "../../../support/test-shards.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { elements, runWhole } from "../../../support/storage/test-run.ts";
+import { TestShards } from "../../../support/storage/test-shards.ts";
 
 const MIB = 1024 * 1024;
 const { hasRoom } = replyLimit;

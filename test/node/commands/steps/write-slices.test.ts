@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { sliceWrite } from "../../../../node/commands/steps/write-slices.ts";
-import { callOf, elements, type Parts } from "../../../support/test-run.ts";
+import { callOf, elements, type Parts } from "../../../support/storage/test-run.ts";
 
 const LARGE = "v".repeat(600_000);
 const MANY = elements(2100, (i) => [i]);

@@ -4,7 +4,7 @@ import { Redis } from "ioredis";
 import { afterEach, describe, expect, it } from "vitest";
 import { type Clock, SystemClock } from "../../../../node/base/clock.ts";
 import { EmptyPolls, MAX_POLL_BYTES, UNLOGGED_MS } from "../../../../node/commands/stream/empty-polls.ts";
-import { LinkedNodes } from "../../../support/linked-nodes.ts";
+import { LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const START_MS = 1_800_000_000_000;

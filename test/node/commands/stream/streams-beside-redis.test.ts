@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { withoutLag } from "../../../differential/same-reply.ts";
+import { checkStreams, StreamRunner } from "../../../support/commands/stream-runner.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
 import { streamFamily } from "../../../support/random-commands/streams.ts";
-import { RedisServer } from "../../../support/redis-server.ts";
-import { hasRedis } from "../../../support/redis-side-by-side.ts";
-import { checkStreams, StreamRunner } from "../../../support/stream-runner.ts";
+import { RedisServer } from "../../../support/redis/redis-server.ts";
+import { hasRedis } from "../../../support/redis/side-by-side.ts";
 
 const ROUND_COMMANDS = 800;
 const CHECKED_EVERY = 50;

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
 import { generationRange, KIND_PAGE } from "../../../../node/engine/format/key-codec.ts";
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import { StreamRunner } from "../../../support/commands/stream-runner.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
 import { streamFamily } from "../../../support/random-commands/streams.ts";
-import { StreamRunner } from "../../../support/stream-runner.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { longText, outcomeOf, runWhole, TestRun } from "../../../support/test-run.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { longText, outcomeOf, runWhole, TestRun } from "../../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
 const KEYS = ["a", "b", "capped", "timed"];

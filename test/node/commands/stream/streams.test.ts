@@ -3,7 +3,7 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { BLOCK } from "../../../../node/commands/table/command.ts";
 import { findKeyPositions } from "../../../../node/commands/table/keys.ts";
 import { FREE_PAGE_NUMBERS } from "../../../../node/engine/trees/tree-pages.ts";
-import { checkStreams, StreamRunner } from "../../../support/stream-runner.ts";
+import { checkStreams, StreamRunner } from "../../../support/commands/stream-runner.ts";
 
 const MAX = "18446744073709551615";
 const hex = (bytes: Buffer | undefined) => bytes?.toString("hex");

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const TOO_LONG = { error: "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len" };
 

@@ -3,11 +3,11 @@
 import { expect, onTestFinished, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
-import { Harness } from "../../../support/server-harness.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { ONE_SLOT } from "../../../support/test-log.ts";
-import { callOf, longText } from "../../../support/test-run.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { Harness } from "../../../support/nodes/server-harness.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { ONE_SLOT } from "../../../support/storage/test-log.ts";
+import { callOf, longText } from "../../../support/storage/test-run.ts";
 
 const WRONG_TYPE = { error: expect.stringMatching(/^WRONGTYPE/) };
 const SYNTAX = { error: "ERR syntax error" };

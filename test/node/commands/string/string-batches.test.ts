@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 let run: CommandRunner;
 

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { accessAt } from "../../../../node/commands/table/keys.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const errorLike = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) });
 

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const NOT_INTEGER = { error: "ERR value is not an integer or out of range" };
 const OVERFLOW = { error: "ERR increment or decrement would overflow" };

@@ -2,8 +2,8 @@ import { beforeEach, expect, test } from "vitest";
 import { keyCommands } from "../../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { RECORD_HASH } from "../../../../node/engine/format/record-format.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
-import { testCommand } from "../../../support/test-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { testCommand } from "../../../support/commands/test-command.ts";
 
 const WRONG_TYPE = { error: "WRONGTYPE Operation against a key holding the wrong kind of value" };
 const SYNTAX = { error: "ERR syntax error" };

@@ -10,7 +10,6 @@ import { READ, READ_IN_GROUP } from "../../../../node/commands/table/key-access.
 import { findKeyPrefixes } from "../../../../node/commands/table/key-slots.ts";
 import { keyUses, oneKey } from "../../../../node/commands/table/keys.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { bitmapFamily } from "../../../support/random-commands/bitmaps.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
@@ -25,6 +24,7 @@ import { sortFamily } from "../../../support/random-commands/sort.ts";
 import { sortedSetFamily } from "../../../support/random-commands/sorted-sets.ts";
 import { streamFamily } from "../../../support/random-commands/streams.ts";
 import { stringFamily } from "../../../support/random-commands/strings.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 const FAMILIES = {
   bitmapFamily,

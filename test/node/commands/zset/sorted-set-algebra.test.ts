@@ -4,8 +4,8 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
 import { sortedSetAlgebraCommands } from "../../../../node/commands/zset/sorted-set-algebra.ts";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
 
 const AGGREGATES: Readonly<Record<string, (a: number, b: number) => number>> = {
   SUM: (a, b) => a + b,

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
-import { checkCollections } from "../../../support/collection-invariants.ts";
+import type { Decoded } from "../../../support/clients/reply-decoder.ts";
+import { checkCollections } from "../../../support/commands/collection-invariants.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget } from "../../../support/random-budget.ts";
-import type { Decoded } from "../../../support/reply-decoder.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
 
 type Model = Map<string, Map<string, number>>;
 type Step = (runner: CommandRunner, model: Model) => void;

@@ -5,7 +5,7 @@ import { BLOCK } from "../../../../node/commands/table/command.ts";
 import { sortedSetPopCommands } from "../../../../node/commands/zset/sorted-set-pops.ts";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 function makeRunner(): CommandRunner {
   return new CommandRunner([...sortedSetCommands, ...stringCommands]);

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const WRONG_TYPE = "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 

@@ -4,8 +4,8 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import type { Transaction } from "../../../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/engine-harness.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 
 const commands = new Map(dataCommands.map((command) => [command.name, command]));
 

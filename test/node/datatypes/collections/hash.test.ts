@@ -2,9 +2,9 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { Hash } from "../../../../node/datatypes/collections/hash.ts";
-import { checkCollections } from "../../../support/collection-invariants.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
+import { checkCollections } from "../../../support/commands/collection-invariants.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 const KEY = Argv.of("key");
 

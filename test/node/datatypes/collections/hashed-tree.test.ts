@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { hash32 } from "../../../../node/base/bytes/hash.ts";
 import { HashedTree } from "../../../../node/datatypes/collections/hashed-tree.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 const NO_VALUE = Buffer.alloc(0);
 

@@ -3,8 +3,8 @@ import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { finishSteps } from "../../../../node/base/steps.ts";
 import { List } from "../../../../node/datatypes/collections/list.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 const KEY = Argv.of("key");
 

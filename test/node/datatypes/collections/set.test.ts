@@ -3,9 +3,9 @@ import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { hash32 } from "../../../../node/base/bytes/hash.ts";
 import { RedisSet } from "../../../../node/datatypes/collections/set.ts";
-import { checkCollections } from "../../../support/collection-invariants.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
+import { checkCollections } from "../../../support/commands/collection-invariants.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 const KEY = Argv.of("key");
 

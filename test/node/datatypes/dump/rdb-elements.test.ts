@@ -4,8 +4,8 @@ import { finishSteps } from "../../../../node/base/steps.ts";
 import { COLLECTION_ENCODINGS, RdbElement } from "../../../../node/datatypes/dump/rdb-elements.ts";
 import { RdbReader, RefusedPayload } from "../../../../node/datatypes/dump/rdb-reader.ts";
 import { readRdbType } from "../../../../node/datatypes/dump/rdb-versions.ts";
+import { EXAMPLES } from "../../../support/commands/rdb-examples.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { EXAMPLES } from "../../../support/rdb-examples.ts";
 
 /** All that a walk of `body` gives, or its refusal, with `filler` in the bytes around it. */
 function walkWithin(body: Buffer, version: number, filler: number): string[] {

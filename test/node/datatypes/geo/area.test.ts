@@ -4,10 +4,10 @@ import { geoCommands } from "../../../../node/commands/geo/geo.ts";
 import { findCandidates, metersWithin } from "../../../../node/datatypes/geo/area.ts";
 import { pointOfScore } from "../../../../node/datatypes/geo/point.ts";
 import { Zset } from "../../../../node/datatypes/zset/zset.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget, seedOr } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
-import { CommandRunner } from "../../../support/run-command.ts";
-import { elements } from "../../../support/test-run.ts";
+import { elements } from "../../../support/storage/test-run.ts";
 
 const COUNT = 6000;
 

@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { placeElement } from "../../../../node/datatypes/hyperloglog/element-hash.ts";
 import { HyperLogLog } from "../../../../node/datatypes/hyperloglog/hyperloglog.ts";
 import { LiveRecord } from "../../../../node/datatypes/record.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 const FACTOR = 0xc6a4a7935bd1e995n;
 const SEED = 0xadc83b19n;

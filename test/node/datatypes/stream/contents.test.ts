@@ -8,10 +8,10 @@ import {
   writeStreamContents,
 } from "../../../../node/datatypes/stream/contents.ts";
 import { makeId } from "../../../../node/datatypes/stream/id.ts";
+import { checkStreams, StreamRunner } from "../../../support/commands/stream-runner.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
 import { streamFamily } from "../../../support/random-commands/streams.ts";
-import { checkStreams, StreamRunner } from "../../../support/stream-runner.ts";
 
 const bytes = (text: string) => Buffer.from(text);
 const id = (ms: number) => makeId(BigInt(ms), 0n);

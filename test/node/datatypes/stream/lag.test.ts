@@ -4,14 +4,14 @@ import { dirname } from "node:path";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { Stream } from "../../../../node/datatypes/stream/stream.ts";
+import { StreamRunner } from "../../../support/commands/stream-runner.ts";
 import { condaProgramPath, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "../../../support/conda.ts";
-import { LiveNode } from "../../../support/live-node.ts";
+import { LiveNode } from "../../../support/nodes/live-node.ts";
 import { canRun } from "../../../support/not-run.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
-import { RedisServer, ReplySocket } from "../../../support/redis-server.ts";
-import { hasRedis } from "../../../support/redis-side-by-side.ts";
-import { StreamRunner } from "../../../support/stream-runner.ts";
+import { RedisServer, ReplySocket } from "../../../support/redis/redis-server.ts";
+import { hasRedis } from "../../../support/redis/side-by-side.ts";
 
 const REDIS_8 = { name: "redis-server", version: "8.8.0" };
 const INSTALL_LIMIT_MS = 600_000;

@@ -1,9 +1,9 @@
 /** The deletion policies in streams of many pages, against a model. test/differential compares small streams with Redis 8. */
 
 import { expect, it } from "vitest";
+import { checkStreams, StreamRunner } from "../../../support/commands/stream-runner.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
-import { checkStreams, StreamRunner } from "../../../support/stream-runner.ts";
 
 const LENGTH = 600;
 const GROUPS = ["g", "h"];

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { StreamRunner } from "../../../support/stream-runner.ts";
+import { StreamRunner } from "../../../support/commands/stream-runner.ts";
 
 const EMPTY_ATTEMPTS = ["XREADGROUP GROUP g a STREAMS s >", "XCLAIM s g b 0 9", "XAUTOCLAIM s g c 0 -"];
 

@@ -5,9 +5,9 @@ import { LiveRecord } from "../../../../node/datatypes/record.ts";
 import { BitCombination } from "../../../../node/datatypes/string/bit-combination.ts";
 import { copyFromString, overwriteString, stringSize } from "../../../../node/datatypes/string/string.ts";
 import { ByteTree } from "../../../../node/engine/trees/byte-tree.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { checkTree } from "../../../support/tree-invariants.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
+import { checkTree } from "../../../support/storage/tree-invariants.ts";
 
 const OPERATORS = {
   and: (a: number, b: number) => a & b,

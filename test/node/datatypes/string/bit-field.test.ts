@@ -4,7 +4,7 @@ import { fieldEndBytes, readField, writeField } from "../../../../node/datatypes
 import { StringEditor } from "../../../../node/datatypes/string/editor.ts";
 import { copyFromString, writeString } from "../../../../node/datatypes/string/string.ts";
 import { CHUNK_MAX_BYTES } from "../../../../node/engine/trees/page.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 const KEY = Buffer.from("k");
 const BEFORE = "10100101";

@@ -6,8 +6,8 @@ import {
   overwriteLongString,
   visitLongString,
 } from "../../../../node/datatypes/string/long-string.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 function read(tx: MapTransaction, descriptor: Buffer, from: number, to: number): Buffer {
   return tx.runToEnd(() => {

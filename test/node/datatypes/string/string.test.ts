@@ -12,8 +12,8 @@ import {
   visitString,
   writeString,
 } from "../../../../node/datatypes/string/string.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 const keys = Argv.of("k", "other");
 const record = new LiveRecord();

@@ -12,8 +12,8 @@ import {
 } from "../../../../node/datatypes/zset/member-merge.ts";
 import { MemberStream } from "../../../../node/datatypes/zset/member-stream.ts";
 import { Zset } from "../../../../node/datatypes/zset/zset.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 /** A source: members and their scores; those of a set all score 1. */
 interface Source {

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { ScoreTree } from "../../../../node/datatypes/zset/score-tree.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 const NEXT_AFTER_1 = 1 + Number.EPSILON;
 const NAME = Buffer.from("a");

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
 import { EvictedFilter } from "../../../../node/engine/cache/evicted-filter.ts";
 import { readText, writeText } from "../../../contract/transaction.contract.ts";
-import { EngineHarness } from "../../../support/engine-harness.ts";
+import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 const KEYS = Array.from({ length: 2000 }, (_, i) => `key ${i}`);
 const textOf = (key: string) => key.padEnd(500);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
 import { readText, writeText } from "../../../contract/transaction.contract.ts";
-import { EngineHarness } from "../../../support/engine-harness.ts";
+import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 const CACHE_BYTES = 2 * 1024 * 1024;
 

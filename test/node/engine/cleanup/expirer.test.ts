@@ -8,8 +8,8 @@ import {
 } from "../../../../node/engine/format/record-format.ts";
 import type { Transaction } from "../../../../node/engine/transaction.ts";
 import { readText, scanAll } from "../../../contract/transaction.contract.ts";
-import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../../support/engine-harness.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 
 interface Expiring {
   readonly expireAtMs: number;

@@ -3,7 +3,7 @@ import { OperatingError } from "../../../../node/base/errors.ts";
 import { generationRange, pageKey } from "../../../../node/engine/format/key-codec.ts";
 import type { Transaction } from "../../../../node/engine/transaction.ts";
 import { writeText } from "../../../contract/transaction.contract.ts";
-import { EngineHarness, SLOT } from "../../../support/engine-harness.ts";
+import { EngineHarness, SLOT } from "../../../support/storage/engine-harness.ts";
 
 const EVERYTHING = { gte: Buffer.alloc(1), lt: Buffer.alloc(9, 0xff) };
 

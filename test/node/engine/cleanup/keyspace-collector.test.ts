@@ -6,8 +6,8 @@ import { DatabaseMap } from "../../../../node/engine/format/database-map.ts";
 import { generationRange } from "../../../../node/engine/format/key-codec.ts";
 import { INTERNAL_DATABASE } from "../../../../node/meta/tables/databases.ts";
 import { readText, scanAll, writeText } from "../../../contract/transaction.contract.ts";
-import { EngineCommands } from "../../../support/engine-commands.ts";
-import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/engine-harness.ts";
+import { EngineCommands } from "../../../support/commands/engine-commands.ts";
+import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 
 /** Strings with and without an expiry, and trees. */
 async function fill(harness: EngineHarness, database: number, count = 100): Promise<void> {

@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { DeadBytes } from "../../../../node/engine/cleanup/dead-bytes.ts";
-import { EngineCommands } from "../../../support/engine-commands.ts";
-import { EngineHarness } from "../../../support/engine-harness.ts";
+import { EngineCommands } from "../../../support/commands/engine-commands.ts";
 import { seeds } from "../../../support/random-budget.ts";
+import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 const engine = { cacheBytes: 128 * 1024 };
 const NEVER = new AbortController().signal;

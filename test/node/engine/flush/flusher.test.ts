@@ -3,7 +3,7 @@ import { OperatingError } from "../../../../node/base/errors.ts";
 import type { SlotSpace } from "../../../../node/engine/slot-space.ts";
 import { MemoryStore } from "../../../../node/engine/store/memory-store.ts";
 import { readText, writeText } from "../../../contract/transaction.contract.ts";
-import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/engine-harness.ts";
+import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/storage/engine-harness.ts";
 
 const TICK_MS = 100;
 const AGE_TICKS = 5;

@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { TABLE } from "../../../support/test-log.ts";
-import { longText, TestRun } from "../../../support/test-run.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
+import { longText, TestRun } from "../../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
 const start = (disk = new TestDisk()) => new TestDataPlane(disk, { cacheBytes: 256 * MIB, segmentBytes: MIB }).lead(1);

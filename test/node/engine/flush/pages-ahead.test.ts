@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 
 const MIB = 1024 * 1024;
 const TEXT = Array.from({ length: 7000 }, (_, i) => `${i}`.padEnd(1024, "t")).join("");

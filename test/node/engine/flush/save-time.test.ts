@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { writeText } from "../../../contract/transaction.contract.ts";
-import { EngineHarness } from "../../../support/engine-harness.ts";
+import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 const TICK_MS = 100;
 const OPTIONS = { engine: { tickMs: TICK_MS, ageTicks: 5 } };

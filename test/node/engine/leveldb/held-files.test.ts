@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { HeldFiles } from "../../../../node/engine/leveldb/held-files.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { canRun } from "../../../support/not-run.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const DESCRIPTORS = "/proc/self/fd";

@@ -6,7 +6,7 @@ import { ClassicLevel } from "classic-level";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { LevelStore } from "../../../../node/engine/leveldb/leveldb-store.ts";
 import { describeStore } from "../../../contract/store.contract.ts";
-import { canMount, SmallDisk } from "../../../support/small-disk.ts";
+import { canMount, SmallDisk } from "../../../support/limits/small-disk.ts";
 
 const options = { writeBufferBytes: 1 << 20, blockCacheBytes: 1 << 20 };
 let root: string;

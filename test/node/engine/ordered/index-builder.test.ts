@@ -4,8 +4,8 @@ import { OperatingError } from "../../../../node/base/errors.ts";
 import { indexStateKey, wholeIndexRange } from "../../../../node/engine/format/key-codec.ts";
 import { TURN } from "../../../../node/engine/ordered/index-builder.ts";
 import { deleteText, scanInOrder, writeText } from "../../../contract/transaction.contract.ts";
-import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/engine-harness.ts";
-import { checkStoredIndex } from "../../../support/stored-index.ts";
+import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/storage/engine-harness.ts";
+import { checkStoredIndex } from "../../../support/storage/stored-index.ts";
 
 async function openWith(count: number, options: EngineHarnessOptions = {}): Promise<EngineHarness> {
   const harness = await EngineHarness.open(options);

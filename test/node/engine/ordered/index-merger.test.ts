@@ -6,9 +6,9 @@ import { Prng } from "../../../../node/base/prng.ts";
 import { MERGE_TURN } from "../../../../node/engine/ordered/index-merger.ts";
 import { BLOCK } from "../../../../node/engine/ordered/run-format.ts";
 import { ALL_KEYS, deleteText, scanInOrder, writeText } from "../../../contract/transaction.contract.ts";
-import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/engine-harness.ts";
 import { seeds } from "../../../support/random-budget.ts";
-import { checkStoredIndex } from "../../../support/stored-index.ts";
+import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/storage/engine-harness.ts";
+import { checkStoredIndex } from "../../../support/storage/stored-index.ts";
 
 const nameOf = (i: number) => `k${`${i}`.padStart(5, "0")}`;
 const names = (from: number, count: number) => Array.from({ length: count }, (_, i) => nameOf(from + i));

@@ -11,10 +11,10 @@ import { BLOCK } from "../../../../node/engine/ordered/run-format.ts";
 import { MemoryStore } from "../../../../node/engine/store/memory-store.ts";
 import type { RangeRead } from "../../../../node/engine/store/store.ts";
 import { operation } from "../../../contract/transaction.contract.ts";
-import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../../support/engine-harness.ts";
-import { type Event, event, expectFullOrClosed, Scenario } from "../../../support/engine-scenario.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { checkStoredIndex } from "../../../support/stored-index.ts";
+import { EngineHarness, SLOT, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
+import { type Event, event, expectFullOrClosed, Scenario } from "../../../support/storage/engine-scenario.ts";
+import { checkStoredIndex } from "../../../support/storage/stored-index.ts";
 
 const OPTIONS = { engine: { cacheBytes: TINY_CACHE_BYTES } };
 const INDEX_EVENTS = [

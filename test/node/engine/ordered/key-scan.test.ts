@@ -3,7 +3,7 @@ import {
   describeTransaction,
   type TransactionHarness,
 } from "../../../contract/transaction.contract.ts";
-import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/engine-harness.ts";
+import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 
 /** An indexed slot that is flushed after every `period` transactions. */
 async function flushing(period: number): Promise<TransactionHarness> {

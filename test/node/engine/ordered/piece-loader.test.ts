@@ -6,7 +6,7 @@ import type { KeySpan } from "../../../../node/engine/format/key-span.ts";
 import type { SlotSpace } from "../../../../node/engine/slot-space.ts";
 import { MISS } from "../../../../node/engine/transaction.ts";
 import { ALL_KEYS, deleteText, scanInOrder, writeText } from "../../../contract/transaction.contract.ts";
-import { EngineHarness, SLOT } from "../../../support/engine-harness.ts";
+import { EngineHarness, SLOT } from "../../../support/storage/engine-harness.ts";
 
 const names = (count: number) => Array.from({ length: count }, (_, i) => `k${`${i}`.padStart(5, "0")}`);
 

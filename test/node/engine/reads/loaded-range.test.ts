@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { recordKey } from "../../../../node/engine/format/key-codec.ts";
 import { HASHES, type LoadedRange, LoadedRanges, rangePiece } from "../../../../node/engine/reads/loaded-range.ts";
 import { RecordPack } from "../../../../node/engine/reads/record-pack.ts";
-import { EngineHarness, SLOT } from "../../../support/engine-harness.ts";
+import { EngineHarness, SLOT } from "../../../support/storage/engine-harness.ts";
 
 const { engine } = await EngineHarness.open();
 const space = engine.openSlot(SLOT, 1);

@@ -8,7 +8,7 @@ import { Slab } from "../../../../node/engine/cache/slab.ts";
 import { engineOptions } from "../../../../node/engine/engine-options.ts";
 import { ReadPath } from "../../../../node/engine/reads/read-path.ts";
 import { scanAll, writeText } from "../../../contract/transaction.contract.ts";
-import { EngineHarness } from "../../../support/engine-harness.ts";
+import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 function readPathOver({ store, clock }: EngineHarness): { reads: ReadPath; dirty: DirtyTracker } {
   const slab = new Slab(64 * 1024);

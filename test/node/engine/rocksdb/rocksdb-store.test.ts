@@ -6,8 +6,8 @@ import { afterAll, expect, onTestFinished, test } from "vitest";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
 import { ALL_KEYS } from "../../../../node/storage/conversion.ts";
 import { describeStore } from "../../../contract/store.contract.ts";
-import { filesIn, flipBit, putAll, SMALL_TUNING } from "../../../support/disk-stores.ts";
-import { canMount, SmallDisk } from "../../../support/small-disk.ts";
+import { canMount, SmallDisk } from "../../../support/limits/small-disk.ts";
+import { filesIn, flipBit, putAll, SMALL_TUNING } from "../../../support/storage/disk-stores.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const root = mkdtempSync(join(tmpdir(), "pika-rocks-"));

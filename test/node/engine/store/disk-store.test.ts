@@ -9,8 +9,8 @@ import { Prng } from "../../../../node/base/prng.ts";
 import { isStoreDamage } from "../../../../node/engine/store/store.ts";
 import { STORAGE_ENGINES, type StorageEngine } from "../../../../node/meta/storage-engine.ts";
 import { ALL_KEYS } from "../../../../node/storage/conversion.ts";
-import { checkStore, createDiskStore, filesIn, flipBit, putAll } from "../../../support/disk-stores.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { checkStore, createDiskStore, filesIn, flipBit, putAll } from "../../../support/storage/disk-stores.ts";
 
 const root = mkdtempSync(join(tmpdir(), "pika-damage-"));
 let count = 0;

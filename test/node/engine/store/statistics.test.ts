@@ -10,8 +10,8 @@ import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
 import { parseStatistics } from "../../../../node/engine/rocksdb/statistics-text.ts";
 import { NO_STATISTICS } from "../../../../node/engine/store/statistics.ts";
 import { STORAGE_ENGINES } from "../../../../node/meta/storage-engine.ts";
-import { SMALL_TUNING } from "../../../support/disk-stores.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { SMALL_TUNING } from "../../../support/storage/disk-stores.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 function newDirectory(): string {

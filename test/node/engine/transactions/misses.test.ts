@@ -4,7 +4,7 @@ import type { ReadPath } from "../../../../node/engine/reads/read-path.ts";
 import { RecordPack } from "../../../../node/engine/reads/record-pack.ts";
 import { MISS } from "../../../../node/engine/transaction.ts";
 import { Misses } from "../../../../node/engine/transactions/misses.ts";
-import { EngineHarness } from "../../../support/engine-harness.ts";
+import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 /** Reads that are only written down. */
 function record(): { misses: Misses; loads: unknown[]; ranges: LoadedRanges } {

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { Slab } from "../../../../node/engine/cache/slab.ts";
 import { View } from "../../../../node/engine/transaction.ts";
 import { describeTransaction, readText, writeText } from "../../../contract/transaction.contract.ts";
-import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/engine-harness.ts";
+import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 
 describeTransaction("OverlayTransaction, all cached,", () => EngineHarness.open());
 

@@ -8,8 +8,8 @@ import { ListTree } from "../../../../node/engine/trees/list-tree.ts";
 import { HEADER_BYTES } from "../../../../node/engine/trees/page.ts";
 import { DESCRIPTOR_BYTES } from "../../../../node/engine/trees/tree-pages.ts";
 import { applyOperation, compareWithModel, operation, SlotModel } from "../../../contract/transaction.contract.ts";
-import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/engine-harness.ts";
 import { budget } from "../../../support/random-budget.ts";
+import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 
 /** An engine whose log can refuse a flush, and that holds what it has frozen until it is told to flush. */
 async function openHolding(): Promise<{ harness: EngineHarness; log: { refuses: boolean } }> {

@@ -3,7 +3,7 @@ import { finishSteps } from "../../../../node/base/steps.ts";
 import { BytePieces } from "../../../../node/engine/trees/byte-pieces.ts";
 import { ByteTree } from "../../../../node/engine/trees/byte-tree.ts";
 import { DESCRIPTOR_BYTES } from "../../../../node/engine/trees/tree-pages.ts";
-import { MapTransaction } from "../../../support/map-transaction.ts";
+import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 test("pieces of a tree with two levels of inner pages are listed without its chunks, and load as its bytes", () => {
   const tx = new MapTransaction();

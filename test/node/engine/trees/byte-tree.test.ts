@@ -5,10 +5,10 @@ import { describe, expect, test } from "vitest";
 import { finishSteps } from "../../../../node/base/steps.ts";
 import { ByteTree } from "../../../../node/engine/trees/byte-tree.ts";
 import { DESCRIPTOR_BYTES } from "../../../../node/engine/trees/tree-pages.ts";
-import { EngineHarness } from "../../../support/engine-harness.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { StoredTree } from "../../../support/stored-tree.ts";
-import { checkTree } from "../../../support/tree-invariants.ts";
+import { EngineHarness } from "../../../support/storage/engine-harness.ts";
+import { StoredTree } from "../../../support/storage/stored-tree.ts";
+import { checkTree } from "../../../support/storage/tree-invariants.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 type Step =

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { TreeCursor } from "../../../../node/engine/trees/cursor.ts";
 import { ListTree } from "../../../../node/engine/trees/list-tree.ts";
 import { DESCRIPTOR_BYTES } from "../../../../node/engine/trees/tree-pages.ts";
-import { EngineHarness } from "../../../support/engine-harness.ts";
+import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 test.each([
   // Of more than 250 pages.

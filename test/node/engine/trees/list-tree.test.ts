@@ -5,8 +5,8 @@ import { View } from "../../../../node/engine/transaction.ts";
 import { TreeCursor } from "../../../../node/engine/trees/cursor.ts";
 import { ListTree } from "../../../../node/engine/trees/list-tree.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { StoredTree } from "../../../support/stored-tree.ts";
-import { checkTree } from "../../../support/tree-invariants.ts";
+import { StoredTree } from "../../../support/storage/stored-tree.ts";
+import { checkTree } from "../../../support/storage/tree-invariants.ts";
 
 type Stored = StoredTree<ListTree>;
 

@@ -4,7 +4,7 @@ import { CommandCounts, rowOfKind } from "../../../../node/calls/command-counts.
 import { TrafficMeter } from "../../../../node/member/insight/traffic-meter.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { TrafficSum } from "../../../../operator/manager/insight/core/traffic.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 test("reports what came since the last question, and nothing from before a long pause", async () => {
   const clock = new VirtualClock();

@@ -6,9 +6,9 @@ import { VerifyAgent } from "../../../../node/member/verify/verify-agent.ts";
 import type { VerifyResultRequest, VerifyState, VerifyStep } from "../../../../node/meta/api/verify-api.ts";
 import type { NodeId, ReplicaId } from "../../../../node/meta/ids.ts";
 import { VerifyRelay } from "../../../../operator/manager/tables/verify-relay.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { TABLE } from "../../../support/test-log.ts";
-import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
+import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 
 const NODE = "1".repeat(32) as NodeId;
 

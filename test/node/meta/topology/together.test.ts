@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { isTogether } from "../../../../node/meta/topology/together.ts";
 import type { Topology } from "../../../../node/meta/topology/topology.ts";
-import { TABLE } from "../../../support/test-log.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 
 /** Each slot is the letters of its nodes. A capital one is a learner. */
 function topologyOf(slots: string[], leaders: string | undefined, featureLevel: number) {

@@ -4,8 +4,8 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { REPLICA_SETTLED } from "../../../../node/meta/api/manager-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { type LinkedNode, LinkedNodes } from "../../../support/linked-nodes.ts";
-import { ListeningClient } from "../../../support/listening-client.ts";
+import { ListeningClient } from "../../../support/clients/listening-client.ts";
+import { type LinkedNode, LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 let nodes: LinkedNodes;

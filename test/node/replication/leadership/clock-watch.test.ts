@@ -6,8 +6,8 @@ import { isOutvoted } from "../../../../node/meta/reports/clock-report.ts";
 import { refineSkew } from "../../../../node/replication/core/clock-median.ts";
 import { ClockWatch } from "../../../../node/replication/leadership/clock-watch.ts";
 import { NodeTime } from "../../../../node/shard/time/node-time.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const START_MS = 1_700_000_000_000;
 const AHEAD_MS = 600_000;

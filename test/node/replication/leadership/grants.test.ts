@@ -9,8 +9,8 @@ import { ClockWatch } from "../../../../node/replication/leadership/clock-watch.
 import { GrantAsker } from "../../../../node/replication/leadership/grant-asker.ts";
 import { Granter } from "../../../../node/replication/leadership/granter.ts";
 import { Lease } from "../../../../node/shard/replica/lease.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { nodeIdOf, topologyNode } from "../../../support/topology-arbitrary.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const SELF = nodeIdOf(0);
 

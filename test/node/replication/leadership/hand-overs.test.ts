@@ -5,11 +5,11 @@ import { replicaId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
 import type { Channel } from "../../../../node/replication/channel.ts";
 import { Replication } from "../../../../node/replication/replication.ts";
-import { ABSENT_MANAGER } from "../../../support/absent-manager.ts";
-import { ReplicaMachine } from "../../../support/replica-machine.ts";
-import { TABLE } from "../../../support/test-log.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { ABSENT_MANAGER } from "../../../support/nodes/absent-manager.ts";
+import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const replicas = [1, 2].map((number) => ({ id: replicaId(number), node: nodeIdOf(number) }));
 const MARKED = { successor: replicaId(2) };

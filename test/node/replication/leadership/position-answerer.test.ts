@@ -7,10 +7,10 @@ import { ReplicationFollower } from "../../../../node/replication/streams/follow
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../../node/wire/messages.ts";
 import type { AskedSlot, PositionsAnswer } from "../../../../node/wire/replication/positions.ts";
-import { topologyOf } from "../../../support/peer-node.ts";
-import { makeEntries, ReplicaMachine } from "../../../support/replica-machine.ts";
+import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { topologyOf } from "../../../support/replication/peer-node.ts";
+import { makeEntries, ReplicaMachine } from "../../../support/replication/replica-machine.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
-import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TABLE = tableId(1);

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import { IntactReplicas, type IntactReplicasDeps } from "../../../../node/replication/replicas/intact-replicas.ts";
-import { ReplicaMachine } from "../../../support/replica-machine.ts";
-import { TABLE } from "../../../support/test-log.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 
 interface Table {
   readonly minInSyncReplicas?: number;

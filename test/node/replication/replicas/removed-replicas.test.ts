@@ -5,10 +5,10 @@ import { replicaId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
 import type { AskedHistory } from "../../../../node/replication/replicas/histories.ts";
 import { RemovedReplicas } from "../../../../node/replication/replicas/removed-replicas.ts";
-import { ReplicaMachine } from "../../../support/replica-machine.ts";
-import { TABLE } from "../../../support/test-log.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const OTHER = { id: replicaId(2), node: nodeIdOf(2) };
 const NEW_HERE = { id: replicaId(3), node: nodeIdOf(1) };

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { replicaId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
-import { SimulatedCluster, TABLE } from "../../../support/replication-cluster.ts";
+import { SimulatedCluster, TABLE } from "../../../support/replication/replication-cluster.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 /** The last node has been told to drop its replica of slot 0, and its disk stands still. */

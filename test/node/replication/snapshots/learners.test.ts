@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { CopyProgress, CopyTotals } from "../../../../node/replication/core/copy-progress.ts";
 import { shareOfBandwidth } from "../../../../node/replication/core/learners.ts";
-import { LearnerCluster, MIB, TARGET } from "../../../support/learner-cluster.ts";
+import { LearnerCluster, MIB, TARGET } from "../../../support/replication/learner-cluster.ts";
 
 /** The learner has the slot's first entry, so it goes on by the log, which is kept while it is away. */
 async function addBegunLearner(cluster: LearnerCluster, slot: number): Promise<void> {

@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import { generationRange, incomingGenerationRange } from "../../../../node/engine/format/key-codec.ts";
-import { LearnerCluster, MIB, TARGET } from "../../../support/learner-cluster.ts";
 import { seeds } from "../../../support/random-budget.ts";
-import type { Crash } from "../../../support/replica-machine.ts";
+import { LearnerCluster, MIB, TARGET } from "../../../support/replication/learner-cluster.ts";
+import type { Crash } from "../../../support/replication/replica-machine.ts";
 
 const leaderOf = (cluster: LearnerCluster) => cluster.assignments[0]?.leader ?? 0;
 

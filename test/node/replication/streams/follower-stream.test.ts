@@ -8,10 +8,10 @@ import { FollowerStream } from "../../../../node/replication/streams/follower-st
 import { GroupGate } from "../../../../node/replication/streams/group-gate.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../../node/wire/messages.ts";
-import { makeEntries, ReplicaMachine } from "../../../support/replica-machine.ts";
-import { appendSet, TestLog } from "../../../support/test-log.ts";
+import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { makeEntries, ReplicaMachine } from "../../../support/replication/replica-machine.ts";
+import { appendSet, TestLog } from "../../../support/storage/test-log.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
-import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TERM = 2;

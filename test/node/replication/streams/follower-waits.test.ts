@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { type FollowerProgressSource, waitForFollowers } from "../../../../node/replication/streams/follower-waits.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const TABLE = tableId(1);
 

@@ -9,10 +9,10 @@ import { hashLayout } from "../../../../node/meta/slot.ts";
 import { ReplicationFollower } from "../../../../node/replication/streams/follower.ts";
 import type { FollowerStream } from "../../../../node/replication/streams/follower-stream.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { ReplicaMachine } from "../../../support/replica-machine.ts";
-import { TABLE } from "../../../support/test-log.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TERM = 2;

@@ -8,9 +8,9 @@ import { FollowerTrack } from "../../../../node/replication/core/follower-track.
 import { Gate } from "../../../../node/replication/gate.ts";
 import { ReplicationLeader } from "../../../../node/replication/streams/leader.ts";
 import { LeaderStream } from "../../../../node/replication/streams/leader-stream.ts";
-import { ReplicaMachine } from "../../../support/replica-machine.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const TABLE = tableId(1);
 

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { waitForSyncs } from "../../../../node/replication/streams/sync-waits.ts";
-import { SimulatedCluster, TABLE } from "../../../support/replication-cluster.ts";
+import { SimulatedCluster, TABLE } from "../../../support/replication/replication-cluster.ts";
 
 /** Node 0 leads slot 0, and both followers have its five entries. Nobody has synced them. */
 async function start() {

@@ -6,8 +6,8 @@ import { LARGE_ENTRY_BYTES } from "../../../../node/binlog/entry.ts";
 import type { MarkedKeys, WatchMark } from "../../../../node/meta/watch-mark.ts";
 import { CLOCK_SKEW_MS, MAX_SCAN_BYTES } from "../../../../node/shard/changes/watch-marks.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
-import { REPLICA } from "../../../support/test-log.ts";
-import { TestShards } from "../../../support/test-shards.ts";
+import { REPLICA } from "../../../support/storage/test-log.ts";
+import { TestShards } from "../../../support/storage/test-shards.ts";
 
 async function lead(...lines: readonly string[]): Promise<TestShards> {
   const node = await new TestShards().leadAll();

@@ -8,8 +8,8 @@ import { MemoryStore } from "../../../../node/engine/store/memory-store.ts";
 import { cutIntoRanges, describeRange } from "../../../../node/shard/copies/copy-ranges.ts";
 import { IncomingCopy } from "../../../../node/shard/copies/incoming-copy.ts";
 import type { SnapshotEntry } from "../../../../node/wire/replication/snapshot.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const GENERATION = 5;
 

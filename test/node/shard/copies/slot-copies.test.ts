@@ -3,8 +3,8 @@ import { sha256 } from "../../../../node/base/auth/mac.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { generationRange, incomingGenerationRange, KIND_PAGE } from "../../../../node/engine/format/key-codec.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { TABLE } from "../../../support/test-log.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 
 async function fill(node: TestDataPlane, from = 0): Promise<void> {
   for (let i = from; i < from + 40; i++) {

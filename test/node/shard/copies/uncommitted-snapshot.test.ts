@@ -1,7 +1,7 @@
 /** The snapshot of a consistent slot whose last entry only the receiver can commit. */
 
 import { expect, test } from "vitest";
-import { ReplicaMachine } from "../../../support/replica-machine.ts";
+import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
 
 test("a snapshot waits for no commit where the database has more than its receiver", async () => {
   const machine = await ReplicaMachine.withReplicas(1);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { DiskRoom } from "../../../../node/shard/disk/room.ts";
-import { MemoryFileSystem } from "../../../support/memory-file-system.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { MemoryFileSystem } from "../../../support/storage/memory-file-system.ts";
 
 const GB = 1e9;
 

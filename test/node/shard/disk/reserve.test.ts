@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { DiskReserve, openWithReserve } from "../../../../node/shard/disk/reserve.ts";
-import { MemoryFileSystem } from "../../../support/memory-file-system.ts";
+import { MemoryFileSystem } from "../../../support/storage/memory-file-system.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { silentLogger as logger } from "../../../../node/base/log.ts";
 import { DiskRoom } from "../../../../node/shard/disk/room.ts";
-import { MemoryFileSystem } from "../../../support/memory-file-system.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { MemoryFileSystem } from "../../../support/storage/memory-file-system.ts";
 
 test("refuses below the watermark, and takes writes again above it", () => {
   const files = new MemoryFileSystem();

@@ -1,7 +1,7 @@
 /** A copy never takes the disk of its source below the watermark. */
 
 import { expect, test, vi } from "vitest";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 
 const MIB = 1024 * 1024;
 const WATERMARK_MIB = 512;

@@ -3,8 +3,8 @@ import { Prng } from "../../../../node/base/prng.ts";
 import { generationRange, KIND_PAGE } from "../../../../node/engine/format/key-codec.ts";
 import { hashSlot } from "../../../../node/shard/hash/slot-hash.ts";
 import { seeds } from "../../../support/random-budget.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { TABLE } from "../../../support/test-log.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 
 type Words = readonly (string | number)[];
 

@@ -2,8 +2,8 @@ import { expect, test, vi } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { elements, longText, outcomeOf, type Parts, runWhole, TestRun } from "../../../support/test-run.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { elements, longText, outcomeOf, type Parts, runWhole, TestRun } from "../../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
 const COUNT = 5000;

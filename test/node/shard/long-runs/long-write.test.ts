@@ -4,9 +4,9 @@ import { nextTurn } from "../../../../node/base/clock.ts";
 import { Prng } from "../../../../node/base/prng.ts";
 import { ReadPath } from "../../../../node/engine/reads/read-path.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { TABLE } from "../../../support/test-log.ts";
-import { elements, longText, outcomeOf, type Parts, runWhole, TestRun } from "../../../support/test-run.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
+import { elements, longText, outcomeOf, type Parts, runWhole, TestRun } from "../../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
 const TEXT = longText(1_200_000);

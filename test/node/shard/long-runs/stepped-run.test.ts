@@ -8,9 +8,9 @@ import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { SteppedReplay } from "../../../../node/shard/replay/stepped-replay.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { TABLE } from "../../../support/test-log.ts";
-import { callOf, elements, longText, outcomeOf, type Parts, TestRun } from "../../../support/test-run.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
+import { callOf, elements, longText, outcomeOf, type Parts, TestRun } from "../../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
 const COUNT = 4500;

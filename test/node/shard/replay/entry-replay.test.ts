@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
-import { TestShards } from "../../../support/test-shards.ts";
+import { TestShards } from "../../../support/storage/test-shards.ts";
 
 test("an entry that this program cannot execute is refused with its place", async () => {
   for (const [argv, level, what] of [

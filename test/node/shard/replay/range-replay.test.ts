@@ -6,7 +6,7 @@ import { commandNamed } from "../../../../node/commands/registry.ts";
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 
 const ranges = new KeyRanges(["t", "", "g"].map((key) => Buffer.from(key)));
 const REACH = { slots: 3, ranges, hasOrderedKeys: true, isTogether: true };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { replayAtStart } from "../../../../node/shard/replay/start-replay.ts";
-import { TestShards } from "../../../support/test-shards.ts";
+import { TestShards } from "../../../support/storage/test-shards.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const signal = new AbortController().signal;

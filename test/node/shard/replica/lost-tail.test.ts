@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { type ReplicaId, replicaId } from "../../../../node/meta/ids.ts";
 import { reportLostWrites } from "../../../../node/program/lost-writes-report.ts";
 import { TERM_LEAP } from "../../../../operator/manager/consensus/core/majorities.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { TABLE } from "../../../support/test-log.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 
 const OPTIONS = { level: () => 3, hasPeers: () => true, followerLogBytes: 0, copyLogBytes: 0 };
 const DIRECTORY = "/data/lost-writes";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { writeLostWrites } from "../../../../node/shard/replica/lost-writes.ts";
-import { MemoryFileSystem } from "../../../support/memory-file-system.ts";
+import { MemoryFileSystem } from "../../../support/storage/memory-file-system.ts";
 
 test("bodies are framed, durable, and never overwritten", () => {
   const files = new MemoryFileSystem();

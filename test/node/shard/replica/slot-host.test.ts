@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import type { ReplicaId, TableId } from "../../../../node/meta/ids.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { REPLICA, TABLE } from "../../../support/test-log.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { REPLICA, TABLE } from "../../../support/storage/test-log.ts";
 
 const placement = { table: TABLE, slot: 0, replica: 5 as ReplicaId };
 const noRoom = () => Promise.reject(new OperatingError("StoreFull", "no room"));

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import type { ReplicaId } from "../../../../node/meta/ids.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
-import { TABLE } from "../../../support/test-log.ts";
-import { TestShards } from "../../../support/test-shards.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
+import { TestShards } from "../../../support/storage/test-shards.ts";
 
 async function pair() {
   const leader = await new TestShards().leadAll();

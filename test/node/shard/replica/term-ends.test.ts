@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { replicaId } from "../../../../node/meta/ids.ts";
-import { ReplicaMachine } from "../../../support/replica-machine.ts";
-import { TABLE } from "../../../support/test-log.ts";
+import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 
 async function start(id: number, level = 2) {
   const machine = new ReplicaMachine();

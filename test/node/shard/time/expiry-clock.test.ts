@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ExpiryClock } from "../../../../node/shard/time/expiry-clock.ts";
-import { TestShards } from "../../../support/test-shards.ts";
-import { settle } from "../../../support/virtual-clock.ts";
+import { settle } from "../../../support/clocks/virtual-clock.ts";
+import { TestShards } from "../../../support/storage/test-shards.ts";
 
 async function withDue(...dueInMs: readonly number[]) {
   const node = await new TestShards().leadAll();

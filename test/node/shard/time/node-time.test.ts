@@ -1,7 +1,7 @@
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
-import { LiveNode } from "../../../support/live-node.ts";
+import { LiveNode } from "../../../support/nodes/live-node.ts";
 
 const DAY_SECONDS = 86_400;
 

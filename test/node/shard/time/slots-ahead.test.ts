@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { replicaId } from "../../../../node/meta/ids.ts";
 import { SlotsAheadFinder } from "../../../../node/shard/time/slots-ahead.ts";
-import { ReplicaMachine } from "../../../support/replica-machine.ts";
-import { TABLE } from "../../../support/test-log.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 
 test("a slot keeps the time of a clock that was set back, and is named until the clock has caught up", async () => {
   const world = new VirtualClock();

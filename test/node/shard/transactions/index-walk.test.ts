@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { expect, test, vi } from "vitest";
 import { OverlayTransaction } from "../../../../node/engine/transactions/overlay-transaction.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import type { ListeningClient } from "../../../support/listening-client.ts";
+import type { ListeningClient } from "../../../support/clients/listening-client.ts";
 import {
   keysOf,
   numberedKeys,
@@ -12,7 +12,7 @@ import {
   type ScanPage,
   scanPages,
   setKeys,
-} from "../../../support/ordered-nodes.ts";
+} from "../../../support/nodes/ordered-nodes.ts";
 
 /** Its cursor goes through a number and its 14 digits. */
 const DELETE_PREFIX = `

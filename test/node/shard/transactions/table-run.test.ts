@@ -7,7 +7,7 @@ import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { budget, hangLimitMs, seeds } from "../../../support/random-budget.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 
 type Parts = (string | number)[];
 

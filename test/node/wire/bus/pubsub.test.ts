@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { busMessageCodec } from "../../../../node/wire/bus/bus.ts";
 import { eventSettingsCodec } from "../../../../node/wire/bus/event-settings.ts";
 import { interestsCodec, publicationsCodec, SUBSCRIPTION_KINDS } from "../../../../node/wire/bus/pubsub.ts";
-import { anyBytes, anyU16, anyU32, anyU64, describeCodec } from "../../../support/codec-suite.ts";
+import { anyBytes, anyU16, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const anyName = anyBytes.map((bytes) => bytes.toString("latin1"));
 

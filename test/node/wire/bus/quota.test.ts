@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { quotaCodec } from "../../../../node/wire/bus/quota.ts";
-import { anyU16, anyU32, anyU64, describeCodec } from "../../../support/codec-suite.ts";
+import { anyU16, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const NOTHING = { coldness: 0, evictedKeys: 0, readKeys: [], opCount: 0, waiting: 0, debtMs: 0 };
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { cursorQuestionCodec } from "../../../../node/wire/bus/scan-cursors.ts";
-import { anyBytes, anyU32, anyU64, describeCodec } from "../../../support/codec-suite.ts";
+import { anyBytes, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 describeCodec({
   name: "question about a cursor",

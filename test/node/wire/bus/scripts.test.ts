@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { type ScriptMessage, scriptMessageCodec } from "../../../../node/wire/bus/scripts.ts";
-import { anyBytes, anyU32, describeCodec } from "../../../support/codec-suite.ts";
+import { anyBytes, anyU32, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 describeCodec<ScriptMessage>({
   name: "message about scripts",

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { type TableId, tableId } from "../../../../node/meta/ids.ts";
 import { type MonitorMessage, monitorCodec } from "../../../../node/wire/bus/monitor.ts";
 import { type TrackingMessage, trackingCodec } from "../../../../node/wire/bus/tracking.ts";
-import { anyBytes, anyU32, anyU64, describeCodec } from "../../../support/codec-suite.ts";
+import { anyBytes, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const table = anyU32.map((id) => id as TableId);
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { type ForwardReply, forwardReplyCodec } from "../../../../node/wire/forwarding/forward-reply.ts";
-import { anyBytes, anyU64, describeCodec } from "../../../support/codec-suite.ts";
+import { anyBytes, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const ok = Buffer.from("+OK\r\n");
 

@@ -12,7 +12,7 @@ import {
   anyWatchMark,
   describeCodec,
   encodeMessage,
-} from "../../../support/codec-suite.ts";
+} from "../../../support/replication/codec-suite.ts";
 
 const anyCaller = fc.record({ login: fc.string(), rules: fc.string({ unit: "grapheme" }), clientId: anyU64 });
 const anyCommand = fc

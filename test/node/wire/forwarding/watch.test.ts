@@ -6,7 +6,14 @@ import {
   watchMadeCodec,
   watchReplyCodec,
 } from "../../../../node/wire/forwarding/watch.ts";
-import { anyU16, anyU32, anyU64, anyWatchedKeys, anyWatchMark, describeCodec } from "../../../support/codec-suite.ts";
+import {
+  anyU16,
+  anyU32,
+  anyU64,
+  anyWatchedKeys,
+  anyWatchMark,
+  describeCodec,
+} from "../../../support/replication/codec-suite.ts";
 
 describeCodec({
   name: "watch",

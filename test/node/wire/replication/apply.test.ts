@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { applyAskCodec } from "../../../../node/wire/replication/apply.ts";
-import { anyU16, anyU32, describeCodec } from "../../../support/codec-suite.ts";
+import { anyU16, anyU32, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 describeCodec({
   name: "apply ask",

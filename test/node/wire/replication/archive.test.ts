@@ -6,7 +6,7 @@ import {
   archiveFetchCodec,
   archiveKeepCodec,
 } from "../../../../node/wire/replication/archive.ts";
-import { anyU16, anyU32, anyU64, describeCodec } from "../../../support/codec-suite.ts";
+import { anyU16, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const TABLE = { table: tableId(1), hashSeed: Buffer.from("0102030405060708", "hex") };
 const TABLE_HEX = "00000001 0102030405060708";

@@ -7,7 +7,7 @@ import {
   binlogSyncProbeCodec,
   binlogSyncRefusedCodec,
 } from "../../../../node/wire/replication/binlog-sync.ts";
-import { anyBytes, anyU16, anyU32, anyU64, describeCodec } from "../../../support/codec-suite.ts";
+import { anyBytes, anyU16, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const anyPosition = fc.record({ term: anyU64, index: anyU64, crc: anyU32 });
 

@@ -9,7 +9,7 @@ import {
   voteAnswerCodec,
   voteAskCodec,
 } from "../../../../node/wire/replication/consensus.ts";
-import { anyU16, anyU32, anyU64, describeCodec } from "../../../support/codec-suite.ts";
+import { anyU16, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const GROUP = { table: tableId(1), slot: 3, term: 4 };
 const GROUP_HEX = "00000001 0003 0000000000000004";

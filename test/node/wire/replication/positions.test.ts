@@ -4,7 +4,7 @@ import {
   positionsAskCodec,
   type StandingKind,
 } from "../../../../node/wire/replication/positions.ts";
-import { anyU16, anyU32, anyU64, describeCodec } from "../../../support/codec-suite.ts";
+import { anyU16, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const anyPosition = fc.record({ term: anyU64, index: anyU64, crc: anyU32 });
 

@@ -9,7 +9,7 @@ import {
   snapshotOfferCodec,
   snapshotWantsCodec,
 } from "../../../../node/wire/replication/snapshot.ts";
-import { anyBytes, anyId128, anyU32, anyU64, describeCodec } from "../../../support/codec-suite.ts";
+import { anyBytes, anyId128, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const anyPosition = fc.record({ term: anyU64, index: anyU64, crc: anyU32 });
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { finalPositionsCodec, stoppingCodec } from "../../../../node/wire/replication/stop-notice.ts";
-import { anyU16, anyU32, describeCodec } from "../../../support/codec-suite.ts";
+import { anyU16, anyU32, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const START = "5".repeat(32);
 

@@ -1,5 +1,11 @@
 import { expect, test } from "vitest";
-import { clusterText, namedBackupText, planOf, secretText, tableText } from "../../../support/backup-manifests.ts";
+import {
+  clusterText,
+  namedBackupText,
+  planOf,
+  secretText,
+  tableText,
+} from "../../../support/backup/backup-manifests.ts";
 
 const FILES = clusterText("backup: {url: file:///archive}");
 const BUCKET = clusterText(

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { messageOf } from "../../../../node/base/errors.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { createProgram, type ProgramDeps } from "../../../../operator/cli/program.ts";
-import { clusterText, secretText } from "../../../support/backup-manifests.ts";
+import { clusterText, secretText } from "../../../support/backup/backup-manifests.ts";
 import { listVerbs } from "../../../support/reference/cli-page.ts";
 
 const TARGET = "redis://t:sesame@127.0.0.1:9221";

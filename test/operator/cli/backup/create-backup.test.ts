@@ -3,7 +3,7 @@ import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
 import type { BackupStatus, NamedBackup } from "../../../../node/meta/api/backup-api.ts";
 import { runCreateBackup } from "../../../../operator/cli/backup/create-backup.ts";
 import { Output } from "../../../../operator/cli/output.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const HEALTHY: BackupStatus = { health: "healthy", archiverCount: 1, tables: [], notes: [] };
 const FAILING: BackupStatus = { ...HEALTHY, health: "failing", problem: { reason: "X", message: "wrong credentials" } };

@@ -9,8 +9,14 @@ import { LocalBackups } from "../../../../operator/cli/backup/local-backups.ts";
 import type { ProcessExit } from "../../../../operator/cli/local/exit-reason.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { type ProcessSpec, Supervisor } from "../../../../operator/cli/local/supervisor.ts";
-import { clusterText, namedBackupText, planOf, secretText, tableText } from "../../../support/backup-manifests.ts";
-import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
+import {
+  clusterText,
+  namedBackupText,
+  planOf,
+  secretText,
+  tableText,
+} from "../../../support/backup/backup-manifests.ts";
+import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const FILES = clusterText("backup: {url: file:///archive}");
 const CLONE = tableText("clone", "restore: {table: orders, backup: first}");

@@ -10,7 +10,7 @@ import { nodeOptions } from "../../../../node/options/node-options.ts";
 import { runApply } from "../../../../operator/cli/local/apply.ts";
 import { type ClusterRecord, StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { Output } from "../../../../operator/cli/output.ts";
-import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
+import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const root = mkdtempSync(join(tmpdir(), "apply-"));
 const children: ReturnType<typeof spawn>[] = [];

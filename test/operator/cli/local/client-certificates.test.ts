@@ -9,7 +9,7 @@ import {
   writeClientCertificates,
 } from "../../../../operator/cli/local/client-certificates.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
-import { TestAuthority } from "../../../support/certificates.ts";
+import { TestAuthority } from "../../../support/network/certificates.ts";
 
 const dataDir = mkdtempSync(join(tmpdir(), "local-client-certificates-"));
 afterAll(() => rmSync(dataDir, { recursive: true }));

@@ -6,8 +6,8 @@ import type { StorageEngine } from "../../../../node/meta/storage-engine.ts";
 import { LocalCluster, type Progress } from "../../../../operator/cli/local/local-cluster.ts";
 import type { LocalPlan } from "../../../../operator/cli/local/plan.ts";
 import { type ChildProcess, type ProcessSpec, Supervisor } from "../../../../operator/cli/local/supervisor.ts";
-import { leads, memberReply } from "../../../support/cluster-observations.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { leads, memberReply } from "../../../support/operator/cluster-observations.ts";
 
 const CONVERSION_MS = 20 * 60_000;
 

@@ -4,8 +4,8 @@ import type { StatusReply } from "../../../../node/meta/api/manager-api.ts";
 import { LocalCluster, type ManagerPort } from "../../../../operator/cli/local/local-cluster.ts";
 import type { LocalPlan, LocalTable } from "../../../../operator/cli/local/plan.ts";
 import { Supervisor } from "../../../../operator/cli/local/supervisor.ts";
-import { moveSummary } from "../../../support/cluster-observations.ts";
-import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
+import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { moveSummary } from "../../../support/operator/cluster-observations.ts";
 
 const plan: LocalPlan = {
   cluster: "demo",

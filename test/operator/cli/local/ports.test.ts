@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { expect, test } from "vitest";
 import type { LocalPlan } from "../../../../operator/cli/local/plan.ts";
 import { refuseBusyPorts } from "../../../../operator/cli/local/ports.ts";
-import { findPortBase } from "../../../support/local-cluster.ts";
+import { findPortBase } from "../../../support/processes/local-cluster.ts";
 
 test("a port in use is named, with a base from which all are free", async () => {
   const base = await findPortBase(1);

@@ -7,7 +7,7 @@ import { readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
 import { writeBindings, writeCertificate } from "../../../../operator/cli/local/secrets.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { describeReady, planManifest } from "../../../../operator/cli/local/up.ts";
-import { TestAuthority } from "../../../support/certificates.ts";
+import { TestAuthority } from "../../../support/network/certificates.ts";
 
 const dataDir = mkdtempSync(join(tmpdir(), "local-secrets-"));
 afterAll(() => rmSync(dataDir, { recursive: true }));

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type ChildProcess, type ProcessSpec, Supervisor } from "../../../../operator/cli/local/supervisor.ts";
-import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
+import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 class FakeChild implements ChildProcess {
   readonly pid: number;

@@ -16,8 +16,8 @@ import { findTable } from "../../../../operator/manager/core/cluster-state.ts";
 import { putTable } from "../../../../operator/manager/core/desired-state.ts";
 import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
-import { clusterWith, planContext, withTable } from "../../../support/cluster-states.ts";
-import { findPortBase } from "../../../support/local-cluster.ts";
+import { clusterWith, planContext, withTable } from "../../../support/managers/cluster-states.ts";
+import { findPortBase } from "../../../support/processes/local-cluster.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const MANIFEST = `apiVersion: pika.io/v1alpha1

@@ -7,7 +7,7 @@ import { formatRawReply, formatReply } from "../../../../operator/cli/prompt/rep
 import { missingCommands } from "../../../kube/tool-cache.ts";
 import { canRun } from "../../../support/not-run.ts";
 import { budget } from "../../../support/random-budget.ts";
-import { RedisServer } from "../../../support/redis-server.ts";
+import { RedisServer } from "../../../support/redis/redis-server.ts";
 
 const read = (text: string) => new ReplyReader().push(Buffer.from(text, "latin1"));
 const shown = (text: string) => formatReply(read(text)[0] as ShownReply);

@@ -6,7 +6,7 @@ import type { ProposalReply } from "../../../../node/meta/api/ranges-api.ts";
 import { Output } from "../../../../operator/cli/output.ts";
 import { type RangesOptions, runRanges } from "../../../../operator/cli/ranges/run-ranges.ts";
 import { tableReply } from "../../../console/server/core/snapshots.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const SILENT: ProposalReply = {
   ...{ table: "t1", count: 2, by: "bytes", splitKeys: [], shares: [], sampledKeys: 0, totalKeys: 0 },

@@ -3,7 +3,7 @@ import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/a
 import { Output } from "../../../../operator/cli/output.ts";
 import { runStatus, type StatusOptions, type StatusSource } from "../../../../operator/cli/status/status.ts";
 import { makeFinding } from "../../../../operator/diagnosis/finding.ts";
-import { leads, memberReply } from "../../../support/cluster-observations.ts";
+import { leads, memberReply } from "../../../support/operator/cluster-observations.ts";
 
 function sourceOf(over: Partial<StatusReply>, node: Partial<NodeReply>, table: Partial<TableReply>): StatusSource {
   const status = leads(1, over).status;

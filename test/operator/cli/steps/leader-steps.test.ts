@@ -3,7 +3,7 @@ import { nextTurn } from "../../../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
 import { Output } from "../../../../operator/cli/output.ts";
 import { createProgram, type ProgramDeps } from "../../../../operator/cli/program.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 /** Runs the command line against a manager that gives these replies, the last one for ever. A string is a refusal's code. */
 async function run(line: string, ...replies: (object | string)[]) {

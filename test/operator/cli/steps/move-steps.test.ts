@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
 import { Output } from "../../../../operator/cli/output.ts";
 import { createProgram, type ProgramDeps } from "../../../../operator/cli/program.ts";
-import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
+import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const REST = { running: 0, pending: 0, bytes: 0, percent: 100, isBalanced: true, obstacles: [] };
 const MOVING = { ...REST, running: 1, bytes: 2000, percent: 5 };

@@ -11,9 +11,9 @@ import { Output } from "../../../../operator/cli/output.ts";
 import type { VerifySource } from "../../../../operator/cli/verify/table-comparison.ts";
 import { runVerify } from "../../../../operator/cli/verify/verify.ts";
 import { writeText } from "../../../contract/transaction.contract.ts";
-import { TestDataPlane, TestDisk } from "../../../support/test-data-plane.ts";
-import { TABLE } from "../../../support/test-log.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { TABLE } from "../../../support/storage/test-log.ts";
 
 const REPLICA = 1 as ReplicaId;
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { hashArchiveSecrets } from "../../../../operator/controllers/backup/archive-secrets.ts";
-import { base64 } from "../../../support/cluster-observations.ts";
+import { base64 } from "../../../support/operator/cluster-observations.ts";
 
 const KEYS = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "hunter2" };
 

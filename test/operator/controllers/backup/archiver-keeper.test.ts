@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { BackupRequest } from "../../../../node/meta/api/backup-api.ts";
 import { type ArchiverCall, keepArchiver } from "../../../../operator/controllers/backup/archiver-keeper.ts";
 import { ObjectStore } from "../../../../operator/kube/object-store.ts";
-import { leads, observe } from "../../../support/cluster-observations.ts";
+import { leads, observe } from "../../../support/operator/cluster-observations.ts";
 
 const list = (store: ObjectStore): void => store.beginList({ isRollback: false }).finish("1");
 

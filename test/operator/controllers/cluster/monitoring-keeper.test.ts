@@ -11,9 +11,9 @@ import { ObjectReader } from "../../../../operator/kube/object-reader.ts";
 import { ObjectStore } from "../../../../operator/kube/object-store.ts";
 import type { ClusterBlueprint } from "../../../../operator/resources/cluster-blueprint.ts";
 import { services } from "../../../../operator/resources/network.ts";
-import { CLUSTER_ID, observe } from "../../../support/cluster-observations.ts";
-import { MemoryApi } from "../../../support/memory-api.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { CLUSTER_ID, observe } from "../../../support/operator/cluster-observations.ts";
+import { MemoryApi } from "../../../support/operator/memory-api.ts";
 
 const MONITOR = "/apis/monitoring.coreos.com/v1/namespaces/team/servicemonitors/demo";
 const RULE = "/apis/monitoring.coreos.com/v1/namespaces/team/prometheusrules/demo";

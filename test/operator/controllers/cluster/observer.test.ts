@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { ClusterObserver, type ClusterObserverDeps } from "../../../../operator/controllers/cluster/observer.ts";
 import { SECRETS } from "../../../../operator/kube/secret-reader.ts";
 import { secretNames } from "../../../../operator/resources/child-names.ts";
-import { observe } from "../../../support/cluster-observations.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { observe } from "../../../support/operator/cluster-observations.ts";
 
 test.each([
   ["made by the operator is looked for", {}, 1],

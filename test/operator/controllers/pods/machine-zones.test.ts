@@ -7,7 +7,7 @@ import {
   REREAD_MS,
 } from "../../../../operator/controllers/pods/machine-zones.ts";
 import { ApiError } from "../../../../operator/kube/api-error.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 /** @param nodes a zone, or the HTTP status of a refusal, by the name of a Node. */
 function setUp(nodes: Record<string, string | number>, maxFeatureLevel = 3) {

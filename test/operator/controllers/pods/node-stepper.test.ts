@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import type { NodeStep } from "../../../../operator/controllers/pods/core/plan-spread.ts";
 import { type StepCall, stepNodes } from "../../../../operator/controllers/pods/node-stepper.ts";
-import { memberReply } from "../../../support/cluster-observations.ts";
+import { memberReply } from "../../../support/operator/cluster-observations.ts";
 
 interface Scene {
   readonly isLeading?: () => boolean;

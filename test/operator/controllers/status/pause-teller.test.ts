@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { PauseTeller } from "../../../../operator/controllers/status/pause-teller.ts";
-import { memberReply } from "../../../support/cluster-observations.ts";
+import { memberReply } from "../../../support/operator/cluster-observations.ts";
 
 const cluster = { metadata: { namespace: "team", name: "demo" } };
 const node = (endedMs: number) => memberReply("demo-nodes-2", { lastPause: { slots: 21, durationMs: 3140, endedMs } });

@@ -12,9 +12,9 @@ import { TableReconciler, type TableReconcilerDeps } from "../../../../operator/
 import { KubeClient } from "../../../../operator/kube/kube-client.ts";
 import { ObjectStore } from "../../../../operator/kube/object-store.ts";
 import { StatusWriter } from "../../../../operator/kube/status-writer.ts";
-import { leads, NOW_MS, observe } from "../../../support/cluster-observations.ts";
-import { MemoryApi } from "../../../support/memory-api.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { leads, NOW_MS, observe } from "../../../support/operator/cluster-observations.ts";
+import { MemoryApi } from "../../../support/operator/memory-api.ts";
 
 const PATH = "/apis/pika.io/v1alpha1/namespaces/team/pikatables/orders";
 const FULL = new OperatingError("StoreUnavailable", "etcd has no room left and refuses writes");

@@ -15,8 +15,8 @@ import { ObjectStore } from "../../../../operator/kube/object-store.ts";
 import type { Secret } from "../../../../operator/kube/secret-reader.ts";
 import { certificateNames } from "../../../../operator/resources/certificates.ts";
 import { type CertificateRole, secretNames } from "../../../../operator/resources/child-names.ts";
-import { MemoryApi } from "../../../support/memory-api.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { MemoryApi } from "../../../support/operator/memory-api.ts";
 
 const DAY_MS = 86_400_000;
 const PLACE = { namespace: "team", name: "demo", clusterDomain: "cluster.local" };

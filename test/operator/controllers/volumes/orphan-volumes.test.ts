@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Claim, LiveCluster } from "../../../../operator/controllers/core/cluster-observation.ts";
 import { OrphanVolumes } from "../../../../operator/controllers/volumes/orphan-volumes.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const GONE_MS = Date.parse("2026-01-01T00:10:00Z");
 const cluster = (deletionPolicy: string, clusterID = "c1", uid = "u1"): LiveCluster => ({

@@ -5,7 +5,7 @@ import { present } from "../../../../node/base/assert.ts";
 import { NodeReporter, type ReportSources } from "../../../../node/member/node-report.ts";
 import { REPLICA_CATCHING_UP, statusReplySchema, type TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { answerRestartSafety, answerStatus, answerTable } from "../../../../operator/manager/api/answers.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const ask = ({ session, state, clock }: ScriptedNodes) => ({
   session,

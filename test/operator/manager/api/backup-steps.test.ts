@@ -8,8 +8,8 @@ import {
   MAX_PENDING_MS,
   settleBackups,
 } from "../../../../operator/manager/backup/core/named-backups.ts";
-import { ScriptedBackup } from "../../../support/scripted-backup.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const NIGHTLY = { id: "1", name: "nightly" };
 const READY = { ...NIGHTLY, state: "ready", timeMs: 77, sizeBytes: 5 } as const;

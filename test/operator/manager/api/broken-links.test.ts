@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { findBrokenLinks } from "../../../../operator/manager/api/broken-links.ts";
-import { memberReply } from "../../../support/cluster-observations.ts";
+import { memberReply } from "../../../support/operator/cluster-observations.ts";
 
 test.each([
   ["a lasting broken link to a leader", 90_000, 90_000, 1, ["PeerUnreachable"]],

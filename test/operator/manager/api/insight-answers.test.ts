@@ -7,7 +7,7 @@ import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/a
 import { Output } from "../../../../operator/cli/output.ts";
 import { runTableStatus } from "../../../../operator/cli/status/table-status.ts";
 import { mapSlots } from "../../../../operator/manager/insight/core/slot-map.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 test("a killed node is down with its peers' next heartbeats, and the only node within two seconds", async () => {
   for (const [count, withinMs] of [

@@ -12,9 +12,9 @@ import { encodeTable } from "../../../../operator/manager/store/records.ts";
 import { describeOrderedKeys } from "../../../../operator/manager/tables/core/ordered-keys-status.ts";
 import { MAX_DECLARED_BYTES } from "../../../../operator/manager/tables/core/table-users.ts";
 import { viewOrderedKeys } from "../../../../operator/manager/tables/ordered-keys-view.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
-import { ScriptedBackup } from "../../../support/scripted-backup.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const splitKeys = ["g", "n"];
 /** A control character takes six bytes in JSON. */

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { drainPreviewSchema, handOverPreviewSchema } from "../../../../node/meta/api/insight-api.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 test("hand over", async () => {
   const play = await ScriptedNodes.start(3, { replicas: 3 });

@@ -16,7 +16,7 @@ import type { Route } from "../../../../operator/manager/api/routes/route.ts";
 import { ROUTES } from "../../../../operator/manager/api/routes.ts";
 import type { Manager } from "../../../../operator/manager/manager.ts";
 import { serveConsole } from "../../../console/server/served-console.ts";
-import { Playground, putTableRequest, SECRET, waitForLeader } from "../../../support/managers.ts";
+import { Playground, putTableRequest, SECRET, waitForLeader } from "../../../support/managers/managers.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TOKEN = readOnlyTokenOf(SECRET);

@@ -5,8 +5,8 @@ import { present } from "../../../../node/base/assert.ts";
 import type { RestoreProgress, RestoreStep } from "../../../../node/meta/api/backup-api.ts";
 import { answerRestoreStep } from "../../../../operator/manager/api/restore-steps.ts";
 import { withFoundMarks } from "../../../../operator/manager/backup/core/marks.ts";
-import { ScriptedBackup } from "../../../support/scripted-backup.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const PROGRESS = { doneSlots: 1, totalSlots: 4, doneBytes: 5, totalBytes: 9, keyCount: 2, bytesPerSecond: 3 };
 const FAILURE = { ...PROGRESS, problem: { reason: "ObjectMissing", message: "an object is missing" } };

@@ -8,9 +8,9 @@ import { type Logger, silentLogger } from "../../../../node/base/log.ts";
 import { HttpClient } from "../../../../node/base/network/http-client.ts";
 import { createTlsCredentials, fixedTls, type TlsMaterial } from "../../../../node/base/tls/credentials.ts";
 import type { Manager } from "../../../../operator/manager/manager.ts";
-import { TestAuthority } from "../../../support/certificates.ts";
-import { Playground, waitForLeader } from "../../../support/managers.ts";
-import { MemoryMetadata, MemoryMetadataStore } from "../../../support/memory-metadata-store.ts";
+import { Playground, waitForLeader } from "../../../support/managers/managers.ts";
+import { MemoryMetadata, MemoryMetadataStore } from "../../../support/managers/memory-metadata-store.ts";
+import { TestAuthority } from "../../../support/network/certificates.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const clock = new SystemClock();

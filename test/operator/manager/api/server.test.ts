@@ -8,8 +8,14 @@ import { SystemClock } from "../../../../node/base/clock.ts";
 import { HttpClient } from "../../../../node/base/network/http-client.ts";
 import { matchRoute, ROUTES } from "../../../../operator/manager/api/routes.ts";
 import type { Manager } from "../../../../operator/manager/manager.ts";
-import { registerRequest } from "../../../support/cluster-states.ts";
-import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../../../support/managers.ts";
+import { registerRequest } from "../../../support/managers/cluster-states.ts";
+import {
+  Playground,
+  putClusterRequest,
+  putTableRequest,
+  SECRET,
+  waitForLeader,
+} from "../../../support/managers/managers.ts";
 import { budget } from "../../../support/random-budget.ts";
 
 const play = new Playground();

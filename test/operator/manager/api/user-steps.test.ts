@@ -4,9 +4,9 @@ import { describe, expect, test } from "vitest";
 import { randomHex } from "../../../../node/base/auth/mac.ts";
 import type { ClusterSpec, TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { UserChange } from "../../../../node/meta/api/users-api.ts";
-import { registerRequest, tableSpec } from "../../../support/cluster-states.ts";
-import { ScriptedBackup } from "../../../support/scripted-backup.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { registerRequest, tableSpec } from "../../../support/managers/cluster-states.ts";
+import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const reader = (rules: string) => [{ name: "reader", rules, passwordHashes: ["a".repeat(64)] }];
 const set = (name: string, ...words: string[]): UserChange => ({ action: "set", name, words });

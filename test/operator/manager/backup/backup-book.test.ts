@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { Metrics } from "../../../../node/base/metrics.ts";
 import { observeBackup } from "../../../../operator/manager/backup/backup-metrics.ts";
 import { BEHIND_MS, FIRST_REPORT_MS, SILENT_MS } from "../../../../operator/manager/backup/core/backup-status.ts";
-import { ScriptedBackup } from "../../../support/scripted-backup.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const SECOND_RUN = "b".repeat(16);
 const DENIED = { reason: "AccessDenied", message: "check the credentials" };

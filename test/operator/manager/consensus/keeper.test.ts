@@ -13,10 +13,10 @@ import { changeSlots, findSlots, leaderNodeOf } from "../../../../operator/manag
 import { judgeRestart } from "../../../../operator/manager/core/status.ts";
 import { areTogether } from "../../../../operator/manager/core/together.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { nameVoters } from "../../../support/managers/scripted-elections.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
-import { nameVoters } from "../../../support/scripted-elections.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const CONSISTENT = { consistency: "Consistent" } as const;

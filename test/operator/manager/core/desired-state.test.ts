@@ -4,7 +4,7 @@ import { tableId } from "../../../../node/meta/ids.ts";
 import { MAX_TABLES } from "../../../../node/meta/schemas.ts";
 import { emptyState, findTable } from "../../../../operator/manager/core/cluster-state.ts";
 import { deleteTable, putCluster, putTable } from "../../../../operator/manager/core/desired-state.ts";
-import { clusterWith, tableSpec, withTable } from "../../../support/cluster-states.ts";
+import { clusterWith, tableSpec, withTable } from "../../../support/managers/cluster-states.ts";
 import { CLUSTER } from "../../../support/topology-arbitrary.ts";
 
 const state = withTable(clusterWith(["", ""]), "t");

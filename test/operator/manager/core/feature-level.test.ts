@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { reachableLevel, withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
-import { clusterWith, registerRequest } from "../../../support/cluster-states.ts";
+import { clusterWith, registerRequest } from "../../../support/managers/cluster-states.ts";
 
 /** Two nodes that know these levels, and a spec that holds the level, if it does. */
 function cluster(levels: readonly [number, number], hold?: number) {

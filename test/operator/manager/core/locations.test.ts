@@ -15,8 +15,8 @@ import { haveSameNodes } from "../../../../operator/manager/core/together.ts";
 import { planMoves } from "../../../../operator/manager/moves/core/plan-moves.ts";
 import { describeSpread } from "../../../../operator/manager/moves/core/replica-spread.ts";
 import { beginWishedMove } from "../../../../operator/manager/moves/core/wished-move.ts";
-import { clusterWith, planContext, withTable } from "../../../support/cluster-states.ts";
-import { ALL_WELL, withMove, withNodes } from "../../../support/planned-clusters.ts";
+import { clusterWith, planContext, withTable } from "../../../support/managers/cluster-states.ts";
+import { ALL_WELL, withMove, withNodes } from "../../../support/managers/planned-clusters.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 

@@ -13,7 +13,7 @@ import {
 } from "../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
 import { drainNode } from "../../../../operator/manager/moves/core/node-steps.ts";
-import { clusterWith, planContext, registerRequest, withTable } from "../../../support/cluster-states.ts";
+import { clusterWith, planContext, registerRequest, withTable } from "../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const slotsOf = (state: ClusterState): readonly SlotAssignment[] => [...state.assignments.values()].flat();

@@ -9,7 +9,7 @@ import {
   recordStart,
   replaceUsedTerms,
 } from "../../../../operator/manager/core/registration.ts";
-import { clusterWith, planContext, registerRequest, withTable } from "../../../support/cluster-states.ts";
+import { clusterWith, planContext, registerRequest, withTable } from "../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const dead = () => false;

@@ -11,7 +11,7 @@ import {
   listBehind,
 } from "../../../../operator/manager/core/status.ts";
 import { findPlacementFaults } from "../../../../operator/manager/moves/core/placement-findings.ts";
-import { clusterWith, planContext, registerRequest, withTable } from "../../../support/cluster-states.ts";
+import { clusterWith, planContext, registerRequest, withTable } from "../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const state = planState(withTable(clusterWith(["", "", ""]), "t", { slots: 8, replicas: 2 }), planContext());

@@ -4,7 +4,7 @@ import type { LeaseRules } from "../../../../node/meta/lease-rules.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { explainObstacle } from "../../../../operator/manager/failover/core/failover.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const EVEN = [6, 5, 5];
 const FAILOVER = "/v1/nodes/demo-nodes-0/failover";

@@ -3,7 +3,7 @@ import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { emptyState } from "../../../../operator/manager/core/cluster-state.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
 import { Setbacks } from "../../../../operator/manager/failover/setbacks.ts";
-import { clusterWith, registerRequest } from "../../../support/cluster-states.ts";
+import { clusterWith, registerRequest } from "../../../support/managers/cluster-states.ts";
 import { CLUSTER, nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const HOUR_MS = 3600 * 1000;

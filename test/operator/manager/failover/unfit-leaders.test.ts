@@ -3,8 +3,8 @@
 import { describe, expect, test } from "vitest";
 import type { FitnessReports } from "../../../../node/meta/reports/fitness.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const FULL = { disk: { state: "Full", sizeBytes: 1e10, availableBytes: 1e8 } };
 const FULL_TO_THE_BYTE = { disk: { ...FULL.disk, availableBytes: 0 } };

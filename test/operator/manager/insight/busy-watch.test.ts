@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { eventsReplySchema } from "../../../../node/meta/api/insight-api.ts";
 import { nodeReplySchema } from "../../../../node/meta/api/manager-api.ts";
 import { describeBusy } from "../../../../node/meta/reports/node-busy.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 async function readBusy(play: ScriptedNodes): Promise<(string | undefined)[]> {
   const { nodes } = (await play.get("/v1/nodes")) as { nodes: unknown[] };

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { MAX_QUESTIONS } from "../../../../node/meta/api/insight-relay.ts";
 import { type NodeId, tableId } from "../../../../node/meta/ids.ts";
 import { QuestionRelay, WATCH_MS } from "../../../../operator/manager/insight/question-relay.ts";
+import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
-import { settle, VirtualClock } from "../../../support/virtual-clock.ts";
 
 const [A, B] = [nodeIdOf(0), nodeIdOf(1)];
 const { signal } = new AbortController();

@@ -5,8 +5,8 @@ import { eventsReplySchema } from "../../../../node/meta/api/insight-api.ts";
 import { tableReplySchema } from "../../../../node/meta/api/manager-api.ts";
 import { rangesReplySchema } from "../../../../node/meta/api/ranges-api.ts";
 import { CLEAR_AFTER_MS, RAISE_AFTER_MS } from "../../../../operator/manager/insight/core/uneven-range.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const GIB = 2 ** 30;
 /** Two more looks than the warning needs. */

@@ -8,8 +8,8 @@ import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { BackupWatch } from "../../../../operator/manager/insight/backup-watch.ts";
 import { relayChange } from "../../../../operator/manager/tables/core/table-users.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 /** The oldest first, without those of the cluster's creation. */
 async function readEvents(play: ScriptedNodes, query: object = {}): Promise<string[]> {

@@ -6,9 +6,9 @@ import { SystemClock } from "../../../../node/base/clock.ts";
 import { ManagerClient } from "../../../../operator/manager/api/client.ts";
 import { EtcdMembers } from "../../../../operator/manager/store/etcd-members.ts";
 import { EtcdMetadataStore } from "../../../../operator/manager/store/etcd-store.ts";
-import { hasEtcd } from "../../../support/etcd.ts";
-import { EtcdMembersGround } from "../../../support/etcd-members.ts";
-import { Playground, SECRET } from "../../../support/managers.ts";
+import { hasEtcd } from "../../../support/managers/etcd.ts";
+import { EtcdMembersGround } from "../../../support/managers/etcd-members.ts";
+import { Playground, SECRET } from "../../../support/managers/managers.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const clock = new SystemClock();

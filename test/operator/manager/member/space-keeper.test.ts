@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLogger } from "../../../../node/base/log.ts";
 import { SpaceKeeper } from "../../../../operator/manager/member/space-keeper.ts";
 import type { StoreMembers } from "../../../../operator/manager/store/store-members.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const MINUTE_MS = 60_000;
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { DEFAULT_PLACEMENT } from "../../../../node/meta/api/moves-api.ts";
-import { MemoryMetadata, MemoryMetadataStore } from "../../../support/memory-metadata-store.ts";
-import { PromptNodes } from "../../../support/prompt-nodes.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { MemoryMetadata, MemoryMetadataStore } from "../../../support/managers/memory-metadata-store.ts";
+import { PromptNodes } from "../../../support/managers/prompt-nodes.ts";
 
 test("a move in a table of 16,384 slots writes under 4 KiB, with its share of the whole table's rewrite", async () => {
   const store = new MemoryMetadataStore(new MemoryMetadata(new VirtualClock()));

@@ -4,8 +4,8 @@ import { DEFAULT_PLACEMENT } from "../../../../node/meta/api/moves-api.ts";
 import { uncountedOf } from "../../../../node/meta/topology/slot-moves.ts";
 import { areTogether } from "../../../../operator/manager/core/together.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const MiB = 2 ** 20;

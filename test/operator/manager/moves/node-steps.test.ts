@@ -4,8 +4,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { codeOf } from "../../../../node/base/errors.ts";
 import { atEpoch } from "../../../../operator/cli/steps/at-epoch.ts";
 import type { ManagerClient } from "../../../../operator/manager/api/client.ts";
-import { type Etcd, hasEtcd, startEtcd } from "../../../support/etcd.ts";
-import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../../support/managers.ts";
+import { type Etcd, hasEtcd, startEtcd } from "../../../support/managers/etcd.ts";
+import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../../support/managers/managers.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const isEtcdThere = hasEtcd();

@@ -10,8 +10,8 @@ import {
   QUIET_WITH_NODE_DOWN_MS,
   RelocationPause,
 } from "../../../../operator/manager/moves/relocation-pause.ts";
-import { clusterWith, registerRequest } from "../../../support/cluster-states.ts";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { clusterWith, registerRequest } from "../../../support/managers/cluster-states.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const countShared = (play: ScriptedNodes) =>
   play.slots.filter(({ replicas }) => new Set(replicas.map(({ node }) => play.state.nodes.get(node)?.machine)).size < 2)

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
-import { HastyClock } from "../../../support/hasty-clock.ts";
-import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../../support/managers.ts";
+import { HastyClock } from "../../../support/clocks/hasty-clock.ts";
+import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../../support/managers/managers.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const playground = new Playground();

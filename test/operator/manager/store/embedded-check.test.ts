@@ -5,8 +5,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { watchMetadataFiles } from "../../../../operator/manager/store/embedded-check.ts";
 import { EmbeddedMetadataStore } from "../../../../operator/manager/store/embedded-store.ts";
-import { filesIn, flipBit } from "../../../support/disk-stores.ts";
-import { HastyClock } from "../../../support/hasty-clock.ts";
+import { HastyClock } from "../../../support/clocks/hasty-clock.ts";
+import { filesIn, flipBit } from "../../../support/storage/disk-stores.ts";
 
 const open = (directory: string) => EmbeddedMetadataStore.open(directory, new SystemClock());
 

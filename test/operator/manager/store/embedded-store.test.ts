@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { EmbeddedMetadataStore } from "../../../../operator/manager/store/embedded-store.ts";
 import { testMetadataStore } from "../../../contract/metadata-store.contract.ts";
-import { canMount, SmallDisk } from "../../../support/small-disk.ts";
+import { canMount, SmallDisk } from "../../../support/limits/small-disk.ts";
 
 let directory = "";
 let count = 0;

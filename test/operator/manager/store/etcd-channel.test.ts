@@ -5,9 +5,9 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { EtcdMetadataStore, type EtcdStoreOptions } from "../../../../operator/manager/store/etcd-store.ts";
-import { TestAuthority, type TestCertificate } from "../../../support/certificates.ts";
-import { type CountingProxy, startCountingProxy } from "../../../support/counting-proxy.ts";
-import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../../../support/etcd.ts";
+import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../../../support/managers/etcd.ts";
+import { TestAuthority, type TestCertificate } from "../../../support/network/certificates.ts";
+import { type CountingProxy, startCountingProxy } from "../../../support/network/counting-proxy.ts";
 
 const clock = new SystemClock();
 const pair = ({ cert, key }: TestCertificate) => ({ cert: Buffer.from(cert), key: Buffer.from(key) });

@@ -8,7 +8,7 @@ import {
   followEtcdCredentials,
   readEtcdCredentials,
 } from "../../../../operator/manager/store/etcd-credentials.ts";
-import { VirtualClock } from "../../../support/virtual-clock.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const PEM = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
 

@@ -5,8 +5,8 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { EtcdMembers } from "../../../../operator/manager/store/etcd-members.ts";
 import { EtcdMetadataStore } from "../../../../operator/manager/store/etcd-store.ts";
-import { askEtcd, hasEtcd } from "../../../support/etcd.ts";
-import { EtcdMembersGround } from "../../../support/etcd-members.ts";
+import { askEtcd, hasEtcd } from "../../../support/managers/etcd.ts";
+import { EtcdMembersGround } from "../../../support/managers/etcd-members.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const clock = new SystemClock();

@@ -6,8 +6,8 @@ import { connectEtcd } from "../../../../operator/manager/store/etcd-client.ts";
 import type { EtcdCredentials } from "../../../../operator/manager/store/etcd-credentials.ts";
 import { EtcdMetadataStore } from "../../../../operator/manager/store/etcd-store.ts";
 import { testMetadataStore } from "../../../contract/metadata-store.contract.ts";
-import { TestAuthority, type TestCertificate } from "../../../support/certificates.ts";
-import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../../../support/etcd.ts";
+import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../../../support/managers/etcd.ts";
+import { TestAuthority, type TestCertificate } from "../../../support/network/certificates.ts";
 
 const clock = new SystemClock();
 const write = (key: string, value: string) => ({ kind: "put" as const, key, value: Buffer.from(value) });

@@ -14,7 +14,7 @@ import {
 } from "../../../../operator/manager/store/metadata-store.ts";
 import { decodeState, encodeRecord, encodeSettings } from "../../../../operator/manager/store/records.ts";
 import { diffStates } from "../../../../operator/manager/store/state-diff.ts";
-import { clusterWith, planContext, withTable } from "../../../support/cluster-states.ts";
+import { clusterWith, planContext, withTable } from "../../../support/managers/cluster-states.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { CLUSTER } from "../../../support/topology-arbitrary.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ScriptedNodes } from "../../../support/scripted-nodes.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const keysOf = (play: ScriptedNodes) => [...play.session.loads().values()][0]?.keys;
 

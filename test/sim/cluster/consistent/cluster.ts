@@ -4,7 +4,7 @@ import { present } from "../../../../node/base/assert.ts";
 import type { Consistency, SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { Cluster, CONVERGE_MS, MAX_OPEN_COMMANDS, type Shape } from "../cluster.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
 import type { SimulatedWorld } from "../world.ts";

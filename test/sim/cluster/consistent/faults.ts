@@ -1,6 +1,6 @@
 /** The faults of ../faults.ts that suit a consistent table, and those that only it must survive. */
 
-import { TestDisk } from "../../../support/test-data-plane.ts";
+import { TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
 import type { StallCause } from "../world.ts";

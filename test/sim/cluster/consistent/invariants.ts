@@ -13,8 +13,8 @@ import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import type { Promised } from "../../../../node/shard/replica/replica-log.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
 import { TERM_LEAP } from "../../../../operator/manager/consensus/core/majorities.ts";
-import { History } from "../../../support/simulated-managers.ts";
-import type { TestDisk } from "../../../support/test-data-plane.ts";
+import { History } from "../../../support/managers/simulated-managers.ts";
+import type { TestDisk } from "../../../support/storage/test-data-plane.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
 import type { SimulatedWorld } from "../world.ts";
 

@@ -7,7 +7,7 @@ import type { DataPlaneOptions } from "../../../../node/data-plane.ts";
 import { MemoryStore } from "../../../../node/engine/store/memory-store.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { Consistency, SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
-import { tableSpec } from "../../../support/cluster-states.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import type { Commands, Testbed } from "../../../support/ordered-model/testbed.ts";
 import { Cluster, CONVERGE_MS, type Shape } from "../cluster.ts";
 import type { Machine, NodeProcess } from "../machine.ts";

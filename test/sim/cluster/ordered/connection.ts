@@ -1,9 +1,9 @@
 /** A client's connection to a simulated node. It takes no time, and breaks when the node's process ends. */
 
 import { EventEmitter } from "node:events";
-import { ReplyChecker } from "../../../support/reply-checker.ts";
-import { type Decoded, decodeReplies } from "../../../support/reply-decoder.ts";
-import { encode } from "../../../support/resp-client.ts";
+import { ReplyChecker } from "../../../support/clients/reply-checker.ts";
+import { type Decoded, decodeReplies } from "../../../support/clients/reply-decoder.ts";
+import { encode } from "../../../support/clients/resp-client.ts";
 import type { NodeProcess } from "../machine.ts";
 
 /** What the client port uses of a socket. Its buffer is never full. */

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { sessionCommands } from "../../../../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../../../../node/commands/registry.ts";
-import { hasRedis, startBesideRedis } from "../../../../support/redis-side-by-side.ts";
-import { decodeReplies } from "../../../../support/reply-decoder.ts";
-import { command, Harness, type RawClient } from "../../../../support/server-harness.ts";
+import { decodeReplies } from "../../../../support/clients/reply-decoder.ts";
+import { command, Harness, type RawClient } from "../../../../support/nodes/server-harness.ts";
+import { hasRedis, startBesideRedis } from "../../../../support/redis/side-by-side.ts";
 import { waitFor } from "../../../../support/wait-for.ts";
 
 describe.runIf(hasRedis)("as on redis-server 7.0", () => {

@@ -4,7 +4,7 @@ import { Cluster } from "ioredis";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { type ReplicaId, tableId } from "../../../../../node/meta/ids.ts";
 import type { SlotAssignment, TopologyNode } from "../../../../../node/meta/topology/topology.ts";
-import { Harness, type HarnessNode } from "../../../../support/server-harness.ts";
+import { Harness, type HarnessNode } from "../../../../support/nodes/server-harness.ts";
 
 /** Leader, then followers, of each of eight slots: node 2 follows only, node 3 is a learner. */
 const HOLDERS = [

@@ -1,5 +1,5 @@
 import { afterEach, it } from "vitest";
-import { command, Harness } from "../../../../support/server-harness.ts";
+import { command, Harness } from "../../../../support/nodes/server-harness.ts";
 
 let harness: Harness | undefined;
 async function connect() {

@@ -3,7 +3,7 @@ import { Argv } from "../../../../../node/base/argv.ts";
 import { present } from "../../../../../node/base/assert.ts";
 import { habitCommands } from "../../../../../node/clients/commands/server/habits.ts";
 import { ReplyWriter } from "../../../../../node/resp/reply.ts";
-import { decodeReplies } from "../../../../support/reply-decoder.ts";
+import { decodeReplies } from "../../../../support/clients/reply-decoder.ts";
 
 test("ROLE tells what INFO replication tells", () => {
   const lines = {

@@ -12,7 +12,7 @@ import type {
 } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { waitFor } from "../../../../../operator/controllers/core/task.ts";
 import { newsOfCluster } from "../../../../../operator/controllers/status/core/news.ts";
-import { leads, NOW_MS, observe } from "../../../../support/cluster-observations.ts";
+import { leads, NOW_MS, observe } from "../../../../support/operator/cluster-observations.ts";
 
 const SPEC = { backup: { url: "s3://bucket" } };
 const FACTS: ArchiverFacts = { fault: undefined, holdFault: undefined, deployment: undefined, pods: [] };

@@ -6,7 +6,7 @@ import {
   type LiveBackup,
   planHolds,
 } from "../../../../../operator/controllers/backup/core/named-backups.ts";
-import { CLUSTER_ID, NOW_MS, observe } from "../../../../support/cluster-observations.ts";
+import { CLUSTER_ID, NOW_MS, observe } from "../../../../support/operator/cluster-observations.ts";
 
 const { live: cluster } = observe({ backup: { url: "s3://bucket" } });
 

@@ -18,7 +18,7 @@ import type {
   TableStatus,
 } from "../../../../../operator/controllers/table/core/table-observation.ts";
 import { INPUT_HASH } from "../../../../../operator/resources/child-names.ts";
-import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/cluster-observations.ts";
+import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/operator/cluster-observations.ts";
 
 const TIME = "2026-01-01T00:00:00Z";
 const COMPLETED: TableStatus = { restore: { phase: "Completed", completionTime: "2026-01-02T03:00:00Z" } };

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
-import { base64, hashPassword, leads, observe, settings } from "../../../../support/cluster-observations.ts";
+import { base64, hashPassword, leads, observe, settings } from "../../../../support/operator/cluster-observations.ts";
 
 const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
 const plan = (observation: ClusterObservation) => planCluster({ observation, settings, fresh, hashPassword });

@@ -12,7 +12,7 @@ import {
   observe,
   readyPods,
   settings,
-} from "../../../../support/cluster-observations.ts";
+} from "../../../../support/operator/cluster-observations.ts";
 
 const REPORT = encodeReport({ code: "VolumeLost", message: "the volume is empty", volumeId: "0".repeat(32) });
 

@@ -9,9 +9,16 @@ import type { ClusterObservation, Pod, Service } from "../../../../../operator/c
 import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
 import { ClientCertificateReader } from "../../../../../operator/controllers/tls/client-certificate-reader.ts";
 import { issuedCertificate } from "../../../../../operator/resources/certificates.ts";
-import { TestAuthority } from "../../../../support/certificates.ts";
-import { base64, hashPassword, leads, observe, readyPods, settings } from "../../../../support/cluster-observations.ts";
-import { clusterStatusOf } from "../../../../support/reconciles.ts";
+import { TestAuthority } from "../../../../support/network/certificates.ts";
+import {
+  base64,
+  hashPassword,
+  leads,
+  observe,
+  readyPods,
+  settings,
+} from "../../../../support/operator/cluster-observations.ts";
+import { clusterStatusOf } from "../../../../support/operator/reconciles.ts";
 
 const BALANCED = { type: "LoadBalancer" };
 const PORTED = { type: "NodePort" };

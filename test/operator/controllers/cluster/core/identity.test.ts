@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { identify } from "../../../../../operator/controllers/cluster/core/identity.ts";
 import type { Claim, ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import { observe } from "../../../../support/cluster-observations.ts";
+import { observe } from "../../../../support/operator/cluster-observations.ts";
 
 const OLD = "a".repeat(32);
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { judgeRebuild } from "../../../../../operator/controllers/cluster/core/metadata-rebuild.ts";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import { CONFIG_MAPS } from "../../../../../operator/resources/kinds.ts";
-import { CLUSTER_ID, hashPassword, observe, settings } from "../../../../support/cluster-observations.ts";
+import { CLUSTER_ID, hashPassword, observe, settings } from "../../../../support/operator/cluster-observations.ts";
 
 test.each([
   [undefined, "0.3.0", [undefined, "PIKA_CLUSTER_ID"]],

@@ -12,8 +12,8 @@ import {
   observe,
   readyPods,
   settings,
-} from "../../../../support/cluster-observations.ts";
-import { clusterStatusOf } from "../../../../support/reconciles.ts";
+} from "../../../../support/operator/cluster-observations.ts";
+import { clusterStatusOf } from "../../../../support/operator/reconciles.ts";
 
 const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("new secret"), adminSecret: base64("new password") };
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { planInheritance } from "../../../../../operator/controllers/cluster/core/plan-inheritance.ts";
 import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import { CLUSTER_ID, observe } from "../../../../support/cluster-observations.ts";
+import { CLUSTER_ID, observe } from "../../../../support/operator/cluster-observations.ts";
 
 const inheritedMetadata = { labels: { team: "shop" } };
 

@@ -17,8 +17,8 @@ import {
   observe,
   readyPods,
   settings,
-} from "../../../../support/cluster-observations.ts";
-import { clusterStatusOf } from "../../../../support/reconciles.ts";
+} from "../../../../support/operator/cluster-observations.ts";
+import { clusterStatusOf } from "../../../../support/operator/reconciles.ts";
 
 const NEWER: OperatorSettings = {
   ...settings,

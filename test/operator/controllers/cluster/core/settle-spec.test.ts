@@ -12,8 +12,8 @@ import {
 import { findSecretFault } from "../../../../../operator/controllers/cluster/core/validate-cluster.ts";
 import type { ClusterObservation, LiveCluster } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { firstUnfinished } from "../../../../../operator/controllers/core/task.ts";
-import * as scenes from "../../../../support/cluster-observations.ts";
-import { clusterStatusOf } from "../../../../support/reconciles.ts";
+import * as scenes from "../../../../support/operator/cluster-observations.ts";
+import { clusterStatusOf } from "../../../../support/operator/reconciles.ts";
 
 const { base64, hashPassword, leads, observe, readyPods } = scenes;
 const settings = { ...scenes.settings, programVersion: "0.3.0" };

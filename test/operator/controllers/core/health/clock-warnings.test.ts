@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { NodeLoad } from "../../../../../node/meta/api/manager-api.ts";
 import { isWritten } from "../../../../../operator/kube/core/status-change.ts";
-import { leads, memberReply } from "../../../../support/cluster-observations.ts";
-import { Reconciles } from "../../../../support/reconciles.ts";
+import { leads, memberReply } from "../../../../support/operator/cluster-observations.ts";
+import { Reconciles } from "../../../../support/operator/reconciles.ts";
 
 function withSecond(load: Partial<NodeLoad>) {
   const members = [{}, load, {}].map((one, number) =>

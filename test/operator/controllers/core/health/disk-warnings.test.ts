@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import type { NodeLoad, NodeReply, StatusReply } from "../../../../../node/meta/api/manager-api.ts";
 import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { isWritten } from "../../../../../operator/kube/core/status-change.ts";
-import { leads, memberReply } from "../../../../support/cluster-observations.ts";
-import { Reconciles } from "../../../../support/reconciles.ts";
+import { leads, memberReply } from "../../../../support/operator/cluster-observations.ts";
+import { Reconciles } from "../../../../support/operator/reconciles.ts";
 
 const GB = 1e9;
 

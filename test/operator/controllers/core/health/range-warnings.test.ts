@@ -7,7 +7,7 @@ import { newsOfTable } from "../../../../../operator/controllers/status/core/new
 import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
 import { describeUneven } from "../../../../../operator/manager/insight/core/uneven-range.ts";
 import { tableReply } from "../../../../console/server/core/snapshots.ts";
-import { leads } from "../../../../support/cluster-observations.ts";
+import { leads } from "../../../../support/operator/cluster-observations.ts";
 
 test("an uneven range is one warning, also over an outage and an election of the managers", () => {
   const uneven = (["RangeTooLarge", "RangeTooHot"] as const).map((kind) => ({

@@ -14,8 +14,8 @@ import {
   NOW_MS,
   observe,
   readyPods,
-} from "../../../../support/cluster-observations.ts";
-import { Reconciles } from "../../../../support/reconciles.ts";
+} from "../../../../support/operator/cluster-observations.ts";
+import { Reconciles } from "../../../../support/operator/reconciles.ts";
 
 const WHOLE = { total: 256, withLeader: 256, underReplicated: 0, lost: 0 };
 const UNLED = { ...WHOLE, withLeader: 0, underReplicated: 256 };

@@ -6,8 +6,8 @@ import type { NodeLoad } from "../../../../../node/meta/api/manager-api.ts";
 import { routeFinding } from "../../../../../operator/controllers/core/health/routing.ts";
 import { makeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import { isWritten } from "../../../../../operator/kube/core/status-change.ts";
-import { leads, memberReply } from "../../../../support/cluster-observations.ts";
-import { Reconciles } from "../../../../support/reconciles.ts";
+import { leads, memberReply } from "../../../../support/operator/cluster-observations.ts";
+import { Reconciles } from "../../../../support/operator/reconciles.ts";
 
 function serving(...findings: Finding[]) {
   return { manager: leads(3, { findings }) };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { LiveCluster, Pod, StatefulSet } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { diagnosePods } from "../../../../../operator/controllers/pods/core/diagnose-pods.ts";
-import { observe } from "../../../../support/cluster-observations.ts";
+import { observe } from "../../../../support/operator/cluster-observations.ts";
 
 const NOW_MS = Date.parse("2026-01-01T00:01:00Z");
 const OLD = "2026-01-01T00:00:00Z";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { NodeReply } from "../../../../../node/meta/api/manager-api.ts";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
-import * as scenes from "../../../../support/cluster-observations.ts";
+import * as scenes from "../../../../support/operator/cluster-observations.ts";
 
 const { hashPassword, leads, memberReply, NOW_MS, observe, readyPods, settings } = scenes;
 const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };

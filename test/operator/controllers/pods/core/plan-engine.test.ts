@@ -11,8 +11,8 @@ import type {
 import { lastConvertedMs } from "../../../../../operator/controllers/status/core/engine-status.ts";
 import { ENGINE, INPUT_HASH } from "../../../../../operator/resources/child-names.ts";
 import { inputHash } from "../../../../../operator/resources/pod-inputs.ts";
-import { leads, memberReply, NOW_MS, readyPods } from "../../../../support/cluster-observations.ts";
-import { Reconciles } from "../../../../support/reconciles.ts";
+import { leads, memberReply, NOW_MS, readyPods } from "../../../../support/operator/cluster-observations.ts";
+import { Reconciles } from "../../../../support/operator/reconciles.ts";
 
 const LEVEL: EngineReport = { engine: "LevelDB" };
 const ROCKS: EngineReport = { engine: "RocksDB" };

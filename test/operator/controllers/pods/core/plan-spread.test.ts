@@ -10,7 +10,7 @@ import {
   moveSummary,
   observe,
   readyPods,
-} from "../../../../support/cluster-observations.ts";
+} from "../../../../support/operator/cluster-observations.ts";
 
 const set = (members: number, zone = "") => ({
   metadata: {

@@ -8,7 +8,13 @@ import { retry, type Unfinished } from "../../../../../operator/controllers/core
 import { planUpdate } from "../../../../../operator/controllers/pods/core/plan-update.ts";
 import type { ClusterBlueprint } from "../../../../../operator/resources/cluster-blueprint.ts";
 import { inputHash } from "../../../../../operator/resources/pod-inputs.ts";
-import { CLUSTER_ID, leads, memberReply, observe, readyPods } from "../../../../support/cluster-observations.ts";
+import {
+  CLUSTER_ID,
+  leads,
+  memberReply,
+  observe,
+  readyPods,
+} from "../../../../support/operator/cluster-observations.ts";
 
 const ROLES = ["etcd", "manager", "node"] as const;
 type Role = (typeof ROLES)[number];

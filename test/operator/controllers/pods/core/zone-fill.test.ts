@@ -4,7 +4,13 @@ import { planCluster } from "../../../../../operator/controllers/cluster/core/pl
 import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { nodeSetName, UNFILLED, ZONE_LABEL } from "../../../../../operator/resources/child-names.ts";
 import { STATEFUL_SETS } from "../../../../../operator/resources/kinds.ts";
-import { hashPassword, leads, memberReply, observe, settings } from "../../../../support/cluster-observations.ts";
+import {
+  hashPassword,
+  leads,
+  memberReply,
+  observe,
+  settings,
+} from "../../../../support/operator/cluster-observations.ts";
 
 const fresh = { clusterId: "f".repeat(32), clusterSecret: "", adminSecret: "" };
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { healthOfCluster } from "../../../../../operator/controllers/core/health/health.ts";
 import { judgeBalanced, judgePlaced } from "../../../../../operator/controllers/status/core/balance.ts";
-import { leads, moveSummary, observe } from "../../../../support/cluster-observations.ts";
+import { leads, moveSummary, observe } from "../../../../support/operator/cluster-observations.ts";
 
 const blocked = (reason: string, table = "t") => moveSummary({ obstacles: [{ reason, table, text: "x", nodes: [] }] });
 

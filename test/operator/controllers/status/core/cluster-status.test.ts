@@ -20,7 +20,7 @@ import {
   observe,
   readyPods,
   settings,
-} from "../../../../support/cluster-observations.ts";
+} from "../../../../support/operator/cluster-observations.ts";
 
 const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("new"), adminSecret: base64("new") };
 

@@ -11,7 +11,7 @@ import {
   observe,
   readyPods,
   settings,
-} from "../../../../support/cluster-observations.ts";
+} from "../../../../support/operator/cluster-observations.ts";
 
 const fresh = { clusterId: CLUSTER_ID, clusterSecret: "cw==", adminSecret: "YQ==" };
 const conditionsOf = (spread?: ReplicaSpread) => {

@@ -8,7 +8,7 @@ import {
   tableUsageOf,
   type Usage,
 } from "../../../../../operator/controllers/status/core/usage.ts";
-import { NOW_MS } from "../../../../support/cluster-observations.ts";
+import { NOW_MS } from "../../../../support/operator/cluster-observations.ts";
 
 /** To two digits, as a status tells it the first time. */
 const roundUsage = (keys: number) => settleUsage(undefined, { keys }, NOW_MS)?.values.keys ?? Number.NaN;

@@ -10,8 +10,8 @@ import type {
   TableObservation,
   TableStatus,
 } from "../../../../../operator/controllers/table/core/table-observation.ts";
-import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/cluster-observations.ts";
-import { tableStatusOf } from "../../../../support/reconciles.ts";
+import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/operator/cluster-observations.ts";
+import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
 
 const ORDERED = { orderedKeys: true };
 const RANGES = { distribution: "Range", splitKeys: ["g", "n"] };

@@ -15,8 +15,8 @@ import {
   memberReply,
   NOW_MS,
   observe,
-} from "../../../../support/cluster-observations.ts";
-import { tableStatusOf } from "../../../../support/reconciles.ts";
+} from "../../../../support/operator/cluster-observations.ts";
+import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
 
 const live = (name: string, spec: object, created = "2026-01-01T00:00:00Z"): LiveTable => ({
   metadata: { namespace: "team", name, uid: `uid-${name}`, generation: 2, creationTimestamp: created },

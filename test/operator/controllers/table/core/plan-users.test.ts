@@ -10,8 +10,15 @@ import { listBindings, planBinding } from "../../../../../operator/controllers/t
 import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
 import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
 import { reportTable } from "../../../../../operator/controllers/table/core/table-status.ts";
-import { base64, CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/cluster-observations.ts";
-import { tableStatusOf } from "../../../../support/reconciles.ts";
+import {
+  base64,
+  CLUSTER_ID,
+  hashPassword,
+  leads,
+  NOW_MS,
+  observe,
+} from "../../../../support/operator/cluster-observations.ts";
+import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
 
 type Secrets = Readonly<Record<string, Readonly<Record<string, string>> | undefined>>;
 

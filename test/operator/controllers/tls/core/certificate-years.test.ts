@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { CertificateRole } from "../../../../../operator/resources/child-names.ts";
-import { CertificateWorld } from "../../../../support/certificate-world.ts";
+import { CertificateWorld } from "../../../../support/operator/certificate-world.ts";
 import { budget } from "../../../../support/random-budget.ts";
 
 const HOUR_MS = 3_600_000;

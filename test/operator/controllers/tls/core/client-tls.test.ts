@@ -8,7 +8,7 @@ import { findIssuanceFault } from "../../../../../operator/controllers/tls/core/
 import type { Secret } from "../../../../../operator/kube/secret-reader.ts";
 import { inputHash } from "../../../../../operator/resources/pod-inputs.ts";
 import { clientTlsParts } from "../../../../../operator/resources/pods.ts";
-import { TestAuthority, type TestLeaf } from "../../../../support/certificates.ts";
+import { TestAuthority, type TestLeaf } from "../../../../support/network/certificates.ts";
 import {
   base64,
   hashPassword,
@@ -17,8 +17,8 @@ import {
   observe,
   readyPods,
   settings,
-} from "../../../../support/cluster-observations.ts";
-import { clusterStatusOf } from "../../../../support/reconciles.ts";
+} from "../../../../support/operator/cluster-observations.ts";
+import { clusterStatusOf } from "../../../../support/operator/reconciles.ts";
 
 const NEW = { ...settings, programVersion: "0.2.0" };
 const PLACE = { namespace: "team", name: "demo", clusterDomain: "cluster.local" };

@@ -1,7 +1,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import { expect, test } from "vitest";
 import { findPemFault } from "../../../../../operator/controllers/tls/core/pem-fault.ts";
-import { TestAuthority } from "../../../../support/certificates.ts";
+import { TestAuthority } from "../../../../support/network/certificates.ts";
 
 test("certificates and keys as tools write them are right, several and with text around them", async () => {
   const authority = await TestAuthority.create("a");

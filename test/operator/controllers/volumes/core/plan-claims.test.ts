@@ -6,7 +6,13 @@ import {
   planClaims,
   planRelease,
 } from "../../../../../operator/controllers/volumes/core/plan-claims.ts";
-import { CLUSTER_ID, leads, memberReply, observe, readyPods } from "../../../../support/cluster-observations.ts";
+import {
+  CLUSTER_ID,
+  leads,
+  memberReply,
+  observe,
+  readyPods,
+} from "../../../../support/operator/cluster-observations.ts";
 
 const OWN = { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", name: "demo", uid: "uid-1" };
 

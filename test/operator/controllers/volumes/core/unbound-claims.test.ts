@@ -7,7 +7,7 @@ import type {
 } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { diagnosePods } from "../../../../../operator/controllers/pods/core/diagnose-pods.ts";
 import { planUnbound, volumesStatusOf } from "../../../../../operator/controllers/volumes/core/unbound-claims.ts";
-import { CLUSTER_ID, observe } from "../../../../support/cluster-observations.ts";
+import { CLUSTER_ID, observe } from "../../../../support/operator/cluster-observations.ts";
 
 const labels = { "app.kubernetes.io/component": "node" };
 const at = (second: number): string => `2026-01-02T03:04:${10 + second}Z`;

@@ -12,7 +12,7 @@ import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../../operator/manager/core/registration.ts";
 import { changeSlots, findSlots } from "../../../../../operator/manager/core/slot-changes.ts";
 import type { FailoverView } from "../../../../../operator/manager/failover/core/failover.ts";
-import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/cluster-states.ts";
+import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const EPOCH = 7;

@@ -14,7 +14,7 @@ import { type NodeReport, planLeases } from "../../../../../operator/manager/fai
 import type { LossView } from "../../../../../operator/manager/failover/core/loss-window.ts";
 import { retireNode } from "../../../../../operator/manager/moves/core/node-steps.ts";
 import { adoptTopology } from "../../../../../operator/manager/recovery/core/adopt-topology.ts";
-import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/cluster-states.ts";
+import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const ABSENT = nodeIdOf(0);

@@ -4,7 +4,7 @@ import { describeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import { explainObstacle } from "../../../../../operator/manager/failover/core/failover.ts";
 import type { LossView } from "../../../../../operator/manager/failover/core/loss-window.ts";
 import { explainWaitingLeaders } from "../../../../../operator/manager/failover/core/waiting-leaders.ts";
-import { ScriptedNodes } from "../../../../support/scripted-nodes.ts";
+import { ScriptedNodes } from "../../../../support/managers/scripted-nodes.ts";
 
 /** Node 0 is dead, and node 1 has just restarted. The second view says that its machine lost power. */
 async function restartBesideDeath(): Promise<[ScriptedNodes, LossView, LossView]> {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { TableSpec } from "../../../../../node/meta/api/manager-api.ts";
-import { tableSpec } from "../../../../support/cluster-states.ts";
-import { ScriptedNodes } from "../../../../support/scripted-nodes.ts";
+import { tableSpec } from "../../../../support/managers/cluster-states.ts";
+import { ScriptedNodes } from "../../../../support/managers/scripted-nodes.ts";
 
 const drain = (play: ScriptedNodes, number: number, isDraining = true) =>
   play.post(`/v1/nodes/demo-nodes-${number}/drain`, { owner: "o", isDraining });

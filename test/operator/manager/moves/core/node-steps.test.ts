@@ -4,7 +4,7 @@ import { placementObstacle, planState } from "../../../../../operator/manager/co
 import { judgeRegistration, recordStart } from "../../../../../operator/manager/core/registration.ts";
 import { findUnsafeSlots, holdingsOf } from "../../../../../operator/manager/moves/core/holdings.ts";
 import { drainNode, retireNode, type StepResult } from "../../../../../operator/manager/moves/core/node-steps.ts";
-import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/cluster-states.ts";
+import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const dead = () => false;

@@ -12,8 +12,8 @@ import type { MoveView } from "../../../../../operator/manager/moves/core/move-l
 import { chooseStarts } from "../../../../../operator/manager/moves/core/move-starts.ts";
 import { drainNode } from "../../../../../operator/manager/moves/core/node-steps.ts";
 import { planMoves } from "../../../../../operator/manager/moves/core/plan-moves.ts";
-import { planContext, withTable } from "../../../../support/cluster-states.ts";
-import { ALL_WELL, placedCluster, withMove, withNodes } from "../../../../support/planned-clusters.ts";
+import { planContext, withTable } from "../../../../support/managers/cluster-states.ts";
+import { ALL_WELL, placedCluster, withMove, withNodes } from "../../../../support/managers/planned-clusters.ts";
 import { seeds } from "../../../../support/random-budget.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 

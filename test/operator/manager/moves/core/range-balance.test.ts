@@ -8,8 +8,8 @@ import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { leaderNodeOf } from "../../../../../operator/manager/core/slot-changes.ts";
 import type { MoveView } from "../../../../../operator/manager/moves/core/move-layout.ts";
 import { planMoves } from "../../../../../operator/manager/moves/core/plan-moves.ts";
-import { clusterWith, planContext, withTable } from "../../../../support/cluster-states.ts";
-import { ALL_WELL, withMove, withNodes } from "../../../../support/planned-clusters.ts";
+import { clusterWith, planContext, withTable } from "../../../../support/managers/cluster-states.ts";
+import { ALL_WELL, withMove, withNodes } from "../../../../support/managers/planned-clusters.ts";
 import { seeds } from "../../../../support/random-budget.ts";
 
 const UNITS = { bytes: 2 ** 30, opsPerSecond: 4000 };

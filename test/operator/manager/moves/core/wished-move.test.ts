@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { tableId } from "../../../../../node/meta/ids.ts";
 import { beginWishedMove } from "../../../../../operator/manager/moves/core/wished-move.ts";
-import { planContext } from "../../../../support/cluster-states.ts";
-import { ALL_WELL, placedCluster, withNodes } from "../../../../support/planned-clusters.ts";
+import { planContext } from "../../../../support/managers/cluster-states.ts";
+import { ALL_WELL, placedCluster, withNodes } from "../../../../support/managers/planned-clusters.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const state = withNodes(placedCluster([..."ab"], [{ slots: 1, replicas: 2, placement: { zones: ["a", "b"] } }]), [

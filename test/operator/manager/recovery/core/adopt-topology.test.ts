@@ -16,7 +16,7 @@ import { beginNumbers, NUMBERS_BEGIN_MS } from "../../../../../operator/manager/
 import { MetadataKeys } from "../../../../../operator/manager/store/keys.ts";
 import { diffStates } from "../../../../../operator/manager/store/state-diff.ts";
 import { relayChange } from "../../../../../operator/manager/tables/core/table-users.ts";
-import { clusterWith, planContext, registerRequest, tableSpec } from "../../../../support/cluster-states.ts";
+import { clusterWith, planContext, registerRequest, tableSpec } from "../../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const HOUR_MS = 3600 * 1000;

@@ -14,7 +14,7 @@ import { beginNumbers, NUMBERS_BEGIN_MS } from "../../../../../operator/manager/
 import { findRebuildBlocker, rebuildFrom } from "../../../../../operator/manager/recovery/core/rebuild.ts";
 import { MetadataKeys } from "../../../../../operator/manager/store/keys.ts";
 import { diffStates } from "../../../../../operator/manager/store/state-diff.ts";
-import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/cluster-states.ts";
+import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/managers/cluster-states.ts";
 import { CLUSTER, nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const LOST_MS = NUMBERS_BEGIN_MS + 3_600_000;

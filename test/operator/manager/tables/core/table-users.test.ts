@@ -26,7 +26,7 @@ import {
   REMEMBERED_CHANGES,
   relayChange,
 } from "../../../../../operator/manager/tables/core/table-users.ts";
-import { clusterWith, tableSpec } from "../../../../support/cluster-states.ts";
+import { clusterWith, tableSpec } from "../../../../support/managers/cluster-states.ts";
 import { budget } from "../../../../support/random-budget.ts";
 import { CLUSTER } from "../../../../support/topology-arbitrary.ts";
 

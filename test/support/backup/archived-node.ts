@@ -1,0 +1,177 @@
+/** For tests of restores: a node in this process that is archived into a directory on request, and a client that reads a table whole. */
+
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { packDocument } from "../../../backup/archive/container.ts";
+import { baseDoneKey, baseFolder, basePartKey, logKey, tableFolder, tableKey } from "../../../backup/archive/names.ts";
+import { type LogRun, packLog, packPart, type SlotCheckpoint } from "../../../backup/archive/objects.ts";
+import { ByteWriter } from "../../../node/base/bytes/byte-writer.ts";
+import { SystemClock } from "../../../node/base/clock.ts";
+import { readU64, viewOf } from "../../../node/binlog/entry.ts";
+import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
+import { readAddress } from "../../../operator/redis/address.ts";
+import { type Command, Connection } from "../../../operator/redis/connection.ts";
+import { ErrorReply, type Reply } from "../../../operator/redis/reply-parser.ts";
+import type { Decoded } from "../clients/reply-decoder.ts";
+import { readValue } from "../commands/random-values.ts";
+import { LiveNode } from "../nodes/live-node.ts";
+import { LOG_IDENTITY, TABLE } from "../storage/test-log.ts";
+import { waitFor } from "../wait-for.ts";
+
+const clock = new SystemClock();
+const RUN = "0".repeat(16);
+const PART_BYTES = 256 * 1024;
+const TIME_AT = 24;
+
+/** Texts are latin1. An error reply is a value. */
+export class TableClient {
+  readonly #connection: Connection;
+
+  constructor(port: number) {
+    const address = readAddress("target", { url: `redis://127.0.0.1:${port}` });
+    this.#connection = new Connection(address, address, clock);
+  }
+
+  readonly ask = async (...command: Command): Promise<Decoded> => {
+    const parts = command.map((part) => (typeof part === "string" ? Buffer.from(part, "latin1") : part));
+    return decode((await this.#connection.send(parts, Number.POSITIVE_INFINITY)) ?? null);
+  };
+
+  /** @throws Error at an error reply. */
+  async run(commands: readonly Command[]): Promise<void> {
+    for (const reply of await Promise.all(commands.map((command) => this.ask(...command)))) {
+      if (reply !== null && typeof reply === "object" && "error" in reply) throw new Error(reply.error);
+    }
+  }
+
+  /** All keys of all databases with their values and expiries, and the function libraries. It ends in database 0. */
+  async readAll(): Promise<Record<string, unknown>> {
+    const all: Record<string, unknown> = { functions: await this.ask("FUNCTION", "LIST", "WITHCODE") };
+    for (let database = 15; database >= 0; database--) {
+      await this.run([["SELECT", database]]);
+      const read = async (key: string) => {
+        all[`${database} ${key}`] = [await readValue(this.ask, key), await this.ask("PEXPIRETIME", key)];
+      };
+      await Promise.all(((await this.ask("KEYS", "*")) as string[]).map(read));
+    }
+    return all;
+  }
+
+  close(): void {
+    this.#connection.close(new Error("the client was closed"));
+  }
+}
+
+function decode(reply: Reply): Decoded {
+  if (reply instanceof ErrorReply) return { error: reply.text };
+  if (Buffer.isBuffer(reply)) return reply.toString("latin1");
+  return Array.isArray(reply) ? reply.map(decode) : (reply as string | number | null);
+}
+
+/** Resolves with a time that all earlier writes are within, and no later one. */
+export async function markMoment(): Promise<number> {
+  const timeMs = clock.wallMs() + 2;
+  await waitFor(() => clock.wallMs() > timeMs + 2);
+  return timeMs;
+}
+
+export class ArchivedNode {
+  readonly directory = mkdtempSync(join(tmpdir(), "pika-archive-"));
+  readonly node: LiveNode;
+  readonly client: TableClient;
+  readonly #folder: string;
+  readonly #slots: SlotCheckpoint[] = [];
+
+  private constructor(node: LiveNode, splitKeys: readonly string[] | undefined) {
+    const slots = [...node.plane.replicas.all()].length;
+    const table = { clusterId: LOG_IDENTITY.cluster, id: TABLE, name: "orders", slots, hashSeed: "0000000100000002" };
+    this.node = node;
+    this.client = new TableClient(node.port);
+    this.#folder = tableFolder(table.clusterId, table);
+    const document = { ...table, replicas: 1, consistency: "Asynchronous", leaders: "Together" };
+    const bounds = splitKeys && [{ fromMs: 0, firstKeys: firstKeysOf(splitKeys) }];
+    const layout = bounds && { leaders: "Spread", distribution: "Range", orderedKeys: true, bounds };
+    this.#put(tableKey(this.#folder), packDocument({ ...document, ...layout }));
+  }
+
+  static async start(slots = 4, splitKeys?: readonly string[]): Promise<ArchivedNode> {
+    return new ArchivedNode(await LiveNode.start({ slots, splitKeys, cacheBytes: 32 * 1024 * 1024 }), splitKeys);
+  }
+
+  get url(): string {
+    return `file://${this.directory}`;
+  }
+
+  /** The paths of the objects whose keys match, in order. */
+  paths(pattern: RegExp): string[] {
+    const keys = readdirSync(this.directory, { recursive: true, encoding: "utf8" }).filter((key) => pattern.test(key));
+    return keys.sort().map((key) => join(this.directory, key));
+  }
+
+  /** Makes the base copies. Once, before the first `seal`. */
+  async copy(): Promise<void> {
+    const timeMs = await markMoment();
+    for (const replica of this.node.plane.replicas.all()) {
+      const { slot } = replica;
+      const source = await replica.openSnapshot();
+      const folder = baseFolder(this.#folder, slot, { timeMs, run: RUN });
+      const totals = { partCount: 0, entryCount: 0, sizeBytes: 0, storedBytes: 0 };
+      for (let some = await source.next(PART_BYTES); some.length > 0; some = await source.next(PART_BYTES)) {
+        const body = new ByteWriter();
+        for (const bytes of some.flatMap(({ key, value }) => [key, value])) body.bytes(bytes, 0, bytes.length);
+        const part = totals.partCount++;
+        const bytes = await packPart({ slot, timeMs, part, entryCount: some.length }, body.written());
+        this.#put(basePartKey(folder, part), bytes);
+        totals.entryCount += some.length;
+        totals.sizeBytes += some.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+        totals.storedBytes += bytes.length;
+      }
+      await source.close();
+      const { position, nowMs, keyCount, expiringCount, termEnds, databases } = source;
+      const state = { position, nowMs, keyCount, expiringCount, termEnds, databases };
+      this.#put(baseDoneKey(folder), packDocument({ slot, timeMs, logAfterMs: timeMs - 1, ...totals, ...state }));
+      const base = { timeMs, index: position.index, sizeBytes: totals.sizeBytes, storedBytes: totals.storedBytes };
+      this.#slots[slot] = { position, timeMs, sinceMs: timeMs, base };
+    }
+  }
+
+  /** Stores the log up to now, and resolves with that time. @param lostSlot as if a failover had lost its new entries. */
+  async seal(lostSlot?: number): Promise<number> {
+    const timeMs = await markMoment();
+    const body = new ByteWriter();
+    const runs: LogRun[] = [];
+    for (const replica of this.node.plane.replicas.all()) {
+      const { slot } = replica;
+      const checkpoint = this.#slots[slot] as SlotCheckpoint;
+      const previous = checkpoint.position;
+      const last = slot === lostSlot ? previous : replica.last;
+      this.#slots[slot] = { ...checkpoint, position: last, timeMs };
+      if (last.index === previous.index) continue;
+      const start = body.length;
+      const entries = replica.entriesFrom(previous.index + 1, Number.POSITIVE_INFINITY) ?? [];
+      for (const entry of entries) {
+        body.u32(entry.length);
+        body.raw(entry, 0, entry.length);
+      }
+      const timeOf = (at: number) => readU64(viewOf(entries.at(at) as Buffer), TIME_AT);
+      runs.push({ slot, previous, last, firstMs: timeOf(0), lastMs: timeOf(-1), sizeBytes: body.length - start });
+    }
+    const windows = [{ fromMs: this.#slots[0]?.sinceMs ?? 0, untilMs: timeMs }];
+    const bytes = await packLog({ windows, logBytes: 0, slots: this.#slots, runs }, body.written());
+    this.#put(logKey(this.#folder, { timeMs, run: RUN }), bytes);
+    return timeMs;
+  }
+
+  async stop(): Promise<void> {
+    this.client.close();
+    await this.node.stop();
+    rmSync(this.directory, { recursive: true, force: true });
+  }
+
+  #put(key: string, bytes: Buffer): void {
+    const path = join(this.directory, key);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, bytes);
+  }
+}

@@ -1,0 +1,56 @@
+/** An object store in memory. It passes the same contract suite as the real ones. */
+
+import type { ListCall, ListedObject, ObjectStore, StoreCall } from "../../../backup/store/object-store.ts";
+
+export type StoreOperation = "put" | "get" | "list" | "delete";
+
+export class MemoryObjectStore implements ObjectStore {
+  readonly label = "memory://archive";
+  /** Tests may read, damage and delete objects here. */
+  readonly objects: Map<string, Buffer>;
+  /** Runs before each call. It may throw to fail the call, or return a promise to hold it. */
+  before: (operation: StoreOperation, key: string) => unknown = () => undefined;
+
+  constructor(objects: Iterable<readonly [string, Buffer]> = []) {
+    this.objects = new Map(objects);
+  }
+
+  async put(key: string, bytes: Buffer, call?: StoreCall): Promise<void> {
+    await this.#begin("put", key, call);
+    this.objects.set(key, Buffer.from(bytes));
+  }
+
+  async get(key: string, call?: StoreCall & { readonly maxBytes?: number }): Promise<Buffer | undefined> {
+    await this.#begin("get", key, call);
+    const bytes = this.objects.get(key);
+    return bytes === undefined ? undefined : Buffer.from(bytes.subarray(0, call?.maxBytes));
+  }
+
+  async *list(folder: string, call?: ListCall): AsyncGenerator<ListedObject> {
+    await this.#begin("list", folder, call);
+    const keys = [...this.objects.keys()].filter((key) => key.startsWith(folder) && key > (call?.after ?? ""));
+    for (const key of keys.sort()) {
+      const bytes = this.objects.get(key);
+      if (bytes !== undefined) yield { key, sizeBytes: bytes.length };
+    }
+  }
+
+  async listFolders(folder: string, call?: StoreCall): Promise<string[]> {
+    await this.#begin("list", folder, call);
+    const below = [...this.objects.keys()].filter((key) => key.startsWith(folder) && key.includes("/", folder.length));
+    return [...new Set(below.map((key) => key.slice(folder.length, key.indexOf("/", folder.length))))].sort();
+  }
+
+  async delete(key: string, call?: StoreCall): Promise<void> {
+    await this.#begin("delete", key, call);
+    this.objects.delete(key);
+  }
+
+  close(): void {}
+
+  async #begin(operation: StoreOperation, key: string, call: StoreCall | undefined): Promise<void> {
+    call?.signal?.throwIfAborted();
+    await this.before(operation, key);
+    call?.signal?.throwIfAborted();
+  }
+}

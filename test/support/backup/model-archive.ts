@@ -1,0 +1,284 @@
+/**
+ * A table's leaders and its archivers in miniature, writing a real archive into memory. The archivers' decisions are those
+ * of the real TableLog. A slot's data is the list of its entries' CRCs, so a restore can be compared with what happened.
+ */
+
+import { crc32 } from "node:zlib";
+import { expect } from "vitest";
+import { walkChains } from "../../../backup/archive/chains.ts";
+import { packDocument } from "../../../backup/archive/container.ts";
+import { countedRuns, type LogPosition } from "../../../backup/archive/core/chain.ts";
+import { readObject } from "../../../backup/archive/documents.ts";
+import { newestLogKeys, readLogHeader } from "../../../backup/archive/log-reader.ts";
+import { findMoment, type MomentQuery } from "../../../backup/archive/moments.ts";
+import * as names from "../../../backup/archive/names.ts";
+import {
+  type ArchivedTable,
+  archivedTableSchema,
+  entriesOfRun,
+  type LogHeader,
+  packLog,
+  packPart,
+  unpackLog,
+  unpackPart,
+} from "../../../backup/archive/objects.ts";
+import { type SealedLog, TableLog } from "../../../backup/archiver/core/table-log.ts";
+import type { ObjectStore } from "../../../backup/store/object-store.ts";
+import { ByteWriter } from "../../../node/base/bytes/byte-writer.ts";
+import type { Prng } from "../../../node/base/prng.ts";
+import { ENTRY_HEADER_BYTES, EntryHeader, KIND_NOOP, viewOf, writeHeader } from "../../../node/binlog/entry.ts";
+import { MemoryObjectStore } from "./memory-object-store.ts";
+
+export const START_MS = Date.UTC(2026, 0, 1);
+export const HOUR_MS = 3_600_000;
+const ORIGIN: LogPosition = { term: 0, index: 0, crc: 0 };
+
+interface Entry {
+  readonly position: LogPosition;
+  readonly nowMs: number;
+  readonly bytes: Buffer;
+}
+
+interface Slot {
+  term: number;
+  entries: Entry[];
+  /** The logs that failovers replaced. */
+  readonly former: { readonly entries: readonly Entry[]; readonly untilMs: number }[];
+}
+
+interface Copy {
+  readonly slot: number;
+  readonly timeMs: number;
+  readonly logAfterMs: number;
+  readonly entries: readonly Entry[];
+}
+
+interface Archiver {
+  readonly run: string;
+  readonly log: TableLog;
+  readonly copies: Copy[];
+  stored?: SealedLog & { readonly key: string };
+}
+
+export class ModelArchive {
+  readonly store: MemoryObjectStore;
+  readonly table: ArchivedTable;
+  readonly folder: string;
+  readonly archivers: Archiver[] = [];
+  nowMs = START_MS;
+  readonly #slots: Slot[];
+  #runCount = 0;
+
+  constructor(table: Record<string, unknown> = {}, store = new MemoryObjectStore()) {
+    const shape = { slots: 2, hashSeed: "0".repeat(16), replicas: 1, consistency: "Asynchronous", leaders: "Together" };
+    this.table = archivedTableSchema.parse({ clusterId: "c".repeat(32), id: 1, name: "orders", ...shape, ...table });
+    this.store = store;
+    this.folder = names.tableFolder(this.table.clusterId, this.table);
+    this.#slots = Array.from({ length: this.table.slots }, () => ({ term: 1, entries: [], former: [] }));
+    store.objects.set(names.tableKey(this.folder), packDocument(this.table));
+    this.archivers.push(this.#newArchiver());
+  }
+
+  get first(): Archiver {
+    return this.archivers[0] as Archiver;
+  }
+
+  write(slot: number): void {
+    const { term, entries } = this.#slots[slot] as Slot;
+    const [index, nowMs, previousCrc] = [entries.length + 1, ++this.nowMs, entries.at(-1)?.position.crc ?? 0];
+    const fields = { kind: KIND_NOOP, slot, table: this.table.id, term, index, nowMs, previousCrc };
+    const bytes = Buffer.alloc(ENTRY_HEADER_BYTES);
+    writeHeader(viewOf(bytes), 0, Object.assign(new EntryHeader(), fields));
+    entries.push({ position: { term, index, crc: crc32(bytes) }, nowMs, bytes });
+  }
+
+  failOver(slot: number, lostCount: number): void {
+    const state = this.#slots[slot] as Slot;
+    state.former.push({ entries: state.entries, untilMs: ++this.nowMs });
+    state.entries = state.entries.slice(0, Math.max(0, state.entries.length - lostCount));
+    state.term++;
+  }
+
+  /** Starts an archiver that continues the archive, in place of the one with this number. */
+  async startArchiver(at: number): Promise<void> {
+    const archiver = this.#newArchiver();
+    const keys = await newestLogKeys(this.store, this.folder, { count: 4 });
+    const headers = await Promise.all(keys.map((key) => readLogHeader(this.store, key)));
+    archiver.log.resume(headers as LogHeader[], names.parseStamp(keys[0] ?? "")?.timeMs ?? 0);
+    this.archivers[at] = archiver;
+  }
+
+  /** As when the leader no longer has the entries that the archiver needs. */
+  loseLog({ log }: Archiver, slot: number): void {
+    log.restart(slot, this.#slots[slot]?.entries.at(-1)?.position ?? ORIGIN);
+  }
+
+  fetch(archiver: Archiver, slot: number, maxCount = Number.POSITIVE_INFINITY): void {
+    const { entries } = this.#slots[slot] as Slot;
+    const from = archiver.log.chains[slot]?.known.find(
+      ({ index, crc }) => (entries[index - 1]?.position ?? ORIGIN).crc === crc,
+    );
+    if (from === undefined) return void this.loseLog(archiver, slot);
+    const sent = entries.slice(from.index, from.index + maxCount).map(({ bytes }) => bytes);
+    const state = from.index + sent.length === entries.length ? "all" : "more";
+    archiver.log.append(slot, { state, from, nowMs: ++this.nowMs, entries: sent });
+  }
+
+  beginCopy(archiver: Archiver, slot: number): void {
+    this.fetch(archiver, slot, 0);
+    const entries = [...(this.#slots[slot] as Slot).entries];
+    archiver.copies.push({ slot, timeMs: ++this.nowMs, logAfterMs: archiver.log.sealedMs, entries });
+  }
+
+  /** Stores the copies also if a failover has voided them. */
+  async finishCopies(archiver: Archiver): Promise<void> {
+    for (const { slot, timeMs, logAfterMs, entries } of archiver.copies.splice(0)) {
+      const folder = names.baseFolder(this.folder, slot, { timeMs, run: archiver.run });
+      const body = new ByteWriter();
+      for (const { bytes } of entries)
+        for (const field of [bytes.subarray(16, 24), bytes]) body.bytes(field, 0, field.length);
+      const part = await packPart({ slot, timeMs, part: 0, entryCount: entries.length }, body.written());
+      const position = entries.at(-1)?.position ?? ORIGIN;
+      const sizes = { sizeBytes: body.length, storedBytes: part.length };
+      const counts = { partCount: 1, entryCount: entries.length, keyCount: 0, expiringCount: 0 };
+      await this.store.put(names.basePartKey(folder, 0), part);
+      const copy = { slot, timeMs, logAfterMs, position, nowMs: timeMs, ...sizes, ...counts };
+      await this.store.put(names.baseDoneKey(folder), packDocument(copy));
+      this.fetch(archiver, slot);
+      const chain = archiver.log.chains[slot];
+      if (chain?.contains(position)) chain.addBase(position, { timeMs, ...sizes });
+    }
+  }
+
+  /** Returns the key of the new log object. */
+  async seal(archiver: Archiver): Promise<string> {
+    const sealed = archiver.log.seal();
+    const key = names.logKey(this.folder, { timeMs: sealed.timeMs, run: archiver.run });
+    await this.store.put(key, await packLog(sealed.header, Buffer.concat(sealed.body)));
+    archiver.stored = { ...sealed, key };
+    return key;
+  }
+
+  /** Fetches everything, copies the slots that need it or all, and seals. */
+  async catchUp(archiver: Archiver, copiesAll = false): Promise<string> {
+    for (const slot of this.#slots.keys()) {
+      this.fetch(archiver, slot);
+      if (copiesAll || archiver.log.chains[slot]?.sinceMs === 0) this.beginCopy(archiver, slot);
+    }
+    await this.finishCopies(archiver);
+    this.nowMs++;
+    for (const slot of this.#slots.keys()) this.fetch(archiver, slot);
+    return this.seal(archiver);
+  }
+
+  /** An hour passes, each slot gets an entry, and the first archiver stores them. Returns the end of the window. */
+  async passHour({ copies = false } = {}): Promise<{ readonly key: string; readonly timeMs: number }> {
+    this.nowMs += HOUR_MS;
+    for (const slot of this.#slots.keys()) this.write(slot);
+    const key = await this.catchUp(this.first, copies);
+    return { key, timeMs: this.first.stored?.window?.untilMs ?? 0 };
+  }
+
+  /** Names the latest moment of the first archiver, if it has one. */
+  async nameBackup(name: string): Promise<boolean> {
+    const { stored } = this.first;
+    if (stored?.window === undefined) return false;
+    const tables = [{ name: this.table.name, folder: this.folder, log: stored.key }];
+    const backup = { id: "0", name, timeMs: stored.window.untilMs, sizeBytes: 1000, tables };
+    await this.store.put(names.namedBackupKey(this.table.clusterId, name), packDocument(backup));
+    return true;
+  }
+
+  /** Makes every archiver's next log objects promise nothing before the horizon. */
+  async clip(horizonMs: number): Promise<void> {
+    for (const archiver of this.archivers) {
+      archiver.log.horizonMs = horizonMs;
+      await this.catchUp(archiver);
+    }
+  }
+
+  async takeRandomStep(random: Prng): Promise<void> {
+    const slot = random.nextBelow(this.table.slots);
+    const archiver = this.archivers[random.nextBelow(this.archivers.length)] as Archiver;
+    const draw = random.nextBelow(100);
+    if (draw < 35) for (let count = random.nextBelow(4); count >= 0; count--) this.write(slot);
+    else if (draw < 57) this.fetch(archiver, slot, 1 + random.nextBelow(6));
+    else if (draw < 65) await this.seal(archiver);
+    else if (draw < 73) await this.catchUp(archiver);
+    else if (draw < 81) this.failOver(slot, random.nextBelow(5));
+    else if (draw < 87) this.beginCopy(archiver, slot);
+    else if (draw < 92) await this.finishCopies(archiver);
+    else if (draw < 93) this.loseLog(archiver, slot);
+    else if (draw < 96) await this.startArchiver(random.nextBelow(2));
+    else {
+      for (const one of this.archivers) await this.catchUp(one);
+      this.nowMs += HOUR_MS;
+    }
+  }
+
+  /** The times at which something happened in these spans, and their ends. */
+  momentsIn(spans: LogHeader["windows"]): number[] {
+    const entries = this.#slots.flatMap((slot) => [slot, ...slot.former].flatMap((log) => log.entries));
+    const times = [...new Set(entries.map(({ nowMs }) => nowMs))];
+    return spans.flatMap(({ fromMs, untilMs }) => [
+      fromMs,
+      untilMs,
+      ...times.filter((ms) => fromMs < ms && ms < untilMs),
+    ]);
+  }
+
+  /** Restores the moment, and expects each slot to have what one of its leaders had then. Throws as a restore would. */
+  async expectRestore(query: Partial<MomentQuery>, store: ObjectStore = this.store): Promise<void> {
+    const moment = await findMoment(store, { table: this.table.name, ...query });
+    const { bases, logs, ends } = await walkChains(store, moment);
+    const restored = await Array.fromAsync(bases, async ({ folder, copy }) => {
+      expect(copy.timeMs).toBeLessThanOrEqual(moment.timeMs);
+      const { entries } = await unpackPart(await readObject(store, names.basePartKey(folder, 0)));
+      return [...entries].map(({ value }) => value as Buffer);
+    });
+    for (const log of logs) {
+      const { header, runs } = await unpackLog(await readObject(store, log.key));
+      for (const { run, slot, firstIndex, lastIndex } of countedRuns(log, header)) {
+        const previous = header.runs[run]?.previous.index ?? 0;
+        const entries = [...entriesOfRun({ key: log.key, bytes: runs[run] as Buffer })];
+        restored[slot]?.push(...entries.slice(firstIndex - 1 - previous, lastIndex - previous));
+      }
+    }
+    for (const [slot, { entries, former }] of this.#slots.entries()) {
+      const own = restored[slot] ?? [];
+      expect(own).toHaveLength(ends[slot]?.index ?? -1);
+      const cut = (all: readonly Buffer[]) =>
+        all
+          .filter((bytes) => bytes.readBigUInt64BE(24) <= moment.timeMs)
+          .map((bytes) => crc32(bytes))
+          .join();
+      const histories = [entries, ...former.filter(({ untilMs }) => untilMs > moment.timeMs).map((log) => log.entries)];
+      expect(histories.map((log) => cut(log.map(({ bytes }) => bytes)))).toContain(cut(own));
+    }
+  }
+
+  /** Changes one byte of an object; a negative offset counts from its end. */
+  damage(key: string, offset: number): void {
+    const bytes = Buffer.from(this.store.objects.get(key) as Buffer);
+    const at = (offset + bytes.length) % bytes.length;
+    bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
+    this.store.objects.set(key, bytes);
+  }
+
+  keys(pattern: RegExp): string[] {
+    return [...this.store.objects.keys()].filter((key) => key.startsWith(this.folder) && pattern.test(key)).sort();
+  }
+
+  #newArchiver(): Archiver {
+    return { run: String(this.#runCount++).padStart(16, "0"), log: new TableLog(this.table.slots), copies: [] };
+  }
+}
+
+/** Some of the items, drawn without repeats. */
+export function drawSome<T>(random: Prng, items: readonly T[], count: number): T[] {
+  const left = [...items];
+  return Array.from(
+    { length: Math.min(count, left.length) },
+    () => left.splice(random.nextBelow(left.length), 1)[0] as T,
+  );
+}

@@ -1,0 +1,100 @@
+/** Runs `runRestore` in this process: from an ArchivedNode into another node, through a proxy that can lose, hold and break writes. */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { runRestore } from "../../../backup/restore/run-restore.ts";
+import { type Clock, SystemClock } from "../../../node/base/clock.ts";
+import type { RestoreRequest } from "../../../operator/cli/backup/backup-verbs.ts";
+import { Output } from "../../../operator/cli/output.ts";
+import { LiveNode } from "../nodes/live-node.ts";
+import { ArchivedNode, TableClient } from "./archived-node.ts";
+
+/** Lets a lease run out five times as fast. Wall time is real, since keys expire by it. */
+const FACTOR = 5;
+const system = new SystemClock();
+const clock: Clock = {
+  wallMs: () => system.wallMs(),
+  monotonicMs: () => system.monotonicMs() * FACTOR,
+  after: (delayMs, run) => system.after(delayMs / FACTOR, run),
+};
+
+/** An end with split keys is a Range table. */
+export interface BenchShapes {
+  readonly sourceSlots?: number;
+  readonly targetSlots?: number;
+  readonly sourceSplitKeys?: readonly string[];
+  readonly targetSplitKeys?: readonly string[];
+}
+
+export class RestoreBench {
+  readonly source: ArchivedNode;
+  readonly target: LiveNode;
+  /** Goes past the proxy. */
+  readonly client: TableClient;
+  readonly scratchDir = mkdtempSync(join(tmpdir(), "pika-scratch-"));
+  /** Of all runs. */
+  output = "";
+  /** Gets what a restore sends, as latin1, and gives what the target is to get. Undefined breaks the connection. */
+  filter: (text: string) => string | undefined | Promise<string | undefined> = (text) => text;
+  readonly #sockets = new Set<Socket>();
+  readonly #proxy = createServer((socket) => void this.#relay(socket));
+
+  private constructor(source: ArchivedNode, target: LiveNode) {
+    this.source = source;
+    this.target = target;
+    this.client = new TableClient(target.port);
+  }
+
+  static async start(shapes: BenchShapes = {}): Promise<RestoreBench> {
+    const { sourceSlots = 4, targetSlots = 4, sourceSplitKeys, targetSplitKeys: splitKeys } = shapes;
+    const target = await LiveNode.start({ slots: targetSlots, splitKeys, cacheBytes: 32 * 1024 * 1024 });
+    const bench = new RestoreBench(await ArchivedNode.start(sourceSlots, sourceSplitKeys), target);
+    await new Promise<void>((resolve) => bench.#proxy.listen(0, "127.0.0.1", resolve));
+    return bench;
+  }
+
+  restore(over: Partial<RestoreRequest> = {}, signal = new AbortController().signal): Promise<void> {
+    const request: RestoreRequest = {
+      ...{ url: this.source.url, endpoint: "", region: "", caFile: "", table: "orders", clusterId: "" },
+      ...{ time: "", backup: "", dryRun: false, once: false, scratchDir: this.scratchDir, patience: 200 },
+      ...{ targetPassword: undefined, targetPasswordFile: "", targetCaFile: "", targetTlsServerName: "" },
+      targetUrl: `redis://127.0.0.1:${(this.#proxy.address() as AddressInfo).port}`,
+      ...over,
+    };
+    const write = (text: string) => {
+      this.output += text;
+    };
+    const output = new Output({ isTty: false, columns: 200, write });
+    return runRestore(request, { clock, output, random: () => 0, signal });
+  }
+
+  breakConnections(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  async stop(): Promise<void> {
+    this.breakConnections();
+    this.#proxy.close();
+    this.client.close();
+    await Promise.all([this.source.stop(), this.target.stop()]);
+    rmSync(this.scratchDir, { recursive: true, force: true });
+  }
+
+  async #relay(socket: Socket): Promise<void> {
+    const upstream = connect({ host: "127.0.0.1", port: this.target.port }).setNoDelay();
+    for (const end of [socket.setNoDelay(), upstream]) this.#sockets.add(end.on("error", () => {}));
+    upstream.pipe(socket);
+    try {
+      for await (const chunk of socket) {
+        const text = await this.filter((chunk as Buffer).toString("latin1"));
+        if (text === undefined || socket.destroyed) break;
+        upstream.write(text, "latin1");
+      }
+    } catch {
+      // The restore has closed the connection.
+    }
+    upstream.end();
+  }
+}

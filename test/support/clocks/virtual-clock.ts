@@ -1,0 +1,126 @@
+/**
+ * A clock that stands still until it is told to advance. Timers fire in the order of their times, ties in the order
+ * of their making, with both clocks showing the timer's moment. Microtasks between timers are run by `settle`.
+ */
+
+import type { Clock, Timer } from "../../../node/base/clock.ts";
+
+interface Pending {
+  readonly atMs: number;
+  readonly run: () => void;
+}
+
+export class VirtualClock implements Clock {
+  #monotonicMs = 0;
+  #wallOffsetMs: number;
+  /** The next one to fire is the last. */
+  readonly #pending: Pending[] = [];
+
+  constructor(wallMs = 1_700_000_000_000) {
+    this.#wallOffsetMs = wallMs;
+  }
+
+  wallMs(): number {
+    return Math.floor(this.#monotonicMs + this.#wallOffsetMs);
+  }
+
+  monotonicMs(): number {
+    return this.#monotonicMs;
+  }
+
+  after(delayMs: number, run: () => void): Timer {
+    const timer: Pending = { atMs: this.#monotonicMs + Math.max(0, delayMs), run };
+    const pending = this.#pending;
+    let at = pending.length;
+    for (; at > 0 && (pending[at - 1] as Pending).atMs <= timer.atMs; at--) pending[at] = pending[at - 1] as Pending;
+    pending[at] = timer;
+    return {
+      cancel: () => {
+        const index = pending.lastIndexOf(timer);
+        if (index >= 0) pending.splice(index, 1);
+      },
+    };
+  }
+
+  /** Moves the wall clock alone, as an administrator or NTP would. */
+  jumpWall(byMs: number): void {
+    this.#wallOffsetMs += byMs;
+  }
+
+  /** Advances without firing a timer, as a blocked event loop does. */
+  stall(byMs: number): void {
+    this.#monotonicMs += byMs;
+  }
+
+  get pendingCount(): number {
+    return this.#pending.length;
+  }
+
+  /** Advances by `byMs`, firing what falls due on the way. */
+  advance(byMs: number): void {
+    const endMs = this.#monotonicMs + byMs;
+    for (let next = this.#due(endMs); next; next = this.#due(endMs)) this.#fire(next);
+    this.#monotonicMs = endMs;
+  }
+
+  /** As `advance`, but lets promises that a timer resolved run before the next timer. */
+  async advanceAsync(byMs: number): Promise<void> {
+    const endMs = this.#monotonicMs + byMs;
+    await settle();
+    for (let next = this.#due(endMs); next; next = this.#due(endMs)) {
+      this.#fire(next);
+      await settle();
+    }
+    this.#monotonicMs = endMs;
+  }
+
+  /** Advances to the next timer and fires only that one. */
+  step(): void {
+    const next = this.#pending.at(-1);
+    if (next) this.#fire(next);
+  }
+
+  #due(endMs: number): Pending | undefined {
+    const next = this.#pending.at(-1);
+    return next && next.atMs <= endMs ? next : undefined;
+  }
+
+  #fire(timer: Pending): void {
+    this.#pending.pop();
+    this.#monotonicMs = Math.max(this.#monotonicMs, timer.atMs);
+    timer.run();
+  }
+}
+
+/** The clock as a process has it: once that is dead none of its timers fires. */
+export class ProcessClock implements Clock {
+  readonly #clock: Clock;
+  #isAlive = true;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  wallMs(): number {
+    return this.#clock.wallMs();
+  }
+
+  monotonicMs(): number {
+    return this.#clock.monotonicMs();
+  }
+
+  after(delayMs: number, run: () => void): Timer {
+    return this.#clock.after(delayMs, () => {
+      if (this.#isAlive) run();
+    });
+  }
+
+  kill(): void {
+    this.#isAlive = false;
+  }
+}
+
+/** Lets everything that is ready to run do so: promises, and one round of the event loop. */
+export function settle(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
+}

@@ -1,0 +1,149 @@
+/**
+ * A leading manager with one table of 16,384 slots, and stand-ins for nodes that do at once what each epoch asks of them.
+ * Unlike `ScriptedNodes` they report only what has changed, which makes thousands of moves affordable.
+ */
+
+import { present } from "../../../node/base/assert.ts";
+import { silentLogger } from "../../../node/base/log.ts";
+import { REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
+import { DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { leaderNodeOf, type PlacedSlot } from "../../../operator/manager/core/slot-changes.ts";
+import { LeaderSession } from "../../../operator/manager/leader-session.ts";
+import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
+import { type MetadataStore, transactionBytes } from "../../../operator/manager/store/metadata-store.ts";
+import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { CLUSTER, nodeIdOf } from "../topology-arbitrary.ts";
+import { registerRequest, tableSpec } from "./cluster-states.ts";
+
+/** A slot of this size counts as a whole move, so `maxConcurrentMoves` limits how many moves share an epoch. */
+const SLOT_BYTES = 64 * 2 ** 20;
+const HEARTBEAT_MS = 500;
+const LOAD = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] };
+
+export class PromptNodes {
+  /** Keys and values that the manager has written since the nodes began to scale. */
+  readonly written = { bytes: 0, transactions: 0, wholes: 0 };
+  readonly keys = new MetadataKeys("/p");
+  /** It counts what is written. */
+  readonly store: MetadataStore;
+  readonly #clock = new VirtualClock();
+  readonly #nodes: NodeId[] = [];
+  readonly #maxConcurrentMoves: number;
+  #session: LeaderSession | undefined;
+  #reported: readonly SlotAssignment[] = [];
+
+  constructor(store: MetadataStore, maxConcurrentMoves: number) {
+    this.store = this.#counting(store);
+    this.#maxConcurrentMoves = maxConcurrentMoves;
+  }
+
+  get session(): LeaderSession {
+    return present(this.#session, "a session");
+  }
+
+  /** Three nodes with two replicas of each slot. */
+  async start(): Promise<void> {
+    const { store, keys } = this;
+    await store.commit({ compares: [], writes: [{ kind: "put", key: keys.leader, value: Buffer.from("x") }] });
+    const token = (await store.get(keys.leader))?.createdRevision ?? 0;
+    const self = { token, selfId: "a".repeat(32), selfUrl: "http://127.0.0.1:9230", secretIds: () => [] };
+    this.#session = new LeaderSession(
+      { ...self, heartbeatMs: HEARTBEAT_MS, grantMs: 2000, aliveMs: 2000 },
+      {
+        store,
+        keys,
+        clock: this.#clock,
+        logger: silentLogger,
+        randomHex: (sizeBytes) => "0".repeat(2 * sizeBytes),
+        isLeading: () => true,
+        managerUrls: () => [self.selfUrl],
+        managerLevels: () => [2],
+        takePulse: async () => "running",
+        onFailed: (reason) => {
+          throw new Error(reason);
+        },
+      },
+    );
+    await this.session.load(CLUSTER);
+    await this.scale(3);
+    while (this.session.state?.settings.leases === undefined) await this.beat();
+    await this.session.putTable("t", { owner: "o", generation: 1, spec: tableSpec({ slots: 16_384, replicas: 2 }) });
+    await this.beat();
+  }
+
+  async scale(nodes: number): Promise<void> {
+    const placement = { ...DEFAULT_PLACEMENT, maxConcurrentMoves: this.#maxConcurrentMoves };
+    const spec = { nodes, adminPasswordHashes: [], placement };
+    await this.session.putCluster({ owner: "o", generation: nodes, spec });
+    for (let number = this.#nodes.length; number < nodes; number++) {
+      this.#nodes.push(nodeIdOf(number));
+      await this.session.register(registerRequest(number, { maxFeatureLevel: 2 }));
+    }
+    Object.assign(this.written, { bytes: 0, transactions: 0, wholes: 0 });
+  }
+
+  /** Each node reports, the manager plans, and leaders step down where they were asked to. */
+  async beat(): Promise<void> {
+    const changed = this.#findChanged();
+    const isFull = changed.length === this.#reported.length;
+    const epoch = this.session.state?.epoch ?? 0;
+    const startId = registerRequest(0).startId;
+    for (const nodeId of this.#nodes) {
+      const positions = changed.flatMap(({ slot: { replicas, term } }) =>
+        replicas
+          .filter(({ node }) => node === nodeId)
+          .map(({ id }): ReplicaPosition => [id, term, 10, REPLICA_IN_SYNC]),
+      );
+      this.session.heartbeat({
+        ...{
+          nodeId,
+          startId,
+          knownEpoch: epoch,
+          keptEpoch: epoch,
+          isReady: true,
+          isFull,
+          positions,
+          load: LOAD,
+          peers: [],
+        },
+        ...(isFull && { slotLoads: positions.map(([id]) => [id, SLOT_BYTES, 0]) }),
+      });
+    }
+    this.#clock.advance(HEARTBEAT_MS);
+    // A step waits in line behind the manager's plans, so all is written once it is answered. One that is refused begins no plan.
+    await this.session.step(() => ({ ok: false, fault: { code: "NotFound", message: "" } }));
+    for (const nodeId of this.#nodes) {
+      const marked = changed.filter(({ slot }) => slot.successor !== undefined && leaderNodeOf(slot) === nodeId);
+      const slots = marked.map(({ table, index, slot }): [typeof table, number, number] => [table, index, slot.term]);
+      await this.session.leadership.noteSteppedDown({ nodeId, startId, slots });
+    }
+  }
+
+  #findChanged(): PlacedSlot[] {
+    const [table, slots = []] = this.session.state?.assignments.entries().next().value ?? [];
+    const changed: PlacedSlot[] = [];
+    slots.forEach((slot, index) => {
+      if (table !== undefined && slot !== this.#reported[index]) changed.push({ table, index, slot });
+    });
+    this.#reported = slots;
+    return changed;
+  }
+
+  #counting(store: MetadataStore): MetadataStore {
+    return {
+      get: (key) => store.get(key),
+      list: (prefix) => store.list(prefix),
+      grantLease: (ttlMs) => store.grantLease(ttlMs),
+      watch: (from, listener) => store.watch(from, listener),
+      close: () => store.close(),
+      commit: (transaction) => {
+        this.written.bytes += transactionBytes(transaction);
+        this.written.transactions++;
+        if (transaction.writes.some(({ key }) => /\/assignments\/\d+$/.test(key))) this.written.wholes++;
+        return store.commit(transaction);
+      },
+    };
+  }
+}

@@ -1,0 +1,271 @@
+/**
+ * Managers one after another and nodes with what they hold, over metadata that are copied and put back, in virtual time and
+ * from one seed. Sessions, routes and metadata are the real ones; of a slot's data only is known which table's they are.
+ * What must never be is checked when it happens: a node that leads a slot by data of another table.
+ */
+
+import { silentLogger } from "../../../node/base/log.ts";
+import type { Prng } from "../../../node/base/prng.ts";
+import type { RegisterReply, ReplicaPosition, TopologyReply } from "../../../node/meta/api/manager-api.ts";
+import type { ClusterId, NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import { decodeTopology, encodeTopology } from "../../../node/meta/topology/codec.ts";
+import { applyDelta } from "../../../node/meta/topology/delta.ts";
+import { keepDisplaced, listDisplaced } from "../../../node/meta/topology/displaced-tables.ts";
+import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
+import type { ApiReply } from "../../../operator/manager/api/api-reply.ts";
+import { matchRoute } from "../../../operator/manager/api/routes.ts";
+import { LeaderSession } from "../../../operator/manager/leader-session.ts";
+import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
+import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { registerRequest } from "./cluster-states.ts";
+import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
+
+const keys = new MetadataKeys("/sim");
+const URL = "http://m:9230";
+const CLUSTER = "c".repeat(32) as ClusterId;
+
+/** A replica that a node holds. */
+interface Held {
+  readonly replica: ReplicaId;
+  /** Of the table whose data these are. */
+  readonly hashSeed: string;
+  term: number;
+  /** All that was written to the slot is here. */
+  isWhole: boolean;
+}
+
+export class RestoredHistory {
+  readonly clock = new VirtualClock(Date.UTC(2026, 11, 1));
+  readonly random: Prng;
+  readonly nodes: HistoryNode[];
+  /** Slots that had a first replica, by the table's hashSeed: what is made later has to be copied. */
+  readonly made = new Set<string>();
+  #data = new MemoryMetadata(this.clock);
+  #copy: ReadonlyMap<string, Buffer> = new Map();
+  #session: LeaderSession | undefined;
+
+  constructor(random: Prng, nodeCount: number) {
+    this.random = random;
+    this.nodes = Array.from({ length: nodeCount }, (_, i) => new HistoryNode(this, `n-${i}`));
+  }
+
+  get session(): LeaderSession {
+    if (this.#session === undefined) throw new Error("nobody was elected");
+    return this.#session;
+  }
+
+  hex(sizeBytes: number): string {
+    const bytes = Array.from({ length: sizeBytes }, () => this.random.nextBelow(256));
+    return Buffer.from(bytes).toString("hex");
+  }
+
+  copy(): void {
+    this.#copy = new Map([...this.#data.entries].map(([key, { value }]) => [key, value]));
+  }
+
+  /** Another manager leads from now on. */
+  async elect(): Promise<void> {
+    this.#session?.close();
+    const store = new MemoryMetadataStore(this.#data);
+    await store.commit({ compares: [], writes: [{ kind: "delete", key: keys.leader }] });
+    await store.commit({ compares: [], writes: [{ kind: "put", key: keys.leader, value: Buffer.from("x") }] });
+    const token = (await store.get(keys.leader))?.createdRevision ?? 0;
+    const session = new LeaderSession(
+      {
+        ...{ token, selfId: this.hex(16), selfUrl: URL, secretIds: () => [] },
+        ...{ heartbeatMs: 200, grantMs: 1000, aliveMs: 1000 },
+      },
+      {
+        ...{ store, keys, clock: this.clock, logger: silentLogger },
+        randomHex: (sizeBytes) => this.hex(sizeBytes),
+        isLeading: () => true,
+        managerUrls: () => [URL],
+        takePulse: async () => "silent",
+        managerLevels: () => [1],
+        onFailed: (reason) => {
+          throw new Error(reason);
+        },
+      },
+    );
+    await session.load(CLUSTER);
+    this.#session = session;
+  }
+
+  /** The managers are stopped, the copy is put back, and one is started. */
+  async restore(): Promise<void> {
+    this.#session?.close();
+    this.#data = new MemoryMetadata(this.clock);
+    const writes = [...this.#copy].map(([key, value]) => ({ kind: "put" as const, key, value }));
+    if (writes.length > 0) this.#data.apply({ compares: [], writes });
+    this.clock.advance(5000);
+    await this.elect();
+  }
+
+  /** Nodes talk to the manager while time passes. */
+  async pass(durationMs: number, nodes: readonly HistoryNode[] = this.nodes): Promise<void> {
+    for (let at = 0; at < durationMs; at += 200) {
+      const there = nodes.filter(({ isAway }) => !isAway);
+      for (const node of there) await node.talk(this.session);
+      for (const node of there) this.#replicate(node);
+      await this.clock.advanceAsync(200);
+    }
+  }
+
+  /** A leader asks the others, and followers take what it has. */
+  #replicate(leader: HistoryNode): void {
+    for (const { key, slot, held } of leader.led()) {
+      const group = slot.replicas.flatMap(({ id, node }) => {
+        const other = this.nodes.find((one) => one.id === node && !one.isAway)?.held.get(key);
+        return other?.replica === id ? [other] : [];
+      });
+      if (group.some(({ isWhole }) => isWhole)) held.isWhole = true;
+      for (const other of group) if (held.isWhole) other.isWhole = true;
+    }
+  }
+}
+
+export class HistoryNode {
+  readonly #world: RestoredHistory;
+  readonly name: string;
+  id: NodeId;
+  #startId: string;
+  #confirmedEpoch: number | undefined;
+  #received: Topology | undefined;
+  topology: Topology | undefined;
+  held = new Map<string, Held>();
+  /** Not of 0.1.0. */
+  canTell = true;
+  /** Stopped, or cut off. */
+  isAway = false;
+
+  constructor(world: RestoredHistory, name: string) {
+    this.#world = world;
+    this.name = name;
+    this.id = world.hex(16) as NodeId;
+    this.#startId = world.hex(16);
+  }
+
+  restart(): void {
+    this.#startId = this.#world.hex(16);
+    this.#confirmedEpoch = undefined;
+  }
+
+  /** Its disk is lost: it comes back as a new node of the same name. */
+  wipe(): void {
+    this.id = this.#world.hex(16) as NodeId;
+    this.held = new Map();
+    this.#received = undefined;
+    this.topology = undefined;
+    this.restart();
+  }
+
+  /** One round of what a node's agent does. */
+  async talk(session: LeaderSession): Promise<void> {
+    if (this.#confirmedEpoch === undefined) await this.#register(session);
+    if (this.#confirmedEpoch === undefined) return;
+    const reply = session.heartbeat({
+      ...{
+        nodeId: this.id,
+        startId: this.#startId,
+        knownEpoch: this.topology?.epoch ?? 0,
+        isReady: true,
+        isFull: true,
+      },
+      load: { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] },
+      ...{ positions: this.#positions(), peers: [] },
+      displacedTables: this.topology === undefined ? [] : listDisplaced(this.topology),
+    });
+    if ((reply.body as { mustRegister: boolean }).mustRegister) await this.#register(session);
+    await this.#follow(session);
+  }
+
+  /** What it leads and holds: by data of that very table, or something is wrong for good. */
+  *led(): Iterable<{ key: string; slot: SlotAssignment; held: Held }> {
+    const { topology } = this;
+    if (topology === undefined || topology.epoch < (this.#confirmedEpoch ?? Number.POSITIVE_INFINITY)) return;
+    for (const [table, slots] of topology.assignments) {
+      for (const [index, slot] of slots.entries()) {
+        const key = `${table}/${index}`;
+        const held = this.held.get(key);
+        if (held === undefined || slot.replicas[slot.leader]?.id !== held.replica) continue;
+        const { name, hashSeed } = topology.tables.get(table) ?? { name: "none", hashSeed: "" };
+        if (held.hashSeed !== hashSeed) throw new Error(`${this.name} shows data of another table as ${name}`);
+        yield { key, slot, held };
+      }
+    }
+  }
+
+  async #register(session: LeaderSession): Promise<void> {
+    const { topology } = this;
+    const knownTable = Math.max(0, ...(topology?.tables.keys() ?? []));
+    const known = { knownEpoch: topology?.epoch ?? 0, knownTable, replicas: this.#positions() };
+    const who = { nodeId: this.id, startId: this.#startId, name: this.name };
+    const { status, body } = await session.register(registerRequest(0, { ...who, ...known }));
+    if (status !== 200) return;
+    const reply = body as RegisterReply;
+    if (reply.state === "retired") this.wipe();
+    else this.#confirmedEpoch ??= reply.epoch;
+  }
+
+  async #follow(session: LeaderSession): Promise<void> {
+    const from = this.topology?.epoch ?? 0;
+    const asked = await this.#call(session, "GET", { query: { from, waitMs: 0 }, body: undefined });
+    if (asked.status === 409 && !this.canTell) return;
+    if (asked.status === 409 && this.topology) {
+      const body = { topology: encodeTopology(this.topology) };
+      await this.#call(session, "POST", { query: {}, body });
+      return;
+    }
+    if (asked.status !== 200) return;
+    const reply = asked.body as TopologyReply;
+    if (reply.kind === "same") return;
+    const decoded =
+      reply.kind === "whole" ? decodeTopology(reply.topology) : applyDelta(this.#received as Topology, reply.delta);
+    if (!decoded.ok) throw new Error(`a topology does not decode: ${decoded.path} ${decoded.message}`);
+    if (decoded.value.epoch < from) throw new Error(`epochs go back from ${from} to ${decoded.value.epoch}`);
+    this.#received = decoded.value;
+    this.topology = keepDisplaced(this.topology, decoded.value, this.id);
+    this.#carryOut(this.topology);
+  }
+
+  async #call(
+    session: LeaderSession,
+    method: string,
+    input: { readonly query: unknown; readonly body: unknown },
+  ): Promise<ApiReply> {
+    const found = matchRoute(method, "/v1/topology");
+    const { state } = session;
+    if (found.kind !== "found" || state === undefined) throw new Error("there is such a call, and a state");
+    const times = { nowMs: this.#world.clock.monotonicMs(), wallMs: this.#world.clock.wallMs() };
+    // Who has gone is not waited for: no time passes during a call.
+    return await found.route.run({ session, state, ...times, params: {}, signal: AbortSignal.abort() }, input);
+  }
+
+  #carryOut({ tables, assignments }: Topology): void {
+    const wanted = new Map<string, Held>();
+    for (const [table, slots] of assignments) {
+      for (const [index, { term, replicas }] of slots.entries()) {
+        const own = replicas.find(({ node }) => node === this.id);
+        if (own === undefined) continue;
+        const key = `${table}/${index}`;
+        const before = this.held.get(key);
+        const hashSeed = tables.get(table)?.hashSeed ?? "";
+        const first = `${hashSeed}/${index}`;
+        const made = { replica: own.id, hashSeed, term, isWhole: !this.#world.made.has(first) };
+        this.#world.made.add(first);
+        if (before?.replica === own.id) wanted.set(key, { ...before, term: Math.max(term, before.term) });
+        else wanted.set(key, made);
+      }
+    }
+    this.held = wanted;
+  }
+
+  #positions(): ReplicaPosition[] {
+    return [...this.held.values()].map(({ replica, term, isWhole }) => [
+      replica,
+      term,
+      isWhole ? 1 : 0,
+      isWhole ? 0 : 2,
+    ]);
+  }
+}

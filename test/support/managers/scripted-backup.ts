@@ -1,0 +1,93 @@
+/** A scripted cluster at feature level 3, with the calls and reports of backup and restore. */
+
+import { present } from "../../../node/base/assert.ts";
+import {
+  type BackupReport,
+  type BackupSpec,
+  backupReportReplySchema,
+  namedBackupsReplySchema,
+  type TableBackup,
+} from "../../../node/meta/api/backup-api.ts";
+import { statusReplySchema, type TableSpec, tableReplySchema } from "../../../node/meta/api/manager-api.ts";
+import { answerStatus, answerTable, type Question } from "../../../operator/manager/api/answers.ts";
+import { answerBackups } from "../../../operator/manager/api/backup-steps.ts";
+import { findTable } from "../../../operator/manager/core/cluster-state.ts";
+import { tableSpec } from "./cluster-states.ts";
+import { ScriptedNodes } from "./scripted-nodes.ts";
+
+export class ScriptedBackup {
+  readonly play: ScriptedNodes;
+
+  constructor(play: ScriptedNodes) {
+    this.play = play;
+  }
+
+  /** Two nodes and the table `t`. */
+  static async start(backup?: BackupSpec, table: Partial<TableSpec> = {}): Promise<ScriptedBackup> {
+    const scripted = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, ...table }));
+    await scripted.configure(backup);
+    return scripted;
+  }
+
+  get question(): Question {
+    const { session, state, clock } = this.play;
+    return { session, state, nowMs: clock.monotonicMs(), wallMs: clock.wallMs() };
+  }
+
+  get nowMs(): number {
+    return Math.round(this.play.clock.wallMs());
+  }
+
+  get status() {
+    return statusReplySchema.parse(answerStatus(this.question).body);
+  }
+
+  get backups() {
+    return namedBackupsReplySchema.parse(answerBackups(this.question).body);
+  }
+
+  table(name = "t") {
+    return tableReplySchema.parse(answerTable(this.question, name).body);
+  }
+
+  /** The table as nodes are sent it. */
+  sent(name = "t") {
+    const { id } = present(findTable(this.play.state, name), "the table").table;
+    return present(this.play.session.feed.current?.tables.get(id), "the table");
+  }
+
+  async configure(backup: BackupSpec | undefined): Promise<void> {
+    const spec = { nodes: 2, adminPasswordHashes: [], backup };
+    await this.play.session.putCluster({ owner: "o", generation: 1, spec });
+  }
+
+  async putTable(name: string, spec: Partial<TableSpec> = {}): Promise<object> {
+    const request = { owner: "o", generation: 1, spec: tableSpec({ slots: 2, ...spec }) };
+    return (await this.play.session.putTable(name, request)).body;
+  }
+
+  /** A table with one window from a minute ago until now. */
+  archived(name = "t", over: Partial<TableBackup> = {}): TableBackup {
+    const fromMs = this.nowMs - 60_000;
+    return {
+      id: this.sent(name).id,
+      name,
+      windows: [{ fromMs, untilMs: this.nowMs }],
+      lastBaseCopyMs: fromMs,
+      ...over,
+    };
+  }
+
+  async report(over: Partial<BackupReport> = {}) {
+    const body = { run: "a".repeat(16), url: "s3://b/p", tables: [this.archived()], backups: [], uploadedBytes: 0 };
+    return backupReportReplySchema.parse(await this.play.post("/v1/backup/report", { ...body, ...over }));
+  }
+
+  /** Lets a long time pass, in which the nodes stay alive. */
+  async skip(durationMs: number): Promise<void> {
+    for (let ms = 0; ms < durationMs; ms += 1000) {
+      this.play.clock.advance(950);
+      await this.play.pass(50);
+    }
+  }
+}

@@ -1,0 +1,349 @@
+/** A leading manager on a virtual clock, and nodes that report what a test says of them. */
+
+import { present } from "../../../node/base/assert.ts";
+import { nextTurn } from "../../../node/base/clock.ts";
+import { silentLogger } from "../../../node/base/log.ts";
+import {
+  type ClusterSpec,
+  REPLICA_CATCHING_UP,
+  REPLICA_COPYING,
+  REPLICA_IN_SYNC,
+  REPLICA_ORPHANED,
+  type ReplicaPosition,
+  type TableSpec,
+} from "../../../node/meta/api/manager-api.ts";
+import type { CopyReport } from "../../../node/meta/api/moves-api.ts";
+import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
+import { BOUND_MS, isBarred } from "../../../node/meta/lease-rules.ts";
+import type { FitnessReports } from "../../../node/meta/reports/fitness.ts";
+import { encodeTopology } from "../../../node/meta/topology/codec.ts";
+import { matchRoute } from "../../../operator/manager/api/routes.ts";
+import { type ClusterState, toTopology } from "../../../operator/manager/core/cluster-state.ts";
+import { findSlots, leaderNodeOf, slotsLedBy } from "../../../operator/manager/core/slot-changes.ts";
+import type { Pulse, Stall } from "../../../operator/manager/failover/node-pulse.ts";
+import { LeaderSession } from "../../../operator/manager/leader-session.ts";
+import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
+import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { CLUSTER, nodeIdOf } from "../topology-arbitrary.ts";
+import { registerRequest, tableSpec } from "./cluster-states.ts";
+import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
+import { ScriptedElections } from "./scripted-elections.ts";
+
+const keys = new MetadataKeys("/p");
+const STEP_MS = 50;
+
+class ScriptedNode {
+  readonly nodeId: NodeId;
+  startId = "5".repeat(32);
+  /** It says nothing unless this is `running`. */
+  pulse: Pulse = "running";
+  /** What the probe answers while `pulse` is `busy`. */
+  stall: Stall = { busyMs: 1000 };
+  reachesManager = true;
+  writesTopology = true;
+  stepsDown = true;
+  /** It has registered, and has given no replica a role. */
+  isStarting = false;
+  /** Of all its logs. */
+  index = 10;
+  /** What its followers report; absent: that they keep up. */
+  followerState: number | undefined;
+  /** Its learners stay in the middle of their copies, and may report that these fail. */
+  copying: Omit<CopyReport, "replica"> | undefined;
+  roomBytes: number | undefined;
+  diskBytes?: number;
+  /** What it reports of its disk and its clock. */
+  health: FitnessReports = {};
+  machine: string | undefined;
+  kept: ClusterState | undefined;
+  /** The replicas that it lists as suspect. */
+  readonly restored = new Set<ReplicaId>();
+  readonly cutFrom = new Set<ScriptedNode>();
+  readonly heardMs = new Map<NodeId | undefined, number>();
+  readonly grantedMs = new Map<NodeId, number>();
+
+  constructor(number: number) {
+    this.nodeId = nodeIdOf(number);
+  }
+}
+
+export class ScriptedNodes {
+  keysPerSlot = 0;
+  readonly clock = new VirtualClock();
+  readonly elections = new ScriptedElections((id) =>
+    present(
+      this.#nodes.find(({ nodeId }) => nodeId === id),
+      "a node",
+    ),
+  );
+  slotBytes = 0;
+  /** What nodes report of a slot, by its number in its table. */
+  loadOf = (_slot: number): [bytes: number, opsPerSecond: number] => [this.slotBytes, 0];
+  /** Between two heartbeats of a node. */
+  stepMs = STEP_MS;
+  /** Runs after each step of time. */
+  check = (): void => {};
+  readonly #store = new MemoryMetadataStore(new MemoryMetadata(this.clock));
+  readonly #nodes: ScriptedNode[] = [];
+  #session: LeaderSession | undefined;
+  #machines: readonly string[] = [];
+
+  /** With one table `t` of 16 slots, all in sync. */
+  static start(count: number, table: Partial<TableSpec> = {}, cluster: Partial<ClusterSpec> = {}) {
+    return ScriptedNodes.#start(new ScriptedNodes(), { count, table, cluster });
+  }
+
+  /** The same at feature level 3, with one node on each of the machines. */
+  static onMachines(machines: readonly string[], table: Partial<TableSpec> = {}) {
+    const play = new ScriptedNodes();
+    play.#machines = machines;
+    return ScriptedNodes.#start(play, { count: machines.length, table, cluster: {} });
+  }
+
+  /** A manager that knows feature level 3 and the cluster's spec, and nothing else. */
+  static async withoutNodes(cluster: Pick<ClusterSpec, "nodes"> & Partial<ClusterSpec>) {
+    const play = new ScriptedNodes();
+    play.#machines = ["a"];
+    await play.elect();
+    await play.session.putCluster({ owner: "o", generation: 1, spec: { adminPasswordHashes: [], ...cluster } });
+    return play;
+  }
+
+  static async #start(
+    play: ScriptedNodes,
+    { count, table, cluster }: { count: number; table: Partial<TableSpec>; cluster: Partial<ClusterSpec> },
+  ) {
+    await play.elect();
+    await play.session.putCluster({
+      owner: "o",
+      generation: 1,
+      spec: { nodes: count, adminPasswordHashes: [], ...cluster },
+    });
+    await play.session.putTable("t", { owner: "o", generation: 1, spec: tableSpec({ slots: 16, ...table }) });
+    for (let number = 0; number < count; number++) await play.join();
+    await play.pass(4000);
+    return play;
+  }
+
+  get #level(): number {
+    return this.#machines.length > 0 ? 3 : 2;
+  }
+
+  get session(): LeaderSession {
+    return present(this.#session, "a session");
+  }
+
+  get state(): ClusterState {
+    return present(this.session.state, "a state");
+  }
+
+  get leads(): number[] {
+    return this.#nodes.map(({ nodeId }) => slotsLedBy(this.state, nodeId).length);
+  }
+
+  get holds(): number[] {
+    const replicas = this.slots.flatMap((slot) => slot.replicas);
+    return this.#nodes.map(({ nodeId }) => replicas.filter(({ node }) => node === nodeId).length);
+  }
+
+  get slots() {
+    return findSlots(this.state, () => true).map(({ slot }) => slot);
+  }
+
+  node(number: number): ScriptedNode {
+    return present(this.#nodes[number], "a node");
+  }
+
+  isBarred(number: number): boolean {
+    return isBarred(this.state.settings.leases, nodeIdOf(number));
+  }
+
+  cut(a: number, b: number): void {
+    this.node(a).cutFrom.add(this.node(b));
+    this.node(b).cutFrom.add(this.node(a));
+  }
+
+  /** The next manager leads, and knows the store alone. */
+  async elect(): Promise<void> {
+    this.#session?.close();
+    const store = this.#store;
+    await store.commit({ compares: [], writes: [{ kind: "delete", key: keys.leader }] });
+    await store.commit({ compares: [], writes: [{ kind: "put", key: keys.leader, value: Buffer.from("x") }] });
+    const token = (await store.get(keys.leader))?.createdRevision ?? 0;
+    const self = { token, selfId: "a".repeat(32), selfUrl: "http://127.0.0.1:9230", secretIds: () => [] };
+    this.#session = new LeaderSession(
+      { ...self, heartbeatMs: 500, grantMs: 2000, aliveMs: 2000 },
+      {
+        store,
+        keys,
+        clock: this.clock,
+        logger: silentLogger,
+        randomHex: (sizeBytes) => "0".repeat(2 * sizeBytes),
+        isLeading: () => true,
+        managerUrls: () => [self.selfUrl],
+        managerLevels: () => [this.#level],
+        takePulse: async ({ id }) => this.#nodes.find(({ nodeId }) => nodeId === id)?.pulse ?? "gone",
+        findStall: async ({ id }) => this.#nodes.find(({ nodeId, pulse }) => nodeId === id && pulse === "busy")?.stall,
+        onFailed: (reason) => {
+          throw new Error(reason);
+        },
+      },
+    );
+    await this.#session.load(CLUSTER);
+  }
+
+  /** Gives a function that puts this copy back under a new manager, and lets a node tell what it lacks. */
+  async copyMetadata(): Promise<() => Promise<void>> {
+    const store = this.#store;
+    const { entries } = await store.list(keys.all);
+    return async () => {
+      const later = this.state;
+      this.session.close();
+      await store.commit({ compares: [], writes: entries.map(({ key, value }) => ({ kind: "put", key, value })) });
+      await this.elect();
+      for (const [number, node] of this.#nodes.entries()) {
+        const replicas = this.#positions(node, later);
+        await this.session.register(
+          registerRequest(number, { maxFeatureLevel: this.#level, knownEpoch: later.epoch, replicas }),
+        );
+      }
+      await this.session.tellTopology({ topology: encodeTopology(toTopology(later, [])) });
+    };
+  }
+
+  /** A new node. Under a name that is known it stands for a node that lost its disk. */
+  async join(name = `demo-nodes-${this.#nodes.length}`): Promise<void> {
+    const number = this.#nodes.length;
+    const machine = this.#machines[number];
+    this.#nodes.push(Object.assign(new ScriptedNode(number), { machine }));
+    await this.session.register(registerRequest(number, { name, machine, maxFeatureLevel: this.#level }));
+  }
+
+  async restart(number: number): Promise<void> {
+    const node = Object.assign(this.node(number), { startId: "6".repeat(32), isStarting: true });
+    await this.session.register(
+      registerRequest(number, {
+        maxFeatureLevel: this.#level,
+        machine: node.machine,
+        startId: node.startId,
+        replicas: this.#positions(node),
+      }),
+    );
+  }
+
+  async pass(durationMs: number): Promise<void> {
+    for (let ms = 0; ms < durationMs; ms += this.stepMs) {
+      this.clock.advance(this.stepMs);
+      await nextTurn();
+      for (const node of this.#nodes) if (node.pulse === "running") await this.#live(node);
+      this.check();
+    }
+  }
+
+  /** The body of the reply. Time passes until it is there. */
+  post(path: string, body: object = {}): Promise<object> {
+    return this.#call("POST", path, { query: {}, body: { expectedEpoch: this.state.epoch, ...body } });
+  }
+
+  /** As `post`. */
+  get(path: string, query: object = {}): Promise<object> {
+    return this.#call("GET", path, { query, body: undefined });
+  }
+
+  async #call(method: string, path: string, input: { query: object; body: object | undefined }): Promise<object> {
+    const match = matchRoute(method, path);
+    if (match.kind !== "found") throw new Error(`no route ${path}`);
+    const { session, state, clock } = this;
+    const call = {
+      session,
+      state,
+      nowMs: clock.monotonicMs(),
+      wallMs: clock.wallMs(),
+      params: match.params,
+      signal: new AbortController().signal,
+    };
+    const reply = Promise.resolve(match.route.run(call, input));
+    while ((await Promise.race([reply, nextTurn()])) === undefined) await this.pass(STEP_MS);
+    return (await reply).body;
+  }
+
+  async #live(node: ScriptedNode): Promise<void> {
+    const nowMs = this.clock.monotonicMs();
+    const { state } = this;
+    const others = this.#nodes.filter((other) => other !== node);
+    for (const { nodeId } of others.filter((other) => other.pulse === "running" && !node.cutFrom.has(other))) {
+      node.heardMs.set(nodeId, nowMs);
+      if (!isBarred(node.kept?.settings.leases, nodeId)) node.grantedMs.set(nodeId, nowMs);
+    }
+    if (!node.reachesManager) return;
+    if (node.writesTopology) node.kept = state;
+    this.elections.step(state);
+    const { nodeId, startId, kept } = node;
+    const isRefused = (id: NodeId) =>
+      isBarred(kept?.settings.leases, id) || kept?.nodes.get(id)?.node.state === "retired";
+    const own = this.slots.flatMap(({ replicas }) => replicas.filter((replica) => replica.node === nodeId));
+    this.session.heartbeat({
+      ...{ nodeId, startId, knownEpoch: state.epoch, keptEpoch: kept?.epoch, isReady: !node.isStarting, isFull: true },
+      machine: node.machine,
+      positions: this.#positions(node),
+      suspectReplicas: [...node.restored],
+      load: {
+        opsPerSecond: 0,
+        connectedClients: 0,
+        memoryBytes: 0,
+        diskBytes: node.diskBytes ?? 0,
+        tables: this.#tableLoads(node),
+        roomBytes: node.roomBytes,
+        ...node.health,
+      },
+      slotLoads: findSlots(state, () => true).flatMap(({ index, slot }) =>
+        slot.replicas
+          .filter((one) => one.node === nodeId)
+          .map(({ id }): [ReplicaId, number, number] => [id, ...this.loadOf(index)]),
+      ),
+      copies: own.flatMap(({ id, isLearner }) => (isLearner && node.copying ? { replica: id, ...node.copying } : [])),
+      peers: others.map((other) => {
+        const heardAgoMs = nowMs - (node.heardMs.get(other.nodeId) ?? 0);
+        const isMissed = heardAgoMs >= (state.settings.leases?.detectionMs ?? 2000);
+        const heard = node.heardMs.has(other.nodeId) && { heardAgoMs };
+        return { node: other.nodeId, isReachable: other.pulse !== "gone", silentMs: 0, ...heard, isMissed };
+      }),
+      promises: others
+        .map((other) => other.nodeId)
+        .filter(isRefused)
+        .map((id) => [id, Math.max(0, (node.grantedMs.get(id) ?? 0) + BOUND_MS - nowMs)]),
+    });
+    const marked = slotsLedBy(state, nodeId).filter(
+      ({ slot }) => node.stepsDown && slot.successor !== undefined && slot.consensus === undefined,
+    );
+    if (marked.length === 0) return;
+    await this.session.leadership.noteSteppedDown({
+      nodeId,
+      startId,
+      slots: marked.map(({ table, index, slot }) => [table, index, slot.term]),
+    });
+  }
+
+  #tableLoads({ nodeId }: ScriptedNode): [TableId, number, number][] {
+    const byTable = Map.groupBy(slotsLedBy(this.state, nodeId), ({ table }) => table);
+    return [...byTable].map(([table, { length }]) => [table, length * this.keysPerSlot, length * this.slotBytes]);
+  }
+
+  #positions(node: ScriptedNode, state = this.state): ReplicaPosition[] {
+    return findSlots(state, () => true).flatMap((placed) => {
+      const { slot } = placed;
+      const election = slot.consensus === undefined ? undefined : this.elections.of(placed);
+      const leader = election === undefined ? leaderNodeOf(slot) : election.leader?.node;
+      const following = node.heardMs.get(leader) === this.clock.monotonicMs() ? REPLICA_IN_SYNC : REPLICA_ORPHANED;
+      const role = leader === node.nodeId ? REPLICA_IN_SYNC : (node.followerState ?? following);
+      const own = slot.replicas.filter((replica) => replica.node === node.nodeId);
+      return own.map(({ id, isLearner }): ReplicaPosition => {
+        const term = election?.term ?? slot.term;
+        const shown = isLearner && node.copying ? REPLICA_COPYING : node.isStarting ? REPLICA_CATCHING_UP : role;
+        return election?.leader?.id === id
+          ? [id, term, node.index, shown, election.elected]
+          : [id, term, node.index, shown];
+      });
+    });
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * MapExecutors: the product's shards, engine and log over a disk in memory, for tests of the server. Slots are added at
+ * once, and nothing runs in the background.
+ * Faults are inputs: `missNext` lets the next executions miss, `refusal` refuses all, `appendError` fails the turn.
+ */
+
+import type { Argv } from "../../../node/base/argv.ts";
+import { SystemClock } from "../../../node/base/clock.ts";
+import { Prng } from "../../../node/base/prng.ts";
+import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
+import type { DataCommand } from "../../../node/commands/table/command.ts";
+import { Engine } from "../../../node/engine/engine.ts";
+import { engineOptions } from "../../../node/engine/engine-options.ts";
+import { MemoryStore } from "../../../node/engine/store/memory-store.ts";
+import type { TableId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import type { ReplyWriter } from "../../../node/resp/reply.ts";
+import { EngineSlotData } from "../../../node/shard/engine-slot-data.ts";
+import type { Executors, Outcome, Refusal, SlotExecutor } from "../../../node/shard/executor.ts";
+import { ShardNode } from "../../../node/shard/shard-node.ts";
+import { Shards } from "../../../node/shard/shards.ts";
+import { SlotShard } from "../../../node/shard/slot-shard.ts";
+import { TurnLogGate } from "../../../node/shard/turn-log-gate.ts";
+import { settle } from "../clocks/virtual-clock.ts";
+import { REPLICA, TestLog } from "../storage/test-log.ts";
+
+const registry = new CommandRegistry<never>(dataCommands);
+const CACHE_BYTES = 256 * 1024 * 1024;
+const HASH_KEY = { k0: 0x01234567, k1: 0x89abcdef | 0 };
+
+/** A SlotShard with faults that a test switches on. */
+class MapExecutor extends SlotShard {
+  /** The next so many executions miss; each is loaded a turn later. */
+  missNext = 0;
+  executedCount = 0;
+  /** The last refusal that the shard made itself. Any other value of `refusal` was set by a test, and lasts. */
+  #ownRefusal: Refusal | undefined;
+
+  override get isServing(): boolean {
+    return super.isServing;
+  }
+
+  /** Makes the replica a leader or a follower. */
+  override set isServing(isServing: boolean) {
+    this.setRole(isServing ? "leader" : "follower");
+    this.becomeReady();
+  }
+
+  override execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
+    return this.#unlessFaulty(() => super.execute(command, argv, reply));
+  }
+
+  override executeAll(...parts: Parameters<SlotExecutor["executeAll"]>): Outcome {
+    return this.#unlessFaulty(() => super.executeAll(...parts));
+  }
+
+  override executeAcross(...parts: Parameters<SlotExecutor["executeAcross"]>): Outcome {
+    return this.#unlessFaulty(() => super.executeAcross(...parts));
+  }
+
+  override async loaded(): Promise<void> {
+    await Promise.all([super.loaded(), settle()]);
+  }
+
+  #unlessFaulty(run: () => Outcome): Outcome {
+    if (this.missNext > 0) {
+      this.missNext--;
+      return "miss";
+    }
+    if (this.refusal !== undefined && this.refusal !== this.#ownRefusal) return "refused";
+    const outcome = run();
+    this.#ownRefusal = this.refusal;
+    if (outcome === "done") this.executedCount++;
+    return outcome;
+  }
+
+  override beginLong(...parts: Parameters<SlotExecutor["beginLong"]>): ReturnType<SlotExecutor["beginLong"]> {
+    const run = super.beginLong(...parts);
+    const step = run.step.bind(run);
+    run.step = (reply) => {
+      const before = this.refusal;
+      const outcome = step(reply);
+      if (this.refusal !== before) this.#ownRefusal = this.refusal;
+      return outcome;
+    };
+    return run;
+  }
+}
+
+export class MapExecutors implements Executors {
+  /** What the next end of a turn answers. Unlike a real failure of the log it undoes nothing. */
+  appendError: string | undefined;
+  turnCount = 0;
+  readonly #engine: Engine;
+  readonly #node: ShardNode;
+  readonly #shards: Shards;
+
+  constructor() {
+    const machine = new TestLog();
+    const log = machine.open({ storedSlots: [] });
+    const fatal = (error: unknown) => {
+      throw error;
+    };
+    this.#node = new ShardNode({
+      log,
+      fatal,
+      clock: new SystemClock(),
+      seeds: new Prng(1),
+      resolve: (argv) => registry.resolve(argv),
+      refuseForRoom: () => undefined,
+      level: () => MAX_FEATURE_LEVEL,
+      onCommandFailed: fatal,
+    });
+    this.#shards = new Shards(this.#node);
+    const gate = Object.assign(new TurnLogGate(), { log, shards: this.#shards });
+    const store = new MemoryStore();
+    this.#engine = new Engine(engineOptions(CACHE_BYTES), { store, clock: machine.clock, log: gate, fatal });
+    // An empty store in memory is open before the next turn of the event loop.
+    void this.#engine.open();
+  }
+
+  get scriptRuns(): Shards["scriptRuns"] {
+    return this.#shards.scriptRuns;
+  }
+
+  get lease(): Shards["lease"] {
+    return this.#shards.lease;
+  }
+
+  get changes(): Shards["changes"] {
+    return this.#shards.changes;
+  }
+
+  onServing(listener: () => void): () => void {
+    return this.#shards.onServing(listener);
+  }
+
+  /** Lets this node lead a slot. A slot that was added before keeps its data. */
+  add(table: TableId, slot: number): MapExecutor {
+    const executor = this.find(table, slot) ?? this.#open(table, slot);
+    executor.isServing = true;
+    return executor;
+  }
+
+  find(table: TableId, slot: number): MapExecutor | undefined {
+    return this.#shards.find(table, slot) as MapExecutor | undefined;
+  }
+
+  leading(table: TableId): Iterable<MapExecutor> {
+    return this.#shards.leading(table) as Iterable<MapExecutor>;
+  }
+
+  endTurn(): string | undefined {
+    this.turnCount++;
+    const error = this.#shards.endTurn() ?? this.appendError;
+    this.appendError = undefined;
+    return error;
+  }
+
+  #open(table: TableId, slot: number): MapExecutor {
+    const data = new EngineSlotData(this.#engine, this.#engine.openSlot({ table, slot, hashKey: HASH_KEY }, REPLICA));
+    const log = this.#node.log.slot(table, slot, REPLICA);
+    log.leadTerm = 1;
+    const executor = new MapExecutor(this.#node, log, { data, state: data.state });
+    this.#shards.add(executor);
+    return executor;
+  }
+}

@@ -1,0 +1,178 @@
+/**
+ * Three nodes of a Harness whose four slots change their leaders step by step. All replicas of a slot share its data, as if each
+ * had the whole log. What the followers have acknowledged is an input.
+ */
+
+import { nextTurn } from "../../../node/base/clock.ts";
+import type { Followers } from "../../../node/calls/replies/held-replies.ts";
+import { tableId } from "../../../node/meta/ids.ts";
+import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
+import { waitForFollowers } from "../../../node/replication/streams/follower-waits.ts";
+import { VirtualClock } from "../clocks/virtual-clock.ts";
+import type { HarnessLinkOptions } from "./harness-links.ts";
+import { MapExecutors } from "./map-executors.ts";
+import { Harness, type HarnessNode } from "./server-harness.ts";
+
+const TABLE = tableId(1);
+/** Keys of the slots 0 to 3, which the nodes 0, 1, 2 and 0 lead at first. */
+export const SLOT_KEYS = ["b", "c", "d", "a"] as const;
+
+export class MovingSlots {
+  /** It stands still unless a test moves it, so nothing is woken by a timer. */
+  readonly clock = new VirtualClock();
+  readonly harness: Harness;
+  readonly #data = new MapExecutors();
+  readonly #servedBy: (number | undefined)[] = [0, 1, 2, 0];
+  readonly #fenced = new Set<number>();
+  /** The nodes that have executed something in their present turn. */
+  readonly #executing = new Set<number>();
+  readonly #idleReplicas: { becomeReady(): void }[] = [];
+  readonly #listeners = new Set<() => void>();
+  #acknowledged = Number.POSITIVE_INFINITY;
+  #leases: LeaseRules = { granters: [], sinceEpoch: 1, bars: {}, detectionMs: 2000 };
+  #afterExecution: (() => void) | undefined;
+
+  constructor(links: HarnessLinkOptions = {}) {
+    const { clock } = this;
+    this.harness = new Harness({
+      clock,
+      links,
+      nodeCount: 3,
+      tables: [{ name: "default", slots: 4 }],
+      waitFollowers: (node) => (question) => {
+        const targets = [...(question.slots ?? [])].map((slot) => ({ table: TABLE, slot, index: this.indexOf(slot) }));
+        return waitForFollowers(targets, question, { source: this.#followersOf(node), clock });
+      },
+    });
+  }
+
+  async start(minInSyncReplicas = 0): Promise<this> {
+    const { nodes, topology } = await this.harness.start();
+    for (const [node, { executors, calls }] of nodes.entries()) {
+      const replicas = SLOT_KEYS.map((_, slot) => this.#replica(node, slot));
+      this.#idleReplicas.push(executors.add(tableId(2), 0));
+      executors.find = (_table, slot) => replicas[slot];
+      executors.endTurn = () => {
+        if (this.#executing.delete(node) && node === 0) this.#afterExecution?.();
+        return this.#data.endTurn();
+      };
+      calls.held.followers = this.#followersOf(node);
+    }
+    const tables = new Map([...topology.value.tables].map(([id, table]) => [id, { ...table, minInSyncReplicas }]));
+    topology.replace({ leases: this.#leases, tables });
+    return this;
+  }
+
+  node(index: number): HarnessNode {
+    return this.harness.nodes[index] as HarnessNode;
+  }
+
+  /** How many wait for the progress of followers. */
+  get listenerCount(): number {
+    return this.#listeners.size;
+  }
+
+  /** The slot's leader has restarted and leads in a term that no topology has. */
+  raiseTerm(slot: number): void {
+    this.#data.add(TABLE, slot).log.leadTerm++;
+  }
+
+  indexOf(slot: number): number {
+    return this.#data.find(TABLE, slot)?.state.index ?? 0;
+  }
+
+  /** The one follower of each slot has its log up to `index`. With -1 it is away. */
+  acknowledge(index: number): void {
+    this.#acknowledged = index;
+    for (const listener of [...this.#listeners]) listener();
+  }
+
+  /** Resolves when the turn of the slot's last write has ended. */
+  async fence(slot: number): Promise<void> {
+    this.#fenced.add(slot);
+    await nextTurn();
+  }
+
+  /** Lets the slot's replica on a node serve, or none. */
+  serve(slot: number, node: number | undefined): void {
+    this.#servedBy[slot] = node;
+    this.#fenced.delete(slot);
+    // A real replica of that node becomes ready, which is the event that wakes its calls.
+    if (node !== undefined) this.#idleReplicas[node]?.becomeReady();
+    this.acknowledge(this.#acknowledged);
+  }
+
+  /** The slot's leader steps down, and a new epoch names another, which does not serve yet. */
+  assign(slot: number, to: number): void {
+    const { topology } = this.harness;
+    const node = this.node(to).id;
+    this.serve(slot, undefined);
+    this.#data.add(TABLE, slot).log.leadTerm++;
+    const slots = (topology.value.assignments.get(TABLE) ?? []).map((old, i) =>
+      i === slot ? { ...old, term: old.term + 1, replicas: old.replicas.map((one) => ({ ...one, node })) } : old,
+    );
+    topology.replace({ assignments: new Map([[TABLE, slots]]) });
+  }
+
+  /** A hand-over, or a failover if the leader is barred. */
+  move(slot: number, to: number): void {
+    this.assign(slot, to);
+    this.serve(slot, to);
+  }
+
+  bar(node: number, isLifted = false): void {
+    const { topology } = this.harness;
+    this.#leases = { ...this.#leases, bars: { [this.node(node).id]: { epoch: topology.value.epoch + 1, isLifted } } };
+    topology.replace({ leases: this.#leases });
+  }
+
+  /** The lease of node 0 runs out during its next turn that executes something. Resolves after that turn. */
+  lapse(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#afterExecution = () => {
+        this.#afterExecution = undefined;
+        this.node(0).executors.lease.set(Number.NEGATIVE_INFINITY);
+        resolve();
+      };
+    });
+  }
+
+  regain(): void {
+    this.#afterExecution = undefined;
+    this.node(0).executors.lease.set(Number.POSITIVE_INFINITY);
+  }
+
+  /** Resolves when all that the nodes have sent so far has arrived, and was passed on. */
+  async settle(): Promise<void> {
+    for (const node of [0, 1, 2, 0, 1, 2]) {
+      const client = await this.harness.raw(node);
+      await client.send("PING\r\n").expect("+PONG\r\n", 30_000);
+      client.socket.destroy();
+    }
+  }
+
+  #replica(node: number, slot: number) {
+    const isServing = () =>
+      this.#servedBy[slot] === node && !this.#fenced.has(slot) && this.node(node).executors.lease.isHeld;
+    return new Proxy(this.#data.add(TABLE, slot), {
+      get: (shared, name) => {
+        if (name === "isServing") return isServing();
+        if (name === "execute" && !isServing()) return () => "refused";
+        if (String(name).startsWith("execute")) this.#executing.add(node);
+        const value: unknown = Reflect.get(shared, name);
+        return typeof value === "function" ? value.bind(shared) : value;
+      },
+    });
+  }
+
+  #followersOf(node: number): Followers {
+    return {
+      countFollowersAt: ({ slot, index }) =>
+        this.#servedBy[slot] === node ? Number(index <= this.#acknowledged) : undefined,
+      onProgress: (changed) => {
+        this.#listeners.add(changed);
+        return () => this.#listeners.delete(changed);
+      },
+    };
+  }
+}

@@ -1,0 +1,56 @@
+/** The calls of a node with what a test does not care about filled in, and calls for tests of the asking side alone. */
+
+import type { Argv } from "../../../node/base/argv.ts";
+import { SystemClock } from "../../../node/base/clock.ts";
+import { silentLogger } from "../../../node/base/log.ts";
+import { Calls, type CallsDeps } from "../../../node/calls/calls.ts";
+import type { AskedCall } from "../../../node/calls/forwarding/asked-runs.ts";
+import { type CallTarget, commandCall } from "../../../node/calls/slot-call.ts";
+import { TableView } from "../../../node/calls/tables.ts";
+import { commandNamed } from "../../../node/commands/registry.ts";
+import { tableId } from "../../../node/meta/ids.ts";
+import { hashLayout } from "../../../node/meta/slot.ts";
+import { KeyChanges } from "../../../node/shard/changes/key-changes.ts";
+import { nodeIdOf } from "../topology-arbitrary.ts";
+
+/** Without `deps` it has no slots and knows no topology, so it refuses all that peers ask. */
+export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
+  return new Calls({
+    self: nodeIdOf(1),
+    clock: new SystemClock(),
+    log: silentLogger,
+    executors: {
+      find: () => undefined,
+      leading: () => [],
+      endTurn: () => undefined,
+      lease: { isHeld: true, nowMs: () => 0 },
+      changes: new KeyChanges(),
+      onServing: () => () => {},
+    },
+    topology: { isConfirmed: false, current: () => undefined, onChange: () => () => {} },
+    waitFollowers: () => Promise.resolve(0),
+    writeDelayMs: () => 0,
+    seed: 1,
+    fatal: (error) => {
+      throw error;
+    },
+    ...deps,
+  });
+}
+
+const TARGET: CallTarget = { table: new TableView(tableId(1), "default", hashLayout(1)), slot: 0, protocol: 2 };
+let lastLane = 0;
+
+/** A call in a lane of its own, whose result is the reply's text, "refused" or "lost". */
+export function askedCall(argv: Argv, onResult: (result: string) => void, target: Partial<CallTarget> = {}): AskedCall {
+  return {
+    call: commandCall({ ...TARGET, ...target }, commandNamed(argv.text(0).toLowerCase()), argv),
+    epoch: 1,
+    laneNumber: ++lastLane,
+    recall: undefined,
+    onReply: (buf, start, end) => onResult(buf.toString("latin1", start, end)),
+    onLongReply: (reply) => onResult(Buffer.concat(reply).toString("latin1")),
+    onRefused: () => onResult("refused"),
+    onLost: () => onResult("lost"),
+  };
+}

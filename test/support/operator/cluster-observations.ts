@@ -1,0 +1,175 @@
+/** Observations of PikaClusters for tests of plans and statuses. */
+
+import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
+import type { MoveSummary } from "../../../node/meta/api/moves-api.ts";
+import type { ClusterId } from "../../../node/meta/ids.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
+import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
+import type {
+  ClusterObservation,
+  LeadingManager,
+  Pod,
+} from "../../../operator/controllers/core/cluster-observation.ts";
+import type { OperatorSettings } from "../../../operator/controllers/core/settings.ts";
+import { type CertificateObservation, joinNames } from "../../../operator/controllers/tls/core/certificate-facts.ts";
+import { AUTHORITY_LIFE_MS, CERTIFICATE_LIFE_MS } from "../../../operator/controllers/tls/core/plan-certificates.ts";
+import { certificateNames, certificateRoles } from "../../../operator/resources/certificates.ts";
+
+export const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
+const CREATED = "2026-01-02T03:04:05Z";
+export const NOW_MS = Date.parse("2026-01-02T03:05:00Z");
+
+export const settings: OperatorSettings = {
+  programVersion: "0.1.0",
+  image: "localhost/pika:0.1.0",
+  etcdImage: "localhost/etcd:test",
+  clusterDomain: "cluster.local",
+  nodeOptions,
+};
+
+/** A PikaCluster `demo` in `team`, whose identity is in status. */
+export function observe(spec: object = {}, over: Partial<ClusterObservation> = {}): ClusterObservation {
+  const parsed = clusterSpec.parse({ nodes: {}, ...spec });
+  return {
+    live: {
+      metadata: { namespace: "team", name: "demo", uid: "uid-1", generation: 1, creationTimestamp: CREATED },
+      spec,
+      status: { clusterID: CLUSTER_ID, version: "0.1.0", observedGeneration: 1 },
+    },
+    spec: parsed,
+    sets: [],
+    pods: [],
+    claims: [],
+    managerConfig: undefined,
+    clusterSecret: base64("secret of the cluster"),
+    adminSecret: base64("password of admin"),
+    secretVersions: { cluster: "11", admin: "12" },
+    secretIds: ["1".repeat(16)],
+    certificates: certificates({ spec: parsed }),
+    certificateSecrets: new Map(),
+    userSecrets: new Map(),
+    manager: { kind: "Away", message: "no manager is ready" },
+    nowMs: NOW_MS,
+    ...over,
+  };
+}
+
+const DAY_MS = 86_400_000;
+const PLACE = { namespace: "team", name: "demo", clusterDomain: "cluster.local" };
+
+/** An authority `a1` and certificates of it for every role, ten days old. */
+function certificates(cluster: Pick<ClusterObservation, "spec">): CertificateObservation {
+  const sinceMs = NOW_MS - 10 * DAY_MS;
+  const authority = { fingerprint: "a1", notBeforeMs: sinceMs, notAfterMs: sinceMs + AUTHORITY_LIFE_MS };
+  const life = { notBeforeMs: sinceMs, notAfterMs: sinceMs + CERTIFICATE_LIFE_MS };
+  return {
+    authority: {
+      kind: "Known",
+      version: "1",
+      current: { ...authority, hasKey: true },
+      next: undefined,
+      previous: undefined,
+      previousUntilMs: undefined,
+    },
+    roles: certificateRoles(cluster).map((role) => ({
+      role,
+      kind: "Known",
+      version: "1",
+      bundle: [authority],
+      bundleSinceMs: sinceMs,
+      certificate: {
+        fingerprint: role,
+        ...life,
+        issuer: "a1",
+        names: joinNames(certificateNames(PLACE, role)),
+      },
+    })),
+  };
+}
+
+export function base64(text: string): string {
+  return Buffer.from(text, "utf8").toString("base64");
+}
+
+/** Pods `<set>-0` …, ready. */
+export function readyPods(component: "node" | "manager" | "etcd", count: number): Pod[] {
+  const set = { node: "demo-nodes", manager: "demo-manager", etcd: "demo-etcd" }[component];
+  return Array.from({ length: count }, (_, i) => ({
+    metadata: { name: `${set}-${i}`, labels: { "app.kubernetes.io/component": component, "pika.io/cluster": "demo" } },
+    status: { conditions: [{ type: "Ready", status: "True", lastTransitionTime: CREATED }] },
+  }));
+}
+
+/** A node as a manager that leads has it. */
+export function memberReply(name: string, over: Partial<NodeReply> = {}): NodeReply {
+  const held = { replicas: 0, leads: 0, drainedBy: null, lastPause: null, unreachablePeers: [] };
+  return {
+    id: `id of ${name}`,
+    name,
+    state: "active",
+    zone: "",
+    isAlive: true,
+    isReady: true,
+    ...held,
+    ...over,
+  } as NodeReply;
+}
+
+/** The table `orders` as a manager reports it. */
+export function tableWith(slots: TableReply["slots"], over: Partial<TableReply> = {}): TableReply {
+  const spec = {
+    slots: slots.total,
+    replicas: 2,
+    consistency: "Asynchronous",
+    clientRouting: "Forward",
+    passwordHashes: [],
+  };
+  const isReady = slots.withLeader === slots.total && slots.underReplicated === 0;
+  const table = { id: 1, name: "orders", owner: "o", generation: 1, spec, replicas: 2, keys: 0, bytes: 0, notes: [] };
+  return { ...table, slots, isReady, ...over } as TableReply;
+}
+
+/** A manager that leads and knows what the spec says; every node holds `held` replicas, or is one of `members`. */
+export function leads(
+  nodeCount: number,
+  over: Partial<StatusReply> & { readonly held?: number; readonly members?: readonly NodeReply[] } = {},
+): LeadingManager {
+  const { held = 4, members, ...status } = over;
+  const clusterId = CLUSTER_ID as ClusterId;
+  const nodes = { desired: nodeCount, registered: nodeCount, alive: nodeCount, ready: nodeCount };
+  const slots = status.slots ?? { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
+  return {
+    kind: "Leads",
+    tables: slots.total === 0 ? [] : [tableWith(slots)],
+    status: {
+      clusterId,
+      epoch: 7,
+      featureLevel: 1,
+      leader: { id: "m", url: "http://demo-manager-1.demo-manager.team.svc.cluster.local:9230" },
+      managers: [],
+      nodes,
+      tables: { total: 1, ready: 1 },
+      slots,
+      isReady: true,
+      notes: [],
+      ...status,
+    } as StatusReply,
+    cluster: {
+      clusterId,
+      epoch: 7,
+      owner: "uid-1",
+      generation: 1,
+      spec: { nodes: nodeCount, adminPasswordHashes: ["hash of password of admin"] },
+    } as ReturnType<typeof leads>["cluster"],
+    nodes:
+      members ??
+      Array.from({ length: nodeCount }, (_, i) => memberReply(`demo-nodes-${i}`, { replicas: held, leads: held })),
+  };
+}
+
+export const hashPassword = (password: string): string => `hash of ${password}`;
+
+/** The moves of a manager at feature level 2; at rest where nothing is given. */
+export function moveSummary(over?: Partial<MoveSummary>): MoveSummary {
+  return { running: 0, pending: 0, bytes: 0, percent: 100, isBalanced: over === undefined, obstacles: [], ...over };
+}

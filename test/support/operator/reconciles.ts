@@ -1,0 +1,67 @@
+/** The pure half of consecutive reconciles of one PikaCluster whose pods are all ready: each sees the status of the last. */
+
+import { type ClusterPlan, planCluster } from "../../../operator/controllers/cluster/core/plan-cluster.ts";
+import type { ClusterObservation, ClusterStatus } from "../../../operator/controllers/core/cluster-observation.ts";
+import type { OperatorSettings } from "../../../operator/controllers/core/settings.ts";
+import { firstUnfinished } from "../../../operator/controllers/core/task.ts";
+import { reportCluster, type StatusInput } from "../../../operator/controllers/status/core/cluster-status.ts";
+import { newsOfCluster } from "../../../operator/controllers/status/core/news.ts";
+import type { TablePlan } from "../../../operator/controllers/table/core/plan-table.ts";
+import type { TableObservation, TableStatus } from "../../../operator/controllers/table/core/table-observation.ts";
+import { reportTable } from "../../../operator/controllers/table/core/table-status.ts";
+import { type Condition, withTransitionTimes } from "../../../operator/kube/core/status-change.ts";
+import { base64, hashPassword, observe, readyPods, settings } from "./cluster-observations.ts";
+
+const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("new"), adminSecret: base64("new") };
+
+export function clusterStatusOf(input: StatusInput): ClusterStatus {
+  return reportCluster(input).status;
+}
+
+export function tableStatusOf(observation: TableObservation, plan: TablePlan): TableStatus {
+  return reportTable(observation, plan).status;
+}
+
+export class Reconciles {
+  status: ClusterStatus;
+  plan: ClusterPlan | undefined;
+  spec: object;
+  settings: OperatorSettings = settings;
+
+  constructor(spec: object = {}) {
+    this.spec = spec;
+    this.status = observe(spec).live.status ?? {};
+  }
+
+  /** Reconciles once and returns the events, such as `Warning DiskFull`. */
+  next(over: Partial<ClusterObservation>): string[] {
+    const pods = [...readyPods("etcd", 3), ...readyPods("manager", 3), ...readyPods("node", 3)];
+    const seen = observe(this.spec, { pods, ...over });
+    const before = this.status;
+    const observation = { ...seen, live: { ...seen.live, status: before } };
+    const { settings } = this;
+    const plan = planCluster({ observation, settings, fresh, hashPassword });
+    const { status, notices } = reportCluster({
+      observation,
+      plan,
+      settings,
+      unfinished: firstUnfinished(plan.outcomes),
+    });
+    this.plan = plan;
+    this.status = withTransitionTimes(before, status, seen.nowMs);
+    return newsOfCluster(before, status, notices).map(({ type, reason }) => `${type} ${reason}`);
+  }
+
+  /** Status and reason of each of these conditions. */
+  states(...types: string[]): (string | undefined)[] {
+    return types.map((type) => this.#find(type)).map((found) => found && `${found.status} ${found.reason}`);
+  }
+
+  message(type: string): string | undefined {
+    return this.#find(type)?.message;
+  }
+
+  #find(type: string): Condition | undefined {
+    return this.status.conditions?.find((condition) => condition.type === type);
+  }
+}

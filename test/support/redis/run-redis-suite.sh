@@ -1,0 +1,126 @@
+#!/bin/bash
+# Runs Redis's own Tcl test suite from outside, against a redis-server and against a cluster of three nodes whose table has
+# 64 slots that lead together, and says what only the former passes. The suite is no part of this repository: give the path
+# of an unpacked source tree of Redis 7.0 or 7.4. With 7.0 the server is this machine's, and the table has no redisVersion.
+# With 7.4 the server is conda-forge's, and the table has redisVersion "7.4".
+#
+#   test/support/redis/run-redis-suite.sh SOURCE_TREE [FILE …]      e.g. … ~/redis-7.0.15 unit/type/zset
+#
+# NODE=leader, follower or other (the default: a node that holds nothing of the table) is the node that is asked.
+# CONSISTENT=1 makes the table consistent. All three nodes then hold it, and NODE is follower by default.
+# OUT=folder keeps the logs there (default: a new temporary folder); SERVERS="stock", "ours" or both.
+# Needs tclsh, redis-server, and for 7.4 micromamba. Each file gets at most RUN_SECONDS, and a fresh server if the one before was cut short.
+set -u
+[ $# -ge 1 ] && [ -x "$1/runtest" ] || { echo "usage: $0 REDIS_SOURCE_TREE [FILE …]" >&2; exit 2; }
+root=$(cd "$(dirname "$0")/../../.." && pwd)
+version=$(sed -nE 's/^#define REDIS_VERSION "([0-9]+\.[0-9]+)\..*/\1/p' "$1/src/version.h")
+case $version in
+  7.0) ;;
+  7.4)
+    find='import(process.argv[1]).then(({ findRedisServer }) => console.log(findRedisServer("7.4")))'
+    server=$("$root/node_modules/.bin/node" -e "$find" "$root/test/support/redis/redis-releases.ts" | tail -1)
+    [ -x "$server" ] || { echo "cannot install redis-server 7.4" >&2; exit 1; }
+    ;;
+  *) echo "$1 is the tree of Redis ${version:-of no known version}: only 7.0 and 7.4 are supported" >&2; exit 2 ;;
+esac
+programs=$(dirname "${server:-$(command -v redis-server)}")
+# The suite writes into its own folder, and some of its files run the programs of an unbuilt src/.
+tree=$(mktemp -d)
+cp -r "$1/runtest" "$1/tests" "$tree"; shift
+mkdir "$tree/src"; ln -s "$programs/redis-cli" "$programs/redis-benchmark" "$tree/src"
+OUT=${OUT:-$(mktemp -d)}
+SERVERS=${SERVERS:-stock ours}
+manifest=$tree/manifest.yaml
+cp "$root/examples/quickstart.yaml" "$manifest"
+[ "$version" = 7.4 ] || sed -i '/redisVersion/d' "$manifest"
+if [ -n "${CONSISTENT:-}" ]; then
+  [ "${NODE:=follower}" != other ] || { echo "every node holds a consistent table: NODE must be leader or follower" >&2; exit 2; }
+  sed -i 's/^  leaders: Together.*$/&\n  consistency: Consistent/' "$manifest"
+fi
+NODE=${NODE:-other}
+# The suite sends one write at a time, and a consistent table syncs each.
+[ -z "${CONSISTENT:-}" ] || : "${RUN_SECONDS:=900}"
+RUN_SECONDS=${RUN_SECONDS:-240}
+TAGS="-slow -needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat -needs:pfdebug"
+FILES=${*:-$(cd "$tree" && ./runtest --list-tests)}
+
+# A port behind which fifty are free now.
+free_ports() {
+  local base offset
+  while :; do
+    base=$((20000 + RANDOM % 200 * 50))
+    for offset in $(seq 0 49); do (exec 3<> /dev/tcp/127.0.0.1/$((base + offset))) 2> /dev/null && continue 2; done
+    echo $base; return
+  done
+}
+
+# The client port of NODE. CLUSTER SLOTS names the leader first and then its follower.
+port_of_node() { # BASE
+  local ports="$(($1 + 21)) $(($1 + 31)) $(($1 + 41))" holders
+  holders=$(redis-cli -p $(($1 + 21)) cluster slots | grep -xE "${ports// /|}" | head -2)
+  case $NODE in
+    leader) echo "$holders" | head -1 ;;
+    follower) echo "$holders" | tail -1 ;;
+    *) printf '%s\n' $ports | grep -vxF "$holders" ;;
+  esac
+}
+
+server_pid= directory= port=
+start_server() { # KIND
+  local base attempt log=$OUT/$1/server.log
+  base=$(free_ports); directory=$(mktemp -d); port=$base
+  if [ "$1" = stock ]; then
+    "$programs/redis-server" --port "$base" --bind 127.0.0.1 --dir "$directory" --save "" --enable-debug-command yes > "$log" 2>&1 &
+  else
+    "$root/bin/pika" up -f "$manifest" --data-dir "$directory" --port-base "$base" > "$log" 2>&1 &
+  fi
+  server_pid=$!
+  for attempt in $(seq 600); do
+    if grep -qE '^ready|Ready to accept' "$log"; then
+      [ "$1" = stock ] || port=$(port_of_node "$base")
+      return 0
+    fi
+    sleep 0.1
+  done
+  echo "the $1 server does not start: see $log" >&2
+  exit 1
+}
+
+stop_server() {
+  [ -n "$server_pid" ] && { kill "$server_pid"; wait "$server_pid"; rm -rf "$directory"; } 2> /dev/null
+  server_pid=
+}
+trap 'stop_server; rm -rf "$tree"' EXIT
+
+# Whether the runner came to the end of the file.
+ended() { grep -q "The End" "$1.log" 2> /dev/null; }
+
+run_file() { # KIND FILE: leaves OUT/KIND/<file>.log and the names of what passed beside it
+  local log=$OUT/$1/${2//\//_}
+  [ -n "$server_pid" ] || start_server "$1"
+  (cd "$tree" && timeout "$RUN_SECONDS" ./runtest --host 127.0.0.1 --port "$port" --singledb --ignore-encoding \
+    --ignore-digest --durable --tags "$TAGS" --single "$2") 2>&1 < /dev/null | sed -u 's/\x1b\[[0-9;]*m//g' > "$log.log"
+  sed -nE 's/^\[ok\]: (.*) \([0-9]+ ms\)$/\1/p' "$log.log" | LC_ALL=C sort > "$log.ok"
+  ended "$log" && [ "$(timeout 5 redis-cli -p "$port" ping 2> /dev/null)" = PONG ] || stop_server
+}
+
+for kind in $SERVERS; do
+  mkdir -p "$OUT/$kind"
+  for file in $FILES; do run_file "$kind" "$file"; done
+  stop_server
+done
+
+count() { cat "$@" 2> /dev/null | grep -c .; }
+all_stock=0 all_lost=0
+printf '%-32s %6s %6s %6s\n' file stock ours lost
+for file in $FILES; do
+  name=${file//\//_}
+  stock=$OUT/stock/$name ours=$OUT/ours/$name
+  lost=$(LC_ALL=C comm -23 <(cat "$stock.ok" 2> /dev/null) <(cat "$ours.ok" 2> /dev/null))
+  passed=$(count "$stock.ok") missing=$(printf %s "$lost" | count)
+  all_stock=$((all_stock + passed)) all_lost=$((all_lost + missing))
+  [ "$passed" -gt 0 ] && printf '%-32s %6s %6s %6s\n' "$file" "$passed" "$(count "$ours.ok")" "$missing"
+  for kind in $SERVERS; do ended "$OUT/$kind/$name" || echo "    cut short: $kind, see $OUT/$kind/$name.log"; done
+  [ -n "$lost" ] && printf '%s\n' "$lost" | sed 's/^/    only stock: /'
+done
+echo "of the $all_stock cases that stock passes, ours passes $((all_stock - all_lost)); logs: $OUT"

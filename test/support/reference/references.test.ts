@@ -1,0 +1,22 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { PIKA, run } from "../processes/local-cluster.ts";
+import { references, surfaceReference } from "./references.ts";
+
+const ROOT = join(import.meta.dirname, "../../..");
+
+test.each([...references(), await surfaceReference()])(
+  "%s is what the program has; `make docs` writes it",
+  (path, text) => {
+    expect(readFileSync(join(ROOT, path), "utf8")).toBe(text);
+  },
+);
+
+test("the list of the surface has the verbs that `pika --help` has", async () => {
+  const { stdout } = await run(PIKA, ["--help"]);
+  const verbs = [...stdout.matchAll(/^ {2}([a-z-]+) /gm)].map(([, verb]) => `verb ${verb}`);
+  const listed = readFileSync(join(ROOT, "docs/reference/surface.txt"), "utf8").match(/^verb [a-z-]+/gm);
+  // The command line's own help is no verb of the program.
+  expect(verbs.filter((verb) => verb !== "verb help").toSorted()).toEqual([...new Set(listed)]);
+});

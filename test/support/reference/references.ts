@@ -1,0 +1,228 @@
+/**
+ * The text of docs/reference/: made from the table of commands, the tables of options, the metrics and a running node.
+ * write-references.ts writes them, a test compares.
+ */
+
+import { observeArchiver } from "../../../backup/archiver/archiver-metrics.ts";
+import { archiverOptions } from "../../../backup/archiver/archiver-options.ts";
+import { silentLogger } from "../../../node/base/log.ts";
+import { type DescribedMetric, Metrics } from "../../../node/base/metrics.ts";
+import { environmentName, flagName, type OptionSpec, type OptionTable } from "../../../node/base/options.ts";
+import { InnerTls } from "../../../node/base/tls/inner-tls.ts";
+import type { Session } from "../../../node/clients/commands/session.ts";
+import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
+import { dataCommands } from "../../../node/commands/registry.ts";
+import type { Command } from "../../../node/commands/table/command.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
+import { observeNode } from "../../../node/status/node-metrics.ts";
+import { observeQuotas } from "../../../node/status/quota-metrics.ts";
+import { crdDocuments } from "../../../operator/cli/crds.ts";
+import { ClusterMetrics } from "../../../operator/controllers/status/cluster-metrics.ts";
+import { Manager } from "../../../operator/manager/manager.ts";
+import { managerOptions } from "../../../operator/manager-options.ts";
+import { operatorOptions } from "../../../operator/operator-options.ts";
+import { PORTS } from "../../../operator/resources/child-names.ts";
+import { OperatorRuntime } from "../../../operator/runtime/operator-runtime.ts";
+import manifest from "../../../package.json" with { type: "json" };
+import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { cliText } from "./cli-page.ts";
+import { conditionsText } from "./conditions-page.ts";
+import { findingsText } from "./findings-page.ts";
+import { GENERATED_NOTE as NOTE, table } from "./markdown.ts";
+import { resourcesText } from "./resources-page.ts";
+import { surfaceText } from "./surface.ts";
+
+/** Every generated document that is made from tables, by its path. */
+export function references(): ReadonlyMap<string, string> {
+  return new Map([
+    ["docs/reference/commands.md", commandsText()],
+    ["docs/reference/options.md", optionsText()],
+    ["docs/reference/metrics.md", metricsText()],
+    ["docs/reference/resources.md", resourcesText()],
+    ["docs/reference/conditions.md", conditionsText()],
+    ["docs/reference/findings.md", findingsText()],
+    ["docs/reference/cli.md", cliText()],
+    // The files in crds/ are links to these: a chart must hold its files itself to be copied or packaged.
+    ...definitionTexts("charts/pika-operator/files/crds"),
+  ]);
+}
+
+/** And the one for which a running node is asked, too. */
+export async function surfaceReference(): Promise<readonly [path: string, text: string]> {
+  const [node, manager, shared] = [nodeMetrics(), managerMetrics(), innerTlsMetrics()];
+  const metrics = {
+    node: [...node, ...shared],
+    manager: [...manager, ...shared],
+    archiver: [...archiverMetrics(), ...shared],
+    operator: operatorMetrics(),
+  };
+  return ["docs/reference/surface.txt", await surfaceText(metrics)];
+}
+
+function definitionTexts(folder: string): [string, string][] {
+  const documents = crdDocuments(manifest.version);
+  return [...documents].map(([name, text]) => [`${folder}/${name}`, `# ${NOTE}\n${text}`]);
+}
+
+function commandsText(): string {
+  const all: readonly Command<Session>[] = [...dataCommands, ...sessionCommands];
+  const groups = [...new Set(all.map(({ group }) => group))];
+  const sections = groups.map((group) => {
+    const rows = all
+      .filter((command) => command.group === group)
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+      .map((command) => [
+        command.name.replace("|", " ").toUpperCase(),
+        String(command.arity),
+        whereOf(command),
+        command.complexity,
+        command.summary,
+      ]);
+    return `## ${group}\n${table(["command", "arity", "slots", "cost", "what it does"], rows)}`;
+  });
+  return `# Commands
+${NOTE} Syntax, options and error texts are those of Redis 7.0.
+Arity includes the command's name. A negative arity means at least that many arguments.
+
+The column *slots* applies to a [spread table](../concepts/leaders.md):
+- *one*: all keys must be in one slot, so use a hash tag.
+- *split*: keys can be in any slots, and the results are combined.
+- *all*: the command runs on every slot of the table.
+- –: the command has no keys.
+
+${sections.join("\n")}`;
+}
+
+function whereOf(command: Command<Session>): string {
+  if (command.scope === "session") return "–";
+  if (command.fanOut === undefined) return command.keys.kind === "none" ? "–" : "one";
+  return command.fanOut.over === "keys" ? "split" : "all";
+}
+
+function optionsText(): string {
+  return `# Options
+${NOTE} A flag overrides an environment variable, which overrides the default.
+Sizes in bytes can have a suffix: Ki, Mi, Gi, Ti, k, M, G or T. A *live* option can be changed without a restart.
+
+In a manifest, set a node option under \`spec.nodes.config\` by its name in camelCase: \`--cache-bytes\` is \`cacheBytes\`.
+
+## pika node
+${optionRows(nodeOptions)}
+## pika manager
+${optionRows(managerOptions)}
+## pika backup run
+${optionRows(archiverOptions)}`;
+}
+
+function optionRows(options: OptionTable): string {
+  const rows = Object.entries(options).map(([name, spec]) => [
+    `\`--${flagName(name)}\``,
+    `\`${environmentName(name)}\``,
+    `${spec.kind}${spec.isLive ? ", live" : ""}`,
+    allowedBy(spec),
+    shownDefault(spec),
+    spec.help,
+  ]);
+  return table(["flag", "environment", "kind", "allowed", "default", "what it is"], rows);
+}
+
+function allowedBy(spec: OptionSpec): string {
+  if (spec.kind === "choice") return spec.choices.join(", ");
+  if (spec.kind === "count") return `${spec.min} … ${spec.max}`;
+  if (spec.kind === "bytes") return `${showBytes(spec.min)} … ${showBytes(spec.max)}`;
+  return "";
+}
+
+function shownDefault(spec: OptionSpec): string {
+  if (spec.kind === "bytes") return showBytes(spec.default);
+  return spec.default.toString();
+}
+
+function showBytes(bytes: number): string {
+  const suffixes = ["", "Ki", "Mi", "Gi"];
+  let value = bytes;
+  let index = 0;
+  for (; value >= 1024 && value % 1024 === 0 && index < suffixes.length - 1; index++) value /= 1024;
+  return `${value}${suffixes[index]}`;
+}
+
+/** Where the metrics of each process are read. */
+const METRICS_PORTS = [
+  ["node", String(PORTS.nodeHttp), `${nodeOptions.httpPort.default} (\`--http-port\`)`],
+  [
+    "manager",
+    String(PORTS.managerHttp),
+    `${managerOptions.port.default} (\`--port\`), HTTPS with \`--inner-tls-dir\`; and \`--metrics-port\` where it is given`,
+  ],
+  ["archiver", String(archiverOptions.httpPort.default), `${archiverOptions.httpPort.default} (\`--http-port\`)`],
+  ["etcd of a cluster", String(PORTS.etcdHttp), "–"],
+  ["operator", String(operatorOptions.httpPort.default), `${operatorOptions.httpPort.default} (\`--http-port\`)`],
+] as const;
+
+function metricsText(): string {
+  const rowsOf = (metrics: readonly DescribedMetric[]) =>
+    table(
+      ["metric", "kind", "labels", "what it says"],
+      metrics.map(({ name, kind, labels, help }) => [`\`${name}\``, kind, (labels ?? []).join(", "), help]),
+    );
+  return `# Metrics
+${NOTE} Scrape \`/metrics\` on these ports. They use plain HTTP unless the table says otherwise.
+
+${table(["process", "on Kubernetes", "started by hand"], METRICS_PORTS)}
+On Kubernetes, only the cluster's processes and the operator can reach a manager's port ${PORTS.manager}. etcd exports its own metrics.
+All processes also export the metrics of Node.js (memory, CPU, event loop, garbage
+collection), named \`pika_node_…\`, \`pika_manager_…\`, \`pika_archiver_…\` and \`pika_operator_…\`.
+
+## Node
+[Metrics by table](../operations/table-metrics.md) explains the labels of \`pika_table_…\`, and which tables get their own series.
+
+${rowsOf(nodeMetrics())}
+## Manager
+${rowsOf(managerMetrics())}
+## Archiver
+${rowsOf(archiverMetrics())}
+## Node, manager and archiver with \`--inner-tls-dir\`
+${rowsOf(innerTlsMetrics())}
+## Operator
+${rowsOf(operatorMetrics())}`;
+}
+
+/** Nothing is read while metrics are only described, so an empty node will do. */
+function nodeMetrics(): readonly DescribedMetric[] {
+  const metrics = new Metrics();
+  const nothing = { server: {}, plane: {}, peering: {}, figures: {} } as unknown as Parameters<typeof observeNode>[1];
+  observeNode(metrics, nothing);
+  observeQuotas(metrics, { tables: [] } as unknown as Parameters<typeof observeQuotas>[1]);
+  return metrics.described;
+}
+
+/** A manager makes its metrics when it is made; it is never started. */
+function managerMetrics(): readonly DescribedMetric[] {
+  const metrics = new Metrics();
+  const deps = { metrics, clock: new VirtualClock() } as unknown as ConstructorParameters<typeof Manager>[1];
+  const secrets = ["0".repeat(64)];
+  new Manager({ host: "", port: 0, prefix: "/pika/x/y", secrets, programVersion: "" }, deps);
+  return metrics.described;
+}
+
+function archiverMetrics(): readonly DescribedMetric[] {
+  const metrics = new Metrics();
+  observeArchiver(metrics, { uploadedBytes: 0, backlogBytes: 0 });
+  return metrics.described;
+}
+
+function innerTlsMetrics(): readonly DescribedMetric[] {
+  const metrics = new Metrics();
+  new InnerTls("", { clock: new VirtualClock(), logger: silentLogger }).observe(metrics);
+  return metrics.described;
+}
+
+/** An operator's runtime makes its metrics when it is made; it is never started. */
+function operatorMetrics(): readonly DescribedMetric[] {
+  const metrics = new Metrics();
+  const deps = { metrics, clock: new VirtualClock() } as unknown as ConstructorParameters<typeof OperatorRuntime>[1];
+  const options = { identity: "", programVersion: "", namespace: "", leaseName: "", host: "", port: 0 };
+  new OperatorRuntime(options, deps);
+  new ClusterMetrics(metrics);
+  return metrics.described;
+}

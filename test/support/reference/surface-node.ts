@@ -1,0 +1,86 @@
+/** What a running node says of itself: CONFIG, INFO and the versions of what it writes, asked from one that is made for it. */
+
+import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { silentLogger } from "../../../node/base/log.ts";
+import { readOptions } from "../../../node/base/options.ts";
+import { encodeDump } from "../../../node/datatypes/dump/dump-format.ts";
+import { createNode } from "../../../node/node.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
+import { describeNode } from "../../../node/status/node-info.ts";
+
+/** Starts a node on its own, asks it, and leaves nothing behind. */
+export async function runningNodeLines(): Promise<readonly string[]> {
+  const dataDir = await mkdtemp(join(tmpdir(), "pika-surface-"));
+  const given = { host: "127.0.0.1", port: "0", httpPort: "0", dataDir, standaloneSlots: "1", cacheBytes: "8Mi" };
+  // INFO has more lines on a node with an ordered index.
+  const options = readOptions(nodeOptions, [{ describe: (name) => name, values: { ...given, orderedKeys: "true" } }]);
+  const node = createNode(options, { log: silentLogger, onStop: () => {} });
+  try {
+    await node.start();
+    const redis = new Redis({ host: "127.0.0.1", port: node.clientPort });
+    try {
+      await redis.set("key", "value");
+      await redis.call("NO-SUCH-COMMAND").catch(() => {});
+      const config = (await redis.config("GET", "*")) as string[];
+      const info = await redis.info("everything");
+      const dump = await redis.dumpBuffer("key");
+      // A node on its own is never at feature level 1, where this is written.
+      const firstDump = encodeDump(1, () => {});
+      return [
+        ...config.filter((_, i) => i % 2 === 0).map((name) => `config ${name}`),
+        ...infoLines(info),
+        ...followerLines(),
+        `format dump ${firstDump.readUInt16BE(firstDump.length - 6)}`,
+        `format dump-rdb ${dump.readUInt16LE(dump.length - 10)}`,
+        ...(await fileVersions(dataDir)),
+      ];
+    } finally {
+      redis.disconnect();
+    }
+  } finally {
+    await node.stop();
+    await rm(dataDir, { recursive: true, force: true });
+  }
+}
+
+/** `info SECTION FIELD`, and for a field that has parts `info SECTION FIELD PART`. */
+function infoLines(text: string): readonly string[] {
+  let section = "";
+  return text.split("\r\n").flatMap((line) => {
+    if (line.startsWith("# ")) {
+      section = line.slice(2).toLowerCase();
+      return [`info ${section}`];
+    }
+    const colon = line.indexOf(":");
+    return colon < 0 ? [] : fieldLines(section, line.slice(0, colon), line.slice(colon + 1));
+  });
+}
+
+function fieldLines(section: string, name: string, value: string): readonly string[] {
+  const field = `info ${section} ${name.replace(/^(cmdstat|errorstat)_.*/, "$1_NAME").replace(/^(db|slave)\d+$/, "$1N")}`;
+  const parts = [...value.matchAll(/(?:^|,)([a-z_]+)=/g)].map(([, part]) => `${field} ${part}`);
+  return [field, ...parts];
+}
+
+/** A node on its own has no followers and no consistent tables, and INFO has lines for these. */
+function followerLines(): readonly string[] {
+  const follower = { node: "f", mode: "log", isInSync: true, appendedIndex: 1, lagEntries: 0 };
+  const consensus = { statistics: () => ({ groupCount: 1 }) };
+  const sources = {
+    plane: { replicas: { all: () => [] } },
+    peering: { followerLags: () => [follower], following: () => [], replication: { consensus } },
+    topology: () => undefined,
+  } as unknown as Parameters<typeof describeNode>[1];
+  const lines = Object.entries(describeNode("replication", sources));
+  return lines.flatMap(([name, value]) => fieldLines("replication", name, String(value)));
+}
+
+async function fileVersions(dataDir: string): Promise<readonly string[]> {
+  const identity = JSON.parse(await readFile(join(dataDir, "identity.json"), "utf8")) as { formatVersion: number };
+  const [segment = ""] = await readdir(join(dataDir, "binlog"));
+  const header = await readFile(join(dataDir, "binlog", segment));
+  return [`format data-directory ${identity.formatVersion}`, `format binlog ${header.readUInt32BE(8)}`];
+}

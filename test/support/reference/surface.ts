@@ -1,0 +1,191 @@
+/**
+ * All that other people's programs, manifests and dashboards use of this program, one thing a line, so that a difference
+ * shows what came and what left (docs/reference/surface.txt). What a released commit had stays: test/releases/ checks it.
+ */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Command as CommandLine } from "commander";
+import { parse } from "yaml";
+import { archiverOptions } from "../../../backup/archiver/archiver-options.ts";
+import { MANAGER_PROTOCOL_VERSION } from "../../../node/base/auth/request-proof.ts";
+import { type DescribedMetric, Metrics } from "../../../node/base/metrics.ts";
+import { environmentName, type OptionTable } from "../../../node/base/options.ts";
+import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
+import { dataCommands } from "../../../node/commands/registry.ts";
+import type { Command } from "../../../node/commands/table/command.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { encodeAssignment } from "../../../node/meta/topology/assignment-codec.ts";
+import { nodeOptions } from "../../../node/options/node-options.ts";
+import { NEWEST_PROTOCOL_VERSION, OLDEST_PROTOCOL_VERSION } from "../../../node/wire/protocol-version.ts";
+import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
+import { createProgram, type ProgramDeps } from "../../../operator/cli/program.ts";
+import { etcdMemberOptions } from "../../../operator/etcd-member-options.ts";
+import { makeOpenApi } from "../../../operator/manager/api/openapi.ts";
+import { encodeRecord } from "../../../operator/manager/store/records.ts";
+import { managerOptions } from "../../../operator/manager-options.ts";
+import { operatorOptions } from "../../../operator/operator-options.ts";
+import { listVerbs, nameOf } from "./cli-page.ts";
+import { conditionLines } from "./surface-conditions.ts";
+import { runningNodeLines } from "./surface-node.ts";
+import { schemaLines } from "./surface-schemas.ts";
+
+const CHART = join(import.meta.dirname, "../../../charts/pika-operator");
+
+/** Options of each long-running process, by its verb. */
+const PROCESSES: Readonly<Record<string, OptionTable>> = {
+  node: nodeOptions,
+  manager: managerOptions,
+  operator: operatorOptions,
+  "etcd-member": etcdMemberOptions,
+  "backup run": archiverOptions,
+};
+
+/** Paths of the HTTP ports that are no part of the manager's API. */
+const PLAIN_ROUTES = ["/healthz", "/readyz", "/metrics"];
+
+/** The whole list, in the order of its lines. @param metrics those that each process makes, by its name. */
+export async function surfaceText(metrics: Readonly<Record<string, readonly DescribedMetric[]>>): Promise<string> {
+  const lines = [
+    ...[...dataCommands, ...sessionCommands].flatMap(commandLines),
+    ...verbLines(),
+    ...Object.entries(PROCESSES).flatMap(environmentLines),
+    ...Object.entries(metrics).flatMap(([process, all]) => all.flatMap((metric) => metricLines(process, metric))),
+    ...(await processMetricLines()),
+    ...routeLines(),
+    ...customResourceDefinitions().flatMap((definition) => resourceLines(definition as unknown as Definition)),
+    ...conditionLines(join(import.meta.dirname, "../../..")),
+    ...chartLines(),
+    ...formatLines(),
+    ...(await runningNodeLines()),
+  ];
+  return `${[...new Set(lines)].sort().join("\n")}\n`;
+}
+
+function commandLines({ name, arity, flags, keys }: Command<never>): readonly string[] {
+  const spoken = `command ${name.replace("|", " ")}`;
+  const positions = keys.kind === "range" ? [`${spoken} keys ${keys.first} ${keys.last} ${keys.step}`] : [];
+  return [`${spoken} arity ${arity}`, ...flags.map((flag) => `${spoken} is ${flag}`), ...positions];
+}
+
+/** The verbs as `pika --help` and `pika VERB --help` list them; nothing of them is run. */
+function verbLines(): readonly string[] {
+  const processes = Object.entries(PROCESSES).map(([name, options]) => ({ name, summary: "", options }));
+  const program = createProgram({ version: "", processes } as unknown as ProgramDeps);
+  return listVerbs(program).flatMap((verb: CommandLine) => [
+    `verb ${nameOf(verb)}`,
+    ...verb.registeredArguments.map((argument) => `verb ${nameOf(verb)} takes ${argument.name()}`),
+    ...verb.options.flatMap(({ short, long, argChoices }) => [
+      ...[short, long].flatMap((flag) => (flag ? [`verb ${nameOf(verb)} ${flag}`] : [])),
+      ...(argChoices ?? []).map((choice) => `verb ${nameOf(verb)} ${long} = ${choice}`),
+    ]),
+  ]);
+}
+
+function environmentLines([process, options]: [string, OptionTable]): readonly string[] {
+  return Object.entries(options).flatMap(([name, spec]) => {
+    const line = `environment ${process} ${environmentName(name)}`;
+    return [line, ...(spec.kind === "choice" ? spec.choices.map((choice) => `${line} = ${choice}`) : [])];
+  });
+}
+
+function metricLines(process: string, { name, kind, labels = [] }: DescribedMetric): readonly string[] {
+  const line = `metric ${process} ${name}`;
+  return [`${line} ${kind}`, ...labels.map((label) => `${line} has ${label}`)];
+}
+
+/** Memory, CPU, event loop and garbage collection, which Node.js tells of each process. */
+async function processMetricLines(): Promise<readonly string[]> {
+  const lines = ["node", "manager", "operator"].map(async (process) => {
+    const metrics = new Metrics();
+    metrics.observeProcess(`pika_${process}_`);
+    const text = await metrics.text();
+    return [...text.matchAll(/^# TYPE (\w+) (\w+)$/gm)].map(([, name, kind]) => `metric ${process} ${name} ${kind}`);
+  });
+  return (await Promise.all(lines)).flat();
+}
+
+interface Operation {
+  readonly parameters: readonly { readonly name: string; readonly in: string; readonly required: boolean }[];
+  readonly requestBody?: { readonly content: Readonly<Record<string, { readonly schema: unknown }>> };
+  readonly responses: { readonly "200": { readonly content: Readonly<Record<string, { readonly schema: unknown }>> } };
+}
+
+const JSON_TYPE = "application/json";
+
+function routeLines(): readonly string[] {
+  const { paths } = makeOpenApi("") as { paths: Record<string, Record<string, Operation>> };
+  const calls = Object.entries(paths).flatMap(([path, operations]) =>
+    Object.entries(operations).flatMap(([method, { parameters, requestBody, responses }]) => {
+      const route = `http manager ${method.toUpperCase()} ${path}`;
+      const query = parameters.filter((parameter) => parameter.in === "query");
+      return [
+        route,
+        ...query.map(({ name, required }) => `${route} ${required ? "needs" : "takes"} ?${name}`),
+        ...schemaLines(requestBody?.content[JSON_TYPE]?.schema ?? {}).map(taken(route)),
+        // What an answer always has, and that it may be null, concerns nobody who reads it.
+        ...schemaLines(responses["200"].content[JSON_TYPE]?.schema ?? {})
+          .filter((line) => !line.startsWith("needs ") && !line.endsWith(" null"))
+          .map((line) => `${route} answers ${line}`),
+      ];
+    }),
+  );
+  const plain = ["node", "manager", "operator"].flatMap((process) =>
+    PLAIN_ROUTES.map((path) => `http ${process} GET ${path}`),
+  );
+  return [...calls, ...plain, "http node GET /pulse", "http manager GET /openapi.json"];
+}
+
+/** Schema lines of what users write, behind what it belongs to. */
+function taken(owner: string): (line: string) => string {
+  return (line) => (line.startsWith("needs ") ? `${owner} ${line}` : `${owner} takes ${line}`);
+}
+
+interface Definition {
+  readonly spec: {
+    readonly group: string;
+    readonly names: { readonly kind: string; readonly plural: string; readonly shortNames: readonly string[] };
+    readonly versions: readonly {
+      readonly name: string;
+      readonly schema: { readonly openAPIV3Schema: { readonly properties: Readonly<Record<string, unknown>> } };
+      readonly additionalPrinterColumns: readonly { readonly name: string }[];
+      readonly subresources: Readonly<Record<string, unknown>>;
+    }[];
+  };
+}
+
+function resourceLines({ spec: { group, names, versions } }: Definition): readonly string[] {
+  return versions.flatMap(({ name, schema, additionalPrinterColumns, subresources }) => {
+    const kind = `resource ${names.kind}`;
+    const { spec, status } = schema.openAPIV3Schema.properties;
+    return [
+      `${kind} ${group}/${name}`,
+      ...[names.plural, ...names.shortNames].map((alias) => `${kind} is called ${alias}`),
+      ...additionalPrinterColumns.map((column) => `${kind} shows ${column.name}`),
+      ...Object.keys(subresources).map((subresource) => `${kind} has /${subresource}`),
+      ...schemaLines(spec, "spec").map(taken(kind)),
+      ...schemaLines(status, "status")
+        .filter((line) => !line.startsWith("needs "))
+        .map((line) => `${kind} tells ${line}`),
+    ];
+  });
+}
+
+function chartLines(): readonly string[] {
+  const schema: unknown = JSON.parse(readFileSync(join(CHART, "values.schema.json"), "utf8"));
+  const { name } = parse(readFileSync(join(CHART, "Chart.yaml"), "utf8")) as { name: string };
+  return [`chart ${name}`, ...schemaLines(schema).map(taken(`chart ${name}`))];
+}
+
+/** Versions of what is stored and sent, read from what the program makes. */
+function formatLines(): readonly string[] {
+  const { version } = JSON.parse(encodeRecord("epoch", { epoch: 1 }).toString()) as { version: number };
+  return [
+    `format metadata ${version}`,
+    `format assignment ${encodeAssignment([])[0]}`,
+    `format peer-protocol ${OLDEST_PROTOCOL_VERSION}`,
+    `format peer-protocol ${NEWEST_PROTOCOL_VERSION}`,
+    `format manager-protocol ${MANAGER_PROTOCOL_VERSION}`,
+    `format feature-level ${MAX_FEATURE_LEVEL}`,
+  ];
+}

@@ -1,0 +1,24 @@
+/** What tests of the two halves of a link share: the messages in a stream of frames, and the frames of a message. */
+
+import { FrameReader, FrameWriter, type ReceivedMessage } from "../../../node/wire/frame.ts";
+
+export function payloadOf(message: ReceivedMessage): Buffer {
+  return Buffer.concat(message.pieces ?? [message.buf.subarray(message.start, message.end)]);
+}
+
+/** The whole messages of a stream, in the order of their last frames. */
+export function messagesIn(stream: Buffer): { id: number; payload: Buffer }[] {
+  const reader = new FrameReader();
+  reader.push(stream);
+  const messages = [];
+  while (reader.next()) messages.push({ id: reader.id, payload: payloadOf(reader) });
+  return messages;
+}
+
+export function framesOf(type: number, id: number, payload: Buffer): Buffer {
+  const out = new FrameWriter();
+  out.beginFrame(type, id);
+  out.raw(payload, 0, payload.length);
+  out.endFrame();
+  return out.written();
+}

@@ -1,0 +1,224 @@
+/** Nodes of one process that talk over real sockets on 127.0.0.1, for tests of links and what runs over them. */
+
+import type { Argv } from "../../../node/base/argv.ts";
+import { type Clock, SystemClock } from "../../../node/base/clock.ts";
+import { type Logger, silentLogger } from "../../../node/base/log.ts";
+import type { TlsSource } from "../../../node/base/tls/credentials.ts";
+import type { Calls } from "../../../node/calls/calls.ts";
+import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
+import {
+  DEFAULT_LINK_LIMITS,
+  type ExplainsSilence,
+  type PeerLink,
+  type PeerLinkEvents,
+  type PeerLinkLimits,
+} from "../../../node/peers/peer-link.ts";
+import { PeerPool } from "../../../node/peers/peer-pool.ts";
+import { createPeerSecret } from "../../../node/peers/peer-secret.ts";
+import { PeerServer } from "../../../node/peers/peer-server.ts";
+import { askedCall, createCalls } from "../nodes/test-calls.ts";
+import { CLUSTER, nodeIdOf, topologyNode } from "../topology-arbitrary.ts";
+import { waitFor } from "../wait-for.ts";
+
+const ignore = (): void => {};
+
+/** Handlers for what a test does not look at. */
+export const IGNORED_BY_DIALER = {
+  heartbeatReply: ignore,
+  voteAnswer: ignore,
+  leading: ignore,
+  streamGrantAsk: ignore,
+  commits: ignore,
+  logMark: ignore,
+  logLost: ignore,
+  positionsAnswer: ignore,
+  historyAnswer: ignore,
+  applied: ignore,
+  busAnswer: ignore,
+  busBack: ignore,
+  goodbye: ignore,
+  binlogSync: ignore,
+  binlogSyncRefused: ignore,
+  finalPositionsKept: ignore,
+  binlogSyncProbe: ignore,
+  snapshotBegin: ignore,
+  snapshotChunk: ignore,
+  snapshotEnd: ignore,
+  snapshotOffer: ignore,
+  archiveEntries: ignore,
+  snapshotAbort: ignore,
+};
+
+export const IGNORED_BY_ACCEPTOR = {
+  heartbeat: ignore,
+  grantSet: ignore,
+  voteAsk: ignore,
+  outranked: ignore,
+  streamGrant: ignore,
+  logMark: ignore,
+  logLost: ignore,
+  positionsAsk: ignore,
+  historyAsk: ignore,
+  applyAsk: ignore,
+  stopping: ignore,
+  finalPositions: ignore,
+  busMessage: ignore,
+  goodbyeReply: ignore,
+  outputLimit: ignore,
+  binlogSyncOpen: ignore,
+  binlogSyncAck: ignore,
+  binlogSyncClose: ignore,
+  binlogSyncProbeAsk: ignore,
+  snapshotAbort: ignore,
+  snapshotAck: ignore,
+  snapshotWants: ignore,
+  archiveFetch: ignore,
+  archiveCopy: ignore,
+  archiveKeep: ignore,
+};
+
+export interface PeerNodeOptions {
+  readonly number: number;
+  /** Any free one by default. */
+  readonly port?: number;
+  readonly secret?: string;
+  readonly cluster?: ClusterId;
+  /** What asks and answers; by default a node that has no slots. */
+  readonly calls?: Calls;
+  /** In place of those of its calls. */
+  readonly handlers?: Partial<Calls["answerer"]["handlers"]>;
+  /** The protocol that it takes its links to speak, whatever their handshake chose. */
+  readonly version?: number;
+  readonly limits?: Partial<PeerLinkLimits>;
+  readonly clock?: Clock;
+  readonly logger?: Logger;
+  readonly isRetired?: (node: NodeId) => boolean;
+  readonly explainsSilence?: ExplainsSilence;
+  /** Plain TCP by default. */
+  readonly tls?: TlsSource | undefined;
+}
+
+export class PeerNode implements PeerLinkEvents {
+  readonly id: NodeId;
+  readonly number: number;
+  readonly server: PeerServer;
+  readonly pool: PeerPool;
+  readonly calls: Calls;
+  /** The open ones, of either side. */
+  readonly links = new Set<PeerLink>();
+  readonly #version: number | undefined;
+  /** Links that ended, with their reasons, at either side. */
+  readonly closed: string[] = [];
+  /** How often a link had room again. */
+  drainCount = 0;
+
+  constructor(options: PeerNodeOptions) {
+    this.number = options.number;
+    this.id = nodeIdOf(options.number);
+    const identity = { cluster: options.cluster ?? CLUSTER, node: this.id };
+    const clock = options.clock ?? new SystemClock();
+    const logger = options.logger ?? silentLogger;
+    const secret = createPeerSecret(options.secret ?? "secret");
+    const { tls, explainsSilence } = options;
+    const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
+    this.calls = options.calls ?? createCalls();
+    this.#version = options.version;
+    const { asker, answerer, bus } = this.calls;
+    this.server = new PeerServer(
+      { identity, host: "127.0.0.1", port: options.port ?? 0, limits },
+      {
+        clock,
+        logger,
+        secret,
+        tls,
+        explainsSilence,
+        isRetired: options.isRetired ?? (() => false),
+        atTurnEnd: queueMicrotask,
+        handlers: { ...IGNORED_BY_ACCEPTOR, ...answerer.handlers, ...bus.accepted.handlers, ...options.handlers },
+        listeners: [answerer, bus.accepted, this],
+      },
+    );
+    this.pool = new PeerPool(
+      { identity, limits, backoff: { initialMs: 5, maxMs: 20 } },
+      {
+        clock,
+        logger,
+        secret,
+        tls,
+        explainsSilence,
+        random: () => 0.5,
+        atTurnEnd: setImmediate,
+        handlers: { ...IGNORED_BY_DIALER, ...asker.handlers, ...bus.dialled.handlers },
+        listeners: [this, asker, bus.dialled],
+      },
+    );
+  }
+
+  /** Forwards a command for slot 0 of table 1: the reply's text, "refused", "lost", or "unsent" without a link. */
+  ask(node: NodeId, argv: Argv): Promise<string> {
+    const peer = this.calls.asker.find(node);
+    return new Promise((resolve) => (peer === undefined ? resolve("unsent") : peer.send(askedCall(argv, resolve))));
+  }
+
+  onOpen(link: PeerLink): void {
+    this.links.add(link);
+    if (this.#version !== undefined) Object.defineProperty(link, "version", { value: this.#version });
+  }
+  onDrain(): void {
+    this.drainCount++;
+  }
+  onClose(link: PeerLink, reason: string): void {
+    this.links.delete(link);
+    this.closed.push(reason);
+  }
+
+  async start(): Promise<void> {
+    await this.server.start();
+    await this.pool.start();
+  }
+
+  async stop(): Promise<void> {
+    await this.pool.stop();
+    await this.server.stop();
+  }
+
+  /** Makes this node dial the given ones, and forget all others. */
+  knows(peers: readonly { readonly number: number; readonly port: number }[], epoch = 1): void {
+    this.pool.apply(topologyOf(peers, epoch));
+  }
+
+  async linked(to: PeerNode): Promise<PeerLink> {
+    return await waitFor(() => this.pool.link(to.id), { what: `a link from ${this.number} to ${to.number}` });
+  }
+}
+
+export function topologyOf(peers: readonly { readonly number: number; readonly port: number }[], epoch = 1): Topology {
+  return {
+    clusterId: CLUSTER,
+    epoch,
+    nodes: new Map(peers.map(({ number, port }) => [nodeIdOf(number), topologyNode(number, { peerPort: port })])),
+    tables: new Map(),
+    assignments: new Map(),
+    adminPasswordHashes: [],
+    nodeConfig: {},
+    featureLevel: 1,
+    managers: [],
+  };
+}
+
+/** Handlers that give each forwarded command the reply of `answer` at once. */
+export function answering(answer: (argv: Argv) => Buffer): NonNullable<PeerNodeOptions["handlers"]> {
+  return {
+    forward: (link, id, { commands }) => {
+      const buf = answer(commands[0] as Argv);
+      link.send("forwardReply", id, { kind: "reply", buf, start: 0, end: buf.length });
+    },
+    forwardRun: (link, id, { commands, count }) => {
+      for (let first = 0; first < count; first++) {
+        const buf = answer(commands[first] as Argv);
+        link.send("forwardRunReply", id, { first, count: 1, epoch: 1, lengths: [buf.length], buf, start: 0 });
+      }
+    },
+  };
+}

@@ -1,0 +1,11 @@
+/** What links between nodes run over, for suites that must pass on each of them. */
+
+import { fixedTls, type TlsSource } from "../../../node/base/tls/credentials.ts";
+import { TestAuthority } from "../network/certificates.ts";
+
+const authority = await TestAuthority.create("authority");
+
+export const TRANSPORTS: readonly (readonly [string, TlsSource | undefined])[] = [
+  ["plain TCP", undefined],
+  ["TLS", fixedTls(await authority.identity("node"))],
+];

@@ -1,0 +1,49 @@
+/** Damage in chosen entries of a MemoryStore. As with RocksDB, a read fails if it touches one of them. */
+
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { MemoryStore } from "../../../node/engine/store/memory-store.ts";
+import { sliceKey } from "../../../node/engine/store/range-slice.ts";
+import type { StoreRange } from "../../../node/engine/store/store.ts";
+
+export const DAMAGE_TEXT = "the database is damaged";
+
+/** Damages the entries that the range has now, from position `from` on. Returns their keys. */
+export async function damageEntries(
+  store: MemoryStore,
+  range: StoreRange,
+  { from = 0, count = 1 }: { readonly from?: number; readonly count?: number } = {},
+): Promise<readonly Buffer[]> {
+  const damaged = (await store.iterate(range).next(from + count)).slice(from).map(({ key }) => key);
+  if (damaged.length === 0) throw new Error("the range has no entry to damage");
+  const touch = (keys: readonly Buffer[]): void => {
+    if (keys.some((key) => damaged.some((one) => one.equals(key))))
+      throw new OperatingError("StoreCorrupt", DAMAGE_TEXT);
+  };
+  const [getSync, getMany] = [store.getSync.bind(store), store.getMany.bind(store)];
+  const [iterate, readRanges] = [store.iterate.bind(store), store.readRanges.bind(store)];
+  store.getSync = (key) => {
+    touch([key]);
+    return getSync(key);
+  };
+  store.getMany = async (keys, snapshot) => {
+    touch(keys);
+    return await getMany(keys, snapshot);
+  };
+  store.iterate = (...args) => {
+    const { next, close } = iterate(...args);
+    return {
+      close,
+      next: async (...limits) => {
+        const entries = await next(...limits);
+        touch(entries.map(({ key }) => key));
+        return entries;
+      },
+    };
+  };
+  store.readRanges = async (reads) => {
+    const slices = await readRanges(reads);
+    for (const slice of slices) touch(Array.from({ length: slice.count }, (_, i) => sliceKey(slice, i)));
+    return slices;
+  };
+  return damaged;
+}

@@ -1,0 +1,149 @@
+/**
+ * Checks the invariants of a tree of pages (node/engine/trees/page-tree.ts) from its descriptor and the stored pages of a
+ * MapTransaction: order, counts, sizes, fill, and that the store has the tree's pages and no others.
+ */
+
+import assert from "node:assert/strict";
+import { present } from "../../../node/base/assert.ts";
+import { compareRanges } from "../../../node/base/bytes/bytes.ts";
+import { View } from "../../../node/engine/transaction.ts";
+import { childCount, childPage, childSize, viewSeparator } from "../../../node/engine/trees/inner-page.ts";
+import { KeySearch } from "../../../node/engine/trees/key-search.ts";
+import { elementAt, elementsContentBytes, findElement, viewKey } from "../../../node/engine/trees/leaf-page.ts";
+import {
+  BYTES,
+  contentBytes,
+  freeBytes,
+  HEADER_BYTES,
+  HOLE,
+  heapEnd,
+  INNER_MAX_BYTES,
+  isInner,
+  KEYED,
+  kindOf,
+  LEAF_MAX_BYTES,
+  slotCount,
+} from "../../../node/engine/trees/page.ts";
+import type { TreePages } from "../../../node/engine/trees/tree-pages.ts";
+import type { MapTransaction } from "./map-transaction.ts";
+
+interface Totals {
+  count: number;
+  sizeBytes: number;
+}
+
+/** Checks a tree in the committed state of `tx`. `tree` is an open handle, or one that was just used. */
+export function checkTree(tx: MapTransaction, tree: TreePages): void {
+  new TreeCheck(tx, tree).run();
+}
+
+class TreeCheck {
+  readonly #tx: MapTransaction;
+  readonly #tree: TreePages;
+  readonly #seen = new Set<string>();
+  readonly #search = new KeySearch();
+  #lastKey: Buffer | undefined;
+  #hasChunk = false;
+
+  constructor(tx: MapTransaction, tree: TreePages) {
+    this.#tx = tx;
+    this.#tree = tree;
+  }
+
+  run(): void {
+    const tree = this.#tree;
+    const totals = this.#check(tree.root, tree.height, undefined);
+    assert.deepEqual({ count: tree.count, sizeBytes: tree.sizeBytes }, totals);
+    const stored = [...this.#tx.pages.keys()].filter((name) => name.startsWith(`${tree.id}:`));
+    assert.deepEqual(stored.toSorted(), [...this.#seen].toSorted());
+    if (tree.height > 0) assert.ok(slotCount(this.#page(tree.root)) > 1);
+  }
+
+  /** Checks the subtree of a page whose keys are not below `low`; returns what is in it. */
+  #check(number: number, level: number, low: Buffer | undefined): Totals {
+    const page = this.#page(number);
+    this.#seen.add(`${this.#tree.id}:${number}`);
+    assert.equal(kindOf(page), this.#tree.kind);
+    assert.equal(isInner(page), level > 0);
+    assert.ok(freeBytes(page) >= 0);
+    return level > 0 ? this.#checkInner(page, level, low) : this.#checkLeaf(page, number, low);
+  }
+
+  #checkInner(page: View, level: number, low: Buffer | undefined): Totals {
+    const totals = { count: 0, sizeBytes: 0 };
+    for (let i = 0; i < slotCount(page); i++) {
+      const separator = this.#separator(page, i);
+      if (i === 0) assert.equal(separator?.length ?? 0, 0);
+      const below = this.#checkChild(page, i, { level: level - 1, low: i === 0 ? low : separator });
+      assert.deepEqual({ count: childCount(page, i), sizeBytes: childSize(page, i) }, below);
+      assert.ok(below.count > 0);
+      totals.count += below.count;
+      totals.sizeBytes += below.sizeBytes;
+      const next = this.#separator(page, i + 1);
+      if (next && this.#lastKey) assert.ok(Buffer.compare(this.#lastKey, next) < 0);
+      if (i > 0) this.#checkFill(page, i, level);
+    }
+    return totals;
+  }
+
+  #checkChild(page: View, index: number, below: { level: number; low: Buffer | undefined }): Totals {
+    const number = childPage(page, index);
+    if (number !== HOLE) return this.#check(number, below.level, below.low);
+    // A hole is in the place of a chunk, and a tree does not begin with one.
+    assert.deepEqual([kindOf(page), below.level, this.#hasChunk], [BYTES, 0, true]);
+    return { count: childCount(page, index), sizeBytes: childCount(page, index) };
+  }
+
+  /** Two neighbours do not both fit into three quarters of a page. */
+  #checkFill(page: View, index: number, level: number): void {
+    if (level === 1) {
+      const both = childSize(page, index - 1) + childSize(page, index);
+      if (this.#tree.kind !== BYTES) assert.ok(HEADER_BYTES + both > (3 * LEAF_MAX_BYTES) / 4);
+      return;
+    }
+    const both =
+      contentBytes(this.#page(childPage(page, index - 1))) + contentBytes(this.#page(childPage(page, index)));
+    const joint = this.#separator(page, index)?.length ?? 0;
+    assert.ok(HEADER_BYTES + both + joint + 8 > (3 * INNER_MAX_BYTES) / 4);
+  }
+
+  #checkLeaf(page: View, number: number, low: Buffer | undefined): Totals {
+    const count = slotCount(page);
+    if (kindOf(page) === BYTES) {
+      this.#hasChunk = true;
+      assert.ok(page.end - page.start <= LEAF_MAX_BYTES);
+      return { count: heapEnd(page) - HEADER_BYTES, sizeBytes: heapEnd(page) - HEADER_BYTES };
+    }
+    if (number !== this.#tree.root) assert.ok(count > 0);
+    if (count > 1) assert.ok(page.end - page.start <= LEAF_MAX_BYTES);
+    assert.equal(elementsContentBytes(page, 0, count), contentBytes(page));
+    if (kindOf(page) === KEYED) this.#checkKeys(page, low);
+    return { count, sizeBytes: contentBytes(page) };
+  }
+
+  #checkKeys(page: View, low: Buffer | undefined): void {
+    const key = new View();
+    for (let i = 0; i < slotCount(page); i++) {
+      viewKey(page, elementAt(page, i), key);
+      const bytes = Buffer.from(key.buf.subarray(key.start, key.end));
+      const last = this.#lastKey;
+      if (last) assert.ok(compareRanges(last, 0, last.length, bytes, 0, bytes.length) < 0);
+      if (low && i === 0) assert.ok(Buffer.compare(low, bytes) <= 0);
+      this.#search.begin(bytes, 0, bytes.length);
+      assert.equal(findElement(page, this.#search), i);
+      this.#lastKey = bytes;
+    }
+  }
+
+  #separator(page: View, index: number): Buffer | undefined {
+    if (kindOf(page) !== KEYED || index >= slotCount(page)) return undefined;
+    const out = new View();
+    viewSeparator(page, index, out);
+    return out.buf.subarray(out.start, out.end);
+  }
+
+  #page(number: number): View {
+    const bytes = present(this.#tx.pages.get(`${this.#tree.id}:${number}`), `page ${number} in the store`);
+    return Object.assign(new View(), { buf: bytes, start: 0, end: bytes.length });
+  }
+}
