@@ -1,5 +1,5 @@
 # One image for the operator, managers and nodes. It contains only Node and the program. It runs with a read-only root
-# and under any user ID, as OpenShift requires. test/kube/image-layout.ts describes the same layout, and a test compares both.
+# and under any user ID, as OpenShift requires. test/kube/images/layout.ts describes the same layout, and a test compares both.
 #
 #   docker build -t pika:0.4.0 .
 #   docker build -t pika:0.4.0 --build-arg BASE_IMAGE=registry.example/base:1 .

@@ -10,7 +10,7 @@ import { present } from "../../node/base/assert.ts";
 import { SystemClock } from "../../node/base/clock.ts";
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
 import { ManagerClient } from "../../operator/manager/api/client.ts";
-import { Child } from "../kube/child.ts";
+import { Child } from "../kube/control-plane/child.ts";
 import { SmallDisk } from "../support/limits/small-disk.ts";
 import { askEtcd, etcdProgram } from "../support/managers/etcd.ts";
 import { putClusterRequest, putTableRequest, SECRET } from "../support/managers/managers.ts";

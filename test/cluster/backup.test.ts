@@ -5,11 +5,11 @@
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
-import type { ClientPod } from "../kube/client-pod.ts";
-import { hasCluster } from "../kube/cluster-needs.ts";
-import type { Audit, TransferReport } from "../kube/pod-transfers.ts";
-import { type OwnStage, Stage } from "../kube/stage.ts";
-import { StageNamespace } from "../kube/stage-namespace.ts";
+import { hasCluster } from "../kube/cluster/needs.ts";
+import type { ClientPod } from "../kube/stage/client-pod.ts";
+import type { Audit, TransferReport } from "../kube/stage/pod-transfers.ts";
+import { type OwnStage, Stage } from "../kube/stage/stage.ts";
+import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { hasS3Server, type S3Server, startS3Server } from "../support/backup/s3-server.ts";
 import { TestAuthority } from "../support/network/certificates.ts";
 import { KubectlPlugin } from "../support/operator/kubectl-plugin.ts";

@@ -4,11 +4,11 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { hasCluster } from "../kube/cluster-needs.ts";
-import { PROGRAM_LAYOUT } from "../kube/image-layout.ts";
-import type { KubeObject } from "../kube/kube-api.ts";
-import { type OwnStage, Stage } from "../kube/stage.ts";
-import { StageNamespace } from "../kube/stage-namespace.ts";
+import { hasCluster } from "../kube/cluster/needs.ts";
+import type { KubeObject } from "../kube/control-plane/kube-api.ts";
+import { PROGRAM_LAYOUT } from "../kube/images/layout.ts";
+import { type OwnStage, Stage } from "../kube/stage/stage.ts";
+import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const NAMESPACE = "secure";

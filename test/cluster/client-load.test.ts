@@ -2,8 +2,8 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SystemClock } from "../../node/base/clock.ts";
-import { hasCluster } from "../kube/cluster-needs.ts";
-import { Shop } from "../kube/shop.ts";
+import { hasCluster } from "../kube/cluster/needs.ts";
+import { Shop } from "../kube/stage/shop.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 /** The operator looks at a cluster at rest every few seconds. */

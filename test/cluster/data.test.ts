@@ -5,11 +5,11 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Cluster } from "../kube/cluster.ts";
-import { hasCluster, hasKubernetes } from "../kube/cluster-needs.ts";
-import type { KubeObject } from "../kube/kube-api.ts";
-import { type OwnStage, Stage, SYSTEM } from "../kube/stage.ts";
-import { StageNamespace } from "../kube/stage-namespace.ts";
+import type { Cluster } from "../kube/cluster/cluster.ts";
+import { hasCluster, hasKubernetes } from "../kube/cluster/needs.ts";
+import type { KubeObject } from "../kube/control-plane/kube-api.ts";
+import { type OwnStage, Stage, SYSTEM } from "../kube/stage/stage.ts";
+import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { sayNotRun } from "../support/not-run.ts";
 import { followNodePorts } from "./external-access.ts";
 import { testLargeExamples } from "./large-examples.ts";

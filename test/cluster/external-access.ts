@@ -1,8 +1,8 @@
 /** A cluster client on the machines of the test cluster, outside all pods, that follows node ports. */
 
 import { expect } from "vitest";
-import type { Cluster } from "../kube/cluster.ts";
-import type { StageNamespace } from "../kube/stage-namespace.ts";
+import type { Cluster } from "../kube/cluster/cluster.ts";
+import type { StageNamespace } from "../kube/stage/stage-namespace.ts";
 
 interface ExternalAddress {
   readonly node: string;

@@ -7,10 +7,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { hasCluster } from "../kube/cluster-needs.ts";
-import { PROGRAM_LAYOUT } from "../kube/image-layout.ts";
-import { type OwnStage, Stage } from "../kube/stage.ts";
-import { StageNamespace } from "../kube/stage-namespace.ts";
+import { hasCluster } from "../kube/cluster/needs.ts";
+import { PROGRAM_LAYOUT } from "../kube/images/layout.ts";
+import { type OwnStage, Stage } from "../kube/stage/stage.ts";
+import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { TestAuthority } from "../support/network/certificates.ts";
 import { waitFor } from "../support/wait-for.ts";
 

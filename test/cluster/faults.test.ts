@@ -3,11 +3,11 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Cluster } from "../kube/cluster.ts";
-import { hasCluster } from "../kube/cluster-needs.ts";
-import { IMAGES, PROGRAM_LAYOUT } from "../kube/image-layout.ts";
-import type { KubeObject } from "../kube/kube-api.ts";
-import type { Pod } from "../kube/network-policies.ts";
+import { Cluster } from "../kube/cluster/cluster.ts";
+import { hasCluster } from "../kube/cluster/needs.ts";
+import type { Pod } from "../kube/cluster/network-policies.ts";
+import type { KubeObject } from "../kube/control-plane/kube-api.ts";
+import { IMAGES, PROGRAM_LAYOUT } from "../kube/images/layout.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const SERVER = `require("node:http").createServer((q, a) => a.end(process.env.HOSTNAME)).listen(8080)`;

@@ -7,11 +7,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
-import type { Cluster } from "../kube/cluster.ts";
-import { IMAGES, PROGRAM_LAYOUT } from "../kube/image-layout.ts";
-import type { Pod } from "../kube/network-policies.ts";
-import type { OwnStage } from "../kube/stage.ts";
-import { StageNamespace } from "../kube/stage-namespace.ts";
+import type { Cluster } from "../kube/cluster/cluster.ts";
+import type { Pod } from "../kube/cluster/network-policies.ts";
+import { IMAGES, PROGRAM_LAYOUT } from "../kube/images/layout.ts";
+import type { OwnStage } from "../kube/stage/stage.ts";
+import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { TestAuthority } from "../support/network/certificates.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");

@@ -1,9 +1,9 @@
 /** The chart's defaults when the active operator's machine dies. All pods run under a user ID that the images do not know. */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { hasCluster } from "../kube/cluster-needs.ts";
-import { type OwnStage, Stage, SYSTEM } from "../kube/stage.ts";
-import { StageNamespace } from "../kube/stage-namespace.ts";
+import { hasCluster } from "../kube/cluster/needs.ts";
+import { type OwnStage, Stage, SYSTEM } from "../kube/stage/stage.ts";
+import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 
 /** What OpenShift assigns: a user and an fsGroup from the namespace's range. The primary group is then root. */
 const IDS = { runAsUser: 1_000_680_000, fsGroup: 1_000_680_000 };

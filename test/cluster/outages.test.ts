@@ -5,9 +5,9 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { hasCluster } from "../kube/cluster-needs.ts";
-import { Shop } from "../kube/shop.ts";
-import type { StagePod } from "../kube/stage-namespace.ts";
+import { hasCluster } from "../kube/cluster/needs.ts";
+import { Shop } from "../kube/stage/shop.ts";
+import type { StagePod } from "../kube/stage/stage-namespace.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 describe.runIf(hasCluster())("a Kubernetes node with a node of the cluster", () => {

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Overview, SessionReply } from "../../console/api/views.ts";
 import { render } from "../chart/helm.ts";
-import type { Stage } from "../kube/stage.ts";
-import type { StageNamespace } from "../kube/stage-namespace.ts";
+import type { Stage } from "../kube/stage/stage.ts";
+import type { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { findLeaks, KubectlPlugin, unpackReport } from "../support/operator/kubectl-plugin.ts";
 
 interface PluginGround {

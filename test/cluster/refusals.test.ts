@@ -4,9 +4,9 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { hasCluster } from "../kube/cluster-needs.ts";
-import { type OwnStage, Stage } from "../kube/stage.ts";
-import { StageNamespace } from "../kube/stage-namespace.ts";
+import { hasCluster } from "../kube/cluster/needs.ts";
+import { type OwnStage, Stage } from "../kube/stage/stage.ts";
+import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 
 const ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/pika-system:pika-operator";
 

@@ -4,10 +4,10 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { hasKubernetes } from "../kube/cluster-needs.ts";
-import { Shop } from "../kube/shop.ts";
-import type { Stage } from "../kube/stage.ts";
-import type { StagePod } from "../kube/stage-namespace.ts";
+import { hasKubernetes } from "../kube/cluster/needs.ts";
+import { Shop } from "../kube/stage/shop.ts";
+import type { Stage } from "../kube/stage/stage.ts";
+import type { StagePod } from "../kube/stage/stage-namespace.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const NOWHERE = { "example.com/disk": "none" };

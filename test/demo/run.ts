@@ -1,16 +1,16 @@
 /**
  * `make demo-kube`: the product on a whole Kubernetes, as a user meets it, with clients that write all the time. Prints
  * what they saw at each step and fails where a promise is broken.
- * It uses the test cluster, or the one that KUBECONFIG names (test/kube/stage.ts). There it keeps to two namespaces that it
+ * It uses the test cluster, or the one that KUBECONFIG names (test/kube/stage/stage.ts). There it keeps to two namespaces that it
  * deletes at the end, and leaves machines and disks alone. All traffic is between its own pods. Takes about eight minutes.
  */
 
 import { setTimeout as pass } from "node:timers/promises";
 import { describeMachine } from "../bench/report.ts";
-import type { ClientPod, FinishedLoad } from "../kube/client-pod.ts";
-import type { Cluster } from "../kube/cluster.ts";
-import { Stage } from "../kube/stage.ts";
-import { StageNamespace } from "../kube/stage-namespace.ts";
+import type { Cluster } from "../kube/cluster/cluster.ts";
+import type { ClientPod, FinishedLoad } from "../kube/stage/client-pod.ts";
+import { Stage } from "../kube/stage/stage.ts";
+import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { formatSteps, listBrokenPromises, type Step } from "./step-table.ts";
 

@@ -1,6 +1,6 @@
 /** The table that `make demo-kube` prints, and the promises that its rows must keep. */
 
-import type { CheckReport, LoadReport } from "../kube/pod-load.ts";
+import type { CheckReport, LoadReport } from "../kube/stage/pod-load.ts";
 
 export interface Step {
   readonly name: string;

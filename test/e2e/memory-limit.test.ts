@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { PROGRAM_LAYOUT } from "../kube/image-layout.ts";
+import { PROGRAM_LAYOUT } from "../kube/images/layout.ts";
 import { LoadClient } from "../support/clients/load-client.ts";
 import { RespClient } from "../support/clients/resp-client.ts";
 import { canLimitMemory, MemoryGroup } from "../support/limits/memory-group.ts";

@@ -5,9 +5,9 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } f
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { hasImageBuilder, ImageBuilder } from "../kube/image-builder.ts";
-import { PROGRAM_LAYOUT, USER } from "../kube/image-layout.ts";
-import { fillRoot } from "../kube/images.ts";
+import { hasImageBuilder, ImageBuilder } from "../kube/images/builder.ts";
+import { fillRoot } from "../kube/images/images.ts";
+import { PROGRAM_LAYOUT, USER } from "../kube/images/layout.ts";
 
 const NAME = "localhost/pika:check";
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, "../../package.json"), "utf8")) as {

@@ -15,10 +15,10 @@ import { CHART, hasHelm, helm, readObjects, valueFlags } from "../chart/helm.ts"
 import { installManifest } from "../chart/install-manifest.ts";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { ControlPlane } from "./control-plane.ts";
-import { KubeApi, type KubeObject } from "./kube-api.ts";
-import { OperatorPlace } from "./operator-ground.ts";
-import { hasOwnControlPlane } from "./shared-control-plane.ts";
+import { ControlPlane } from "./control-plane/control-plane.ts";
+import { KubeApi, type KubeObject } from "./control-plane/kube-api.ts";
+import { hasOwnControlPlane } from "./control-plane/shared-control-plane.ts";
+import { OperatorPlace } from "./ground/operator-ground.ts";
 import { programPath } from "./tool-cache.ts";
 
 const NAMESPACE = "pika-system";

@@ -15,8 +15,8 @@ import { customResourceDefinitions } from "../../operator/api/v1alpha1/custom-re
 import { TABLE_ROOT_RULES, TABLE_SPEC_RULES } from "../../operator/api/v1alpha1/table/rules.ts";
 import type { KubeObject, Resource } from "../../operator/kube/core/api-object.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { type ApiClient, connectApi } from "./api-client.ts";
-import { hasControlPlane, type SharedCluster, shareControlPlane } from "./shared-control-plane.ts";
+import { type ApiClient, connectApi } from "./control-plane/api-client.ts";
+import { hasControlPlane, type SharedCluster, shareControlPlane } from "./control-plane/shared-control-plane.ts";
 
 type Spec = Readonly<Record<string, unknown>>;
 type Custom = KubeObject & { readonly spec: Spec; readonly status?: Spec };

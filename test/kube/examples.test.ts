@@ -19,9 +19,9 @@ import { CHART, hasHelm, readObjects as readRendered, render } from "../chart/he
 import { canRun } from "../support/not-run.ts";
 import { RedisServer } from "../support/redis/redis-server.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { ControlPlane } from "./control-plane.ts";
-import { KubeApi } from "./kube-api.ts";
-import { hasOwnControlPlane } from "./shared-control-plane.ts";
+import { ControlPlane } from "./control-plane/control-plane.ts";
+import { KubeApi } from "./control-plane/kube-api.ts";
+import { hasOwnControlPlane } from "./control-plane/shared-control-plane.ts";
 import { missingCommands, missingPrograms, programPath } from "./tool-cache.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");

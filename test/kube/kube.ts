@@ -8,10 +8,10 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, write
 import { dirname, join } from "node:path";
 import { cacheFolder } from "../support/conda.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { Cluster, removeLeftClusters } from "./cluster.ts";
-import { listLacks } from "./cluster-needs.ts";
-import { IMAGES } from "./image-layout.ts";
-import { startTimeOf } from "./sealed-tree.ts";
+import { Cluster, removeLeftClusters } from "./cluster/cluster.ts";
+import { listLacks } from "./cluster/needs.ts";
+import { startTimeOf } from "./cluster/sealed-tree.ts";
+import { IMAGES } from "./images/layout.ts";
 import { programPath } from "./tool-cache.ts";
 
 const START_TIMEOUT_MS = 180_000;

@@ -7,8 +7,8 @@ import { readOnlyTokenOf } from "../../node/base/auth/read-only-token.ts";
 import { hasHelm, readObjects, render } from "../chart/helm.ts";
 import { findLeaks, KubectlPlugin, unpackReport } from "../support/operator/kubectl-plugin.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { type Manifest, OperatorGround, type OperatorPlace } from "./operator-ground.ts";
-import { hasControlPlane, type SharedCluster, shareControlPlane } from "./shared-control-plane.ts";
+import { hasControlPlane, type SharedCluster, shareControlPlane } from "./control-plane/shared-control-plane.ts";
+import { type Manifest, OperatorGround, type OperatorPlace } from "./ground/operator-ground.ts";
 
 const API = "pika.io/v1alpha1";
 const RBAC = "rbac.authorization.k8s.io/v1";

@@ -10,9 +10,9 @@ import { parse, parseAllDocuments } from "yaml";
 import { customResourceDefinitions } from "../../operator/api/v1alpha1/custom-resources.ts";
 import { releasePath, releasesWith } from "../releases/releases.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { ControlPlane } from "./control-plane.ts";
-import { KubeApi } from "./kube-api.ts";
-import { hasOwnControlPlane } from "./shared-control-plane.ts";
+import { ControlPlane } from "./control-plane/control-plane.ts";
+import { KubeApi } from "./control-plane/kube-api.ts";
+import { hasOwnControlPlane } from "./control-plane/shared-control-plane.ts";
 
 interface Custom {
   readonly apiVersion: string;

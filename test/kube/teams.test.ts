@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { canRun } from "../support/not-run.ts";
-import { OperatorGround } from "./operator-ground.ts";
-import { hasControlPlane, type SharedCluster, shareControlPlane } from "./shared-control-plane.ts";
+import { hasControlPlane, type SharedCluster, shareControlPlane } from "./control-plane/shared-control-plane.ts";
+import { OperatorGround } from "./ground/operator-ground.ts";
 import { missingPrograms, programPath } from "./tool-cache.ts";
 
 const PAGE = readFileSync(join(import.meta.dirname, "../../docs/operations/teams.md"), "utf8");

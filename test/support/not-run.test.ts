@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { hasOwnControlPlane } from "../kube/shared-control-plane.ts";
+import { hasOwnControlPlane } from "../kube/control-plane/shared-control-plane.ts";
 import { canRun } from "./not-run.ts";
 
 afterEach(() => {

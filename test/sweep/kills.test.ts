@@ -6,8 +6,8 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { OperatorGround } from "../kube/operator-ground.ts";
-import { hasControlPlane } from "../kube/shared-control-plane.ts";
+import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
+import { OperatorGround } from "../kube/ground/operator-ground.ts";
 import { comesByChance, type Death, dealDeaths, deathsAt } from "./deaths.ts";
 import { type PhaseRecord, recordScenario, runWithDeaths } from "./run.ts";
 import { LIFE, type Phase, type Scenario, SEQUELS } from "./scenarios.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { ManagerPort } from "../../operator/controllers/manager-port.ts";
 import type { Transport } from "../../operator/kube/transport.ts";
-import type { OperatorPlace, OperatorWraps } from "../kube/operator-ground.ts";
+import type { OperatorPlace, OperatorWraps } from "../kube/ground/operator-ground.ts";
 import { MortalOperator } from "./mortal-operator.ts";
 
 const PATH = "/api/v1/namespaces/team/secrets/demo";

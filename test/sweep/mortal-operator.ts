@@ -8,8 +8,8 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import type { ManagerPort } from "../../operator/controllers/manager-port.ts";
 import type { Transport } from "../../operator/kube/transport.ts";
-import { isDryRun } from "../kube/dry-run.ts";
-import type { OperatorPlace, RunningOperator } from "../kube/operator-ground.ts";
+import { isDryRun } from "../kube/control-plane/dry-run.ts";
+import type { OperatorPlace, RunningOperator } from "../kube/ground/operator-ground.ts";
 import type { Death } from "./deaths.ts";
 
 /** Of one phase. Operators that follow each other in it share this. */

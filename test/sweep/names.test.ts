@@ -4,9 +4,9 @@
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import type { KubeObject } from "../kube/kube-api.ts";
-import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../kube/operator-ground.ts";
-import { hasControlPlane } from "../kube/shared-control-plane.ts";
+import type { KubeObject } from "../kube/control-plane/kube-api.ts";
+import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
+import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../kube/ground/operator-ground.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const API = "pika.io/v1alpha1";

@@ -5,12 +5,12 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import type { ManagerPort } from "../../operator/controllers/manager-port.ts";
-import { Deception } from "../kube/deceived-operator.ts";
-import { GROWING_CLASS } from "../kube/fake-volumes.ts";
-import type { KubeObject } from "../kube/kube-api.ts";
-import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../kube/operator-ground.ts";
-import { untilRest } from "../kube/rest.ts";
-import { hasControlPlane } from "../kube/shared-control-plane.ts";
+import type { KubeObject } from "../kube/control-plane/kube-api.ts";
+import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
+import { Deception } from "../kube/ground/deceived-operator.ts";
+import { GROWING_CLASS } from "../kube/ground/fake-volumes.ts";
+import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../kube/ground/operator-ground.ts";
+import { untilRest } from "../kube/ground/rest.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const API = "pika.io/v1alpha1";

@@ -5,8 +5,8 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
-import { OperatorGround } from "../kube/operator-ground.ts";
-import { hasControlPlane } from "../kube/shared-control-plane.ts";
+import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
+import { OperatorGround } from "../kube/ground/operator-ground.ts";
 import { HastyClock } from "../support/clocks/hasty-clock.ts";
 import { restingPlace } from "./resting-place.ts";
 

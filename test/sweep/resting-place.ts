@@ -1,10 +1,10 @@
 /** Clusters and tables that are as they should be, or cannot be: for tests that count what an operator does at rest. */
 
 import type { Clock } from "../../node/base/clock.ts";
-import { Deception } from "../kube/deceived-operator.ts";
-import type { Manifest, OperatorGround, OperatorPlace, RunningOperator } from "../kube/operator-ground.ts";
-import { sumOf } from "../kube/operator-runtimes.ts";
-import { untilRest } from "../kube/rest.ts";
+import { Deception } from "../kube/ground/deceived-operator.ts";
+import type { Manifest, OperatorGround, OperatorPlace, RunningOperator } from "../kube/ground/operator-ground.ts";
+import { untilRest } from "../kube/ground/rest.ts";
+import { sumOf } from "../kube/runtime/operator-runtimes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const API = "pika.io/v1alpha1";

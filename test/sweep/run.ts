@@ -6,8 +6,8 @@
 
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
-import { differences, type EndState, type Kept, StateReader } from "../kube/end-state.ts";
-import type { OperatorGround, OperatorPlace } from "../kube/operator-ground.ts";
+import { differences, type EndState, type Kept, StateReader } from "../kube/ground/end-state.ts";
+import type { OperatorGround, OperatorPlace } from "../kube/ground/operator-ground.ts";
 import type { Death } from "./deaths.ts";
 import { MortalOperator } from "./mortal-operator.ts";
 import { LIFE, type Phase, type Scenario } from "./scenarios.ts";

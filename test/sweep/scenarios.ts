@@ -3,8 +3,8 @@
  * cluster is the least that goes through all the operator's writes: one node, one manager, one etcd member.
  */
 
-import { GROWING_CLASS } from "../kube/fake-volumes.ts";
-import { conditionOf, type Manifest, type OperatorPlace } from "../kube/operator-ground.ts";
+import { GROWING_CLASS } from "../kube/ground/fake-volumes.ts";
+import { conditionOf, type Manifest, type OperatorPlace } from "../kube/ground/operator-ground.ts";
 
 /** All of a kind, or one volume by its name. */
 type Loss = "clusterId" | "secrets" | "volumes" | `data-${string}`;

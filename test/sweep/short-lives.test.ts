@@ -4,10 +4,10 @@
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import type { KubeObject } from "../kube/kube-api.ts";
-import { conditionOf, type Manifest, OperatorGround } from "../kube/operator-ground.ts";
-import { hasControlPlane } from "../kube/shared-control-plane.ts";
-import { ShortLife } from "../kube/short-life.ts";
+import type { KubeObject } from "../kube/control-plane/kube-api.ts";
+import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
+import { conditionOf, type Manifest, OperatorGround } from "../kube/ground/operator-ground.ts";
+import { ShortLife } from "../kube/ground/short-life.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 type Place = Awaited<ReturnType<OperatorGround["place"]>>;

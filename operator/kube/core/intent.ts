@@ -5,7 +5,7 @@
  * Pure. It knows the keys of lists by their field's name, and where that means several, by where it is; a list it does
  * not know must be equal in order and length: that is what the API server replaces as one value.
  * Selectors have no keys but ours: one more would select something else.
- * test/kube/operator-intents.test.ts compares it with the API server's own description.
+ * test/kube/operator/intents.test.ts compares it with the API server's own description.
  */
 
 import { isSameQuantity } from "./quantity.ts";

@@ -5,7 +5,7 @@
  */
 
 import { setTimeout as pass } from "node:timers/promises";
-import type { KubeApi, KubeObject } from "../../kube/kube-api.ts";
+import type { KubeApi, KubeObject } from "../../kube/control-plane/kube-api.ts";
 
 interface StatefulSet extends KubeObject {
   readonly metadata: KubeObject["metadata"] & { readonly generation: number };

@@ -5,7 +5,7 @@
  */
 
 import { parseArgs } from "node:util";
-import { ControlPlane } from "../../kube/control-plane.ts";
+import { ControlPlane } from "../../kube/control-plane/control-plane.ts";
 import { freePort } from "../../support/free-port.ts";
 import { describeMachine } from "../report.ts";
 import { formatMeasured, judgeOperator } from "./report-rows.ts";

@@ -2,8 +2,8 @@
 
 import { setTimeout as pass } from "node:timers/promises";
 import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
-import type { ControlPlane } from "../../kube/control-plane.ts";
-import { KubeApi, type KubeObject } from "../../kube/kube-api.ts";
+import type { ControlPlane } from "../../kube/control-plane/control-plane.ts";
+import { KubeApi, type KubeObject } from "../../kube/control-plane/kube-api.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { FakeManagers } from "./fake-managers.ts";
 import { type Footprint, MeasuredOperator } from "./measured-operator.ts";

@@ -13,7 +13,7 @@ import { isRunning } from "../../../node/base/process/process-mark.ts";
 import { type ClusterRecord, StateDirectory } from "../../../operator/cli/local/state-directory.ts";
 import { connectManagers } from "../../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
-import { Child } from "../../kube/child.ts";
+import { Child } from "../../kube/control-plane/child.ts";
 import { SmallDisk } from "../../support/limits/small-disk.ts";
 import { type CommandResult, run } from "../../support/processes/local-cluster.ts";
 import { readLostWrites } from "../../support/processes/lost-writes.ts";

@@ -1,4 +1,4 @@
-/** When the list of held backups may be declared. test/kube/operator-backup.test.ts has the Deployment. */
+/** When the list of held backups may be declared. test/kube/operator/backup.test.ts has the Deployment. */
 
 import { expect, test } from "vitest";
 import type { BackupRequest } from "../../../../node/meta/api/backup-api.ts";

@@ -1,4 +1,4 @@
-/** What a PikaTable says of managers that refuse it; the rest is in plan-table.test.ts and test/kube/operator-tables.test.ts. */
+/** What a PikaTable says of managers that refuse it; the rest is in plan-table.test.ts and test/kube/operator/tables.test.ts. */
 
 import { describe, expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";

@@ -1,0 +1,240 @@
+/**
+ * What a kubelet would run in a manager's pod of a cluster whose etcd somebody else runs: a real manager in this process
+ * on that etcd, with the flags and the environment of the pod and the files of the Secrets that it mounts. Files follow
+ * their Secrets. It listens by plain HTTP, as all managers of the small kubelet do, on a loopback port of its own that is
+ * the same after each start. One that ends is started again.
+ */
+
+import { mkdir, rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { type Clock, SystemClock } from "../../../node/base/clock.ts";
+import { messageOf } from "../../../node/base/errors.ts";
+import { silentLogger } from "../../../node/base/log.ts";
+import { environmentName, flagName, type OptionValues, readOptions } from "../../../node/base/options.ts";
+import type { Manager, ManagerOptions } from "../../../operator/manager/manager.ts";
+import { followEtcdCredentials, readEtcdCredentials } from "../../../operator/manager/store/etcd-credentials.ts";
+import { EtcdMetadataStore } from "../../../operator/manager/store/etcd-store.ts";
+import { managerOptions } from "../../../operator/manager-options.ts";
+import { HastyClock } from "../../support/clocks/hasty-clock.ts";
+import { freePort } from "../../support/free-port.ts";
+import type { Playground, RunningManager } from "../../support/managers/managers.ts";
+import type { KubeApi, KubeObject } from "../control-plane/kube-api.ts";
+
+interface KeyRef {
+  readonly name: string;
+  readonly key: string;
+}
+
+export interface ManagerPod extends KubeObject {
+  readonly spec: {
+    readonly containers: readonly {
+      readonly name: string;
+      readonly args?: readonly string[];
+      readonly env?: readonly {
+        readonly name: string;
+        readonly value?: string;
+        readonly valueFrom?: { readonly secretKeyRef?: KeyRef };
+      }[];
+      readonly envFrom?: readonly { readonly configMapRef?: { readonly name: string } }[];
+      readonly volumeMounts?: readonly { readonly name: string; readonly mountPath: string }[];
+    }[];
+    readonly volumes?: readonly { readonly name: string; readonly secret?: { readonly secretName: string } }[];
+  };
+}
+
+interface Values extends KubeObject {
+  readonly data?: Readonly<Record<string, string>>;
+}
+
+/** What the manager waits for, of nodes and of its own lease. */
+export type ManagerWaits = Required<Pick<ManagerOptions, "leaseTtlMs" | "heartbeatMs" | "grantMs">>;
+
+interface Running extends RunningManager {
+  end(): Promise<void>;
+}
+
+const clock = new SystemClock();
+/** Files are looked at each 30 s by this clock. */
+const FILE_CLOCK_FACTOR = 30;
+/** A kubelet waits 10 s and more. */
+const BACKOFF_MS = 500;
+
+/** Whether the pod's manager is on an etcd that the operator does not run. */
+export function isOnExternalEtcd(pod: KubeObject): pod is ManagerPod {
+  const { containers = [] } = (pod as Partial<ManagerPod>).spec ?? {};
+  return containers.some(({ name, args = [] }) => name === "manager" && !args.includes("--etcd-managed"));
+}
+
+export class EtcdManager {
+  readonly #api: KubeApi;
+  readonly #play: Playground;
+  readonly #waits: ManagerWaits;
+  readonly #fileClock: Clock = new HastyClock(FILE_CLOCK_FACTOR);
+  #pod: ManagerPod | undefined;
+  #root = "";
+  #port = 0;
+  #running: Running | undefined;
+  #endedWith = "";
+  #endedMs = 0;
+  #restartCount = 0;
+
+  constructor(api: KubeApi, play: Playground, waits: ManagerWaits) {
+    this.#api = api;
+    this.#play = play;
+    this.#waits = waits;
+  }
+
+  get manager(): Manager | undefined {
+    return this.#running?.manager;
+  }
+
+  /** Sees to it that it runs as this pod says; whether it is ready, and what there is to say of its container. */
+  async keep(pod: ManagerPod): Promise<{ readonly isReady: boolean; readonly container: object }> {
+    if (this.#pod?.metadata.uid !== pod.metadata.uid) await this.#take(pod);
+    await this.#writeFiles();
+    const [fatal] = this.#running?.fatal ?? [];
+    if (fatal) {
+      await this.stop();
+      this.#note(fatal);
+    }
+    if (!this.#running && clock.monotonicMs() - this.#endedMs >= BACKOFF_MS) {
+      await this.#start().catch((error) => this.#note(error));
+    }
+    const isReady = this.#running?.manager.unready.length === 0;
+    return { isReady, container: this.#container(isReady) };
+  }
+
+  async stop(): Promise<void> {
+    const running = this.#running;
+    this.#running = undefined;
+    await running?.end();
+  }
+
+  async #take(pod: ManagerPod): Promise<void> {
+    await this.stop();
+    this.#pod = pod;
+    this.#root = await this.#play.path("pod");
+    this.#port ||= await freePort();
+    this.#endedWith = "";
+    this.#endedMs = Number.NEGATIVE_INFINITY;
+    this.#restartCount = 0;
+  }
+
+  #note(error: unknown): void {
+    this.#endedWith = messageOf(error);
+    this.#endedMs = clock.monotonicMs();
+    this.#restartCount++;
+  }
+
+  get #spec() {
+    const container = this.#pod?.spec.containers.find(({ name }) => name === "manager");
+    return { container, volumes: this.#pod?.spec.volumes ?? [], namespace: this.#pod?.metadata.namespace ?? "" };
+  }
+
+  async #read(kind: "secrets" | "configmaps", name: string): Promise<Readonly<Record<string, string>>> {
+    const path = `/api/v1/namespaces/${this.#spec.namespace}/${kind}/${name}`;
+    return (await this.#api.get<Values>(path)).data ?? {};
+  }
+
+  /** Each file whole, never half of it. */
+  async #writeFiles(): Promise<void> {
+    const { container, volumes } = this.#spec;
+    for (const { name, mountPath } of container?.volumeMounts ?? []) {
+      const secret = volumes.find((volume) => volume.name === name)?.secret;
+      if (!secret) continue;
+      const folder = join(this.#root, mountPath);
+      await mkdir(folder, { recursive: true });
+      for (const [key, value] of Object.entries(await this.#read("secrets", secret.secretName))) {
+        await writeFile(join(folder, `.${key}`), Buffer.from(value, "base64"));
+        await rename(join(folder, `.${key}`), join(folder, key));
+      }
+    }
+  }
+
+  async #environment(): Promise<Record<string, string>> {
+    const { container } = this.#spec;
+    const found: Record<string, string> = {};
+    for (const { configMapRef } of container?.envFrom ?? []) {
+      if (configMapRef) Object.assign(found, await this.#read("configmaps", configMapRef.name));
+    }
+    for (const { name, value, valueFrom } of container?.env ?? []) {
+      const ref = valueFrom?.secretKeyRef;
+      const secret = ref && (await this.#read("secrets", ref.name))[ref.key];
+      found[name] = value ?? Buffer.from(secret ?? "", "base64").toString();
+    }
+    return found;
+  }
+
+  /** As the program would read them, with paths of files under this pod's own root. */
+  async #options(): Promise<OptionValues<typeof managerOptions>> {
+    const args = this.#spec.container?.args ?? [];
+    const environment = await this.#environment();
+    const values = Object.keys(managerOptions).map((option) => {
+      const at = args.indexOf(`--${flagName(option)}`);
+      const text = at === -1 ? environment[environmentName(option)] : args[at + 1];
+      return [option, option.endsWith("File") && text ? join(this.#root, text) : text];
+    });
+    return readOptions(managerOptions, [{ describe: flagName, values: Object.fromEntries(values) }]);
+  }
+
+  async #start(): Promise<void> {
+    const options = await this.#options();
+    const { etcd, prefix, clusterId, newClusterId } = options;
+    const credentials = readEtcdCredentials(options);
+    const store = new EtcdMetadataStore({ endpoints: etcd, credentials }, clock);
+    const following = new AbortController();
+    const follow = followEtcdCredentials(options, {
+      clock: this.#fileClock,
+      logger: silentLogger,
+      signal: following.signal,
+      renewed: (now) => store.useCredentials(now),
+    });
+    const end = async (): Promise<void> => {
+      following.abort();
+      await follow;
+      await store.close();
+    };
+    const secrets = [await this.secret()];
+    try {
+      const running = await this.#play.manager(store, {
+        port: this.#port,
+        prefix,
+        secrets,
+        ...this.#waits,
+        ...(clusterId === "" ? {} : { clusterId }),
+        ...(newClusterId === "" ? {} : { newClusterId }),
+      });
+      const stop = () => running.manager.stop().finally(end);
+      this.#running = { ...running, end: stop };
+    } catch (error) {
+      await end();
+      throw error;
+    }
+  }
+
+  /** The cluster's, that its processes prove to each other. */
+  async secret(): Promise<string> {
+    const { volumes } = this.#spec;
+    const name = volumes.find((volume) => volume.name === "secret")?.secret?.secretName ?? "";
+    return Buffer.from((await this.#read("secrets", name)).secret ?? "", "base64")
+      .toString()
+      .trim();
+  }
+
+  /** Its entry in `containerStatuses`. */
+  #container(isReady: boolean): object {
+    const ended = { exitCode: 1, reason: "Error", message: this.#endedWith };
+    const state = this.#running ? { running: {} } : { waiting: { reason: "CrashLoopBackOff" } };
+    const lastState = this.#endedWith === "" ? {} : { terminated: ended };
+    const image = "localhost/pika:test";
+    return {
+      name: "manager",
+      image,
+      imageID: image,
+      ready: isReady,
+      restartCount: this.#restartCount,
+      state,
+      lastState,
+    };
+  }
+}

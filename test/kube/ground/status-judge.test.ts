@@ -1,0 +1,81 @@
+import { expect, test } from "vitest";
+import { ApiError } from "../../../operator/kube/api-error.ts";
+import type { ApiRequest, Transport } from "../../../operator/kube/transport.ts";
+import { findStatusFaults, StatusJudge } from "./status-judge.ts";
+
+const condition = (type: string, status: string) => ({ type, status, reason: "X", observedGeneration: 1 });
+const ready = condition("Ready", "True");
+const unknown = condition("Ready", "Unknown");
+const failed = condition("Ready", "False");
+const reconciling = condition("Reconciling", "True");
+const stalled = condition("Stalled", "True");
+const statusWith = (...conditions: readonly ReturnType<typeof condition>[]) => ({ observedGeneration: 1, conditions });
+
+test.each([[statusWith(unknown, reconciling)], [statusWith(failed, stalled)]])(
+  "a first status that is as it should be",
+  (status) => {
+    expect(findStatusFaults(status, true)).toEqual([]);
+  },
+);
+
+test.each([
+  [statusWith(ready)],
+  [statusWith(ready, condition("Available", "False"))],
+  [statusWith(failed, reconciling)],
+])("a later status that is as it should be", (status) => {
+  expect(findStatusFaults(status, false)).toEqual([]);
+});
+
+test.each([
+  ["both", statusWith(failed, reconciling, stalled), "Reconciling and Stalled are both there"],
+  ["ready and not", statusWith(ready, reconciling), "Ready is True beside Reconciling"],
+  ["ready and failed", statusWith(ready, stalled), "Ready is True beside Stalled"],
+  ["not ready, and no word more", statusWith(failed), "Ready is False, and nothing says what comes"],
+  ["no Ready", statusWith(reconciling), "Ready is missing"],
+  [
+    "Stalled that is False",
+    statusWith(failed, reconciling, condition("Stalled", "False")),
+    "Stalled is there and False",
+  ],
+  ["no generation", { conditions: [ready] }, "it has no observedGeneration"],
+  [
+    "no generation of Ready",
+    statusWith({ ...ready, observedGeneration: undefined as never }),
+    "Ready has no observedGeneration",
+  ],
+])("is at fault: %s", (_, status, fault) => {
+  expect(findStatusFaults(status, false)).toContain(fault);
+});
+
+test("a first status that is Ready already is at fault, and so is one that says False of what only takes its time", () => {
+  expect(findStatusFaults(statusWith(ready), true)).toEqual(["the first status has Ready=True (X)"]);
+  expect(findStatusFaults(statusWith(failed, reconciling), true)).toEqual(["the first status has Ready=False (X)"]);
+});
+
+test("the first is the first that the server took, or may have taken", async () => {
+  const judge = new StatusJudge();
+  const answers: (() => { status: number; body: string })[] = [];
+  const answer = { status: 200, body: "{}" };
+  const wrapped = judge.wrap({ send: async () => (answers.shift() ?? (() => answer))() } as unknown as Transport);
+  const send = (uid: string, status: object) => {
+    const path = "/apis/pika.io/v1alpha1/namespaces/n/pikaclusters/demo/status?force=true";
+    const body = JSON.stringify({ metadata: { name: "demo", uid }, status });
+    return wrapped.send({ method: "PATCH", path, body } as ApiRequest).catch(() => undefined);
+  };
+  answers.push(() => {
+    throw new ApiError("conflict", { status: 409, reason: "Conflict" });
+  });
+  await send("a", statusWith(unknown, reconciling));
+  await send("a", statusWith(failed, reconciling));
+  expect(judge.takeFaults()).toEqual([expect.stringContaining("the first status has Ready=False")]);
+  await send("a", statusWith(ready));
+  answers.push(() => {
+    throw new Error("no answer");
+  });
+  await send("b", statusWith(unknown, reconciling));
+  await send("b", statusWith(ready));
+  expect(judge.takeFaults()).toEqual([]);
+  await send("b", statusWith(ready, stalled));
+  expect(judge.takeFaults()).toEqual([expect.stringContaining("Ready is True beside Stalled")]);
+  expect(judge.count).toBe(6);
+});

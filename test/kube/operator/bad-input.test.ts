@@ -1,0 +1,276 @@
+/**
+ * The operator on a real API server, given what it cannot do: each is told with a reason and what to do, changes nothing of
+ * what runs, and heals when it is put right.
+ */
+
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { waitFor } from "../../support/wait-for.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
+
+const API = "pika.io/v1alpha1";
+const LONG_MS = 60_000;
+
+const of = (kind: string, name: string, spec: object): Manifest => ({
+  apiVersion: API,
+  kind,
+  metadata: { name },
+  spec,
+});
+const small = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
+const table = (name: string, spec: object = {}) =>
+  of("PikaTable", name, { clusterRef: { name: "demo" }, slots: 4, ...spec });
+const base64 = (text: string | Buffer): string => Buffer.from(text).toString("base64");
+
+/** What a Secret has under the key `k`, and what is said of it. */
+const SECRETS: readonly (readonly [what: string, data: object | undefined, reason: string, words: string])[] = [
+  ["no Secret", undefined, "SecretNotFound", "there is no Secret password"],
+  ["a Secret without the key", { other: base64("x") }, "SecretNotFound", "has no value for the key k"],
+  ["a Secret with an empty value", { k: "" }, "SecretNotFound", "has no value for the key k"],
+  ["a Secret with a line break", { k: base64("pass\n") }, "SecretInvalid", "has a line break in it"],
+  ["a Secret with bytes that are no text", { k: base64(Buffer.from([0xff, 0x00])) }, "SecretInvalid", "not UTF-8"],
+];
+
+const CHILD_KINDS = [
+  ["v1", "secrets"],
+  ["v1", "configmaps"],
+  ["v1", "services"],
+  ["apps/v1", "statefulsets"],
+  ["policy/v1", "poddisruptionbudgets"],
+] as const;
+
+/** Options of nodes, and what is said of them. */
+const OPTIONS: readonly (readonly [what: string, config: object, words: string])[] = [
+  ["an unknown option", { cashBytes: "1Gi" }, "spec.nodes.config.cashBytes"],
+  ["a size that is none", { cacheBytes: "lots" }, "spec.nodes.config.cacheBytes"],
+  ["a number out of range", { maxClients: -1 }, "spec.nodes.config.maxClients"],
+  ["a word that is none of the choices", { fsync: "sometimes" }, "spec.nodes.config.fsync"],
+  ["an option of the operator's own", { port: 1 }, "spec.nodes.config.port is set by what starts"],
+];
+
+describe.runIf(hasControlPlane())("bad input", () => {
+  let ground: OperatorGround;
+  let place: OperatorPlace;
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+    place = await ground.place();
+    await place.operator();
+    await place.apply([of("PikaCluster", "demo", small), table("default")]);
+    await place.ready("pikaclusters", "demo");
+    await place.ready("pikatables", "default");
+  }, 120_000);
+  afterAll(() => ground?.close(), 60_000);
+
+  const secretPath = () => place.path("v1", "secrets", "password");
+  const putSecret = async (data: object): Promise<void> => {
+    await place.api.apply(secretPath(), { apiVersion: "v1", kind: "Secret", metadata: { name: "password" }, data });
+  };
+  /** Of the present generation, with the words. */
+  const says = async (
+    kind: "pikaclusters" | "pikatables",
+    name: string,
+    wanted: { readonly type: "Reconciling" | "Stalled"; readonly reason: string; readonly words: string },
+  ): Promise<void> => {
+    const { type, reason, words } = wanted;
+    const isSaid = async (): Promise<boolean> => {
+      const object = await place.custom(kind, name);
+      const found = conditionOf(object, type);
+      const isPresent = object.status?.observedGeneration === object.metadata.generation;
+      return isPresent && found?.reason === reason && found.message.includes(words);
+    };
+    await waitFor(isSaid, { timeoutMs: LONG_MS, what: `${type} ${reason}: ${words}` }).catch(async (error) => {
+      throw new Error(`${error}; it has ${JSON.stringify((await place.custom(kind, name)).status?.conditions)}`);
+    });
+    expect(conditionOf(await place.custom(kind, name), "Ready")?.status).not.toBe("True");
+  };
+  const pods = async (): Promise<unknown> =>
+    (await place.list("v1", "pods"))
+      .filter(({ metadata }) => metadata.name.startsWith("demo-"))
+      .map(({ metadata }) => [metadata.name, metadata.uid])
+      .toSorted();
+  const edit = (spec: object) => place.edit("pikaclusters", "demo", { spec });
+
+  test.each(SECRETS)(
+    "a table's password: %s",
+    async (_what, data, reason, words) => {
+      if (data) await putSecret(data);
+      await place.apply([table("locked", { passwordSecretRef: { name: "password", key: "k" } })]);
+      await says("pikatables", "locked", { type: "Reconciling", reason, words });
+      await putSecret({ k: base64("good") });
+      await place.ready("pikatables", "locked");
+      await place.api.delete(place.path(API, "pikatables", "locked"));
+      await place.api.delete(secretPath());
+    },
+    120_000,
+  );
+
+  test.each(SECRETS)(
+    "the administrator's password: %s",
+    async (_what, data, reason, words) => {
+      const before = await pods();
+      if (data) await putSecret(data);
+      await edit({ auth: { adminSecretRef: { name: "password", key: "k" } } });
+      await says("pikaclusters", "demo", { type: "Reconciling", reason, words });
+      await putSecret({ k: base64("good") });
+      await place.ready("pikaclusters", "demo");
+      expect(await pods()).toEqual(before);
+      await edit({ auth: null });
+      await place.ready("pikaclusters", "demo");
+      await place.api.delete(secretPath());
+    },
+    120_000,
+  );
+
+  test.each(OPTIONS)(
+    "%s: nothing that runs is touched, and it heals",
+    async (_what, config, words) => {
+      const before = await pods();
+      await edit({ nodes: { config } });
+      await says("pikaclusters", "demo", { type: "Stalled", reason: "InvalidSpec", words });
+      expect(await pods()).toEqual(before);
+      await edit({ nodes: { config: null } });
+      await place.ready("pikaclusters", "demo");
+      expect(await pods()).toEqual(before);
+    },
+    120_000,
+  );
+
+  test("an unknown option of a new cluster: no child is made before it is put right", async () => {
+    await place.apply([of("PikaCluster", "new", { ...small, nodes: { replicas: 1, config: { cashBytes: 1 } } })]);
+    await says("pikaclusters", "new", { type: "Stalled", reason: "InvalidSpec", words: "cashBytes" });
+    // Nor when it has its identity already.
+    await place.edit("pikaclusters", "new", { spec: { nodes: { config: { cashBytes: null, cacheBites: 1 } } } });
+    await says("pikaclusters", "new", { type: "Stalled", reason: "InvalidSpec", words: "cacheBites" });
+    for (const [apiVersion, plural] of CHILD_KINDS) {
+      const children = await place.list(apiVersion, plural);
+      expect(children.filter(({ metadata }) => metadata.labels?.["pika.io/cluster"] === "new")).toEqual([]);
+    }
+    await place.edit("pikaclusters", "new", { spec: { nodes: { config: null } } });
+    await place.ready("pikaclusters", "new");
+    await place.api.delete(place.path(API, "pikaclusters", "new"));
+  }, 120_000);
+
+  test("what Kubernetes refuses of a pod template is told with the field, and heals", async () => {
+    const before = await pods();
+    const podTemplate = (terms: object) => ({ manager: { podTemplate: { affinity: { nodeAffinity: terms } } } });
+    await edit(podTemplate({ requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [] } }));
+    await says("pikaclusters", "demo", { type: "Stalled", reason: "InvalidSpec", words: "nodeSelectorTerms" });
+    expect(await pods()).toEqual(before);
+    await edit({ manager: { podTemplate: null } });
+    await place.ready("pikaclusters", "demo");
+    expect(await pods()).toEqual(before);
+  }, 120_000);
+
+  test("a field of a pod template that Kubernetes does not know is told, and heals", async () => {
+    await edit({ manager: { podTemplate: { resources: { limit: { memory: "1Gi" } } } } });
+    await says("pikaclusters", "demo", { type: "Stalled", reason: "InvalidSpec", words: "limit" });
+    await edit({ manager: { podTemplate: null } });
+    await place.ready("pikaclusters", "demo");
+  }, 120_000);
+
+  test("more replicas than nodes, and two tables of one name, heal by the cluster and by deletion", async () => {
+    await place.apply([table("wide", { replicas: 2 }), table("twin", { tableName: "default" })]);
+    await says("pikatables", "wide", { type: "Reconciling", reason: "InsufficientCapacity", words: "has 1 nodes" });
+    await says("pikatables", "twin", { type: "Stalled", reason: "Conflict", words: "default is older" });
+    await edit({ nodes: { replicas: 2 } });
+    await place.ready("pikatables", "wide");
+    await place.api.delete(place.path(API, "pikatables", "default"));
+    await place.ready("pikatables", "twin");
+  }, 120_000);
+
+  test("a pod that does not get ready is waited for, is Stalled after the deadline of progress, and heals", async () => {
+    place.kubelet.hold("demo-nodes-2");
+    await edit({ progressDeadlineSeconds: 10, nodes: { replicas: 3 } });
+    const why = { reason: "PodUnschedulable", words: "2 of 3 nodes are ready: demo-nodes-2" };
+    await says("pikaclusters", "demo", { type: "Reconciling", ...why });
+    await says("pikaclusters", "demo", { type: "Stalled", ...why });
+    expect(conditionOf(await place.custom("pikaclusters", "demo"), "Reconciling")).toBeUndefined();
+    place.kubelet.release("demo-nodes-2");
+    const healed = await place.ready("pikaclusters", "demo");
+    expect(conditionOf(healed, "Stalled")).toBeUndefined();
+  }, 120_000);
+
+  test("volumes are let go as soon as the spec says Retain, though it is refused for something else", async () => {
+    const owners = async (): Promise<number[]> => {
+      const claims = await place.list("v1", "persistentvolumeclaims");
+      const own = claims.filter(({ metadata }) => metadata.labels?.["pika.io/cluster"] === "demo");
+      expect(own.length).toBeGreaterThan(0);
+      return own.map(({ metadata }) => metadata.ownerReferences?.length ?? 0);
+    };
+    await edit({ deletionPolicy: "Delete" });
+    await waitFor(async () => (await owners()).every((count) => count === 1), { what: "owned volumes" });
+    await edit({ featureLevel: "9" });
+    await says("pikaclusters", "demo", { type: "Stalled", reason: "NotSupported", words: "spec.featureLevel" });
+    await edit({ deletionPolicy: "Retain" });
+    await waitFor(async () => (await owners()).every((count) => count === 0), { what: "volumes without an owner" });
+    await edit({ featureLevel: "" });
+    await place.ready("pikaclusters", "demo");
+  }, 120_000);
+
+  test("a second budget over the nodes holds up their renewal, and nothing else", async () => {
+    await edit({ progressDeadlineSeconds: 600, nodes: { replicas: 3 } });
+    await place.ready("pikaclusters", "demo");
+    const path = place.path("policy/v1", "poddisruptionbudgets", "theirs");
+    const matchLabels = { "pika.io/cluster": "demo", "app.kubernetes.io/component": "node" };
+    await place.api.apply(path, {
+      apiVersion: "policy/v1",
+      kind: "PodDisruptionBudget",
+      metadata: { name: "theirs" },
+      spec: { maxUnavailable: 1, selector: { matchLabels } },
+    });
+    await edit({ nodes: { replicas: 4, config: { cacheBytes: "65Mi" } } });
+    const why = { reason: "EvictionBlocked", words: "more than one PodDisruptionBudget" };
+    await says("pikaclusters", "demo", { type: "Reconciling", ...why });
+    expect((await place.custom("pikaclusters", "demo")).status).toMatchObject({ nodes: { summary: "4/4" } });
+    await place.api.delete(path);
+    await edit({ nodes: { config: null } });
+    await place.ready("pikaclusters", "demo");
+  }, 120_000);
+
+  test("a quota that leaves no pod, and Pod Security that refuses a sidecar, are told, and heal", async () => {
+    const other = await ground.place();
+    await other.operator();
+    const path = other.path("v1", "resourcequotas", "none");
+    const quota = {
+      apiVersion: "v1",
+      kind: "ResourceQuota",
+      metadata: { name: "none" },
+      spec: { hard: { pods: "0" } },
+    };
+    await other.api.apply(path, quota);
+    // The quota's controller counts before anything is admitted under it.
+    const isCounted = async () => (await other.api.get<{ status?: { hard?: object } }>(path)).status?.hard;
+    await waitFor(isCounted, { timeoutMs: LONG_MS, what: "the quota" });
+    await other.apply([of("PikaCluster", "demo", small)]);
+    await other.until("pikaclusters", "demo", { type: "Reconciling", status: "True", reason: "PodsRefused" });
+    await other.api.delete(path);
+    await other.ready("pikaclusters", "demo");
+    await other.api.patch(`/api/v1/namespaces/${other.namespace}`, {
+      metadata: { labels: { "pod-security.kubernetes.io/enforce": "restricted" } },
+    });
+    const sidecars = [{ name: "root", image: "localhost/root", securityContext: { privileged: true } }];
+    await other.apply([of("PikaCluster", "rooted", { ...small, manager: { replicas: 1, podTemplate: { sidecars } } })]);
+    await other.until("pikaclusters", "rooted", { type: "Reconciling", status: "True", reason: "PodsRefused" });
+    await other.edit("pikaclusters", "rooted", { spec: { manager: { podTemplate: null } } });
+    await other.ready("pikaclusters", "rooted");
+  }, 240_000);
+
+  test("a quota that leaves no Secret is told, and heals", async () => {
+    const other = await ground.place();
+    await other.operator();
+    const path = other.path("v1", "resourcequotas", "secrets");
+    await other.api.apply(path, {
+      apiVersion: "v1",
+      kind: "ResourceQuota",
+      metadata: { name: "secrets" },
+      spec: { hard: { "count/secrets": "0" } },
+    });
+    const isCounted = async () => (await other.api.get<{ status?: { hard?: object } }>(path)).status?.hard;
+    await waitFor(isCounted, { timeoutMs: LONG_MS, what: "the quota" });
+    await other.apply([of("PikaCluster", "demo", small)]);
+    const told = await other.until("pikaclusters", "demo", { type: "Ready", status: "Unknown", reason: "Forbidden" });
+    expect(conditionOf(told, "Ready")?.message).toContain("exceeded quota");
+    await other.api.delete(path);
+    await other.ready("pikaclusters", "demo");
+  }, 240_000);
+});

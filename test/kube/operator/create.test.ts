@@ -1,0 +1,77 @@
+/** The operator on a real API server: from manifests to a cluster whose every slot has a leader. */
+
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { waitFor } from "../../support/wait-for.ts";
+import type { KubeObject } from "../control-plane/kube-api.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { conditionOf, OperatorGround, readExample } from "../ground/operator-ground.ts";
+import { untilRest } from "../ground/rest.ts";
+
+interface StatefulSet extends KubeObject {
+  readonly spec: { readonly replicas: number };
+}
+
+interface KubeEvent extends KubeObject {
+  readonly reason: string;
+  readonly reportingComponent: string;
+  readonly lastTimestamp: string | null;
+}
+
+describe.runIf(hasControlPlane())("the operator creates", () => {
+  let ground: OperatorGround;
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+  }, 60_000);
+  afterEach(() => ground.end(), 60_000);
+  afterAll(() => ground?.close());
+
+  test("the quickstart: identity first, then children, Ready, and no writes at rest", async () => {
+    const place = await ground.place();
+    const operator = await place.operator();
+    // An object's first reason is no event. So the tables come before their cluster, and its managers only after the event.
+    await place.apply(readExample("quickstart.yaml").filter(({ kind }) => kind !== "PikaCluster"));
+    await place.until("pikatables", "default", { type: "Ready", status: "Unknown", reason: "ClusterNotFound" });
+    const managers = [0, 1, 2].map((index) => `demo-manager-${index}`);
+    for (const pod of managers) place.kubelet.hold(pod);
+    await place.apply(readExample("quickstart.yaml"));
+    const isWaiting = async () =>
+      (await place.list<KubeEvent>("v1", "events")).some(({ reason }) => reason === "WaitingForManagers");
+    await waitFor(isWaiting, { timeoutMs: 60_000, what: "the operator to wait for managers" });
+    for (const pod of managers) place.kubelet.release(pod);
+    const cluster = await place.ready("pikaclusters", "demo");
+    expect(place.judge.count).toBeGreaterThan(0);
+    for (const table of ["default", "orders"]) await place.ready("pikatables", table);
+    expect(conditionOf(await place.custom("pikatables", "default"), "Placed")?.status).toBe("True");
+    const sets = await place.list<StatefulSet>("apps/v1", "statefulsets");
+    expect(Object.fromEntries(sets.map(({ metadata, spec }) => [metadata.name, spec.replicas]))).toEqual({
+      "demo-etcd": 3,
+      "demo-manager": 3,
+      "demo-nodes": 3,
+    });
+    expect(operator.writes()[0]).toMatch(/pikaclusters\/demo\/status$|pikatables/);
+    const firstChild = operator.writes().findIndex((write) => !/\/(status|events)$/.test(write));
+    expect(
+      operator
+        .writes()
+        .slice(0, firstChild)
+        .some((write) => write.includes("pikaclusters/demo/status")),
+    ).toBe(true);
+    expect(cluster.status).toMatchObject({ nodes: { summary: "3/3" }, version: "0.1.0" });
+    await waitFor(async () => {
+      const { status } = await place.custom("pikaclusters", "demo");
+      return (status?.slots as { summary?: string } | undefined)?.summary === "80/80";
+    });
+    expect(conditionOf(await place.custom("pikaclusters", "demo"), "Reconciling")).toBeUndefined();
+    await untilRest(operator);
+    // What is made for the first time is on its way and no failure, and events are in the order of their times.
+    const events = await place.list<KubeEvent>("v1", "events");
+    const told = events.filter(({ reportingComponent }) => reportingComponent === "pika.io/operator");
+    expect(
+      told.filter(({ reason }) => /Unavailable|WithoutLeader|Behind|Failed|NotReady|Refused|FeatureLevel/.test(reason)),
+    ).toEqual([]);
+    expect(told.filter(({ lastTimestamp }) => !lastTimestamp)).toEqual([]);
+    expect(told.map(({ reason }) => reason)).toEqual(
+      expect.arrayContaining(["Created", "WaitingForManagers", "Ready"]),
+    );
+  }, 120_000);
+});

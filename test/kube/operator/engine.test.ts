@@ -1,0 +1,58 @@
+/** `spec.nodes.storage.engine` on a real API server. The fake kubelet's nodes have the engine of their flag, or else LevelDB. */
+
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { waitFor } from "../../support/wait-for.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import type { Pod } from "../ground/fake-kubelet.ts";
+import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
+
+const API = "pika.io/v1alpha1";
+const RELEASE = { programVersion: "0.3.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
+
+function asksForRocks({ spec }: Pod): boolean {
+  return spec.containers?.[0]?.args?.join(" ").includes("--engine rocksdb") ?? false;
+}
+
+describe.runIf(hasControlPlane())("the operator", () => {
+  let ground: OperatorGround;
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+  }, 60_000);
+  afterAll(() => ground?.close(), 60_000);
+
+  test("converts one node at a time, also with a single replica, and reports a node that has no room", async () => {
+    const place = await ground.place();
+    const blocker = "The conversion needs 2 GB more: enlarge the volume.";
+    place.kubelet.storageOf = (pod) => {
+      if (!asksForRocks(pod)) return { engine: "LevelDB" };
+      return pod.metadata.name === "shop-nodes-0" ? { engine: "LevelDB", blocker } : { engine: "RocksDB" };
+    };
+    await place.operator({ release: RELEASE });
+    const spec = { nodes: { replicas: 2 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
+    const table = { clusterRef: { name: "shop" }, slots: 4, replicas: 1 };
+    await place.apply([
+      { apiVersion: API, kind: "PikaCluster", metadata: { name: "shop" }, spec },
+      { apiVersion: API, kind: "PikaTable", metadata: { name: "orders" }, spec: table },
+    ]);
+    await place.ready("pikatables", "orders");
+    await place.until("pikaclusters", "shop", { type: "EngineRecommended", status: "True" });
+    await place.ready("pikaclusters", "shop");
+
+    place.kubelet.hold("shop-nodes-1");
+    await place.edit("pikaclusters", "shop", { spec: { nodes: { storage: { engine: "RocksDB" } } } });
+    const flagged = async (): Promise<string[]> =>
+      (await place.list<Pod>("v1", "pods")).filter(asksForRocks).map(({ metadata }) => metadata.name);
+    await waitFor(async () => (await flagged()).length > 0, { timeoutMs: 60_000, what: "a pod with the flag" });
+    await place.kubelet.markStarting("shop-nodes-1");
+    const waiting = { type: "Reconciling", status: "True", reason: "ConvertingEngine" };
+    expect(conditionOf(await place.until("pikaclusters", "shop", waiting), "EngineRecommended")).toBeUndefined();
+    expect(await flagged()).toEqual(["shop-nodes-1"]);
+
+    place.kubelet.release("shop-nodes-1");
+    await place.until("pikaclusters", "shop", { type: "EngineApplied", status: "False", reason: "EngineBlocked" });
+    const cluster = await place.ready("pikaclusters", "shop");
+    expect(cluster.status).toMatchObject({ nodes: { updated: 2, engines: { rocksDB: 1, levelDB: 1 } } });
+    expect(conditionOf(cluster, "EngineApplied")?.message).toContain(`shop-nodes-0: ${blocker}`);
+    expect(JSON.stringify(await place.list("v1", "events"))).not.toContain("EvictionBlocked");
+  }, 200_000);
+});

@@ -1,0 +1,264 @@
+/**
+ * The operator on a real API server, with clusters whose metadata is in an etcd that the test runs: what is wrong with
+ * that is said, and ends when it is put right.
+ */
+
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../../support/managers/etcd.ts";
+import { EtcdMembersGround } from "../../support/managers/etcd-members.ts";
+import { TestAuthority } from "../../support/network/certificates.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import type { KubeObject } from "../control-plane/kube-api.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { type Condition, type Custom, conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
+
+const API = "pika.io/v1alpha1";
+const PREFIX = "/pika/team/shared";
+
+/** A cluster of one node and one manager, with a table. */
+function shop(name: string, external: object): Manifest[] {
+  const spec = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { external } };
+  const table = { clusterRef: { name }, slots: 4, replicas: 1 };
+  return [
+    { apiVersion: API, kind: "PikaCluster", metadata: { name }, spec },
+    { apiVersion: API, kind: "PikaTable", metadata: { name: `${name}-orders` }, spec: table },
+  ];
+}
+
+describe.runIf(hasControlPlane() && hasEtcd())("the operator with an etcd that somebody else runs", () => {
+  let ground: OperatorGround;
+  let place: Awaited<ReturnType<OperatorGround["place"]>>;
+  const stops: (() => Promise<void>)[] = [];
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+  }, 60_000);
+  beforeEach(async () => {
+    place = await ground.place();
+    await place.operator();
+  });
+  afterEach(async () => {
+    await ground.end();
+    for (const stop of stops.splice(0)) await stop();
+  }, 60_000);
+  afterAll(() => ground?.close());
+
+  /** An etcd of one member that does not run yet: `bootstrap`, then `kill` and `start`. */
+  const plainEtcd = async () => {
+    const etcd = await EtcdMembersGround.make(1);
+    stops.push(() => etcd.stop());
+    const [url = ""] = etcd.endpoints;
+    return { etcd, url };
+  };
+  const ready = async (name: string): Promise<Custom> => {
+    await place.ready("pikatables", `${name}-orders`);
+    const cluster = await place.ready("pikaclusters", name);
+    expect(conditionOf(cluster, "Available")).toMatchObject({ status: "True", reason: "AllSlotsLed" });
+    expect(conditionOf(cluster, "Reconciling") ?? conditionOf(cluster, "Stalled")).toBeUndefined();
+    return cluster;
+  };
+  /** Waits for what is in the way, and gives the condition that says so. */
+  const hindered = async (name: string, reason: string): Promise<Condition> => {
+    const cluster = await place.until("pikaclusters", name, { type: "Reconciling", status: "True", reason });
+    expect(conditionOf(cluster, "Ready")).toMatchObject({ reason });
+    expect(conditionOf(cluster, "Ready")?.status).not.toBe("True");
+    // Nobody can tell whether slots are led while the managers cannot.
+    expect(conditionOf(cluster, "Available")).toMatchObject({ status: "Unknown", reason: "ManagerUnavailable" });
+    return conditionOf(cluster, "Reconciling") as Condition;
+  };
+  /** The manager's pod, and what it was made from. */
+  const managerPod = async () => {
+    const { metadata } = await place.api.get<KubeObject>(place.path("v1", "pods", "shop-manager-0"));
+    return { uid: metadata.uid, inputs: metadata.annotations?.["pika.io/input-hash"] };
+  };
+  /** With these keys and no others. */
+  const secret = async (name: string, texts: Record<string, string>): Promise<void> => {
+    const data = Object.entries(texts).map(([key, text]) => [key, Buffer.from(text).toString("base64")]);
+    const manifest = { apiVersion: "v1", kind: "Secret", metadata: { name }, data: Object.fromEntries(data) };
+    await place.apply([manifest]);
+  };
+
+  test("an endpoint where nothing answers is named; the cluster comes when it does, and when it comes back", async () => {
+    const { etcd, url } = await plainEtcd();
+    await place.apply(shop("shop", { endpoints: [url] }));
+    expect((await hindered("shop", "EtcdUnavailable")).message).toContain(`etcd at ${url} does not answer`);
+    await etcd.bootstrap();
+    const { status } = await ready("shop");
+
+    await etcd.kill("m-0");
+    expect((await hindered("shop", "EtcdUnavailable")).message).toContain(`etcd at ${url} does not answer`);
+    const away = await place.custom("pikaclusters", "shop");
+    expect(away.status).toMatchObject({ clusterID: status?.clusterID, slots: { summary: "4/4" } });
+    etcd.start("m-0");
+    await etcd.allHealthy();
+    expect((await ready("shop")).status?.clusterID).toBe(status?.clusterID);
+  }, 200_000);
+
+  test("a prefix with the metadata of another cluster is left alone, with both ids; another etcd heals it", async () => {
+    const [{ etcd, url }, other] = [await plainEtcd(), await plainEtcd()];
+    await Promise.all([etcd.bootstrap(), other.etcd.bootstrap()]);
+    await place.apply(shop("first", { endpoints: [url], prefix: PREFIX }));
+    const first = await ready("first");
+    await place.apply(shop("second", { endpoints: [url], prefix: PREFIX }));
+    const { message } = await hindered("second", "AdoptionMismatch");
+    const second = await place.custom("pikaclusters", "second");
+    expect(second.status?.clusterID).toMatch(/^[0-9a-f]{32}$/);
+    expect(message).toBe(
+      `the metadata under ${PREFIX} are of cluster ${first.status?.clusterID}, expected is ${second.status?.clusterID}; ` +
+        "give another prefix or another store, or delete what is under it if that cluster is no more",
+    );
+    await place.edit("pikaclusters", "second", { spec: { etcd: { external: { endpoints: [other.url] } } } });
+    expect((await ready("second")).status?.clusterID).toBe(second.status?.clusterID);
+    expect((await ready("first")).status?.clusterID).toBe(first.status?.clusterID);
+  }, 200_000);
+
+  test("an empty etcd in place of the one that has the metadata is refused, until the right one is named again", async () => {
+    const [right, empty] = [await plainEtcd(), await plainEtcd()];
+    await Promise.all([right.etcd.bootstrap(), empty.etcd.bootstrap()]);
+    await place.apply(shop("shop", { endpoints: [right.url], prefix: PREFIX }));
+    const clusterID = (await ready("shop")).status?.clusterID;
+    const use = (url: string) =>
+      place.edit("pikaclusters", "shop", { spec: { etcd: { external: { endpoints: [url] } } } });
+    await use(empty.url);
+    const lost = await place.until("pikaclusters", "shop", { type: "Stalled", status: "True", reason: "MetadataLost" });
+    expect(conditionOf(lost, "Ready")).toMatchObject({ status: "False", reason: "MetadataLost" });
+    expect(conditionOf(lost, "Stalled")?.message).toContain(
+      `the metadata under ${PREFIX} are gone, but cluster ${clusterID} is expected there`,
+    );
+    await use(right.url);
+    expect((await ready("shop")).status?.clusterID).toBe(clusterID);
+  }, 200_000);
+
+  describe("with TLS", () => {
+    let tls: EtcdTls;
+    let url = "";
+    let authority: TestAuthority;
+    let etcd: Etcd;
+    const expired = { fromDays: -9, untilDays: -2 };
+    beforeEach(async () => {
+      authority = await TestAuthority.create("etcd");
+      tls = { ca: authority.ca, server: await authority.issue("server"), client: await authority.issue("manager") };
+      etcd = await startEtcd(tls);
+      stops.push(() => etcd.stop());
+      url = etcd.url;
+      await place.apply(shop("shop", { endpoints: [url], tlsSecretRef: { name: "etcd-tls" } }));
+    });
+    const pair = () => ({ "tls.crt": tls.client.cert, "tls.key": tls.client.key });
+
+    test("the authority of another etcd is not believed until the Secret has the right one", async () => {
+      const stranger = await TestAuthority.create("etcd");
+      await secret("etcd-tls", { "ca.crt": stranger.ca, ...pair() });
+      expect((await hindered("shop", "EtcdUnavailable")).message).toMatch(
+        /etcd at https:\S+ does not answer: .*certificate/,
+      );
+      const before = await managerPod();
+      await secret("etcd-tls", { "ca.crt": tls.ca, ...pair() });
+      await ready("shop");
+      expect(await managerPod()).toEqual(before);
+    }, 200_000);
+
+    test("a Secret that is not there, or lacks or has what no manager can read, is named with the key; nothing ends by it", async () => {
+      const files = { "ca.crt": tls.ca, ...pair() };
+      const { "tls.key": _, ...noKey } = files;
+      const { "ca.crt": __, ...noAuthority } = files;
+      const other = await authority.issue("other");
+      const rows: readonly (readonly [data: Record<string, string>, reason: string, message: string])[] = [
+        [noAuthority, "SecretNotFound", "Secret etcd-tls has no value for the key ca.crt"],
+        [{ ...files, "ca.crt": "rubbish" }, "SecretInvalid", "in Secret etcd-tls ca.crt has no certificate in PEM"],
+        [{ ...files, "tls.crt": tls.client.cert.slice(0, -60) }, "SecretInvalid", "tls.crt has no certificate in PEM"],
+        [{ ...files, "tls.key": "rubbish" }, "SecretInvalid", "tls.key has no private key in PEM"],
+        [noKey, "SecretInvalid", "tls.key is missing: it is required together with tls.crt"],
+      ];
+      const said = async (reason: string): Promise<string> => (await hindered("shop", reason)).message;
+      expect(await said("SecretNotFound")).toBe("spec.etcd.external.tlsSecretRef: there is no Secret etcd-tls");
+      const until = (reason: string, words: string) =>
+        waitFor(async () => (await said(reason)).includes(words), { what: words });
+      for (const [data, reason, words] of rows) {
+        await secret("etcd-tls", data);
+        await until(reason, words);
+      }
+      expect(await place.list("v1", "pods")).toEqual([]);
+      await secret("etcd-tls", { ...files, "tls.key": other.key });
+      expect(await said("EtcdUnavailable")).toMatch(/key values mismatch/);
+      await secret("etcd-tls", files);
+      await ready("shop");
+      const before = await managerPod();
+      for (const [data, reason] of rows) {
+        await secret("etcd-tls", data);
+        const cluster = await place.until("pikaclusters", "shop", { type: "Reconciling", status: "True", reason });
+        expect(conditionOf(cluster, "Available")).toMatchObject({ status: "True" });
+      }
+      await secret("etcd-tls", files);
+      await ready("shop");
+      expect(await managerPod()).toEqual(before);
+    }, 200_000);
+
+    test("an expired certificate, of etcd or of the managers, is told as that, and heals with another", async () => {
+      await secret("etcd-tls", { "ca.crt": tls.ca, ...pair() });
+      await etcd.show(await authority.issue("server", expired));
+      expect((await hindered("shop", "EtcdUnavailable")).message).toMatch(
+        /etcd at https:\S+ does not answer: .*expired/,
+      );
+      await etcd.show(tls.server);
+      await ready("shop");
+      const late = await authority.issue("manager", expired);
+      await secret("etcd-tls", { "ca.crt": tls.ca, "tls.crt": late.cert, "tls.key": late.key });
+      expect((await hindered("shop", "EtcdUnavailable")).message).toMatch(/expired/);
+      await secret("etcd-tls", { "ca.crt": tls.ca, ...pair() });
+      await ready("shop");
+    }, 200_000);
+
+    test("a Secret without the client certificate that etcd asks for heals when that is added", async () => {
+      await secret("etcd-tls", { "ca.crt": tls.ca });
+      expect((await hindered("shop", "EtcdUnavailable")).message).toContain(`etcd at ${url} does not answer`);
+      const before = await managerPod();
+      await secret("etcd-tls", { "ca.crt": tls.ca, ...pair() });
+      await ready("shop");
+      expect((await managerPod()).inputs).not.toBe(before.inputs);
+    }, 200_000);
+  });
+
+  test("a user or password that etcd refuses is told; another user renews the managers, another password need not", async () => {
+    const { etcd, url } = await plainEtcd();
+    await etcd.bootstrap();
+    await addUser(url);
+    await place.apply(shop("shop", { endpoints: [url], prefix: PREFIX, authSecretRef: { name: "etcd-login" } }));
+    const field = "spec.etcd.external.authSecretRef";
+    expect((await hindered("shop", "SecretNotFound")).message).toBe(`${field}: there is no Secret etcd-login`);
+    await secret("etcd-login", { username: "nobody" });
+    const lacks = `${field}: Secret etcd-login has no value for the key password`;
+    await waitFor(async () => (await hindered("shop", "SecretNotFound")).message === lacks, { what: lacks });
+    await secret("etcd-login", { username: "nobody", password: "wrong" });
+    expect((await hindered("shop", "EtcdUnavailable")).message).toContain("authentication failed");
+    const first = await managerPod();
+    await secret("etcd-login", { username: "pika", password: "wrong" });
+    const second = await waitFor(async () => {
+      const pod = await managerPod().catch(() => undefined);
+      return pod && pod.inputs !== first.inputs ? pod : undefined;
+    });
+    expect((await hindered("shop", "EtcdUnavailable")).message).toContain("authentication failed");
+    await secret("etcd-login", { username: "pika", password: "right" });
+    await ready("shop");
+    expect((await managerPod()).inputs).toBe(second.inputs);
+    // It forgets who was let in.
+    await etcd.kill("m-0");
+    expect((await hindered("shop", "EtcdUnavailable")).message).toContain("does not answer");
+    etcd.start("m-0");
+    await ready("shop");
+  }, 200_000);
+});
+
+/** A user that may use the prefix, and nobody without a user. */
+async function addUser(url: string): Promise<void> {
+  const key = (text: string) => Buffer.from(text).toString("base64");
+  for (const [path, body] of [
+    ["user/add", { name: "root", password: "r" }],
+    ["user/grant", { user: "root", role: "root" }],
+    ["user/add", { name: "pika", password: "right" }],
+    ["role/add", { name: "pika" }],
+    ["role/grant", { name: "pika", perm: { permType: 2, key: key(`${PREFIX}/`), range_end: key(`${PREFIX}0`) } }],
+    ["user/grant", { user: "pika", role: "pika" }],
+    ["enable", {}],
+  ] as const) {
+    expect(await askEtcd(`${url}/v3/auth/${path}`, { body })).not.toContain("error");
+  }
+}

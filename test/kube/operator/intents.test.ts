@@ -1,0 +1,250 @@
+/**
+ * What the operator knows of lists, against what the API server says of them; and objects with all that a user can say,
+ * applied once and read back: what the server adds or writes in its own way is no difference.
+ */
+
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { findDifference } from "../../../operator/kube/core/intent.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
+import { untilRest } from "../ground/rest.ts";
+
+interface Schema {
+  readonly type?: string;
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly items?: Schema;
+  readonly allOf?: readonly Schema[];
+  readonly $ref?: string;
+  readonly additionalProperties?: Schema;
+  readonly "x-kubernetes-map-type"?: "granular" | "atomic";
+  readonly "x-kubernetes-list-type"?: "map" | "set" | "atomic";
+  readonly "x-kubernetes-list-map-keys"?: readonly string[];
+}
+
+/** A list that objects of a kind may have. */
+interface KnownList {
+  /** `spec.template.spec.containers[].env`. */
+  readonly path: string;
+  /** Undefined: the list is one value. */
+  readonly keys: readonly string[] | undefined;
+}
+
+const KINDS = [
+  ["api/v1", "io.k8s.api.core.v1", "Service"],
+  ["api/v1", "io.k8s.api.core.v1", "ServiceAccount"],
+  ["api/v1", "io.k8s.api.core.v1", "ConfigMap"],
+  ["api/v1", "io.k8s.api.core.v1", "Secret"],
+  ["apis/apps/v1", "io.k8s.api.apps.v1", "StatefulSet"],
+  ["apis/apps/v1", "io.k8s.api.apps.v1", "Deployment"],
+  ["apis/policy/v1", "io.k8s.api.policy.v1", "PodDisruptionBudget"],
+  ["apis/networking.k8s.io/v1", "io.k8s.api.networking.v1", "NetworkPolicy"],
+] as const;
+
+/** What a list might be taken to be merged by. */
+const ANY_KEYS = ["name", "port", "protocol", "type", "ip", "uid", "key", "mountPath"];
+
+/** An intent or a live object that has this value at the path. */
+function objectWith(path: string, value: object): object {
+  const [first = "", ...rest] = path.split(".");
+  const isList = first.endsWith("[]");
+  const name = isList ? first.slice(0, -2) : first;
+  const inner = rest.length === 0 ? value : objectWith(rest.join("."), value);
+  return { [name]: isList ? [inner] : inner };
+}
+
+function listsOf(schemas: Readonly<Record<string, Schema>>, root: Schema): KnownList[] {
+  const lists: KnownList[] = [];
+  const walk = (schema: Schema, path: readonly string[]): void => {
+    const reference = schema.$ref ?? schema.allOf?.[0]?.$ref;
+    const name = reference?.split("/").at(-1) ?? "";
+    const resolved = schemas[name] ? { ...schema, ...schemas[name] } : schema;
+    for (const [field, inner] of Object.entries(resolved.properties ?? {})) {
+      if (path.length === 0 && field === "status") continue;
+      if (inner.type === "array") {
+        const isMap = inner["x-kubernetes-list-type"] === "map";
+        lists.push({
+          path: [...path, field].join("."),
+          keys: isMap ? inner["x-kubernetes-list-map-keys"] : undefined,
+        });
+        walk(inner.items ?? {}, [...path, `${field}[]`]);
+      } else walk(inner, [...path, field]);
+    }
+  };
+  walk(root, []);
+  return lists;
+}
+
+/** Where an object has selectors: maps that are one value, and what is made of them. */
+function selectorsOf(schemas: Readonly<Record<string, Schema>>, root: Schema): string[] {
+  const found: string[] = [];
+  const walk = (schema: Schema, path: readonly string[]): void => {
+    const name = (schema.$ref ?? schema.allOf?.[0]?.$ref)?.split("/").at(-1) ?? "";
+    const resolved = schemas[name] ? { ...schema, ...schemas[name] } : schema;
+    const isMap = resolved.additionalProperties !== undefined && resolved["x-kubernetes-map-type"] === "atomic";
+    if (isMap || name.endsWith(".LabelSelector")) found.push(path.join("."));
+    for (const [field, inner] of Object.entries(resolved.properties ?? {})) {
+      if (path.length === 0 && field === "status") continue;
+      if (inner.type === "array") walk(inner.items ?? {}, [...path, `${field}[]`]);
+      else walk(inner, [...path, field]);
+    }
+  };
+  walk(root, []);
+  return found.filter((path) => !path.endsWith("[]"));
+}
+
+/** All that can be said of a pod, in words that the API server turns round or completes. */
+const POD_TEMPLATE = {
+  labels: { team: "storage" },
+  annotations: { note: "" },
+  resources: { requests: { cpu: "1000m", memory: "1024Mi" }, limits: { cpu: 2, memory: "2e9" } },
+  nodeSelector: { disk: "ssd" },
+  tolerations: [{ key: "dedicated", operator: "Exists" }],
+  affinity: {
+    podAntiAffinity: {
+      requiredDuringSchedulingIgnoredDuringExecution: [
+        {
+          topologyKey: "kubernetes.io/hostname",
+          labelSelector: { matchExpressions: [{ key: "a", operator: "Exists" }] },
+        },
+      ],
+    },
+  },
+  topologySpreadConstraints: [{ maxSkew: 1, topologyKey: "rack", whenUnsatisfiable: "ScheduleAnyway" }],
+  imagePullSecrets: [{ name: "registry" }],
+  imagePullPolicy: "IfNotPresent",
+  securityContext: { fsGroup: 2000, supplementalGroups: [1, 2] },
+  env: [
+    { name: "EMPTY", value: "" },
+    { name: "CPU", valueFrom: { resourceFieldRef: { resource: "limits.cpu", divisor: "1000m" } } },
+    { name: "IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } },
+  ],
+  volumes: [
+    { name: "scratch", emptyDir: { sizeLimit: "1024Mi" } },
+    { name: "files", configMap: { name: "files", items: [{ key: "a", path: "a" }] } },
+    {
+      name: "all",
+      projected: { sources: [{ downwardAPI: { items: [{ path: "l", fieldRef: { fieldPath: "metadata.labels" } }] } }] },
+    },
+    {
+      name: "more",
+      ephemeral: {
+        volumeClaimTemplate: {
+          spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1024Mi" } } },
+        },
+      },
+    },
+  ],
+  sidecars: [
+    {
+      name: "exporter",
+      image: "exporter",
+      ports: [
+        { name: "metrics", containerPort: 9999 },
+        { name: "udp", containerPort: 9999, protocol: "UDP" },
+      ],
+      readinessProbe: { tcpSocket: { port: "metrics" } },
+      livenessProbe: { exec: { command: ["true"] } },
+      lifecycle: { preStop: { httpGet: { path: "/", port: 9999 } } },
+      securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
+      resources: { limits: { memory: "65536Ki" } },
+      volumeMounts: [{ name: "scratch", mountPath: "/scratch", readOnly: false }],
+      stdin: false,
+    },
+  ],
+};
+
+const RICH: Manifest = {
+  apiVersion: "pika.io/v1alpha1",
+  kind: "PikaCluster",
+  metadata: { name: "demo" },
+  spec: {
+    nodes: {
+      replicas: 2,
+      zones: [{ name: "a" }, { name: "b" }],
+      podTemplate: POD_TEMPLATE,
+      storage: { size: "1024Mi" },
+    },
+    manager: { replicas: 1, podTemplate: POD_TEMPLATE },
+    etcd: { managed: { replicas: 1, podTemplate: POD_TEMPLATE } },
+    service: {
+      type: "LoadBalancer",
+      externalTrafficPolicy: "Local",
+      annotations: { "cloud.example/internal": "true" },
+    },
+    networkPolicy: { clients: [{ namespaceSelector: {} }, { ipBlock: { cidr: "10.0.0.0/8" } }] },
+  },
+};
+
+describe.runIf(hasControlPlane())("intents and the API server", () => {
+  let ground: OperatorGround;
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+  }, 60_000);
+  afterEach(() => ground.end(), 60_000);
+  afterAll(() => ground?.close());
+
+  test.each(KINDS)("lists in %s %s.%s are compared as the API server merges them", async (path, prefix, kind) => {
+    const { components } = await ground.api.get<{ components: { schemas: Record<string, Schema> } }>(
+      `/openapi/v3/${path}`,
+    );
+    const root = components.schemas[`${prefix}.${kind}`];
+    const lists = listsOf(components.schemas, root ?? {});
+    expect(lists.length).toBeGreaterThan(1);
+    const wrong: string[] = [];
+    for (const { path: list, keys } of lists) {
+      const fields = keys ?? ANY_KEYS;
+      const element = (value: string) => Object.fromEntries(fields.map((key) => [key, value]));
+      const intent = objectWith(list, [element("ours")]);
+      const live = objectWith(list, [element("theirs"), element("ours")]);
+      const isByKey = findDifference(intent, live) === undefined;
+      if (isByKey !== (keys !== undefined)) wrong.push(`${list}: ${keys?.join() ?? "not by key"}`);
+    }
+    expect(wrong).toEqual([]);
+  });
+
+  test.each(KINDS)("selectors in %s %s.%s have no keys but ours", async (path, prefix, kind) => {
+    const { components } = await ground.api.get<{ components: { schemas: Record<string, Schema> } }>(
+      `/openapi/v3/${path}`,
+    );
+    const selectors = selectorsOf(components.schemas, components.schemas[`${prefix}.${kind}`] ?? {});
+    const hasNone = ["ServiceAccount", "ConfigMap", "Secret"].includes(kind);
+    expect(selectors.length > 0).toBe(!hasNone);
+    const withKeys = (selector: string, ...keys: readonly string[]): object =>
+      objectWith(selector, Object.fromEntries(keys.map((key) => [key, "x"])));
+    const isBlind = (selector: string) =>
+      findDifference(withKeys(selector, "ours"), withKeys(selector, "ours", "theirs")) === undefined;
+    expect(selectors.filter(isBlind)).toEqual([]);
+  });
+
+  test("all that a user can say of pods and Services is applied once", async () => {
+    const place = await ground.place();
+    const operator = await place.operator();
+    await place.apply([RICH]);
+    await place.ready("pikaclusters", "demo");
+    await untilRest(operator);
+  }, 120_000);
+
+  test.each<[string, object, RegExp]>([
+    ["a field that pods do not have", { sidecars: [{ name: "x", image: "y", imag: "z" }] }, /imag/],
+    ["a field of another type", { volumes: [{ name: "x", emptyDir: "none" }] }, /emptyDir|volumes/],
+    ["a name that is taken", { sidecars: [{ name: "manager", image: "y" }] }, /manager/],
+    ["a value that is refused", { tolerations: [{ operator: "Often" }] }, /Often/],
+  ])(
+    "what the API server does not take of a pod is the spec's fault: %s",
+    async (_, podTemplate, words) => {
+      const place = await ground.place();
+      await place.operator();
+      const spec = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
+      await place.apply([{ ...RICH, spec: { ...spec, manager: { replicas: 1, podTemplate } } }]);
+      const refused = await place.until("pikaclusters", "demo", {
+        type: "Stalled",
+        status: "True",
+        reason: "InvalidSpec",
+      });
+      expect(conditionOf(refused, "Stalled")?.message).toMatch(words);
+      await place.apply([{ ...RICH, spec }]);
+      await place.ready("pikaclusters", "demo");
+    },
+    120_000,
+  );
+});

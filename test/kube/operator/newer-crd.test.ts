@@ -1,0 +1,147 @@
+/**
+ * An operator with definitions of a newer one, as after a rollback of the chart: fields and values that it does not know are
+ * told with their place, what runs stays as it is, and all is well again without them.
+ * The definitions are everybody's: this file has a control plane of its own.
+ */
+
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import { ControlPlane } from "../control-plane/control-plane.ts";
+import type { KubeObject } from "../control-plane/kube-api.ts";
+import { hasOwnControlPlane } from "../control-plane/shared-control-plane.ts";
+import {
+  conditionOf,
+  type Manifest,
+  OperatorGround,
+  type OperatorPlace,
+  type RunningOperator,
+} from "../ground/operator-ground.ts";
+
+const API = "pika.io/v1alpha1";
+const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+
+interface Schema {
+  readonly properties?: Record<string, Schema>;
+  enum?: string[];
+  type?: string;
+}
+interface Definition {
+  readonly metadata: { readonly name: string };
+  readonly spec: { readonly versions: readonly { readonly schema: { readonly openAPIV3Schema: Schema } }[] };
+}
+
+const small: readonly Manifest[] = [
+  {
+    apiVersion: API,
+    kind: "PikaCluster",
+    metadata: { name: "demo" },
+    spec: { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } },
+  },
+  {
+    apiVersion: API,
+    kind: "PikaTable",
+    metadata: { name: "default" },
+    spec: { clusterRef: { name: "demo" }, slots: 4 },
+  },
+];
+
+/** The definition with one more field, `spec.later`, and one more routing of clients. */
+function makeNewer(definition: Definition): Definition {
+  const newer = structuredClone(definition);
+  const spec = newer.spec.versions[0]?.schema.openAPIV3Schema.properties?.spec?.properties;
+  if (!spec) throw new Error("the definition has no schema of spec");
+  spec.later = { type: "string" };
+  spec.clientRouting?.enum?.push("Auto");
+  return newer;
+}
+
+describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an operator with newer definitions", () => {
+  const plane = new ControlPlane({ hasControllers: true });
+  let ground: OperatorGround;
+  let place: OperatorPlace;
+  let operator: RunningOperator;
+  beforeAll(async () => {
+    await plane.start();
+    ground = await OperatorGround.open({ kubeconfig: plane.kubeconfig, release: () => undefined });
+    place = await ground.place();
+    operator = await place.operator();
+    await place.apply(small);
+    await place.ready("pikaclusters", "demo");
+    await place.ready("pikatables", "default");
+    for (const definition of customResourceDefinitions() as unknown as Definition[]) {
+      await ground.api.apply(`${CRDS}/${definition.metadata.name}`, makeNewer(definition));
+    }
+  }, 150_000);
+  afterAll(async () => {
+    await ground?.close();
+    await plane.stop();
+  }, 60_000);
+
+  const stalled = { type: "Stalled", status: "True", reason: "InvalidSpec" } as const;
+  const children = async (): Promise<string[]> => {
+    const sets = await place.list<KubeObject & { metadata: { generation: number } }>("apps/v1", "statefulsets");
+    const pods = await place.list("v1", "pods");
+    return [
+      ...sets.map(({ metadata }) => `${metadata.name} ${metadata.generation}`),
+      ...pods.map(({ metadata }) => metadata.uid),
+    ].toSorted();
+  };
+  /** The API server takes a newer definition into use a moment after it was written. */
+  const setLater = async (plural: "pikaclusters" | "pikatables", name: string): Promise<void> => {
+    const isKept = async (): Promise<boolean> => {
+      await place.edit(plural, name, { spec: { later: "soon" } });
+      const { later } = (await place.custom(plural, name)).spec;
+      return later === "soon";
+    };
+    await waitFor(isKept, { timeoutMs: 30_000, what: "the newer definition to be served" });
+  };
+
+  test("works on where nothing of the newer is used", async () => {
+    await place.edit("pikaclusters", "demo", { spec: { nodes: { config: { idleSeconds: 60 } } } });
+    await place.ready("pikaclusters", "demo");
+  }, 100_000);
+
+  test("tells a field of a cluster that it does not know, leaves what runs, and does the rest once it is gone", async () => {
+    const before = await children();
+    await setLater("pikaclusters", "demo");
+    // Watches of before give objects without the field, until the API server ends them.
+    await place.until("pikaclusters", "demo", stalled);
+    await place.edit("pikaclusters", "demo", { spec: { nodes: { replicas: 2 } } });
+    const told = await place.until("pikaclusters", "demo", stalled);
+    expect(conditionOf(told, "Stalled")?.message).toMatch(/^spec: .*"later".*upgrade the operator/);
+    expect(conditionOf(told, "Ready")?.status).toBe("False");
+    await place.edit("pikatables", "default", { spec: { clientRouting: "Redirect" } });
+    await place.ready("pikatables", "default");
+    expect(await children()).toEqual(before);
+    // One that begins now tells, too, when the certificates end that it does not renew.
+    await operator.stop();
+    operator = await place.operator();
+    const gauge = /^pika_operator_certificate_expiry_timestamp_seconds\{.*cluster="demo"\} \d/m;
+    await waitFor(async () => gauge.test(await operator.metrics.text()), { timeoutMs: 30_000, what: "the gauge" });
+    await place.edit("pikaclusters", "demo", { spec: { later: null } });
+    const healed = await place.ready("pikaclusters", "demo");
+    expect(healed.status).toMatchObject({ nodes: { ready: 2 } });
+    expect(conditionOf(healed, "Stalled")).toBeUndefined();
+  }, 150_000);
+
+  test("tells a field and a value of a table that it does not know, and heals", async () => {
+    await setLater("pikatables", "default");
+    const told = await place.until("pikatables", "default", stalled);
+    expect(conditionOf(told, "Stalled")?.message).toMatch(/^spec: .*"later".*upgrade the operator/);
+    const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "new" }, stringData: { k: "p" } };
+    await place.apply([secret]);
+    await place.edit("pikatables", "default", { spec: { passwordSecretRef: { name: "new", key: "k" } } });
+    const hashes = () =>
+      [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0]?.passwordHashes;
+    await waitFor(() => hashes()?.length === 1, { timeoutMs: 30_000, what: "the password" });
+    await place.edit("pikatables", "default", { spec: { later: null } });
+    await place.ready("pikatables", "default");
+    const auto = { clusterRef: { name: "demo" }, slots: 4, clientRouting: "Auto" };
+    await place.apply([{ apiVersion: API, kind: "PikaTable", metadata: { name: "other" }, spec: auto }]);
+    const strange = await place.until("pikatables", "other", stalled);
+    expect(conditionOf(strange, "Stalled")?.message).toMatch(/^spec\.clientRouting: .*upgrade the operator/);
+    await place.edit("pikatables", "other", { spec: { clientRouting: "Forward" } });
+    await place.ready("pikatables", "other");
+  }, 150_000);
+});

@@ -1,0 +1,77 @@
+/**
+ * The operator on a real API server whose quotas and policies refuse pods: an update that cannot be done is known before a
+ * running pod goes, and the status has Kubernetes' words.
+ */
+
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { waitFor } from "../../support/wait-for.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
+
+/** A resource that a quota counts, and that pods need not name. */
+const DISK = "ephemeral-storage";
+const asking = (size: string) => ({ podTemplate: { resources: { requests: { [DISK]: size } } } });
+const one = { replicas: 1 };
+const cluster = (nodes: object): Manifest => ({
+  apiVersion: "pika.io/v1alpha1",
+  kind: "PikaCluster",
+  metadata: { name: "shop" },
+  spec: { nodes: { ...one, ...nodes }, manager: one, etcd: { managed: one } },
+});
+
+describe.runIf(hasControlPlane())("the operator where a quota refuses pods", () => {
+  let ground: OperatorGround;
+  let place: Awaited<ReturnType<OperatorGround["place"]>>;
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+  }, 60_000);
+  afterEach(() => ground.end(), 60_000);
+  afterAll(() => ground?.close());
+
+  const limit = async (size: string): Promise<void> => {
+    const path = place.path("v1", "resourcequotas", "team");
+    const spec = { hard: { [`requests.${DISK}`]: size } };
+    await place.api.apply(path, { apiVersion: "v1", kind: "ResourceQuota", metadata: { name: "team" }, spec });
+    const isCounted = async () => {
+      const { status } = await place.api.get<{ readonly status?: { readonly hard?: object } }>(path);
+      return JSON.stringify(status?.hard) === JSON.stringify(spec.hard);
+    };
+    await waitFor(isCounted, { timeoutMs: 30_000, what: "the quota to count" });
+  };
+  const uidOfNode = async () =>
+    (await place.list("v1", "pods")).find(({ metadata }) => metadata.name === "shop-nodes-0")?.metadata.uid;
+  const refused = { type: "Ready", reason: "PodsRefused" } as const;
+
+  test("keeps a running pod whose successor would be refused, says why, and renews it once there is room", async () => {
+    place = await ground.place();
+    await limit("2Gi");
+    await place.operator();
+    await place.apply([cluster(asking("1Gi"))]);
+    await place.ready("pikaclusters", "shop");
+    const before = await uidOfNode();
+    await place.edit("pikaclusters", "shop", { spec: { nodes: asking("3Gi") } });
+    const told = await place.until("pikaclusters", "shop", { ...refused, status: "False" });
+    expect(conditionOf(told, "Ready")?.message).toMatch(
+      /^shop-nodes-0 is not restarted, .*exceeded quota: team, requested: requests.ephemeral-storage=3Gi/,
+    );
+    expect(await uidOfNode()).toBe(before);
+    // More than is free while the old pod is there, and not when it has gone.
+    await place.edit("pikaclusters", "shop", { spec: { nodes: asking("2Gi") } });
+    await place.ready("pikaclusters", "shop");
+    expect(await uidOfNode()).not.toBe(before);
+  }, 200_000);
+
+  test("says why a new cluster gets no pods, in the words of the quota", async () => {
+    place = await ground.place();
+    await limit("2Gi");
+    await place.operator();
+    await place.apply([cluster(asking("3Gi"))]);
+    const told = await place.until("pikaclusters", "shop", { ...refused, status: "Unknown" });
+    const isInWords = async () => {
+      const now = conditionOf(await place.custom("pikaclusters", "shop"), "Ready")?.message ?? "";
+      return /cannot create its pods: .*exceeded quota: team/.test(now);
+    };
+    await waitFor(isInWords, { timeoutMs: 60_000, what: "the words of the quota" });
+    expect(conditionOf(told, "Stalled")).toBeUndefined();
+  }, 200_000);
+});

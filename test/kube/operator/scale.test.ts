@@ -1,0 +1,326 @@
+/** The operator on a real API server: nodes that come and go, with their volumes or without. */
+
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
+import type { ManagerClient } from "../../../operator/manager/api/client.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import type { KubeObject } from "../control-plane/kube-api.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
+import { ShortLife } from "../ground/short-life.ts";
+
+type Place = Awaited<ReturnType<OperatorGround["place"]>>;
+
+interface StatefulSet extends KubeObject {
+  readonly spec: { readonly replicas: number };
+}
+
+const REST_MS = 120_000;
+/** Managers of 0.1.0 are not told of a held level. */
+const RELEASE = { programVersion: "0.2.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
+
+function cluster(
+  replicas: number,
+  over: { readonly onScaleIn?: string; readonly zones?: readonly string[]; readonly featureLevel?: string } = {},
+): Manifest {
+  const { onScaleIn = "Retain", zones = [], featureLevel = "" } = over;
+  return {
+    apiVersion: "pika.io/v1alpha1",
+    kind: "PikaCluster",
+    metadata: { name: "demo" },
+    spec: {
+      featureLevel,
+      nodes: { replicas, storage: { onScaleIn }, zones: zones.map((name) => ({ name })) },
+      manager: { replicas: 1 },
+      etcd: { managed: { replicas: 1 } },
+    },
+  };
+}
+
+function table(name: string, over: object = {}): Manifest {
+  return {
+    apiVersion: "pika.io/v1alpha1",
+    kind: "PikaTable",
+    metadata: { name },
+    spec: { clusterRef: { name: "demo" }, slots: 8, ...over },
+  };
+}
+
+describe.runIf(hasControlPlane())("nodes come and go", () => {
+  let ground: OperatorGround;
+  let place: Place;
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+  }, 60_000);
+  afterEach(() => ground.end(), 60_000);
+  afterAll(() => ground?.close());
+
+  const open = async (...manifests: readonly Manifest[]): Promise<void> => {
+    place = await ground.place();
+    await place.operator({ release: RELEASE });
+    await place.apply(manifests);
+    await place.ready("pikaclusters", "demo");
+  };
+  const scale = (replicas: number): Promise<void> =>
+    place.edit("pikaclusters", "demo", { spec: { nodes: { replicas } } });
+  const client = async (): Promise<ManagerClient> => {
+    const { data } = await place.api.get<KubeObject & { data: { secret: string } }>(
+      place.path("v1", "secrets", "demo-secret"),
+    );
+    return place.kubelet.connect("demo", Buffer.from(data.secret, "base64").toString());
+  };
+  const nodes = async (): Promise<readonly NodeReply[]> => {
+    const asked = await client();
+    return await asked.nodes().finally(() => asked.close());
+  };
+  const members = async (): Promise<Record<string, string>> =>
+    Object.fromEntries((await nodes()).filter(({ state }) => state !== "retired").map(({ name, id }) => [name, id]));
+  const statesOf = async (name: string) =>
+    (await nodes())
+      .filter((node) => node.name === name)
+      .map(({ state }) => state)
+      .sort();
+  /** The volumes of nodes, by name, with their UIDs. */
+  const volumes = async (): Promise<Record<string, string>> => {
+    const claims = await place.list<KubeObject>("v1", "persistentvolumeclaims");
+    const ours = claims.filter(({ metadata }) => metadata.name.includes("-nodes"));
+    return Object.fromEntries(ours.map(({ metadata }) => [metadata.name, metadata.uid]));
+  };
+  const sizeOf = async () =>
+    (await place.api.get<StatefulSet>(place.path("apps/v1", "statefulsets", "demo-nodes"))).spec.replicas;
+  const podNames = async () => {
+    const pods = await place.list<KubeObject>("v1", "pods");
+    return pods
+      .map(({ metadata }) => metadata.name)
+      .filter((name) => name.includes("-nodes"))
+      .sort();
+  };
+  const scaled = async (count: number) => {
+    await place.ready("pikaclusters", "demo");
+    await waitFor(async () => (await podNames()).length === count, { timeoutMs: REST_MS, what: `${count} pods` });
+  };
+  /** Waits until the members hold so many replicas, in any order. */
+  const holding = (...counts: readonly number[]) => {
+    const held = async () => (await nodes()).filter(({ state }) => state !== "retired").map(({ replicas }) => replicas);
+    return waitFor(async () => (await held()).sort().join() === counts.join(), {
+      timeoutMs: REST_MS,
+      what: `${counts}`,
+    });
+  };
+
+  test("3 → 5 → 3 → 5 with the data, over kept volumes: those that return are new nodes", async () => {
+    await open(cluster(3), table("first"));
+    await place.ready("pikatables", "first");
+    await scale(5);
+    await scaled(5);
+    await holding(3, 3, 3, 3, 4);
+    const before = await members();
+    const kept = await volumes();
+    await scale(3);
+    await scaled(3);
+    await holding(5, 5, 6);
+    expect(Object.keys(await members())).toHaveLength(3);
+    expect(await statesOf("demo-nodes-4")).toEqual(["retired"]);
+    expect(await volumes()).toEqual(kept);
+    await scale(5);
+    await scaled(5);
+    const after = await members();
+    for (const name of ["demo-nodes-0", "demo-nodes-1", "demo-nodes-2"]) expect(after[name]).toBe(before[name]);
+    for (const name of ["demo-nodes-3", "demo-nodes-4"]) expect(after[name]).not.toBe(before[name]);
+    expect(await volumes()).toEqual(kept);
+    await holding(3, 3, 3, 3, 4);
+  }, 600_000);
+
+  test("moves show in the statuses and events; the number raised in their middle cancels the drain", async () => {
+    await open(cluster(3), table("orders"));
+    await place.ready("pikatables", "orders");
+    const before = await members();
+    place.kubelet.holdsCopies = true;
+    await scale(2);
+    const moving = await place.until("pikaclusters", "demo", { type: "Balanced", status: "False", reason: "Moving" });
+    expect(moving.status).toMatchObject({ move: { percent: expect.any(Number) } });
+    expect(conditionOf(moving, "ScalingIn")?.reason).toBe("Draining");
+    await scale(3);
+    await place.ready("pikaclusters", "demo");
+    await holding(5, 5, 6);
+    const placement = { nodes: ["demo-nodes-1", "demo-nodes-2"] };
+    await place.edit("pikatables", "orders", { spec: { leaders: "Together", placement } });
+    await place.until("pikatables", "orders", { type: "Placed", status: "False", reason: "Moving" });
+    place.kubelet.holdsCopies = false;
+    expect(conditionOf(await place.ready("pikatables", "orders"), "Placed")?.status).toBe("True");
+    const held = (await nodes()).map(({ replicas, leads }) => `${leads} of ${replicas}`);
+    expect(held.sort()).toEqual(["0 of 0", "0 of 8", "8 of 8"]);
+    const isTold = async () =>
+      (await place.list<KubeObject & { reason: string }>("v1", "events")).some(({ reason }) => reason === "MovesEnded");
+    await waitFor(isTold, { timeoutMs: REST_MS, what: "the end to be told" });
+    expect(await members()).toEqual(before);
+  }, 600_000);
+
+  test("at level 1 what blocks is named by table; a table made meanwhile stays off; the number raised again cancels", async () => {
+    await open(cluster(3, { featureLevel: "1" }), table("orders", { replicas: 2 }));
+    await place.ready("pikatables", "orders");
+    await scale(2);
+    const blocked = await place.until("pikaclusters", "demo", {
+      type: "ScalingIn",
+      status: "True",
+      reason: "DrainBlocked",
+    });
+    const { message } = conditionOf(blocked, "ScalingIn") ?? { message: "" };
+    expect(message).toContain("demo-nodes-2 cannot go: it holds");
+    expect(message).toContain("(orders: ");
+    expect(message).toContain("set spec.nodes.replicas to 3 again");
+    expect(await statesOf("demo-nodes-2")).toEqual(["draining"]);
+    await place.apply([table("later", { replicas: 2 })]);
+    await place.ready("pikatables", "later");
+    const asked = await client();
+    const holder = await asked.node("demo-nodes-2").finally(() => asked.close());
+    expect(holder.tables?.map(({ table: name }) => name)).toEqual(["orders"]);
+    expect(await sizeOf()).toBe(3);
+    await scale(3);
+    await place.ready("pikaclusters", "demo");
+    expect(await statesOf("demo-nodes-2")).toEqual(["active"]);
+  }, 600_000);
+
+  test("a table with more replicas than nodes would stay blocks the drain, until it wants fewer", async () => {
+    await open(cluster(2), table("wide", { replicas: 2 }));
+    await place.ready("pikatables", "wide");
+    await scale(1);
+    const blocked = await place.until("pikaclusters", "demo", {
+      type: "Balanced",
+      status: "False",
+      reason: "InsufficientCapacity",
+    });
+    expect(conditionOf(blocked, "ScalingIn")?.message).toMatch(
+      /^demo-nodes-1 cannot go: table wide: .*lower its replicas/,
+    );
+    expect(conditionOf(blocked, "ScalingIn")?.reason).toBe("DrainBlocked");
+    await place.edit("pikatables", "wide", { spec: { replicas: 1 } });
+    await scaled(1);
+    await waitFor(async () => (await statesOf("demo-nodes-1"))[0] === "retired");
+  }, 600_000);
+
+  test("a hand on a StatefulSet, and suspension, retire no node and delete no volume, with Delete too", async () => {
+    await open(cluster(3, { onScaleIn: "Delete" }), table("orders"));
+    await place.ready("pikatables", "orders");
+    const [before, kept] = [await members(), await volumes()];
+    await place.api.patch(place.path("apps/v1", "statefulsets", "demo-nodes"), { spec: { replicas: 1 } });
+    await waitFor(async () => (await sizeOf()) === 3);
+    await scaled(3);
+    await place.api.delete(place.path("apps/v1", "statefulsets", "demo-nodes"));
+    await waitFor(async () => (await podNames()).length < 3, { timeoutMs: REST_MS });
+    await scaled(3);
+    await place.edit("pikaclusters", "demo", { spec: { suspend: true } });
+    await place.until("pikaclusters", "demo", { type: "Ready", status: "True", reason: "Suspended" });
+    expect(await volumes()).toEqual(kept);
+    await place.edit("pikaclusters", "demo", { spec: { suspend: false } });
+    await place.until("pikaclusters", "demo", { type: "Ready", status: "True", reason: "Ready" });
+    expect(await members()).toEqual(before);
+    expect(await volumes()).toEqual(kept);
+  }, 600_000);
+
+  test("with Delete the volume of the node that went is deleted, and no other", async () => {
+    await open(cluster(2), table("orders", { replicas: 2 }));
+    await place.ready("pikatables", "orders");
+    await scale(4);
+    await scaled(4);
+    // One that went under Retain is not made up for later.
+    await scale(3);
+    await scaled(3);
+    await waitFor(async () => (await statesOf("demo-nodes-3"))[0] === "retired");
+    const all = await volumes();
+    await place.edit("pikaclusters", "demo", { spec: { nodes: { replicas: 2, storage: { onScaleIn: "Delete" } } } });
+    await scaled(2);
+    const { "data-demo-nodes-2": _, ...rest } = all;
+    await waitFor(async () => Object.keys(await volumes()).length === 3, {
+      timeoutMs: REST_MS,
+      what: "one volume to go",
+    });
+    expect(await volumes()).toEqual(rest);
+    await scale(3);
+    await scaled(3);
+    const again = await volumes();
+    expect(again["data-demo-nodes-2"]).not.toBe(all["data-demo-nodes-2"]);
+  }, 600_000);
+
+  test("a node whose volume is lost is new and a follower; what it alone held is told as lost", async () => {
+    await open(cluster(3), table("two", { replicas: 2 }));
+    await place.ready("pikatables", "two");
+    place.kubelet.handsOver = false;
+    const before = await members();
+    place.kubelet.loseVolume("demo-nodes-1");
+    await place.api.delete(place.path("v1", "pods", "demo-nodes-1"));
+    await waitFor(async () => (await members())["demo-nodes-1"] !== before["demo-nodes-1"], { timeoutMs: REST_MS });
+    await place.ready("pikaclusters", "demo");
+    const [renewed] = (await nodes()).filter(
+      ({ id, state }) => state === "active" && !Object.values(before).includes(id),
+    );
+    expect(renewed).toMatchObject({ name: "demo-nodes-1", leads: 0 });
+    expect(renewed?.replicas).toBeGreaterThan(0);
+    await place.apply([table("one", { replicas: 1 })]);
+    await place.ready("pikatables", "one");
+    place.kubelet.loseVolume("demo-nodes-1");
+    await place.api.delete(place.path("v1", "pods", "demo-nodes-1"));
+    const lost = await place.until("pikaclusters", "demo", { type: "DataAtRisk", status: "True", reason: "SlotsLost" });
+    expect(conditionOf(lost, "DataAtRisk")?.message).toMatch(/^table \S+: [1-8] of \d+ slots/);
+  }, 600_000);
+
+  test("in zones the highest of the zone with the most goes, and a zone is exchanged for another", async () => {
+    await open(cluster(2, { zones: ["a", "b"] }), table("orders", { replicas: 2 }));
+    await place.ready("pikatables", "orders");
+    await scale(3);
+    await scaled(3);
+    const grown = await podNames();
+    await scale(2);
+    await scaled(2);
+    const left = await podNames();
+    expect(left.every((name) => name.endsWith("-0"))).toBe(true);
+    expect(grown).toEqual(expect.arrayContaining(left));
+    await place.edit("pikaclusters", "demo", { spec: { nodes: { zones: [{ name: "a" }, { name: "c" }] } } });
+    await scaled(2);
+    const held = (await nodes())
+      .filter(({ state }) => state !== "retired")
+      .map(({ zone, replicas }) => [zone, replicas]);
+    expect(Object.fromEntries(held)).toEqual({ a: 8, c: 8 });
+  }, 600_000);
+
+  test("a zone that is added at the same number of nodes takes one over, with its data", async () => {
+    await open(cluster(2, { zones: ["a"] }), table("orders", { replicas: 2 }));
+    await place.ready("pikatables", "orders");
+    await place.edit("pikaclusters", "demo", { spec: { nodes: { zones: [{ name: "a" }, { name: "b" }] } } });
+    await scaled(2);
+    const held = (await nodes()).filter(({ state }) => state !== "retired");
+    expect(held.map(({ zone, replicas }) => `${zone}: ${replicas}`).sort()).toEqual(["a: 8", "b: 8"]);
+  }, 600_000);
+
+  test("operators that die at each write, one after another, end where one that lives does", async () => {
+    place = await ground.place();
+    const first = await place.operator();
+    await place.apply([cluster(1, { onScaleIn: "Delete" }), table("orders", { replicas: 1 })]);
+    await place.ready("pikaclusters", "demo");
+    await place.ready("pikatables", "orders");
+    await scale(2);
+    await scaled(2);
+    await holding(4, 4);
+    const kept = await volumes();
+    await first.stop();
+    await scale(1);
+    const isDone = async () => {
+      const live = await place.custom("pikaclusters", "demo");
+      const isPresent = live.status?.observedGeneration === live.metadata.generation;
+      const isReady = isPresent && conditionOf(live, "Ready")?.status === "True";
+      return isReady && (await podNames()).length === 1 && Object.keys(await volumes()).length === 1;
+    };
+    let lives = 0;
+    for (; lives < 60 && !(await isDone()); lives++) {
+      const life = new ShortLife(lives % 3 === 2);
+      const running = await place.operator(life);
+      await waitFor(async () => life.isOver || (await isDone()), { timeoutMs: 60_000, what: "a write" });
+      await running.stop();
+    }
+    expect(await isDone()).toBe(true);
+    expect(lives).toBeGreaterThan(5);
+    expect(await statesOf("demo-nodes-1")).toEqual(["retired"]);
+    const { "data-demo-nodes-0": first0 } = kept;
+    expect(await volumes()).toEqual({ "data-demo-nodes-0": first0 });
+  }, 600_000);
+});

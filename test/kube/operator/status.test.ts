@@ -1,0 +1,268 @@
+/**
+ * The operator on a real API server: what it takes over in running nodes, what its statuses and events say, and that
+ * none of it is written at rest or under clients' load.
+ */
+
+import { createHash } from "node:crypto";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { NodeLoad, StatusReply } from "../../../node/meta/api/manager-api.ts";
+import type { Topology } from "../../../node/meta/topology/topology.ts";
+import type { ManagerPort } from "../../../operator/controllers/manager-port.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import type { KubeObject } from "../control-plane/kube-api.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import {
+  conditionOf,
+  type Manifest,
+  OperatorGround,
+  type RunningOperator,
+  readSpreadQuickstart,
+} from "../ground/operator-ground.ts";
+
+type Place = Awaited<ReturnType<OperatorGround["place"]>>;
+
+interface KubeEvent extends KubeObject {
+  readonly regarding: { readonly kind: string; readonly name: string };
+  readonly reason: string;
+  readonly note: string;
+}
+
+const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
+const base64 = (text: string) => Buffer.from(text).toString("base64");
+
+describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
+  let ground: OperatorGround;
+  let place: Place;
+  let operator: RunningOperator;
+  let areManagersAway = false;
+  /** Another manager was elected, and no node said how it is since then. */
+  let isSettling = false;
+  let vainLooks = 0;
+  const unknown = (reply: StatusReply): StatusReply => ({
+    ...reply,
+    nodes: { ...reply.nodes, alive: 0, ready: 0 },
+    tables: { ...reply.tables, ready: 0 },
+    slots: { ...reply.slots, withLeader: 0, underReplicated: reply.slots.total },
+    isReady: false,
+    isSettling: true,
+  });
+  const wrapManager = (port: ManagerPort): ManagerPort =>
+    new Proxy(port, {
+      get: (target, name) => {
+        const value: unknown = Reflect.get(target, name, target);
+        if (typeof value !== "function") return value;
+        const call = value.bind(target) as (...input: unknown[]) => unknown;
+        if (isSettling && name === "status") {
+          vainLooks++;
+          return async () => unknown(await target.status());
+        }
+        if (!areManagersAway || name === "close") return call;
+        if (name === "status") vainLooks++;
+        return () => Promise.reject(new OperatingError("ManagerUnavailable", "no manager answered (in this test)"));
+      },
+    });
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+  }, 60_000);
+  beforeEach(async () => {
+    place = await ground.place({ isPatient: true });
+    areManagersAway = false;
+    isSettling = false;
+    operator = await place.operator({ wrapManager });
+    await place.apply(readSpreadQuickstart());
+    for (const table of ["default", "orders"]) await place.ready("pikatables", table);
+    await place.ready("pikaclusters", "demo");
+  }, 120_000);
+  afterEach(() => ground.end(), 60_000);
+  afterAll(() => ground?.close());
+
+  const topologies = (): readonly Topology[] =>
+    [...place.kubelet.topologies().values()].filter((topology) => topology !== undefined);
+  const edit = (spec: object): Promise<void> => place.edit("pikaclusters", "demo", { spec });
+  /** What a renewal or a rollout would change. */
+  const workloads = async (): Promise<string[]> => {
+    const sets = await place.list<KubeObject & { readonly metadata: { readonly generation: number } }>(
+      "apps/v1",
+      "statefulsets",
+    );
+    const pods = await place.list("v1", "pods");
+    return [
+      ...sets.map(({ metadata }) => `${metadata.name} ${metadata.generation}`),
+      ...pods.map(({ metadata }) => `${metadata.name} ${metadata.uid}`),
+    ].sort();
+  };
+  const looksAgain = async (count: number): Promise<void> => {
+    const before = operator.looks();
+    await waitFor(() => operator.looks() >= before + count, { timeoutMs: 60_000, what: `${count} more looks` });
+  };
+  /** Without events, which are sent behind the rest. */
+  const writes = () => operator.writes().filter((write) => !write.includes("/events"));
+
+  test("takes a live option over on all nodes without touching a pod, also where the operator dies at once", async () => {
+    const before = await workloads();
+    await edit({ nodes: { config: { maxClients: 500, fsync: "always" } } });
+    const applied = await place.ready("pikaclusters", "demo");
+    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(
+      Array(3).fill({ fsync: "always", maxClients: "500" }),
+    );
+    expect(conditionOf(applied, "Updating")).toBeUndefined();
+    expect(applied.status).toMatchObject({ nodes: { updated: 3 } });
+    await operator.stop();
+    await edit({ nodes: { config: { maxClients: null, fsync: "no" } } });
+    operator = await place.operator();
+    await place.ready("pikaclusters", "demo");
+    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(3).fill({ fsync: "no" }));
+    expect(await workloads()).toEqual(before);
+  }, 200_000);
+
+  test("gives a node that comes later the options, and refuses a wrong one with what is allowed", async () => {
+    await edit({ nodes: { replicas: 4, config: { idleSeconds: 60 } } });
+    await place.ready("pikaclusters", "demo");
+    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(4).fill({ idleSeconds: "60" }));
+    await edit({ nodes: { config: { idleSeconds: -1 } } });
+    const refused = await place.until("pikaclusters", "demo", {
+      type: "Stalled",
+      status: "True",
+      reason: "InvalidSpec",
+    });
+    expect(conditionOf(refused, "Stalled")?.message).toContain(
+      "spec.nodes.config.idleSeconds is -1; allowed is a whole number from 0",
+    );
+    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(4).fill({ idleSeconds: "60" }));
+    await edit({ nodes: { config: { idleSeconds: null } } });
+    await place.ready("pikaclusters", "demo");
+    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(4).fill({}));
+  }, 200_000);
+
+  test("rotates the passwords of administrator and table on running nodes", async () => {
+    const before = await workloads();
+    const hashes = () =>
+      topologies().map(({ adminPasswordHashes, tables }) => [
+        ...adminPasswordHashes,
+        ...[...tables.values()].flatMap(({ passwordHashes }) => passwordHashes),
+      ]);
+    await place.api.patch(place.path("v1", "secrets", "demo-admin"), { data: { password: base64("new admin") } });
+    await place.api.patch(place.path("v1", "secrets", "orders-password"), { data: { password: base64("new orders") } });
+    const expected = Array(3).fill([sha256("new admin"), sha256("new orders")]);
+    const isTaken = () => JSON.stringify(hashes()) === JSON.stringify(expected);
+    await waitFor(isTaken, { what: "nodes to take the new passwords" }).catch((error: Error) => {
+      throw new Error(`${error.message} (${expected[0]}): they have ${JSON.stringify(hashes())}`);
+    });
+    const applied = await place.until("pikaclusters", "demo", { type: "CredentialsApplied", status: "True" });
+    expect(conditionOf(applied, "CredentialsApplied")).toMatchObject({ reason: "Applied" });
+    await place.ready("pikatables", "orders");
+    expect(await workloads()).toEqual(before);
+  }, 120_000);
+
+  test("tells what is stored, rounded, and writes nothing at rest and while clients write little", async () => {
+    let round = 0;
+    let [keys, tableBytes, diskBytes] = [100_000, 50_000_000, 1];
+    const load = (topology: Topology | undefined): Partial<NodeLoad> => {
+      round++;
+      const ids = [...(topology?.tables.keys() ?? [])];
+      return {
+        opsPerSecond: 1000 * round,
+        connectedClients: round,
+        diskBytes,
+        tables: ids.map((id) => [id, keys + (round % 1000), tableBytes + round]),
+      };
+    };
+    const usages = async () => {
+      const cluster = await place.custom("pikaclusters", "demo");
+      const table = await place.custom("pikatables", "orders");
+      return { ...cluster.status, ...table.status } as Readonly<Record<string, unknown>>;
+    };
+    expect(await usages()).toMatchObject({ storageBytes: 3, keys: 0, bytes: 0, usageTime: expect.any(String) });
+    place.kubelet.load = load;
+    const isTold = async (name: string) => Number((await place.custom("pikatables", name)).status?.keys) > 0;
+    await waitFor(async () => (await isTold("default")) && (await isTold("orders")), {
+      what: "the first data to be told",
+    });
+    const told = await usages();
+    const before = writes().length;
+    const versions = async () => {
+      const objects = [
+        await place.custom("pikaclusters", "demo"),
+        ...(await Promise.all(["default", "orders"].map((name) => place.custom("pikatables", name)))),
+      ];
+      return objects.map(({ metadata }) => metadata.resourceVersion);
+    };
+    const known = await versions();
+    await looksAgain(3);
+    expect(round).toBeGreaterThan(20);
+    expect(writes().slice(before)).toEqual([]);
+    expect(await versions()).toEqual(known);
+    expect(await usages()).toEqual(told);
+    [keys, tableBytes, diskBytes] = [300_000, 400_000_000, 1e9];
+    await waitFor(async () => (await usages()).keys === 900_000, { timeoutMs: 60_000, what: "the new number of keys" });
+    await waitFor(async () => (await usages()).storageSize === "2.8GiB", {
+      timeoutMs: 60_000,
+      what: "the new disk use",
+    });
+    expect(await usages()).toMatchObject({ bytes: 1_200_000_000, size: "1.1GiB" });
+  }, 120_000);
+
+  test("tells of managers that do not answer once that lasts, and writes nothing for some seconds of it", async () => {
+    await looksAgain(2);
+    const written = writes();
+    areManagersAway = true;
+    await waitFor(() => vainLooks >= 3, { timeoutMs: 60_000, what: "looks in vain" });
+    areManagersAway = false;
+    await looksAgain(2);
+    expect(writes()).toEqual(written);
+    areManagersAway = true;
+    const lost = { type: "Ready", status: "False", reason: "ManagerUnavailable" } as const;
+    await place.until("pikaclusters", "demo", lost);
+    await place.until("pikatables", "orders", lost);
+    areManagersAway = false;
+    await place.ready("pikaclusters", "demo");
+    await place.ready("pikatables", "orders");
+    areManagersAway = true;
+    await edit({ nodes: { config: { idleSeconds: 60 } } });
+    const edited = await place.until("pikaclusters", "demo", lost);
+    expect(edited.status?.observedGeneration).toBe(edited.metadata.generation);
+  }, 200_000);
+
+  test("writes nothing from a manager that was just elected and did not hear the nodes", async () => {
+    await looksAgain(2);
+    const bad = async () => {
+      const events = await place.list<KubeEvent>("events.k8s.io/v1", "events");
+      return events.filter(({ reason }) => /Unavailable|WithoutLeader|Behind|WaitingForNodes|Risk/.test(reason)).length;
+    };
+    const [written, toldBad, before] = [writes(), await bad(), vainLooks];
+    isSettling = true;
+    await waitFor(() => vainLooks >= before + 5, { timeoutMs: 60_000, what: "looks in vain" });
+    isSettling = false;
+    await looksAgain(2);
+    expect(writes()).toEqual(written);
+    expect(await bad()).toBe(toldBad);
+  }, 120_000);
+
+  test("looks once at the managers for all tables, and tells events that a person reads", async () => {
+    const tables = Array.from({ length: 20 }, (_, i): Manifest => {
+      const spec = { clusterRef: { name: "demo" }, slots: 1, replicas: 1 };
+      return { apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name: `t${i}` }, spec };
+    });
+    await place.apply(tables);
+    for (const { metadata } of tables) await place.ready("pikatables", metadata.name);
+    await place.ready("pikaclusters", "demo");
+    const reconciles = async () => {
+      const lines = (await operator.metrics.text()).split("\n");
+      const counts = lines.filter((line) => /^controller_runtime_reconcile_total\{.*pikatable/.test(line));
+      return counts.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
+    };
+    await looksAgain(2);
+    const [looks, tablesSeen] = [operator.looks(), await reconciles()];
+    await looksAgain(3);
+    // The tables of the last look are still being looked at.
+    const isShared = async () => (await reconciles()) - tablesSeen > 10 * (operator.looks() - looks);
+    await waitFor(isShared, { timeoutMs: 60_000, what: "a look to serve more than ten tables" });
+    const events = await place.list<KubeEvent>("events.k8s.io/v1", "events");
+    const told = (kind: string, name: string) =>
+      events.filter(({ regarding }) => regarding.kind === kind && regarding.name === name).map(({ reason }) => reason);
+    expect(told("PikaCluster", "demo")).toEqual(expect.arrayContaining(["Created", "Ready"]));
+    expect(told("PikaTable", "orders")).toContain("Ready");
+    expect(told("PikaTable", "t7").filter((reason) => reason === "Ready")).toHaveLength(1);
+  }, 200_000);
+});

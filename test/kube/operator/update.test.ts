@@ -1,0 +1,197 @@
+/**
+ * The operator on a real API server: what renews the pods of a running cluster and what does not. Small clusters; the
+ * larger ones are in change.test.ts.
+ */
+
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { waitFor } from "../../support/wait-for.ts";
+import type { KubeObject } from "../control-plane/kube-api.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { conditionOf, type Manifest, OperatorGround, type RunningOperator } from "../ground/operator-ground.ts";
+
+const API = "pika.io/v1alpha1";
+const NEXT = { programVersion: "0.4.0", image: "mirror/pika@sha256:22", etcdImage: "mirror/etcd:next" };
+
+interface Pod extends KubeObject {
+  readonly spec: { readonly containers: readonly { readonly image: string }[] };
+}
+
+/** A cluster with one of each but nodes, and a table. */
+function shop(nodes: object, table: object): Manifest[] {
+  const spec = { nodes, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
+  return [
+    { apiVersion: API, kind: "PikaCluster", metadata: { name: "shop" }, spec },
+    {
+      apiVersion: API,
+      kind: "PikaTable",
+      metadata: { name: "orders" },
+      spec: { clusterRef: { name: "shop" }, slots: 4, ...table },
+    },
+  ];
+}
+
+describe.runIf(hasControlPlane())("the operator renews", () => {
+  let ground: OperatorGround;
+  let place: Awaited<ReturnType<OperatorGround["place"]>>;
+  let operator: RunningOperator;
+  let editCount = 0;
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+  }, 60_000);
+  beforeEach(async () => {
+    place = await ground.place();
+    operator = await place.operator();
+  });
+  afterEach(() => ground.end(), 60_000);
+  afterAll(() => ground?.close());
+
+  const begin = async (nodes: object, table: object): Promise<void> => {
+    await place.apply(shop(nodes, table));
+    await place.ready("pikaclusters", "shop");
+    await place.ready("pikatables", "orders");
+  };
+  const edit = (spec: object): Promise<void> => place.edit("pikaclusters", "shop", { spec });
+  const podsOf = async (role: string): Promise<readonly Pod[]> => {
+    const pods = await place.list<Pod>("v1", "pods");
+    return pods.filter(({ metadata }) => metadata.labels?.["app.kubernetes.io/component"] === role);
+  };
+  const uidsOf = async (): Promise<Readonly<Record<string, string>>> =>
+    Object.fromEntries((await place.list<Pod>("v1", "pods")).map(({ metadata: { name, uid } }) => [name, uid]));
+  const imagesOf = async (role: string): Promise<string[]> => [
+    ...new Set((await podsOf(role)).map(({ spec }) => spec.containers[0]?.image ?? "")),
+  ];
+  /** Has the operator look again, twice: it opens a StatefulSet in one look and takes a pod in the next. */
+  const looked = async (): Promise<void> => {
+    for (let i = 0; i < 2; i++) {
+      await edit({ progressDeadlineSeconds: 1000 + ++editCount });
+      const isSeen = async () => {
+        const { metadata, status } = await place.custom("pikaclusters", "shop");
+        return status?.observedGeneration === metadata.generation;
+      };
+      await waitFor(isSeen, { timeoutMs: 30_000, what: "the edit to be seen" });
+    }
+  };
+
+  test("nothing when a newer one takes over, whatever its images; all of a cluster that is set to a version it knows", async () => {
+    await begin({ replicas: 2 }, {});
+    const before = await uidsOf();
+    const { status } = await place.custom("pikaclusters", "shop");
+    const images = { pika: "localhost/pika:test", etcd: "localhost/etcd:test" };
+    expect(status).toMatchObject({ version: "0.1.0", images });
+    await edit({ version: "0.4.0" });
+    const tooNew = { type: "Stalled", status: "True", reason: "UnsupportedVersion" };
+    const refused = await place.until("pikaclusters", "shop", tooNew);
+    expect(conditionOf(refused, "Stalled")?.message).toContain("spec.version: 0.4.0 is newer than this operator");
+    expect(refused.status).toMatchObject({ version: "0.1.0", images });
+    await edit({ version: "" });
+    await place.ready("pikaclusters", "shop");
+
+    await operator.stop();
+    operator = await place.operator({ release: NEXT });
+    await looked();
+    const kept = await place.ready("pikaclusters", "shop");
+    expect(kept.status).toMatchObject({ version: "0.1.0", images });
+    // One that is refused for something else is not gone to either, and taken back it leaves nothing behind.
+    await edit({ version: "0.4.0", featureLevel: "9" });
+    await place.until("pikaclusters", "shop", { type: "Stalled", status: "True", reason: "NotSupported" });
+    await edit({ version: "", featureLevel: "" });
+    await place.ready("pikaclusters", "shop");
+    expect(await uidsOf()).toEqual(before);
+
+    await edit({ version: "0.4.0" });
+    const renewed = await place.ready("pikaclusters", "shop");
+    expect(renewed.status).toMatchObject({
+      version: "0.4.0",
+      images: { pika: NEXT.image, etcd: NEXT.etcdImage },
+      nodes: { updated: 2 },
+    });
+    expect([await imagesOf("node"), await imagesOf("manager")]).toEqual([[NEXT.image], [NEXT.image]]);
+    expect(await imagesOf("etcd")).toEqual([NEXT.etcdImage]);
+    const after = await uidsOf();
+    expect(Object.keys(after)).toEqual(Object.keys(before));
+    for (const [name, uid] of Object.entries(after)) expect(uid, name).not.toBe(before[name]);
+  }, 200_000);
+
+  test("no pod while that is paused, and none whose slots no other replica keeps up unless that is allowed", async () => {
+    await begin({ replicas: 1 }, { replicas: 1 });
+    const before = await uidsOf();
+    await edit({ update: { paused: true, allowInterruption: false }, nodes: { config: { cacheBytes: "65Mi" } } });
+    const paused = await place.until("pikaclusters", "shop", { type: "Updating", status: "True", reason: "Paused" });
+    expect(conditionOf(paused, "Updating")?.message).toContain("spec.update.paused is true");
+    await looked();
+    expect(await uidsOf()).toEqual(before);
+
+    await edit({ update: { paused: false } });
+    const unsafe = await place.until("pikaclusters", "shop", {
+      type: "Reconciling",
+      status: "True",
+      reason: "RestartUnsafe",
+    });
+    expect(conditionOf(unsafe, "Reconciling")?.message).toMatch(/^shop-nodes-0: 4 slots would refuse writes \(orders /);
+    await looked();
+    expect(await uidsOf()).toEqual(before);
+    // Made again by others meanwhile, as where its Kubernetes node is drained, it keeps the old revision.
+    const node = async () => (await podsOf("node"))[0]?.metadata;
+    const hashOf = (pod: KubeObject["metadata"] | undefined) => pod?.annotations?.["pika.io/input-hash"];
+    const old = await node();
+    await place.api.delete(place.path("v1", "pods", "shop-nodes-0"));
+    await waitFor(async () => ![undefined, old?.uid].includes((await node())?.uid), { what: "the pod made again" });
+    const again = await node();
+    // From here on it may be renewed: there are no Kubernetes nodes here, and what the scheduler calls unschedulable cannot run.
+    expect(hashOf(again)).toBe(hashOf(old));
+
+    await edit({ update: { allowInterruption: true } });
+    await place.ready("pikaclusters", "shop");
+    const after = await uidsOf();
+    expect(after).toEqual({ ...before, "shop-nodes-0": after["shop-nodes-0"] });
+    expect([before["shop-nodes-0"], again?.uid]).not.toContain(after["shop-nodes-0"]);
+    expect(hashOf(await node())).not.toBe(hashOf(old));
+  }, 200_000);
+
+  test("all pods of a StatefulSet, once, where somebody asks for it by kubectl rollout restart", async () => {
+    await begin({ replicas: 2 }, {});
+    const before = await uidsOf();
+    // What kubectl does.
+    const annotations = { "kubectl.kubernetes.io/restartedAt": new Date().toISOString() };
+    const body = { spec: { template: { metadata: { annotations } } } };
+    await place.api.patch(place.path("apps/v1", "statefulsets", "shop-nodes"), body);
+    const isRenewed = async () => {
+      const now = await uidsOf();
+      const { status } = await place.custom("pikaclusters", "shop");
+      const nodes = ["shop-nodes-0", "shop-nodes-1"];
+      return nodes.every((name) => now[name] !== undefined && now[name] !== before[name]) && status?.nodes;
+    };
+    await waitFor(isRenewed, { timeoutMs: 60_000, what: "both nodes to be renewed" });
+    await place.until("pikaclusters", "shop", { type: "Ready", status: "True" });
+    const after = await uidsOf();
+    await looked();
+    expect(await uidsOf()).toEqual(after);
+    expect(after).toMatchObject({ "shop-etcd-0": before["shop-etcd-0"], "shop-manager-0": before["shop-manager-0"] });
+  }, 200_000);
+
+  test("one pod at a time over the StatefulSets of all zones", async () => {
+    await begin({ replicas: 3, zones: [{ name: "a" }, { name: "b" }] }, { replicas: 2 });
+    const names = (await podsOf("node")).map(({ metadata }) => metadata.name);
+    const before = await uidsOf();
+    for (const name of names) place.kubelet.hold(name);
+    await edit({ nodes: { config: { cacheBytes: "65Mi" } } });
+    const renewed = async (): Promise<string[]> => {
+      const now = await uidsOf();
+      return names.filter((name) => now[name] !== undefined && now[name] !== before[name]);
+    };
+    const order: string[] = [];
+    while (order.length < names.length) {
+      await waitFor(async () => (await renewed()).length > order.length, { timeoutMs: 30_000, what: "the next pod" });
+      // It does not get ready: nobody else goes, of its zone or another.
+      await looked();
+      const now = await renewed();
+      expect(now).toHaveLength(order.length + 1);
+      const [name = ""] = now.filter((one) => !order.includes(one));
+      order.push(name);
+      place.kubelet.release(name);
+    }
+    await place.ready("pikaclusters", "shop");
+    expect(order.toSorted()).toEqual(names.toSorted());
+    expect(new Set(names.map((name) => name.replace(/-\d+$/, ""))).size).toBe(2);
+  }, 200_000);
+});

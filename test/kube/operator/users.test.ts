@@ -1,0 +1,334 @@
+/** The operator on a real API server, with the chart's rights: users, their Secrets, quotas, and cert-manager's Certificates. */
+
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { sha256 } from "../../../node/base/auth/mac.ts";
+import { textsOf } from "../../../operator/controllers/tls/certificate-reader.ts";
+import { TestAuthority } from "../../support/network/certificates.ts";
+import { base64 } from "../../support/operator/cluster-observations.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { OperatorAccount } from "../ground/operator-account.ts";
+import {
+  type Custom,
+  conditionOf,
+  OperatorGround,
+  type OperatorPlace,
+  readExample,
+} from "../ground/operator-ground.ts";
+import { untilRest } from "../ground/rest.ts";
+
+const RELEASE = { programVersion: "0.4.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
+const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
+const CERTIFICATE_CRD = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/certificates.cert-manager.io";
+
+/** Enough of cert-manager's definition to store a Certificate and its status. */
+const CERTIFICATE_DEFINITION = {
+  apiVersion: "apiextensions.k8s.io/v1",
+  kind: "CustomResourceDefinition",
+  metadata: { name: "certificates.cert-manager.io" },
+  spec: {
+    group: "cert-manager.io",
+    scope: "Namespaced",
+    names: { kind: "Certificate", plural: "certificates" },
+    versions: [
+      {
+        ...{ name: "v1", served: true, storage: true, subresources: { status: {} } },
+        schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } },
+      },
+    ],
+  },
+};
+
+function secret(name: string, texts: Readonly<Record<string, string>>) {
+  const data = Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, base64(text)]));
+  return { apiVersion: "v1", kind: "Secret", metadata: { name }, data };
+}
+
+const ours = (kind: string, name: string, spec: object) => ({
+  apiVersion: "pika.io/v1alpha1",
+  kind,
+  metadata: { name },
+  spec,
+});
+const user = (name: string, rules = "+@read ~*") => ({
+  name,
+  rules,
+  passwordSecretRef: { name, key: "k" },
+  connectionSecret: `${name}-app`,
+});
+
+async function readSecret(place: OperatorPlace, name: string) {
+  const found = (await place.list("v1", "secrets")).find(({ metadata }) => metadata.name === name);
+  return found && textsOf(found as never);
+}
+
+/** Polls until `read` gives the value. */
+function becomes(read: () => unknown, value: unknown): Promise<void> {
+  return expect.poll(read, { timeout: 60_000, interval: 100 }).toEqual(value);
+}
+
+describe.runIf(hasControlPlane())("users and certificates", () => {
+  let ground: OperatorGround;
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+  }, 60_000);
+  afterEach(() => ground.end(), 60_000);
+  afterAll(() => ground?.close());
+
+  test("users reach the nodes and get Secrets, and a refused field delays no revocation", async () => {
+    const place = await ground.place();
+    const { credentials } = await OperatorAccount.create(place);
+    const operator = await place.operator({ release: RELEASE, credentials });
+    const topology = () => place.kubelet.topologies().get("demo-nodes-0");
+    const table = () => [...(topology()?.tables.values() ?? [])].find(({ name }) => name === "orders");
+    const hashes = () => Object.fromEntries(table()?.users?.map((each) => [each.name, each.passwordHashes]) ?? []);
+    const login = async (name: string) => (await readSecret(place, name))?.uri?.replace(/@.*/, "");
+    const spec = {
+      clusterRef: { name: "demo" },
+      slots: 1,
+      passwordSecretRef: { name: "orders", key: "k" },
+      connectionSecret: "app",
+    };
+    await place.apply([
+      ...[secret("orders", { k: "t" }), secret("ann", { k: "a" }), secret("bob", { k: "b" })],
+      ours("PikaCluster", "demo", SMALL),
+      ours("PikaTable", "orders", {
+        ...spec,
+        users: [user("ann"), user("bob")],
+        quota: { maxBytes: "1G" },
+        clientRouting: "Standalone",
+      }),
+    ]);
+    const { status } = await place.ready("pikatables", "orders");
+    expect(status).toMatchObject({
+      binding: { name: "app" },
+      userBindings: [{ name: "ann-app" }, { name: "bob-app" }],
+    });
+    expect(table()).toMatchObject({ quota: { maxBytes: 1e9 }, clientRouting: "Standalone" });
+    expect([hashes(), await login("bob-app")]).toEqual([
+      { ann: [sha256("a")], bob: [sha256("b")] },
+      "redis://orders_bob:b",
+    ]);
+
+    await place.apply([
+      secret("ann", { k: "a2", "k-previous": "a" }),
+      secret("orders", { k: "t2", "k-previous": "t" }),
+    ]);
+    await becomes(() => login("ann-app"), "redis://orders_ann:a2");
+    expect(hashes().ann).toEqual([sha256("a2"), sha256("a")]);
+    await becomes(() => login("app"), "redis://orders:t2");
+    expect(table()?.passwordHashes).toEqual([sha256("t2"), sha256("t")]);
+    const { password = "" } = (await readSecret(place, "demo-admin")) ?? {};
+    await place.api.patch(place.path("v1", "secrets", "demo-admin"), {
+      stringData: { password: "root", "password-previous": password },
+    });
+    await becomes(() => topology()?.adminPasswordHashes, [sha256("root"), sha256(password)]);
+
+    await place.api.delete(place.path("v1", "secrets", "ann"));
+    await place.until("pikatables", "orders", { type: "FieldsRefused", status: "True", reason: "SecretNotFound" });
+    await place.edit("pikatables", "orders", { spec: { users: [user("ann", "+nosuch")] } });
+    const refused = await place.until("pikatables", "orders", {
+      type: "Stalled",
+      status: "True",
+      reason: "InvalidSpec",
+    });
+    expect(conditionOf(refused, "FieldsRefused")?.message).toMatch(
+      /^spec.users\[0\].rules: .*\nspec.users\[0\].passwordSecretRef: /,
+    );
+    await becomes(hashes, { ann: [sha256("a2"), sha256("a")] });
+    expect([await login("bob-app"), await login("ann-app")]).toEqual([undefined, "redis://orders_ann:a2"]);
+    expect(refused.status?.userBindings).toEqual([{ name: "ann-app" }]);
+    await becomes(
+      async () =>
+        /"reason":"InvalidSpec","message":"spec.users\[0\].rules/.test(
+          JSON.stringify(await place.list("v1", "events")),
+        ),
+      true,
+    );
+    const events = JSON.stringify(await place.list("v1", "events"));
+    expect(events).toMatch(/"reason":"UsersChanged","message":"[^"]*removed user bob/);
+    expect(events).not.toContain(sha256("a2"));
+    await untilRest(operator);
+    expect((await readSecret(place, "demo-admin"))?.["password-previous"]).toBe(password);
+  }, 240_000);
+
+  test("mistakes in the cluster's spec delay neither a revocation nor the cluster's other changes", async () => {
+    const place = await ground.place();
+    await place.operator({ release: RELEASE });
+    const table = () => [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0];
+    await place.apply([
+      ...[secret("ann", { k: "a" }), secret("bob", { k: "b" })],
+      ours("PikaCluster", "demo", { ...SMALL, backup: { url: "s3://b", schedule: "0 3 * * *" } }),
+      ours("PikaTable", "orders", { clusterRef: { name: "demo" }, slots: 1, users: [user("ann"), user("bob")] }),
+    ]);
+    await place.ready("pikatables", "orders");
+    await place.ready("pikaclusters", "demo");
+    const tls = { mode: "Preferred", secretRef: { name: "typo" } };
+    const backup = { schedule: "0 25 * * *", retentionDays: 3 };
+    await place.edit("pikaclusters", "demo", { spec: { backup, tls, nodes: { replicas: 2 } } });
+    const stalled = await place.until("pikaclusters", "demo", {
+      type: "Stalled",
+      status: "True",
+      reason: "InvalidSpec",
+    });
+    expect(conditionOf(stalled, "Stalled")?.message).toMatch(/^spec.backup.schedule: .*hour.*spec.tls.secretRef: /);
+    await place.edit("pikatables", "orders", { spec: { users: [user("ann")] } });
+    await becomes(() => table()?.users?.map(({ name }) => name), ["ann"]);
+    await place.ready("pikatables", "orders");
+    await becomes(() => place.kubelet.topologies().size, 2);
+    const archiver = JSON.stringify(await place.list("apps/v1", "deployments"));
+    expect(archiver).toMatch(/schedule\W+0 3 \* \* \*.*retention-days\W+3/);
+    await place.edit("pikaclusters", "demo", { spec: { backup: { schedule: "0 4 * * *" }, tls: null } });
+    await place.ready("pikaclusters", "demo");
+  }, 240_000);
+
+  test("with named Secrets, one that may not be read holds back its own user alone", async () => {
+    const place = await ground.place();
+    const own = ["admin", "secret", "ca", "tls-etcd", "tls-manager", "tls-node", "tls-operator"].map(
+      (name) => `demo-${name}`,
+    );
+    const values = { "rbac.secrets": "named", "rbac.secretNames": [...own, "bob", "bob-app"] };
+    await place.operator({
+      release: RELEASE,
+      credentials: (await OperatorAccount.create(place, { values })).credentials,
+    });
+    const spec = { clusterRef: { name: "demo" }, slots: 1, users: [user("ann"), user("bob")] };
+    await place.apply([
+      secret("ann", { k: "a" }),
+      secret("bob", { k: "b" }),
+      ours("PikaCluster", "demo", SMALL),
+      ours("PikaTable", "orders", spec),
+    ]);
+    await becomes(async () => (await readSecret(place, "bob-app"))?.username, "orders_bob");
+    const refused = await place.until("pikatables", "orders", {
+      type: "Reconciling",
+      status: "True",
+      reason: "Forbidden",
+    });
+    expect(conditionOf(refused, "Ready")?.message).toMatch(/^spec.users\[0\].passwordSecretRef: .*"ann" is forbidden/);
+    // The managers refuse this list for its size, and bob goes all the same.
+    const large = Array.from({ length: 100 }, (_, i) => ({
+      name: `u${i}`,
+      rules: `~${"k".repeat(3000)}`,
+      passwordSecretRef: { name: "bob", key: "k" },
+    }));
+    await place.edit("pikatables", "orders", { spec: { users: large } });
+    await becomes(() => readSecret(place, "bob-app"), undefined);
+    await becomes(
+      () =>
+        [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])].map(
+          ({ users = [] }) => users.length,
+        ),
+      [0],
+    );
+    await place.until("pikatables", "orders", { type: "Reconciling", status: "True", reason: "NotSupported" });
+    await place.edit("pikatables", "orders", { spec: { users: null } });
+    expect((await place.ready("pikatables", "orders")).status?.userBindings).toBeUndefined();
+  }, 240_000);
+
+  test("the quickstart becomes ready on a new cluster, and its table default reports Redis 7.4", async () => {
+    const place = await ground.place();
+    await place.operator({ release: RELEASE });
+    await place.apply(readExample("quickstart.yaml"));
+    await place.ready("pikatables", "default");
+    expect((await place.ready("pikaclusters", "demo")).status?.featureLevel).toBe("4");
+    const tables = [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])];
+    expect(tables.find(({ name }) => name === "default")?.redisVersion).toBe("7.4");
+  }, 240_000);
+
+  test("where clients need certificates, a restore starts only with one", async () => {
+    const place = await ground.place();
+    await place.operator({ release: RELEASE });
+    const { ca, cert, key } = await (await TestAuthority.create("ca")).identity("demo", { untilDays: 90 });
+    const caSecretRef = { name: "cert", key: "ca.crt" };
+    const tls = { mode: "Required", secretRef: { name: "cert" }, clientCertificates: { caSecretRef } };
+    await place.apply([
+      secret("cert", { "ca.crt": ca, "tls.crt": cert, "tls.key": key }),
+      ours("PikaCluster", "demo", { ...SMALL, tls }),
+      ours("PikaTable", "orders", { clusterRef: { name: "demo" }, slots: 1, restore: { url: "s3://bucket" } }),
+    ]);
+    const refused = await place.until("pikatables", "orders", {
+      type: "Stalled",
+      status: "True",
+      reason: "InvalidSpec",
+    });
+    expect(conditionOf(refused, "Ready")?.message).toMatch(/^spec.restore.clientCertificateSecretRef is needed/);
+    await place.edit("pikatables", "orders", { spec: { restore: { clientCertificateSecretRef: { name: "own" } } } });
+    await place.until("pikatables", "orders", { type: "Reconciling", status: "True", reason: "SecretNotFound" });
+    const jobs = async () => JSON.stringify(await place.list("batch/v1", "jobs"));
+    expect(await jobs()).toBe("[]");
+    await place.apply([secret("own", { "tls.crt": cert, "tls.key": key })]);
+    await becomes(jobs, expect.stringContaining("--target-cert-file"));
+  }, 240_000);
+
+  // In a cluster of your own, this would replace the real definition.
+  test.runIf(!process.env.KUBECONFIG)(
+    "a Certificate is created, awaited, kept and deleted",
+    async () => {
+      const place = await ground.place();
+      const account = await OperatorAccount.create(place);
+      await place.operator({ release: RELEASE, credentials: account.credentials });
+      const waitsFor = async (reason: string) =>
+        conditionOf(await place.until("pikaclusters", "demo", { type: "Reconciling", status: "True", reason }), "Ready")
+          ?.message;
+      // The operator polls every few seconds, and a change of the cluster wakes it at once.
+      let edits = 0;
+      const wake = () => place.edit("pikaclusters", "demo", { metadata: { annotations: { edit: `${++edits}` } } });
+      const clients = await TestAuthority.create("clients");
+      const tls = {
+        mode: "Required",
+        certManager: { issuerRef: { name: "ca" } },
+        clientCertificates: { caSecretRef: { name: "clients", key: "ca" } },
+      };
+      await place.api.delete(CERTIFICATE_CRD).catch(() => undefined);
+      await place.apply([secret("clients", { ca: clients.ca }), ours("PikaCluster", "demo", { ...SMALL, tls })]);
+      expect(await waitsFor("Forbidden")).toMatch(/^spec.tls.certManager: .*rbac.certManager/);
+      await account.grant({ values: { "rbac.certManager": true } });
+      await wake();
+      expect(await waitsFor("CertManagerMissing")).toContain("install cert-manager");
+      await place.api.apply(CERTIFICATE_CRD, CERTIFICATE_DEFINITION);
+      await wake();
+      expect(await waitsFor("CertificateNotReady")).toContain("Certificate demo-clients is not ready");
+      expect(await place.list("apps/v1", "statefulsets")).toEqual([]);
+
+      const path = place.path("cert-manager.io/v1", "certificates", "demo-clients");
+      const { spec } = await place.api.get<Custom>(path);
+      const names = spec.dnsNames as string[];
+      expect(spec).toMatchObject({
+        secretName: "demo-tls-issued",
+        issuerRef: { name: "ca", kind: "Issuer", group: "cert-manager.io" },
+      });
+      expect(names).toEqual(
+        expect.arrayContaining([`demo.${place.namespace}.svc`, `*.demo-nodes.${place.namespace}.svc.cluster.local`]),
+      );
+      const { ca, cert, key } = await (await TestAuthority.create("ca")).identity("demo", { names, untilDays: 90 });
+      await place.api.patch(`${path}/status`, {
+        status: { conditions: [{ type: "Ready", status: "True", observedGeneration: 1 }] },
+      });
+      await place.apply([secret("demo-tls-issued", { "ca.crt": ca, "tls.crt": cert, "tls.key": key })]);
+      expect((await place.ready("pikaclusters", "demo")).status?.tls).toMatchObject({
+        certificateName: "demo-clients",
+        clients: { mode: "Required", host: `demo.${place.namespace}.svc.cluster.local`, requiresCertificate: true },
+      });
+      expect(await readSecret(place, "demo-tls-clients")).toMatchObject({
+        "tls.crt": cert,
+        "client-ca.crt": `${clients.ca}\n`,
+      });
+      expect(JSON.stringify(await place.api.get(place.path("v1", "pods", "demo-nodes-0")))).toContain(
+        "--tls-client-ca-file",
+      );
+
+      await place.api.patch(path, { spec: { dnsNames: ["other"] } });
+      await wake();
+      await becomes(async () => (await place.api.get<Custom>(path)).spec.dnsNames, names);
+      await place.edit("pikaclusters", "demo", {
+        spec: { tls: { certManager: null, secretRef: { name: "demo-tls-issued" } } },
+      });
+      await waitFor(async () => (await place.list("cert-manager.io/v1", "certificates")).length === 0, {
+        timeoutMs: 60_000,
+      });
+      expect((await place.ready("pikaclusters", "demo")).status?.tls).not.toHaveProperty("certificateName");
+    },
+    240_000,
+  );
+});

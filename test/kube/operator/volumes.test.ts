@@ -1,0 +1,76 @@
+/** The operator on a real API server: a volume whose StorageClass does not let it grow. */
+
+import { randomBytes } from "node:crypto";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { waitFor } from "../../support/wait-for.ts";
+import type { KubeObject } from "../control-plane/kube-api.ts";
+import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { GROWING_CLASS } from "../ground/fake-volumes.ts";
+import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
+
+interface Claim extends KubeObject {
+  readonly metadata: KubeObject["metadata"] & { readonly ownerReferences?: readonly { readonly kind: string }[] };
+  readonly spec: { readonly resources: { readonly requests: { readonly storage: string } } };
+}
+
+const CLASSES = "/apis/storage.k8s.io/v1/storageclasses";
+
+describe.runIf(hasControlPlane())("the operator's volumes", () => {
+  const storageClassName = `${GROWING_CLASS}-not-${randomBytes(4).toString("hex")}`;
+  let ground: OperatorGround;
+  beforeAll(async () => {
+    ground = await OperatorGround.open();
+    await ground.api.post(CLASSES, {
+      apiVersion: "storage.k8s.io/v1",
+      kind: "StorageClass",
+      metadata: { name: storageClassName },
+      provisioner: "pika.io/fake-volumes",
+    });
+  }, 60_000);
+  afterEach(() => ground.end(), 60_000);
+  afterAll(async () => {
+    await ground?.api.delete(`${CLASSES}/${storageClassName}`);
+    await ground?.close();
+  });
+
+  test("of a class that does not grow are named, other changes are made, and they grow when it does", async () => {
+    const place = await ground.place({ hasVolumes: true });
+    await place.operator();
+    const storage = { size: "1Gi", storageClassName };
+    await place.apply([
+      {
+        apiVersion: "pika.io/v1alpha1",
+        kind: "PikaCluster",
+        metadata: { name: "demo" },
+        spec: {
+          nodes: { replicas: 1, storage },
+          manager: { replicas: 1 },
+          etcd: { managed: { replicas: 1, storage: { size: "1Gi", storageClassName: GROWING_CLASS } } },
+        },
+      },
+    ]);
+    await place.ready("pikaclusters", "demo");
+    const claim = () => place.api.get<Claim>(place.path("v1", "persistentvolumeclaims", "data-demo-nodes-0"));
+    await place.edit("pikaclusters", "demo", {
+      spec: { nodes: { storage: { size: "2Gi" } }, deletionPolicy: "Delete" },
+    });
+    const refused = await place.until("pikaclusters", "demo", {
+      type: "Ready",
+      status: "False",
+      reason: "VolumeNotResized",
+    });
+    const { message = "" } = conditionOf(refused, "Ready") ?? {};
+    expect(message).toContain(`the volume data-demo-nodes-0 of StorageClass ${storageClassName} cannot be expanded`);
+    await waitFor(async () => (await claim()).metadata.ownerReferences?.[0]?.kind === "PikaCluster");
+    expect((await claim()).spec.resources.requests.storage).toBe("1Gi");
+    await ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion: true });
+    await place.ready("pikaclusters", "demo");
+    expect((await claim()).spec.resources.requests.storage).toBe("2Gi");
+    // The set's template has the size of before for ever: it must be known also of a set that lost its label.
+    const set = place.path("apps/v1", "statefulsets", "demo-nodes");
+    await place.api.patch(set, { metadata: { labels: { "pika.io/cluster": null } } });
+    const isBack = async () => (await place.api.get<KubeObject>(set)).metadata.labels?.["pika.io/cluster"] === "demo";
+    await waitFor(isBack, { timeoutMs: 40_000, what: "the label to be back" });
+    await place.ready("pikaclusters", "demo");
+  }, 180_000);
+});

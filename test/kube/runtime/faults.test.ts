@@ -1,0 +1,463 @@
+/**
+ * The runtime behind a proxy that does its worst, on a real API server. What is shown: the cache ends as the server is, and
+ * a controller behind it has seen the last state of each key, whatever was dropped, repeated, delayed, reordered, refused or
+ * forgotten; the server is asked a bounded number of times; a write whose answer was lost is done once, and one that is
+ * refused for a conflict is done in the end.
+ */
+
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { SystemClock } from "../../../node/base/clock.ts";
+import { statusOf } from "../../../operator/kube/api-error.ts";
+import { ChildWriter } from "../../../operator/kube/child-writer.ts";
+import type { KubeObject, Resource } from "../../../operator/kube/core/api-object.ts";
+import type { Lease } from "../../../operator/kube/core/lease-record.ts";
+import type { Credentials } from "../../../operator/kube/credentials.ts";
+import { KubeconfigCredentials } from "../../../operator/kube/kubeconfig-credentials.ts";
+import { ObjectReader } from "../../../operator/kube/object-reader.ts";
+import type { ObjectWithStatus } from "../../../operator/kube/status-writer.ts";
+import type { ReconcileResult } from "../../../operator/runtime/controller.ts";
+import { seededRandom } from "../../support/random-budget.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import { type ApiClient, connectApi } from "../control-plane/api-client.ts";
+import { ControlPlane } from "../control-plane/control-plane.ts";
+import {
+  hasControlPlane,
+  hasOwnControlPlane,
+  type SharedCluster,
+  shareControlPlane,
+} from "../control-plane/shared-control-plane.ts";
+import { FaultSubject } from "./fault-subject.ts";
+import { CONFIG_MAPS, RuntimeGround, SERVICES } from "./operator-runtimes.ts";
+
+const conflict = { kind: "Status", code: 409, reason: "Conflict", message: "the object has been modified" };
+const expired = { kind: "Status", code: 410, reason: "Expired", message: "too old resource version" };
+const LEASES = { group: "coordination.k8s.io", version: "v1", plural: "leases", kind: "Lease", isNamespaced: true };
+
+type Data = ObjectWithStatus & { readonly data?: Readonly<Record<string, string>> };
+
+const system = new SystemClock();
+setFlagsFromString("--expose-gc");
+const collectGarbage = runInNewContext("gc") as () => void;
+
+/** What is held, and no garbage. */
+function heldBytes(): number {
+  collectGarbage();
+  const { heapUsed, external } = process.memoryUsage();
+  return heapUsed + external;
+}
+
+/** A server that a user gives may be too old for streamed lists. */
+const canStreamLists = hasOwnControlPlane("lists as a stream");
+const WAYS = [
+  { way: "in pages", canStream: false },
+  ...(canStreamLists ? [{ way: "as a stream", canStream: true }] : []),
+];
+
+describe.runIf(hasControlPlane())("behind a proxy that does its worst", () => {
+  let cluster: SharedCluster;
+  let api: ApiClient;
+  let namespace: string;
+  let subject: FaultSubject;
+  let upstream: Credentials;
+  let heldAtFirst: number;
+  beforeAll(async () => {
+    heldAtFirst = heldBytes();
+    cluster = await shareControlPlane();
+    api = connectApi(cluster.kubeconfig);
+    upstream = new KubeconfigCredentials({ file: cluster.kubeconfig, context: "" });
+    namespace = await new RuntimeGround(upstream).namespace(api.client);
+  }, 60_000);
+  beforeEach(() => {
+    subject = new FaultSubject(namespace, api.client, upstream);
+  });
+  afterEach(() => subject.stop());
+  afterAll(() => {
+    api?.close();
+    cluster?.release();
+  });
+
+  describe.each(WAYS)("events, after a list $way,", ({ canStream }) => {
+    beforeEach(() => {
+      subject.proxy.canStreamLists = canStream;
+    });
+
+    test("that come twice change nothing the second time", async () => {
+      subject.proxy.relay = (line, send) => {
+        send(line);
+        send(line);
+      };
+      await subject.start();
+      let told = 0;
+      subject.store.onChange(() => told++);
+      await subject.edit(5);
+      await subject.converge();
+      expect(told).toBeLessThanOrEqual(20);
+    });
+
+    test("that come late and out of order end in the last state", async () => {
+      const random = seededRandom();
+      subject.proxy.relay = (line, send) => void system.after(random() * 100, () => send(line));
+      await subject.start();
+      await subject.edit(10);
+      await subject.converge();
+      expect(subject.listCount).toBe(1);
+    });
+
+    test("of links that break all the time are missed by nobody, without a list", async () => {
+      let count = 0;
+      let isBreaking = false;
+      subject.proxy.relay = (line, send) => {
+        if (isBreaking) return;
+        if (++count % 4 !== 0) return send(line);
+        // Nothing comes after what is lost; what was sent before arrives.
+        isBreaking = true;
+        system.after(20, () => {
+          subject.proxy.breakWatches();
+          isBreaking = false;
+        });
+      };
+      await subject.start();
+      await subject.watching();
+      for (let round = 0; round < 6; round++) {
+        await subject.edit(1);
+        await subject.converge();
+      }
+      expect(subject.listCount).toBe(1);
+      expect(subject.proxy.count("watch")).toBeGreaterThan(3);
+    });
+
+    test("that are dropped without a trace are made up for by the next whole list", async () => {
+      let count = 0;
+      subject.proxy.relay = (line, send) => void (++count % 2 === 0 && send(line));
+      await subject.start({ haste: 2000 });
+      await subject.watching();
+      await subject.edit(5);
+      subject.proxy.relay = (line, send) => send(line);
+      const lists = subject.listCount;
+      // Half an hour is a second here; watches end politely meanwhile.
+      await waitFor(() => {
+        subject.proxy.endWatches();
+        return subject.listCount > lists;
+      });
+      await subject.converge();
+    });
+  });
+
+  describe.each(WAYS)("links, after a list $way,", ({ canStream }) => {
+    beforeEach(() => {
+      subject.proxy.canStreamLists = canStream;
+    });
+
+    test("that are half open are noticed by their silence", async () => {
+      await subject.start();
+      await subject.watching();
+      subject.proxy.freezeWatches();
+      await subject.edit(3);
+      await subject.converge();
+      expect(subject.listCount).toBe(1);
+    });
+
+    test("that take the answer away: what was applied is applied once, and known", async () => {
+      await subject.start();
+      await subject.watching();
+      const owner = await subject.create("owner");
+      const writer = new ChildWriter(
+        { fieldManager: "m", hashAnnotation: "pika.io/intent-hash" },
+        {
+          client: subject.client,
+          reader: new ObjectReader({ client: subject.client, clock: system }),
+          fence: { isFresh: true },
+        },
+      );
+      let lost = 0;
+      subject.proxy.fault = ({ method }) => (method === "PATCH" && lost++ < 2 ? "lose" : undefined);
+      const { name = "", uid = "" } = owner.metadata;
+      const labels = { "pika.io/run": subject.label };
+      const intent = {
+        metadata: { namespace, name: `${subject.label}-child`, labels },
+        data: { a: "1" },
+      } as KubeObject;
+      const call = {
+        owner: { apiVersion: "v1", kind: "ConfigMap", name, uid },
+        resource: CONFIG_MAPS,
+        store: subject.store,
+      };
+      expect(await writer.apply(intent, call)).toMatchObject({ kind: "Applied" });
+      expect(lost).toBe(3);
+      expect(await writer.apply(intent, call)).toMatchObject({ kind: "Unchanged" });
+      await subject.converge();
+    });
+  });
+
+  describe("answers", () => {
+    test("of too many requests and of inner errors are waited out", async () => {
+      let left = 12;
+      subject.proxy.fault = ({ kind }) => {
+        if (kind === "other" || left-- <= 0) return undefined;
+        if (left % 3 === 0) return "reset";
+        return left % 3 === 1 ? { status: 429, headers: { "retry-after": "1" } } : { status: 500 };
+      };
+      await subject.start();
+      await subject.edit(2);
+      await subject.converge();
+      expect(subject.proxy.seen.length).toBeLessThan(40);
+    });
+
+    test("that the version is gone, by status and in the stream, cost one list each, spaced", async () => {
+      let isGone = true;
+      const random = seededRandom();
+      subject.proxy.fault = ({ kind }) =>
+        kind === "watch" && isGone && random() < 0.5 ? { status: 410, body: JSON.stringify(expired) } : undefined;
+      await subject.start();
+      for (let i = 0; i < 10; i++) {
+        await subject.edit(1);
+        subject.proxy.say({ type: "ERROR", object: expired });
+      }
+      isGone = false;
+      await subject.converge();
+      // Pauses grow to a minute, which is 1.2 s here.
+      expect(subject.listCount).toBeLessThan(25);
+    });
+
+    test("with an old list bring nothing back that is gone", async () => {
+      const gone = await subject.create("gone");
+      await subject.start();
+      await subject.watching();
+      const page = await api.client.listPage(CONFIG_MAPS, {
+        namespace,
+        parameters: { labelSelector: `pika.io/run=${subject.label}` },
+      });
+      const old = JSON.stringify({ metadata: { resourceVersion: page.resourceVersion }, items: page.items });
+      await subject.remove(gone);
+      await subject.create("new");
+      await subject.converge();
+      const brought: string[] = [];
+      subject.store.onChange(({ kind, key }) => kind !== "updated" && brought.push(`${kind} ${key}`));
+      let left = 2;
+      subject.proxy.fault = (request) => {
+        if (request.kind === "watch" && left === 2) return { status: 410, body: JSON.stringify(expired) };
+        return request.kind === "list" && left-- > 0 ? { status: 200, body: old } : undefined;
+      };
+      subject.proxy.breakWatches();
+      await waitFor(() => left < 0);
+      await subject.converge();
+      expect(brought).toEqual([]);
+    });
+  });
+
+  test("conflicts on children, statuses and the Lease cost another try each, and nothing is lost", async () => {
+    const { proxy } = subject;
+    await proxy.start();
+    const ground = new RuntimeGround(upstream);
+    const lease = { leaseName: `conflicts-${subject.label}`, credentials: proxy.credentials() };
+    const { runtime } = ground.runtime(namespace, lease);
+    const selection = { namespace, labelSelector: `pika.io/run=${subject.label}` };
+    const owners = runtime.cache<Data>({ ...selection, resource: CONFIG_MAPS });
+    const children = runtime.cache({ ...selection, resource: SERVICES });
+    /** Gives each owner a Service that says in an annotation and in its status what the owner has. */
+    const reconcile = async (key: string): Promise<ReconcileResult> => {
+      const owner = owners.byKey(key);
+      if (!owner) return {};
+      const { name = "", uid = "", labels = {} } = owner.metadata;
+      const message = owner.data?.at ?? "nothing yet";
+      const metadata = { namespace, name, labels, annotations: { "pika.io/said": message } };
+      const intent = { metadata, spec: { clusterIP: "None", ports: [{ port: 1 }] } } as KubeObject;
+      const about = { owner: { apiVersion: "v1", kind: "ConfigMap", name, uid }, resource: SERVICES, store: children };
+      const applied = await runtime.children.apply(intent, about);
+      if (!("object" in applied)) return { requeueAfterMs: 100 };
+      const conditions = [{ type: "Ready", status: "True", reason: "Fine", message }] as const;
+      const status = { loadBalancer: {}, conditions };
+      const told = await runtime.status.write(applied.object, status, { resource: SERVICES, store: children });
+      return "retryAfterMs" in told ? { requeueAfterMs: told.retryAfterMs } : {};
+    };
+    const has = (key: string) => owners.byKey(key) !== undefined;
+    const deps = { reconciler: { reconcile }, keys: () => owners.keys(), has };
+    const controller = runtime.control({ name: "conflicts", concurrency: 2, resyncMs: 1e9 }, deps);
+    owners.onChange(({ key }) => controller.add(key, "change"));
+    const counts = new Map<string, number>();
+    const conflicts = new Map<string, number>();
+    proxy.fault = ({ method, path }) => {
+      const what = path.includes("/leases/") ? `${method} Lease` : path.endsWith("/status") ? "status" : "child";
+      if (method !== "PATCH" && what !== "PUT Lease" && what !== "GET Lease") return undefined;
+      const count = (counts.get(what) ?? 0) + 1;
+      counts.set(what, count);
+      // Of three writes two are refused, and of the Lease's every other one.
+      const isRefused = what !== "GET Lease" && (what === "PUT Lease" ? count % 2 === 1 : count % 3 !== 0);
+      if (!isRefused) return undefined;
+      conflicts.set(what, (conflicts.get(what) ?? 0) + 1);
+      return { status: 409, body: JSON.stringify(conflict) };
+    };
+    try {
+      await runtime.start();
+      await waitFor(() => runtime.isLeading);
+      for (const name of ["a", "b", "c"]) await subject.create(name);
+      for (const name of ["a", "b", "a", "c"]) await subject.change(name);
+      const list = async (resource: Resource) => {
+        const { labelSelector } = selection;
+        const { items } = await api.client.listPage(resource, { namespace, parameters: { labelSelector } });
+        return items as Data[];
+      };
+      const isSaid = async () => {
+        const said = await list(SERVICES);
+        const saidOf = (name = "") => said.find(({ metadata }) => metadata.name === name)?.status?.conditions?.[0];
+        return (await list(CONFIG_MAPS)).every(({ metadata, data }) => {
+          return data?.at !== undefined && saidOf(metadata.name)?.message === data.at;
+        });
+      };
+      await waitFor(isSaid, { timeoutMs: 30_000, what: "each child to say what its owner has" });
+      await waitFor(() => (conflicts.get("PUT Lease") ?? 0) >= 2, { timeoutMs: 30_000, what: "refused renewals" });
+      expect(runtime.isLeading).toBe(true);
+      const held = await api.client.get<Lease>(LEASES, { namespace, name: lease.leaseName });
+      expect(held?.spec?.leaseTransitions ?? 0).toBe(0);
+      expect(conflicts.get("child")).toBeGreaterThan(2);
+      expect(conflicts.get("status")).toBeGreaterThan(2);
+      // Seven states of three owners at most, each written in three tries; a Lease that was refused is looked at once.
+      expect(counts.get("child")).toBeLessThanOrEqual(21);
+      expect(counts.get("status")).toBeLessThanOrEqual(21);
+      expect(counts.get("GET Lease")).toBeLessThanOrEqual((conflicts.get("PUT Lease") ?? 0) + 1);
+    } finally {
+      await ground.stop();
+    }
+  }, 90_000);
+
+  test.runIf(canStreamLists)(
+    "a streamed list that breaks in the middle takes nothing away, and the next one is whole",
+    async () => {
+      subject.proxy.canStreamLists = true;
+      const made: KubeObject[] = [];
+      for (let i = 0; i < 6; i++) made.push(await subject.create(`listed${i}`));
+      await subject.start();
+      await subject.converge();
+      expect(subject.streamCount).toBe(1);
+      const removed: string[] = [];
+      subject.store.onChange(({ kind, key }) => kind === "deleted" && removed.push(key));
+      let isBroken = false;
+      let left = 2;
+      subject.proxy.relay = (line, send) => {
+        if (isBroken || left-- > 0) return send(line);
+        isBroken = true;
+        subject.proxy.breakWatches();
+      };
+      // Its version is gone, so all is listed again; of that, two objects come.
+      subject.proxy.say({ type: "ERROR", object: expired });
+      await waitFor(() => isBroken);
+      expect(removed).toEqual([]);
+      await subject.remove(made[0] as KubeObject);
+      await subject.converge();
+      expect(removed).toEqual([`${namespace}/${made[0]?.metadata.name}`]);
+      expect(subject.proxy.count("list")).toBe(0);
+    },
+  );
+
+  test("a token that is rotated is read again, with few refusals", async () => {
+    const tokens = ["old", "new"];
+    let wanted = "old";
+    let refusals = 0;
+    subject.proxy.fault = ({ token }) => {
+      if (token === wanted) return undefined;
+      refusals++;
+      return { status: 401 };
+    };
+    const headers = () => ({ authorization: tokens[0] ?? "" });
+    await subject.start({ credentials: subject.proxy.credentials(headers, () => void tokens.shift()) });
+    await subject.watching();
+    wanted = "new";
+    subject.proxy.breakWatches();
+    await subject.edit(2);
+    await subject.converge();
+    expect(refusals).toBeLessThan(3);
+  });
+
+  test.each([false, true])(
+    "a list of 100 MB is held once, and not at once on its way; streamed: %s",
+    async (isStreamed) => {
+      const total = 2000;
+      const object = (i: number) => ({
+        metadata: { namespace, name: `big-${i}`, uid: `u${i}`, resourceVersion: "5" },
+        data: { text: `${i}`.padEnd(50_000, "x") },
+      });
+      const page = (from: number, limit: number) => {
+        const items = Array.from({ length: Math.min(limit, total - from) }, (_, i) => object(from + i));
+        const next = from + limit < total ? String(from + limit) : "";
+        return JSON.stringify({ metadata: { resourceVersion: "5", continue: next }, items });
+      };
+      const events = function* () {
+        for (let i = 0; i < total; i++) yield `${JSON.stringify({ type: "ADDED", object: object(i) })}\n`;
+        const metadata = { resourceVersion: "5", annotations: { "k8s.io/initial-events-end": "true" } };
+        yield `${JSON.stringify({ type: "BOOKMARK", object: { metadata } })}\n`;
+      };
+      subject.proxy.canStreamLists = isStreamed;
+      subject.proxy.fault = ({ kind, query }) => {
+        if (query.has("sendInitialEvents")) return { status: 200, body: events() };
+        if (kind === "watch") return "hang";
+        const limit = Number(query.get("limit") ?? total);
+        return kind === "list" ? { status: 200, body: page(Number(query.get("continue") ?? 0), limit) } : undefined;
+      };
+      // The objects of the test before go when its last timers have.
+      await waitFor(() => heldBytes() < heldAtFirst + 20e6, { timeoutMs: 40_000, what: "memory to be free" });
+      const before = heldBytes();
+      let most = 0;
+      subject.store.onChange(() => {
+        if (subject.store.count % 100 === 0) most = Math.max(most, heldBytes() - before);
+      });
+      await subject.start({ pageSize: 100, haste: 5 });
+      await waitFor(() => subject.store.hasSynced);
+      expect(subject.store.count).toBe(total);
+      expect(subject.proxy.count("list")).toBe(isStreamed ? 0 : total / 100);
+      expect(subject.listCount).toBe(1);
+      // The texts themselves are 100 MB; the proxy's page, which is in this process too, is 5 MB in each of its forms.
+      expect(most).toBeGreaterThan(90e6);
+      expect(most).toBeLessThan(150e6);
+    },
+  );
+});
+
+describe.runIf(hasOwnControlPlane("an API server that compacts every second"))(
+  "an API server that compacts every second",
+  () => {
+    const plane = new ControlPlane({ apiServerFlags: ["--etcd-compaction-interval=1s", "--watch-cache=false"] });
+    let api: ApiClient;
+    let subject: FaultSubject;
+    beforeAll(() => plane.start(), 90_000);
+    afterAll(async () => {
+      await subject?.stop();
+      api?.close();
+      await plane.stop();
+    });
+
+    test("under a watch that was cut off: all is listed once more, nothing is missed", async () => {
+      api = connectApi(plane.kubeconfig);
+      const upstream = new KubeconfigCredentials({ file: plane.kubeconfig, context: "" });
+      subject = new FaultSubject(await new RuntimeGround(upstream).namespace(api.client), api.client, upstream);
+      await subject.start();
+      await subject.watching();
+      const gone = await subject.create("gone");
+      await subject.converge();
+      const lists = subject.listCount;
+      let isCut = true;
+      subject.proxy.fault = ({ kind }) => (isCut && kind === "watch" ? "reset" : undefined);
+      subject.proxy.breakWatches();
+      await subject.remove(gone);
+      await subject.edit(2);
+      const since = { watch: "true", resourceVersion: gone.metadata.resourceVersion ?? "" };
+      await waitFor(async () => {
+        // Something to compact.
+        await subject.remove(await subject.create("written"));
+        const events = await api.client.watch(CONFIG_MAPS, { parameters: since });
+        try {
+          await events[Symbol.asyncIterator]().next();
+          return false;
+        } catch (error) {
+          return statusOf(error) === 410;
+        } finally {
+          events.close();
+        }
+      });
+      isCut = false;
+      await subject.converge();
+      expect(subject.listCount).toBe(lists + 1);
+    });
+  },
+);

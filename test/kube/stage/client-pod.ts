@@ -1,0 +1,172 @@
+/**
+ * A pod that uses a cluster as an application does: redis-cli and ioredis, through the Service. It runs the product's own
+ * image, which every cluster has; what it needs beside comes through `kubectl exec`, redis-cli with the libraries of this
+ * machine. Passes Pod Security's level restricted.
+ */
+
+import { execFileSync } from "node:child_process";
+import { readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
+import { waitFor } from "../../support/wait-for.ts";
+import { PROGRAM_LAYOUT } from "../images/layout.ts";
+import type { CheckReport, LoadOptions, LoadReport } from "./pod-load.ts";
+
+const ROOT = join(import.meta.dirname, "../../..");
+const FOLDER = "/work";
+const CLIENT_PACKAGE = "node_modules/ioredis";
+
+/** Runs kubectl in the pod's namespace; gives what it printed. */
+export type Kubectl = (args: readonly string[], input?: string) => Promise<string>;
+
+export interface ClientPodOptions {
+  readonly name: string;
+  readonly image: string;
+  /** Where the cluster is reached. */
+  readonly host: string;
+  readonly port: number;
+  /** The name of a Kubernetes node to run on; absent: any. */
+  readonly nodeName?: string;
+}
+
+/** What a load saw, with its name. */
+export type FinishedLoad = LoadReport & { readonly run: string };
+
+/** A load under way. */
+export interface RunningLoad {
+  /** Ends it, and gives what it saw. */
+  stop(): Promise<FinishedLoad>;
+}
+
+const UNPACK = `const fs = require("node:fs"), path = require("node:path");
+for (const [name, content] of Object.entries(JSON.parse(fs.readFileSync(0, "utf8")))) {
+  fs.mkdirSync(path.dirname(name), { recursive: true });
+  fs.writeFileSync(name, Buffer.from(content, "base64"), { mode: 0o755 });
+}`;
+
+export class ClientPod {
+  readonly #options: ClientPodOptions;
+  readonly #kubectl: Kubectl;
+
+  constructor(options: ClientPodOptions, kubectl: Kubectl) {
+    this.#options = options;
+    this.#kubectl = kubectl;
+  }
+
+  /** Resolves when it runs and has its tools. */
+  async start(): Promise<void> {
+    await this.#kubectl(["apply", "-f", "-"], JSON.stringify(this.#manifest()));
+    const { name } = this.#options;
+    await this.#kubectl(["wait", "--for=condition=Ready", "--timeout=150s", `pod/${name}`]);
+    await this.#exec([PROGRAM_LAYOUT.node, "-e", UNPACK], JSON.stringify({ ...clientFiles(), ...redisCliFiles() }));
+  }
+
+  /** What redis-cli prints. */
+  async redis(...args: readonly string[]): Promise<string> {
+    const { host, port } = this.#options;
+    const library = ["--library-path", `${FOLDER}/lib`];
+    const program = [`${FOLDER}/lib/loader`, ...library, `${FOLDER}/redis-cli`, "-h", host, "-p", `${port}`];
+    return (await this.#exec([...program, ...args])).trim();
+  }
+
+  /** Resolves when the first write is there. @param run a name that was not used before. */
+  async load(run: string, options: Partial<Pick<LoadOptions, "writers" | "restMs">> = {}): Promise<RunningLoad> {
+    const ended = this.#run<LoadReport>("load", { run, writers: 8, restMs: 0, seconds: 400, ...options });
+    // It is asked for later.
+    ended.catch(() => undefined);
+    const hasBegun = async () => (await this.redis("exists", `${run}:0:0`)) === "1";
+    await waitFor(hasBegun, { timeoutMs: 60_000, what: `the first write of ${run}` });
+    return {
+      stop: async () => {
+        await this.#exec([PROGRAM_LAYOUT.node, "-e", `require("node:fs").writeFileSync("${FOLDER}/stop-${run}", "")`]);
+        return { ...(await ended), run };
+      },
+    };
+  }
+
+  /** Reads back all that was acknowledged in a run. */
+  check({ run, counts }: { readonly run: string; readonly counts: readonly number[] }): Promise<CheckReport> {
+    return this.#run<CheckReport>("check", { run, counts, seconds: 60 });
+  }
+
+  /** Runs a verb of pod-transfers.ts. @param options may name another host. */
+  transfers<T>(verb: "open" | "transfer" | "audit", options: object): Promise<T> {
+    return this.#run<T>(verb, options, "pod-transfers.ts");
+  }
+
+  async #run<T>(verb: string, options: object, script = "pod-load.ts"): Promise<T> {
+    const { host, port } = this.#options;
+    const text = JSON.stringify({ host, port, ...options });
+    return JSON.parse(await this.#exec([PROGRAM_LAYOUT.node, `${FOLDER}/${script}`, verb, text])) as T;
+  }
+
+  #exec(command: readonly string[], input?: string): Promise<string> {
+    const flags = input === undefined ? [] : ["-i"];
+    return this.#kubectl(["exec", ...flags, this.#options.name, "--", ...command], input);
+  }
+
+  #manifest(): unknown {
+    const { name, image, nodeName } = this.#options;
+    const security = { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: ["ALL"] } };
+    const container = {
+      name: "client",
+      image,
+      command: [PROGRAM_LAYOUT.node, "-e", `process.once("SIGTERM", () => process.exit()); setInterval(() => {}, 1e6)`],
+      securityContext: security,
+      volumeMounts: [{ name: "work", mountPath: FOLDER }],
+    };
+    return {
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name, labels: { app: name } },
+      spec: {
+        terminationGracePeriodSeconds: 1,
+        automountServiceAccountToken: false,
+        ...(nodeName === undefined ? {} : { nodeSelector: { "kubernetes.io/hostname": nodeName } }),
+        securityContext: { runAsNonRoot: true, runAsUser: 65532, seccompProfile: { type: "RuntimeDefault" } },
+        containers: [container],
+        volumes: [{ name: "work", emptyDir: {} }],
+      },
+    };
+  }
+}
+
+/** ioredis with what it needs, and the load: by their paths in the pod, base64. */
+function clientFiles(): Record<string, string> {
+  const lock = readFileSync(join(ROOT, "package-lock.json"), "utf8");
+  const { packages } = JSON.parse(lock) as {
+    readonly packages: Readonly<Record<string, { readonly dependencies?: Readonly<Record<string, string>> }>>;
+  };
+  const needed = new Set([CLIENT_PACKAGE]);
+  for (const path of needed) {
+    for (const name of Object.keys(packages[path]?.dependencies ?? {})) needed.add(`node_modules/${name}`);
+  }
+  const files: Record<string, string> = { [`${FOLDER}/package.json`]: encode(Buffer.from(`{"type":"module"}`)) };
+  for (const script of ["pod-load.ts", "pod-transfers.ts"]) {
+    files[`${FOLDER}/${script}`] = encode(readFileSync(join(import.meta.dirname, script)));
+  }
+  for (const folder of needed) {
+    for (const name of readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })) {
+      const path = join(ROOT, folder, name);
+      if (/\.(js|json|cjs|mjs)$/.test(name) && statSync(path).isFile()) {
+        files[`${FOLDER}/${folder}/${name}`] = encode(readFileSync(path));
+      }
+    }
+  }
+  return files;
+}
+
+/** redis-cli of this machine, its libraries and what loads them. */
+function redisCliFiles(): Record<string, string> {
+  const program = execFileSync("sh", ["-c", "command -v redis-cli"], { encoding: "utf8" }).trim();
+  const linked = execFileSync("ldd", [program], { encoding: "utf8" });
+  const files: Record<string, string> = { [`${FOLDER}/redis-cli`]: encode(readFileSync(realpathSync(program))) };
+  for (const [, path = ""] of linked.matchAll(/(\/\S+) \(0x/g)) {
+    const name = /\/ld-linux/.test(path) ? "loader" : basename(path);
+    files[`${FOLDER}/lib/${name}`] = encode(readFileSync(realpathSync(path)));
+  }
+  return files;
+}
+
+function encode(bytes: Buffer): string {
+  return bytes.toString("base64");
+}
