@@ -37,7 +37,7 @@ const LEAST_OPEN_TABLES = 100;
 
 /**
  * How many SST files may stay open if their indexes may take `indexBytes` beside the cache. A read in a closed file costs
- * five to twelve times the CPU (test/bench/table-files.ts). A database of 100 GB on disk has 12,000 files, whose indexes take 3.1 GB.
+ * five to twelve times the CPU (test/bench/table-files/table-files.ts). A database of 100 GB on disk has 12,000 files, whose indexes take 3.1 GB.
  */
 export function openTablesWithin(indexBytes: number): number {
   return Math.max(LEAST_OPEN_TABLES, Math.floor(indexBytes / LEVEL_TABLE_INDEX_BYTES));

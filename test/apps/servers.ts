@@ -1,8 +1,8 @@
 /** What the applications run against: a cluster of three nodes, or a redis-server, which shows that the applications are right. */
 
 import { execFileSync } from "node:child_process";
-import { RespClient } from "../bench/resp-client.ts";
-import { REDIS, ServerProcess } from "../bench/server-process.ts";
+import { RespClient } from "../bench/harness/resp-client.ts";
+import { REDIS, ServerProcess } from "../bench/harness/server-process.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { findRedisServer } from "../support/redis/redis-releases.ts";
 import { waitFor } from "../support/wait-for.ts";

@@ -8,10 +8,10 @@
 import { execFile, execFileSync } from "node:child_process";
 import { resolve } from "node:path";
 import { parseArgs, promisify } from "node:util";
-import { BenchCluster } from "./bench-cluster.ts";
-import { runRedisBenchmark } from "./redis-benchmark.ts";
-import { cpuSecondsOf, findFreePorts, ROOT } from "./server-process.ts";
-import { formatSpread, spreadOf } from "./statistics.ts";
+import { BenchCluster } from "./harness/bench-cluster.ts";
+import { runRedisBenchmark } from "./harness/redis-benchmark.ts";
+import { cpuSecondsOf, findFreePorts, ROOT } from "./harness/server-process.ts";
+import { formatSpread, spreadOf } from "./harness/statistics.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -1,6 +1,6 @@
 /** What a run of faults comes to: a table with a row for each kind of fault, and what must not have happened. Pure. */
 
-import { percentileOf } from "../bench/statistics.ts";
+import { percentileOf } from "../bench/harness/statistics.ts";
 import type { Fault } from "./faults.ts";
 import { type Anomaly, describeErrors, findLongestPauseMs, type Operation } from "./history.ts";
 

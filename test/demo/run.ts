@@ -6,7 +6,7 @@
  */
 
 import { setTimeout as pass } from "node:timers/promises";
-import { describeMachine } from "../bench/report.ts";
+import { describeMachine } from "../bench/harness/report.ts";
 import type { Cluster } from "../kube/cluster/cluster.ts";
 import type { ClientPod, FinishedLoad } from "../kube/stage/client-pod.ts";
 import { Stage } from "../kube/stage/stage.ts";

@@ -1,6 +1,6 @@
 /** A node and Kvrocks with more data than their memory limit. They take turns at each load, so that both meet the same host. */
 
-import { formatJudgement, type Judged } from "../judgement.ts";
+import { formatJudgement, type Judged } from "../harness/judgement.ts";
 import { type DataSet, KVROCKS, LimitedServer, type LoadResult, PIKA, RIVAL } from "./servers.ts";
 
 export const USUAL_DATA: DataSet = { stringCount: 6_000_000, valueBytes: 500, isInOrder: false };

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { installCondaProgram } from "../../support/conda.ts";
 import { MemoryGroup } from "../../support/limits/memory-group.ts";
-import { pause, pikaNode, type ServerCommand, ServerProcess } from "../server-process.ts";
+import { pause, pikaNode, type ServerCommand, ServerProcess } from "../harness/server-process.ts";
 
 export const KVROCKS = { name: "kvrocks", version: "2.14.0" };
 const MIB = 2 ** 20;

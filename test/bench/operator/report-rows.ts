@@ -1,6 +1,6 @@
 /** The bench of the operator as text: what was measured for each number of clusters, and beside what is aimed at. */
 
-import { formatJudgement } from "../judgement.ts";
+import { formatJudgement } from "../harness/judgement.ts";
 import type { Footprint } from "./measured-operator.ts";
 import type { OperatorRow } from "./scene.ts";
 

@@ -7,7 +7,7 @@
 import { parseArgs } from "node:util";
 import { ControlPlane } from "../../kube/control-plane/control-plane.ts";
 import { freePort } from "../../support/free-port.ts";
-import { describeMachine } from "../report.ts";
+import { describeMachine } from "../harness/report.ts";
 import { formatMeasured, judgeOperator } from "./report-rows.ts";
 import { BenchScene } from "./scene.ts";
 

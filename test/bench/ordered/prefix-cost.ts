@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { BenchCluster } from "../bench-cluster.ts";
-import type { Judged } from "../judgement.ts";
-import { RespClient } from "../resp-client.ts";
-import { findFreePorts, pause, REDIS, ServerProcess } from "../server-process.ts";
-import { formatSpread, percentileOf, spreadOf } from "../statistics.ts";
+import type { BenchCluster } from "../harness/bench-cluster.ts";
+import type { Judged } from "../harness/judgement.ts";
+import { RespClient } from "../harness/resp-client.ts";
+import { findFreePorts, pause, REDIS, ServerProcess } from "../harness/server-process.ts";
+import { formatSpread, percentileOf, spreadOf } from "../harness/statistics.ts";
 import { createCluster, flushAndSettle, nodeOf, TABLE_NAMES, type TableKind } from "./tables.ts";
 import { churn, fill, KEYS_PER_USER, keysOf, prefixOf, userAt } from "./user-keys.ts";
 

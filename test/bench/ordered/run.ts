@@ -10,8 +10,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { printJudgement } from "../judgement.ts";
-import { describeMachine } from "../report.ts";
+import { printJudgement } from "../harness/judgement.ts";
+import { describeMachine } from "../harness/report.ts";
 import { measurePrefixCost } from "./prefix-cost.ts";
 import { measureSetCost } from "./set-cost.ts";
 

@@ -1,10 +1,10 @@
 /** The CPU of a whole node for a SET of a new key, with the index against without. Flushes and compactions are included. */
 
-import type { ClusterNode } from "../bench-cluster.ts";
-import type { Judged } from "../judgement.ts";
-import { runRedisBenchmark } from "../redis-benchmark.ts";
-import { cpuSecondsOf, findFreePorts } from "../server-process.ts";
-import { spreadOf } from "../statistics.ts";
+import type { ClusterNode } from "../harness/bench-cluster.ts";
+import type { Judged } from "../harness/judgement.ts";
+import { runRedisBenchmark } from "../harness/redis-benchmark.ts";
+import { cpuSecondsOf, findFreePorts } from "../harness/server-process.ts";
+import { spreadOf } from "../harness/statistics.ts";
 import { createCluster, flushAndSettle, nodeOf, TABLE_NAMES, type TableKind } from "./tables.ts";
 
 export interface SetOptions {

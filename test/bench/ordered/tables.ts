@@ -1,8 +1,8 @@
 /** The tables that the benchmarks of ordered keys compare, each in a cluster of one node. */
 
-import { BenchCluster, type ClusterNode } from "../bench-cluster.ts";
-import { RespClient } from "../resp-client.ts";
-import { cpuSecondsOf, pause } from "../server-process.ts";
+import { BenchCluster, type ClusterNode } from "../harness/bench-cluster.ts";
+import { RespClient } from "../harness/resp-client.ts";
+import { cpuSecondsOf, pause } from "../harness/server-process.ts";
 
 export type TableKind = "plain" | "hash" | "range";
 

@@ -2,8 +2,8 @@
 
 import { once } from "node:events";
 import { connect } from "node:net";
-import { encodeCommand, type Part, RespClient } from "../resp-client.ts";
-import { pause } from "../server-process.ts";
+import { encodeCommand, type Part, RespClient } from "../harness/resp-client.ts";
+import { pause } from "../harness/server-process.ts";
 
 export const KEYS_PER_USER = 100;
 const VALUE = "x".repeat(100);

@@ -1,4 +1,4 @@
-/** A scrape of a very large node. The work of each event-loop iteration is counted, and test/bench/scrape.ts times it. */
+/** A scrape of a very large node. The work of each event-loop iteration is counted, and test/bench/in-process/scrape.ts times it. */
 
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";

@@ -1,0 +1,165 @@
+/** What backup and restore achieve with a real S3 server: rates, the age of the newest restorable moment, and memory. */
+
+import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { assert } from "../../../node/base/assert.ts";
+import { type S3Server, startS3Server } from "../../support/backup/s3-server.ts";
+import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
+import { formatJudgement, type Judged } from "../harness/judgement.ts";
+import { RespClient } from "../harness/resp-client.ts";
+import { cpuSecondsOf, pause } from "../harness/server-process.ts";
+import { rowOf, tableOf, until } from "./moves.ts";
+
+const VALUE_BYTES = 1000;
+const BATCH_KEYS = 200;
+const WRITERS = 4;
+const LOAD_MS = 20_000;
+const POLL_MS = 200;
+const CHECKED_KEYS = 2000;
+const COLUMNS = [
+  "GB",
+  "base copy MB/s",
+  "archiver's CPU s per GB",
+  "load MB/s",
+  "behind, longest s",
+  "archiver MiB",
+  "restore MB/s",
+];
+const METHOD = `One node has a table of 16 slots with values of ${VALUE_BYTES} bytes of random text, which compress by a quarter. SeaweedFS is the S3 server, on the same
+cores. The base copy is timed from the start of the archiver. Then ${WRITERS} connections overwrite keys in pipelines of ${BATCH_KEYS}, as fast as they can, for ${LOAD_MS / 1000} s.
+"Behind" is the age of the newest restorable moment in the manager's status. The restore replays that log too, and fills a second table on the same node.
+Memory is the peak resident size.`;
+
+interface Measured {
+  readonly gigabytes: number;
+  readonly copyRate: number;
+  readonly copyCpu: number;
+  readonly loadRate: number;
+  readonly behindSeconds: number;
+  readonly archiverMib: number;
+  readonly restoreRate: number;
+}
+
+/** Values are slices of this, far enough apart that a compressor finds no repeats. */
+const TEXT = randomBytes(48_000_000).toString("base64");
+
+export async function benchBackup({ isQuick }: { readonly isQuick: boolean }): Promise<string> {
+  const rows: Measured[] = [];
+  for (const gigabytes of isQuick ? [0.5] : [0.5, 5]) rows.push(await measure(gigabytes));
+  const [small, large] = [rows[0], rows.at(-1)] as [Measured, Measured];
+  const judge = (what: string, value: number, limits: Pick<Judged, "floor" | "goal" | "isCost">): Judged => ({
+    ...{ what, value, text: value.toFixed(value < 10 ? 2 : 0), ...limits },
+  });
+  const judged = [
+    judge("newest restorable moment behind now, s", large.behindSeconds, { floor: 30, goal: 5, isCost: true }),
+    judge("base copy, MB/s", large.copyRate, { floor: 30, goal: 100 }),
+    judge("restore, MB/s", large.restoreRate, { floor: 15, goal: 60 }),
+    judge("archiver's memory against the small table", large.archiverMib / small.archiverMib, {
+      floor: 1.5,
+      goal: 1,
+      isCost: true,
+    }),
+  ];
+  const lines = rows.map((row) => rowOf(Object.values(row).map((value) => value.toFixed(value < 10 ? 1 : 0))));
+  return [METHOD, tableOf(COLUMNS, lines), formatJudgement(judged)].join("\n\n");
+}
+
+async function measure(gigabytes: number): Promise<Measured> {
+  const s3 = await startS3Server();
+  Object.assign(process.env, s3.env);
+  const cluster = await LocalClusterProcess.create("bench", 1);
+  const keyCount = (gigabytes * 1e9) / VALUE_BYTES;
+  const rateSince = (fromMs: number, sizeBytes = gigabytes * 1e9) => sizeBytes / 1000 / (performance.now() - fromMs);
+  try {
+    const up = await cluster.up(writeManifest(cluster));
+    assert(up.code === 0, up.stderr);
+    let written = 0;
+    const writeUntil = (isDone: () => boolean) =>
+      write(cluster, () => (isDone() ? undefined : [written++, (written - 1) % keyCount]));
+    await writeUntil(() => written >= keyCount);
+
+    await cluster.apply(writeManifest(cluster, s3));
+    await until(20, async () => cluster.pidOf("archiver") !== undefined);
+    const archiver = cluster.pidOf("archiver") as number;
+    const copyFromMs = performance.now();
+    await until(POLL_MS, async () => cluster.log("archiver").includes("base copy complete"));
+    const copy = { copyRate: rateSince(copyFromMs), copyCpu: cpuSecondsOf(archiver) / gigabytes };
+    await cluster.restorable(Date.now() - 1000);
+
+    const loadFromMs = performance.now();
+    const isOver = () => performance.now() > loadFromMs + LOAD_MS;
+    const [behindSeconds] = await Promise.all([watchLag(cluster, isOver), writeUntil(isOver)]);
+    const loadRate = rateSince(loadFromMs, (written - keyCount) * VALUE_BYTES);
+    const named = await cluster.pika("backup", "create", "end", "--wait");
+    assert(named.code === 0, named.stderr);
+    const archiverMib = Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${archiver}/status`, "utf8"))?.[1]) / 1024;
+
+    const restoreFromMs = performance.now();
+    await cluster.apply(writeManifest(cluster, s3, { restore: { table: "default", backup: "end" } }));
+    await until(POLL_MS, () => isRestored(cluster));
+    const restoreRate = rateSince(restoreFromMs);
+    await compare(cluster, keyCount);
+    return { gigabytes, ...copy, loadRate, behindSeconds, archiverMib, restoreRate };
+  } finally {
+    await cluster.remove();
+    await s3.stop();
+  }
+}
+
+function writeManifest(cluster: LocalClusterProcess, s3?: S3Server, clone?: object): string {
+  const document = (kind: string, name: string, spec: object) =>
+    JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec });
+  const table = { clusterRef: { name: "bench" }, slots: 16, replicas: 1 };
+  const { url, endpoint, region } = s3?.location() ?? {};
+  const backup = s3 && { url, endpoint, region, tables: ["default"] };
+  const documents = [
+    document("PikaCluster", "bench", { nodes: { replicas: 1, config: { memoryBytes: "1Gi" } }, backup }),
+    document("PikaTable", "default", table),
+    ...(clone === undefined ? [] : [document("PikaTable", "clone", { ...table, ...clone })]),
+  ];
+  return cluster.write("cluster.yaml", documents.join("\n---\n"));
+}
+
+/** @param next gives the numbers of the next value and its key. */
+async function write(cluster: LocalClusterProcess, next: () => readonly [number, number] | undefined): Promise<void> {
+  const nextBatch = () =>
+    Array.from({ length: BATCH_KEYS }, next).flatMap((numbers) => {
+      if (numbers === undefined) return [];
+      const from = (numbers[0] * 1009) % (TEXT.length - VALUE_BYTES);
+      return [["SET", `key:${numbers[1]}`, TEXT.slice(from, from + VALUE_BYTES)]];
+    });
+  const run = async () => {
+    const client = await RespClient.connect(cluster.clientPort(0));
+    for (let batch = nextBatch(); batch.length > 0; batch = nextBatch()) await client.pipeline(batch);
+    client.close();
+  };
+  await Promise.all(Array.from({ length: WRITERS }, run));
+}
+
+async function watchLag(cluster: LocalClusterProcess, isOver: () => boolean): Promise<number> {
+  let longestMs = 0;
+  for (; !isOver(); await pause(POLL_MS)) {
+    const { backup } = await cluster.ask();
+    longestMs = Math.max(longestMs, Date.now() - (backup?.restorableUntilMs ?? 0));
+  }
+  return longestMs / 1000;
+}
+
+async function isRestored(cluster: LocalClusterProcess): Promise<boolean> {
+  const manager = cluster.connect();
+  const { restore } = await manager.table("clone").finally(() => manager.close());
+  assert(restore?.progress?.problem === undefined, `the restore goes on: ${restore?.progress?.problem?.message}`);
+  return restore?.state === "restored";
+}
+
+async function compare(cluster: LocalClusterProcess, keyCount: number): Promise<void> {
+  const keys = Array.from({ length: CHECKED_KEYS }, (_, i) => `key:${Math.floor((i * keyCount) / CHECKED_KEYS)}`);
+  const read = async (table: string) => {
+    const client = await RespClient.connect(cluster.clientPort(0));
+    await client.call("AUTH", table, "any");
+    return (
+      await client.pipeline([["DBSIZE"], ...keys.map((key) => ["GET", key])]).finally(() => client.close())
+    ).join();
+  };
+  assert((await read("clone")) === (await read("default")), "the clone has the table's keys and values");
+}

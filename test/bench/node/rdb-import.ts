@@ -1,0 +1,95 @@
+/**
+ * The rate and the peak memory of `pika import FILE` into a node on this machine, and with --export of an export from it.
+ * The file has strings of 1,000 random bytes. The temporary directory needs about four times its size. Linux only.
+ *
+ *   node test/bench/node/rdb-import.ts MEGABYTES [--export]
+ */
+
+import { spawn } from "node:child_process";
+import { randomFillSync } from "node:crypto";
+import { once } from "node:events";
+import { closeSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { crc64 } from "../../../node/base/bytes/crc64.ts";
+import { RDB_TYPE, RdbWriter } from "../../../node/base/bytes/rdb-payload.ts";
+import { every, SystemClock } from "../../../node/base/clock.ts";
+import { pikaNode, ROOT, ServerProcess } from "../harness/server-process.ts";
+
+const VALUE_BYTES = 1000;
+const BATCH_KEYS = 1000;
+const SAMPLE_MS = 50;
+const clock = new SystemClock();
+
+/** Returns the number of keys. */
+function writeFile(path: string, sizeBytes: number): number {
+  const fd = openSync(path, "w");
+  const writer = new RdbWriter();
+  const values = Buffer.alloc(BATCH_KEYS * VALUE_BYTES);
+  let checksum = 0n;
+  let writtenBytes = 0;
+  const flush = () => {
+    checksum = crc64(writer.bytes.buf, 0, writer.bytes.length, checksum);
+    writeFileSync(fd, writer.bytes.written());
+    writtenBytes += writer.bytes.length;
+    writer.bytes.length = 0;
+  };
+  writer.bytes.raw(Buffer.from("REDIS0010"), 0, 9);
+  let keyCount = 0;
+  while (writtenBytes < sizeBytes) {
+    randomFillSync(values);
+    for (let at = 0; at < values.length; at += VALUE_BYTES) {
+      writer.bytes.u8(RDB_TYPE.string);
+      writer.string(Buffer.from(`key:${keyCount++}`));
+      writer.string(values, at, at + VALUE_BYTES);
+    }
+    flush();
+  }
+  writer.bytes.u8(0xff);
+  flush();
+  writer.fixed(checksum);
+  flush();
+  closeSync(fd);
+  return keyCount;
+}
+
+/** The most that the process has had resident so far; 0 once it has ended. */
+function peakBytesOf(pid: number | undefined): number {
+  try {
+    return 1024 * Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0);
+  } catch {
+    return 0;
+  }
+}
+
+/** Runs a verb with its output on stderr, and prints its figures. */
+async function measure(args: readonly string[], file: { path: string; keyCount: number }): Promise<void> {
+  const startMs = clock.monotonicMs();
+  const child = spawn(join(ROOT, "bin/pika"), args, { stdio: ["ignore", 2, 2] });
+  let peakBytes = 0;
+  const sampler = every(clock, SAMPLE_MS, () => {
+    peakBytes = Math.max(peakBytes, peakBytesOf(child.pid));
+  });
+  const [code] = await once(child, "exit");
+  sampler.cancel();
+  if (code !== 0) throw new Error(`pika ${args[0]} exited with ${code}`);
+  const seconds = (clock.monotonicMs() - startMs) / 1000;
+  const megabytes = statSync(file.path).size / 1e6;
+  const rates = `${(megabytes / seconds).toFixed(1)} MB/s, ${Math.round(file.keyCount / seconds)} keys/s`;
+  process.stdout.write(
+    `${args[0]}: ${Math.round(megabytes)} MB in ${seconds.toFixed(1)} s, ${rates}, peak memory ${Math.round(peakBytes / 1e6)} MB\n`,
+  );
+}
+
+const megabytes = Number(process.argv[2]);
+if (!(megabytes > 0)) throw new Error("usage: node test/bench/node/rdb-import.ts MEGABYTES [--export]");
+const node = await ServerProcess.start(pikaNode());
+try {
+  const path = join(node.directory, "dump.rdb");
+  const url = `redis://127.0.0.1:${node.port}`;
+  const file = { path, keyCount: writeFile(path, megabytes * 1e6) };
+  await measure(["import", path, url, "--state-file", join(node.directory, "state.json")], file);
+  rmSync(path);
+  if (process.argv.includes("--export")) await measure(["export", url, path], file);
+} finally {
+  await node.remove();
+}

@@ -1,0 +1,93 @@
+/**
+ * One step of table-files.ts in a process of its own, so that CPU time and memory are its alone: `fill` makes a database,
+ * `measure` reads and writes it.
+ */
+
+import { readFileSync } from "node:fs";
+import { ClassicLevel } from "classic-level";
+import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../../node/engine/engine-options.ts";
+import { HASH_STEP, keyOf, newValue, randomBelow } from "./records.ts";
+
+export interface TableWork {
+  readonly step: "fill" | "measure";
+  readonly location: string;
+  readonly tableBytes: number;
+  readonly blockBytes: number;
+  readonly openTables: number;
+  readonly records: number;
+  /** Reads, and writes of new keys, that are measured. */
+  readonly operations: number;
+}
+
+/** CPU microseconds for each read, and each write of a new key; memory that is no page cache; the longest synced write. */
+export interface TableFigures {
+  readonly readUs: number;
+  readonly writeUs: number;
+  readonly anonMib: number;
+  readonly longestMs: number;
+}
+
+const VALUE_BYTES = 1000;
+/** As a flush's batch: sorted, synced. */
+const BATCH_RECORDS = 1000;
+const work = JSON.parse(process.argv[2] as string) as TableWork;
+const { records, operations } = work;
+const db = new ClassicLevel<Buffer, Buffer>(work.location, {
+  keyEncoding: "buffer",
+  valueEncoding: "buffer",
+  writeBufferSize: LEVEL_WRITE_BUFFER_BYTES,
+  cacheSize: LEVEL_BLOCK_CACHE_BYTES,
+  maxFileSize: work.tableBytes,
+  blockSize: work.blockBytes,
+  maxOpenFiles: work.openTables,
+});
+
+await db.open();
+if (work.step === "fill") await fill();
+else process.stdout.write(JSON.stringify(await measure()));
+await db.close();
+
+/** In two passes over all keys, so that tables are merged, and have the size that they are to have. */
+async function fill(): Promise<void> {
+  for (let pass = 0; pass < 2; pass++) {
+    for (let at = pass; at < records; at += 2 * BATCH_RECORDS) {
+      const batch = db.batch();
+      for (let i = at; i < at + 2 * BATCH_RECORDS; i += 2) batch.put(keyOf(i * HASH_STEP), newValue(VALUE_BYTES));
+      await batch.write();
+    }
+  }
+  await db.compactRange(keyOf(0), keyOf(2 ** 32 - 1));
+}
+
+async function measure(): Promise<TableFigures> {
+  const read = (record: number) => {
+    if (db.getSync(keyOf(record * HASH_STEP)) === undefined) throw new Error("a record is missing");
+  };
+  // Evenly spaced reads open every table once before anything is measured.
+  for (let i = 0; i < operations; i++) read(Math.floor((i * records) / operations));
+  const readUs = await cpuOf(async () => {
+    for (let i = 0; i < operations; i++) read(randomBelow(records));
+  });
+  const anonMib = Number(/RssAnon:\s+(\d+)/.exec(readFileSync("/proc/self/status", "latin1"))?.[1]) / 1024;
+  let longestMs = 0;
+  const writeUs = await cpuOf(async () => {
+    for (let at = 0; at < operations; at += BATCH_RECORDS) {
+      const hashes = Array.from({ length: BATCH_RECORDS }, () => randomBelow(records * HASH_STEP) | 1);
+      // A command looks whether there is such a record.
+      for (const hash of hashes) db.getSync(keyOf(hash));
+      const batch = db.batch();
+      for (const hash of hashes.sort((a, b) => a - b)) batch.put(keyOf(hash), newValue(VALUE_BYTES));
+      const startMs = performance.now();
+      await batch.write({ sync: true });
+      longestMs = Math.max(longestMs, performance.now() - startMs);
+    }
+  });
+  return { readUs, writeUs, anonMib, longestMs };
+}
+
+async function cpuOf(run: () => Promise<void>): Promise<number> {
+  const before = process.cpuUsage();
+  await run();
+  const { user, system } = process.cpuUsage(before);
+  return (user + system) / operations;
+}
