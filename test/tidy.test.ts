@@ -194,6 +194,7 @@ const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: re
 /** The composition roots. A test of one of them runs the parts that it puts together. */
 const ROOTS = ["bin/pika.ts", "node/node.ts"];
 const MAX_LINES = 800;
+const MAX_FOLDER_FILES = 30;
 const VAGUE_NAMES = /^(utils?|helpers?|common|misc)$/;
 
 const sources = readSources(["node", "operator", "backup", "console", "bin"]);
@@ -281,6 +282,14 @@ describe("files", () => {
   test(`have at most ${MAX_LINES} lines`, () => {
     const long = [...sources, ...tests].filter((file) => file.text.split("\n").length > MAX_LINES + 1);
     expect(long.map((file) => file.path)).toEqual([]);
+  });
+
+  test(`are at most ${MAX_FOLDER_FILES} in a folder of the source or of test/support`, () => {
+    const paths = listPaths().filter((path) => /^(node|operator|backup|console|bin|test\/support)\//.test(path));
+    const crowded = [...Map.groupBy(paths, dirname)]
+      .filter(([, files]) => files.length > MAX_FOLDER_FILES)
+      .map(([folder, files]) => `${folder}: ${files.length} files`);
+    expect(crowded, "sort these into subfolders by subject").toEqual([]);
   });
 
   test("open with a comment that says what they are", () => {
