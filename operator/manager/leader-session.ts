@@ -221,8 +221,8 @@ export class LeaderSession {
   /** Reads or makes the cluster, and begins to plan. @param isRebuilding an empty store is filled from the nodes. */
   async load(clusterId: ClusterId, isRebuilding?: true): Promise<void> {
     const { gaps, nodes } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
-    // Of managers of 0.1.0, whose epoch may be another topology's, too: with the next one all nodes are sent the whole. A store that
-    // takes no writes now has it with its first change.
+    // Managers of 0.1.0 may have used this epoch for another topology too, so all nodes get the whole topology with the next one. A store that
+    // takes no writes now gets that epoch with its first change.
     if (gaps.epochs.length === 0 && nodes.size > 0)
       this.#executor.mutate((state) => ({ ...state })).catch(() => undefined);
     this.#hearsSinceMs = this.#deps.clock.monotonicMs();
