@@ -85,7 +85,7 @@ async function checkViewer({ plugin, place, pika }: Runner): Promise<void> {
   expect(await plugin.start(["apply", "-f", "-"], role).ended).toMatchObject({ code: 0 });
   await place.kubectl(["create", "rolebinding", "viewers", "--role=demo-viewer", "--group=viewers"]);
   const viewer = "--as ada --as-group viewers";
-  const run = (line: string) => plugin.run(["-n", place.name, ...`${line} ${viewer}`.split(" ")]);
+  const run = (line: string) => plugin.run(["-n", place.name, ...`${viewer} ${line}`.split(" ")]);
   await place.wait("the role to hold", async () => (await run("status")).code === 0);
   const [table, drain, prompt] = await Promise.all([
     pika(`status --table orders ${viewer}`),
