@@ -26,7 +26,12 @@ export function buildInto(folder: string): BuildOptions {
     cwd: ROOT,
     platform: "node",
     // A thread's program is found by its name, beside the file that starts it.
-    input: ["bin/pika-start.ts", "node/status/http-worker.ts", "node/engine/rocksdb/rocksdb-worker.ts"],
+    input: [
+      "bin/pika-start.ts",
+      "node/status/http-worker.ts",
+      "node/clients/io/io-worker.ts",
+      "node/engine/rocksdb/rocksdb-worker.ts",
+    ],
     // Only a checkout builds the page on demand.
     external: (id, importer) => importer !== undefined && (/^[^./]/.test(id) || id.endsWith("/page-build.ts")),
     plugins: [packaging],

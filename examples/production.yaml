@@ -22,10 +22,12 @@ spec:
       # A third of the memory. Indexes, client buffers and the page cache need the rest.
       cacheBytes: 4Gi
       fsync: everysec
+      # These threads handle the sockets and TLS of clients, which leaves the command thread to execute commands.
+      ioThreads: 2
       maxClients: 20000
     podTemplate:
       resources:
-        requests: {cpu: "2", memory: 12Gi}
+        requests: {cpu: "4", memory: 12Gi}
         limits: {memory: 12Gi}
       # This replaces the default affinity, which only prefers different machines. Different zones remain a preference.
       affinity:

@@ -374,6 +374,7 @@ class PikaNode implements RunningNode {
         idsFrom: this.#member === undefined ? 0 : drawFirstClientId(),
         isProtected: what.isProtected ?? false,
         tls: this.#options,
+        ioThreads: this.#limits.ioThreads,
         openFiles,
         idleSeconds,
         slowLogMicros: slowlogMicros,
@@ -396,6 +397,7 @@ class PikaNode implements RunningNode {
           },
           saveTarget: plane,
           onShutdown: () => this.#deps.onStop(undefined),
+          fatal: this.#fatal,
           parameters: listPlaneParameters(plane, this.#options, {
             log: this.#logSettings,
             check: storage.check,

@@ -31,9 +31,11 @@ import { UserGate } from "./auth/user-gate.ts";
 import type { Session } from "./commands/session.ts";
 import { sessionCommands } from "./commands/session-commands.ts";
 import { ClientMemory } from "./connection/client-memory.ts";
+import type { SocketHost } from "./connection/client-socket.ts";
 import { ClientTls, type ClientTlsOptions } from "./connection/client-tls.ts";
 import { Uploads } from "./connection/input.ts";
-import { KEEP_ALIVE_MS, Listener, type ListenerSettings } from "./connection/listener.ts";
+import { KEEP_ALIVE_MS, Listener, type ListenerSettings, SURPLUS_SOCKETS } from "./connection/listener.ts";
+import { LocalSockets } from "./connection/local-sockets.ts";
 import {
   DEFAULT_OUTPUT_LIMITS,
   DEFAULT_PUBSUB_LIMITS,
@@ -46,6 +48,7 @@ import { Observers } from "./dispatch/observers.ts";
 import { ClientPause } from "./dispatch/pause.ts";
 import { RestoreGate } from "./dispatch/restore-gate.ts";
 import { createCommandDirectory } from "./dispatch/script-directory.ts";
+import { ThreadSockets } from "./io/thread-sockets.ts";
 import { PubSub } from "./pubsub/pubsub.ts";
 import { MasterSwitches } from "./sentinel/master-switches.ts";
 import type { ClientSession, SessionServices } from "./state/session.ts";
@@ -72,6 +75,8 @@ export interface ClientServerOptions {
   readonly idsFrom?: number;
   /** Redis's protected mode; default: off. */
   readonly isProtected?: boolean;
+  /** Threads that own the sockets and TLS; default: none. */
+  readonly ioThreads?: number;
   /** Default: none. */
   readonly tls?: ClientTlsOptions;
   /** What all clients together may hold before they are slowed, and all that this node may take; default: no limit. */
@@ -91,6 +96,8 @@ export interface NodeServices {
   readonly saveTarget: SaveTarget;
   /** SHUTDOWN was asked for. */
   readonly onShutdown: () => void;
+  /** The node cannot go on. */
+  readonly fatal: (error: unknown) => void;
   /** Parameters of CONFIG that others own. */
   readonly parameters: readonly Parameter[];
 }
@@ -114,7 +121,10 @@ export class ClientServer implements Service {
   readonly tls: ClientTls;
   readonly restoreGate: RestoreGate;
   readonly #listener: Listener;
+  readonly #sockets: SocketHost;
   readonly #switches: MasterSwitches;
+  /** TLS handshakes that failed, were given up or took too long. */
+  #failedHandshakes = 0;
   #userStore: UserStore | undefined;
 
   constructor(options: ClientServerOptions, deps: ClientServerDeps) {
@@ -172,6 +182,7 @@ export class ClientServer implements Service {
         return isSubscribed || isMonitor || lane.origin !== undefined ? limitSubscribers(limits, memory) : limits;
       },
     };
+    this.#sockets = this.#createSockets(options, deps);
     this.#listener = new Listener(options, {
       clock,
       log,
@@ -180,9 +191,22 @@ export class ClientServer implements Service {
       services,
       settings: settings.listener,
       tls: this.tls,
+      sockets: this.#sockets,
       externalPort: () => calls.routes.table && calls.routes.topology.external?.port,
       connection,
     });
+  }
+
+  #createSockets({ ioThreads = 0, openFiles }: ClientServerOptions, { log, node }: ClientServerDeps): SocketHost {
+    const onHandshakeFailed = (address: string, why: string) => {
+      this.#failedHandshakes++;
+      log.debug({ address, why }, "a client's handshake of TLS failed");
+    };
+    if (ioThreads === 0) return new LocalSockets(this.tls, onHandshakeFailed);
+    return new ThreadSockets(
+      { threadCount: ioThreads, maxSockets: (openFiles?.clients ?? Number.POSITIVE_INFINITY) + SURPLUS_SOCKETS },
+      { tls: this.tls, onHandshakeFailed, fatal: node.fatal },
+    );
   }
 
   /** What the commands of connections may see and do. */
@@ -202,6 +226,7 @@ export class ClientServer implements Service {
       this.clients.aclLog.resetStatistics();
       node.resetStatistics();
     };
+    const { ioThreads = 0 } = options;
     const saves = new Saves(clock, node.saveTarget);
     const info = new InfoText({
       clock,
@@ -220,6 +245,7 @@ export class ClientServer implements Service {
       extra: (section) => ({
         ...this.observers.infoLines(section),
         ...(section === "stats" ? this.clients.aclLog.describe() : {}),
+        ...(section === "server" ? { io_threads_active: Math.min(1, ioThreads), io_threads: ioThreads } : {}),
         ...node.infoLines(section),
       }),
     });
@@ -272,12 +298,13 @@ export class ClientServer implements Service {
     return this.#listener.port;
   }
 
-  get tlsCounts(): Listener["tlsCounts"] {
-    return this.#listener.tlsCounts;
+  get tlsCounts(): { readonly plainClients: number; readonly failedHandshakes: number } {
+    return { plainClients: this.#listener.plainCount, failedHandshakes: this.#failedHandshakes };
   }
 
   async start(): Promise<void> {
     await this.tls.start();
+    await this.#sockets.start();
     await this.#listener.start();
     this.#switches.start();
   }
@@ -285,6 +312,7 @@ export class ClientServer implements Service {
   async stop(): Promise<void> {
     this.#switches.stop();
     await Promise.all([this.#listener.stop(), this.tls.stop()]);
+    await this.#sockets.stop();
     await this.pubsub.idle();
   }
 }

@@ -4,6 +4,7 @@
  * A cache that was chosen larger than the limit allows is kept: then clients get what a cache of the right size would leave.
  */
 
+import { IO_THREAD_BYTES } from "../base/process/io-threads.ts";
 import { cacheBytesFor, DEFAULT_CACHE_BYTES } from "../base/process/memory-limit.ts";
 import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../engine/engine-options.ts";
 
@@ -59,7 +60,14 @@ const LEAST_COMMAND_BYTES = 4 * MIB;
  * @param limitBytes what the node may take; Infinity where there is no limit.
  * @param chosenCacheBytes the option cacheBytes; 0 where nobody chose it.
  */
-export function memoryBudget(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
+export function memoryBudget(limitBytes: number, chosenCacheBytes: number, ioThreads = 0): MemoryBudget {
+  // The threads do not lower these limits, so that a command that a node accepts without them is also accepted with them.
+  const { processBytes, commandBytes, replyBytes } = shareOut(limitBytes, chosenCacheBytes);
+  const shares = shareOut(limitBytes - ioThreads * IO_THREAD_BYTES, chosenCacheBytes);
+  return { ...shares, processBytes, commandBytes, replyBytes };
+}
+
+function shareOut(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
   const fittingBytes = cacheBytesFor(limitBytes);
   const cacheBytes = chosenCacheBytes === 0 ? Math.min(DEFAULT_CACHE_BYTES, fittingBytes) : chosenCacheBytes;
   const countedBytes = Math.min(cacheBytes, fittingBytes);

@@ -25,6 +25,8 @@ export interface OpenFileBudget {
 const RUNTIME_FILES = 40;
 /** Connections beyond `maxclients`: 16 that are told so, 16 that may still log in as administrator, and 16 that have. */
 const REFUSED_SOCKETS = 48;
+/** The event loop of an I/O thread, and a socket that is being passed to it. */
+const IO_THREAD_FILES = 8;
 const LOG_FILES = 16;
 /** LevelDB's own log, manifest and lock, the tables that a compaction writes, and what its readers open for a moment. */
 export const DATABASE_FILES = 16;
@@ -43,12 +45,13 @@ const LEAST_CLIENTS = 16;
 const NO_LIMIT = 2 ** 30;
 
 /** @param limit the most files that the process may have open; Infinity where there is no limit. */
-export function openFileBudget(limit: number): OpenFileBudget {
+export function openFileBudget(limit: number, ioThreads = 0): OpenFileBudget {
   const files = Math.min(limit, NO_LIMIT);
   const database = Math.floor(files * DATABASE_SHARE) + DATABASE_FILES;
   const peers = Math.min(MAX_PEER_SOCKETS, Math.floor(files * PEER_SHARE));
   const http = Math.min(MAX_HTTP_SOCKETS, Math.max(LEAST_HTTP_SOCKETS, Math.floor(files * HTTP_SHARE)));
-  const clients = files - database - peers - http - RUNTIME_FILES - REFUSED_SOCKETS - LOG_FILES;
+  const runtime = RUNTIME_FILES + ioThreads * IO_THREAD_FILES;
+  const clients = files - database - peers - http - runtime - REFUSED_SOCKETS - LOG_FILES;
   return {
     clients: Math.max(LEAST_CLIENTS, clients),
     database,

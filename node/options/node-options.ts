@@ -7,6 +7,7 @@
  */
 
 import { LOG_LEVEL, type OptionTable, type OptionValues } from "../base/options.ts";
+import { AUTOMATIC_IO_THREADS } from "../base/process/io-threads.ts";
 import { DEFAULT_CACHE_BYTES, LEAST_CACHE_BYTES } from "../base/process/memory-limit.ts";
 
 const MIB = 1024 * 1024;
@@ -144,6 +145,13 @@ export const nodeOptions = {
     min: 0,
     max: 1024 * GIB,
     help: "memory limit of this node; 0: the container's limit, or the machine's memory",
+  },
+  ioThreads: {
+    kind: "count",
+    default: AUTOMATIC_IO_THREADS,
+    min: AUTOMATIC_IO_THREADS,
+    max: 16,
+    help: "threads for clients' sockets and TLS; -1: 2 if the node may use at least 3 cores and 512Mi, otherwise none",
   },
   fsync: {
     kind: "choice",

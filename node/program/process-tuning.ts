@@ -5,6 +5,7 @@ import { getPriority, setPriority } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { type Clock, every } from "../base/clock.ts";
 import { HTTP_THREAD_NAME } from "../base/network/admin-http.ts";
+import { IO_THREAD_NAME } from "../base/process/io-threads.ts";
 
 const MIB = 1024 * 1024;
 const TUNE_EVERY_MS = 1000;
@@ -40,14 +41,14 @@ function growthPercent(heapBytes: number, memoryBytes: number): number {
   return percent < 100 ? 0 : percent;
 }
 
-/** These are the threads of the storage engine, of file I/O, and of V8's collector and compiler. The HTTP thread must answer in time. */
+/** These are the threads of the storage engine, of file I/O, and of V8's collector and compiler. The HTTP and I/O threads must answer in time. */
 function lowerOtherThreads(): void {
   try {
     const priority = Math.min(NICEST, getPriority() + NICER_BY);
     for (const thread of readdirSync("/proc/self/task").map(Number)) {
       if (thread === process.pid || getPriority(thread) === priority) continue;
-      if (readFileSync(`/proc/self/task/${thread}/comm`, "utf8").trim() !== HTTP_THREAD_NAME)
-        setPriority(thread, priority);
+      const name = readFileSync(`/proc/self/task/${thread}/comm`, "utf8").trim();
+      if (name !== HTTP_THREAD_NAME && name !== IO_THREAD_NAME) setPriority(thread, priority);
     }
   } catch {
     // Only Linux has a priority for each thread, and a thread may have ended meanwhile.

@@ -1,10 +1,11 @@
 /**
- * The memory of a node's container. It follows from the size of its cache, in clusters that were created since the operator
+ * The memory of a node's container. It follows from its cache and its I/O threads, in clusters that were created since the operator
  * sets it; what the user's template says of memory stands instead. It is no input of pods: where a later release needs
  * another amount, pods get it when they are renewed for something else. Pure.
  */
 
 import { type OptionTable, readOptions } from "../../node/base/options.ts";
+import { IO_THREAD_BYTES } from "../../node/base/process/io-threads.ts";
 import { DEFAULT_CACHE_BYTES, memoryLimitFor } from "../../node/base/process/memory-limit.ts";
 import type { NodeConfig } from "../api/v1alpha1/cluster/node-config.ts";
 
@@ -18,7 +19,9 @@ export interface Resources {
 
 /** What a node with these options may use, in whole MiB. The options are valid. */
 export function nodeMemoryBytes(config: NodeConfig, table: OptionTable): number {
-  return Math.ceil(memoryLimitFor(cacheBytesOf(config, table)) / MIB) * MIB;
+  // Threads that a node starts by itself do not count, or the pods of existing clusters would change.
+  const threadBytes = Math.max(0, Number(config.ioThreads ?? 0)) * IO_THREAD_BYTES;
+  return Math.ceil((memoryLimitFor(cacheBytesOf(config, table)) + threadBytes) / MIB) * MIB;
 }
 
 function cacheBytesOf({ cacheBytes }: NodeConfig, table: OptionTable): number {

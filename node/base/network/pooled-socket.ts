@@ -32,11 +32,17 @@ function allocate(sizeBytes: number): Buffer {
   return pool.subarray(usedBytes - sizeBytes, usedBytes);
 }
 
-function take(socket: Socket, sizeBytes: number): boolean {
-  const chunk = allocate(sizeBytes);
-  copyRange(landing, 0, sizeBytes, chunk, 0);
-  if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(chunk);
-  socket.emit("data", chunk);
+/** Copies input out of memory that is about to be reused. */
+export function copyToPool(buf: Buffer, start: number, end: number): Buffer {
+  const chunk = allocate(end - start);
+  copyRange(buf, start, end, chunk, 0);
+  return chunk;
+}
+
+function take(socket: Socket, sizeBytes: number, isLent: boolean): boolean {
+  if (socket.readableFlowing !== true || socket.readableLength > 0)
+    return socket.push(copyToPool(landing, 0, sizeBytes));
+  socket.emit("data", isLent ? landing.subarray(0, sizeBytes) : copyToPool(landing, 0, sizeBytes));
   return true;
 }
 
@@ -45,12 +51,21 @@ function take(socket: Socket, sizeBytes: number): boolean {
  * so the connection is moved by a field that Node does not document. Where that is missing, the socket stays as it is.
  */
 export function poolReads(accepted: Socket): Socket {
+  return replace(accepted, false);
+}
+
+/** As `poolReads`, for a listener that copies each chunk at once: a chunk is valid only during its `data` event. */
+export function lendReads(accepted: Socket): Socket {
+  return replace(accepted, true);
+}
+
+function replace(accepted: Socket, isLent: boolean): Socket {
   const inner = accepted as { _handle?: { useUserBuffer?: unknown } | null };
   const handle = inner._handle;
   if (typeof handle?.useUserBuffer !== "function") return accepted;
   inner._handle = null;
   accepted.destroy();
-  const onread: OnReadOpts = { buffer: landing, callback: (sizeBytes) => take(socket, sizeBytes) };
+  const onread: OnReadOpts = { buffer: landing, callback: (sizeBytes) => take(socket, sizeBytes, isLent) };
   const options = { handle, onread, allowHalfOpen: accepted.allowHalfOpen };
   const socket: Socket = new PooledSocket(options as SocketConstructorOpts);
   return socket;

@@ -2,19 +2,21 @@
  * What the place where this process runs allows it, as the system says it. Measured once, when a process starts.
  * Refuses nothing: where the system does not say a limit there is none.
  *
- * Memory is limited by the control groups (cgroups) of the process and all above them that it sees, version 1 or 2, and by the
+ * Memory and CPU are limited by the control groups (cgroups) of the process and all above them that it sees, version 1 or 2, and by the
  * machine. `/proc/self/cgroup` says which group it is in, `/proc/self/mountinfo` where the tree of groups is mounted and
  * which group is its root: in a container that is often its own.
  */
 
 import { readFileSync } from "node:fs";
-import { totalmem } from "node:os";
+import { availableParallelism, totalmem } from "node:os";
 
 export interface Place {
   /** The most files and sockets that may be open; Infinity where there is no limit. */
   readonly openFiles: number;
   /** The memory that this process may take, with the others of its group. */
   readonly memoryBytes: number;
+  /** The CPU quota of its groups, in cores and with fractions, and at most the cores that it may run on. */
+  readonly cores: number;
 }
 
 /** Gives a file's text; undefined where it cannot be read. */
@@ -23,10 +25,15 @@ type Read = (path: string) => string | undefined;
 /** The usable share of a machine without cgroups. The system and other programs need memory too. */
 const MACHINE_SHARE = 3 / 4;
 
-export function measurePlace(read: Read = readText, machineBytes = totalmem()): Place {
+export function measurePlace(
+  read: Read = readText,
+  machineBytes = totalmem(),
+  machineCores = availableParallelism(),
+): Place {
   return {
     openFiles: readOpenFileLimit(read),
     memoryBytes: readMemoryLimit(read, machineBytes),
+    cores: readCpuLimit(read, machineCores),
   };
 }
 
@@ -45,7 +52,7 @@ function reportedLimit(): string {
 }
 
 function readMemoryLimit(read: Read, machineBytes: number): number {
-  const limits = groupFolders(read).flatMap((folder) =>
+  const limits = groupFolders(read, "memory").flatMap((folder) =>
     ["memory.max", "memory.high", "memory.limit_in_bytes"].map((name) =>
       Number.parseInt(read(`${folder}/${name}`) ?? "", 10),
     ),
@@ -54,19 +61,31 @@ function readMemoryLimit(read: Read, machineBytes: number): number {
   return Math.min(MACHINE_SHARE * machineBytes, ...limits.filter((limit) => limit > 0));
 }
 
-/** The folders of the process's memory groups, from its own up to the root that is mounted. */
-function groupFolders(read: Read): readonly string[] {
+function readCpuLimit(read: Read, machineCores: number): number {
+  const quotas = groupFolders(read, "cpu").map((folder) => {
+    const [quota, period] = read(`${folder}/cpu.max`)?.split(" ") ?? [
+      read(`${folder}/cpu.cfs_quota_us`),
+      read(`${folder}/cpu.cfs_period_us`),
+    ];
+    return Number(quota) / Number(period);
+  });
+  // No quota is `max` in version 2, and -1 in version 1.
+  return Math.min(machineCores, ...quotas.filter((cores) => cores > 0));
+}
+
+/** The folders of the process's groups for a controller, from its own up to the root that is mounted. */
+function groupFolders(read: Read, controller: "memory" | "cpu"): readonly string[] {
   const mounts = (read("/proc/self/mountinfo") ?? "").split("\n").flatMap((line) => {
     // `36 35 98:0 ROOT MOUNTPOINT rw,… shared:1 - TYPE SOURCE OPTIONS`
     const [before = "", after = ""] = line.split(" - ");
     const [, , , root = "", point = ""] = before.split(" ");
     const [type = "", , options = ""] = after.split(" ");
-    const isMemory = type === "cgroup2" || (type === "cgroup" && options.split(",").includes("memory"));
-    return isMemory ? [{ root: root === "/" ? "" : root, point, isFirst: type === "cgroup" }] : [];
+    const hasController = type === "cgroup2" || (type === "cgroup" && options.split(",").includes(controller));
+    return hasController ? [{ root: root === "/" ? "" : root, point, isFirst: type === "cgroup" }] : [];
   });
   const groups = (read("/proc/self/cgroup") ?? "").split("\n").map((line) => /^\d+:([^:]*):(.*)$/.exec(line));
   return mounts.flatMap(({ root, point, isFirst }) => {
-    const group = groups.find((found) => (isFirst ? found?.[1]?.split(",").includes("memory") : found?.[1] === ""));
+    const group = groups.find((found) => (isFirst ? found?.[1]?.split(",").includes(controller) : found?.[1] === ""));
     const path = group?.[2] ?? "/";
     // A group that lies outside of what is mounted: the root is the nearest that is seen.
     const below = path.startsWith(`${root}/`) ? path.slice(root.length) : "";

@@ -45,6 +45,7 @@ interface ServerFacts {
   readonly idleSeconds: number;
   readonly slowLogMicros: number;
   readonly cacheBytes: number;
+  readonly ioThreads?: number;
   readonly openFiles?: OpenFileRoom;
   readonly memory: ClientMemory;
   /** All the memory that this node may take. */
@@ -160,6 +161,7 @@ function listOtherParameters(settings: ServerSettings, server: ServerFacts): rea
         if (typeof limits !== "string") settings.outputLimits = limits;
       },
     },
+    { name: "io-threads", value: String(server.ioThreads ?? 0), kind: "number", isFixed: true },
     { name: "databases", value: "16", kind: "number", isFixed: true },
     { name: "cluster-enabled", value: "no", kind: "yesno", isFixed: true },
     { name: "appendonly", value: "yes", kind: "yesno" },

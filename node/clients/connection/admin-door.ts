@@ -4,13 +4,13 @@
  * are in Redis. It may take a moment to say so, and only a few wait at once: the longest waiting makes room for a new one.
  */
 
-import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { socketAddress } from "../../base/network/host-port.ts";
 import { ADMIN_USER, type Tables } from "../../calls/tables.ts";
 import { Decoder } from "../../resp/decoder.ts";
 import { UNAUTHENTICATED_LIMITS } from "../../resp/limits.ts";
 import { type Login, readLogin } from "../commands/connection/connection.ts";
+import type { ClientSocket } from "./client-socket.ts";
 
 /** Connections of administrators beyond `maxclients`. */
 export const ADMIN_CONNECTIONS = 16;
@@ -49,7 +49,7 @@ export class AdminDoor {
   }
 
   /** Waits for the first command of a connection beyond the limit. */
-  ask(socket: Socket, { admit, refuse }: Outcome): void {
+  ask(socket: ClientSocket, { admit, refuse }: Outcome): void {
     if (!this.#deps.tables.hasAdmin) {
       refuse();
       return;
@@ -79,7 +79,7 @@ export class AdminDoor {
   }
 
   /** Hands on what arrives until the function that it gives back is called, or refuses the connection. */
-  #wait(socket: Socket, refuse: () => void, onData: (chunk: Buffer) => void): () => void {
+  #wait(socket: ClientSocket, refuse: () => void, onData: (chunk: Buffer) => void): () => void {
     let timer: Timer | undefined;
     const leave = () => {
       timer?.cancel();
@@ -100,7 +100,7 @@ export class AdminDoor {
     return leave;
   }
 
-  #isAdmin({ user, password }: Login, socket: Socket): boolean {
+  #isAdmin({ user, password }: Login, socket: ClientSocket): boolean {
     if (user !== ADMIN_USER) return false;
     const { tables, onWrongPassword } = this.#deps;
     if (tables.isAdminPassword(password)) return true;

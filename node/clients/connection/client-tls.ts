@@ -6,9 +6,7 @@
  */
 
 import { readFileSync } from "node:fs";
-import type { Socket } from "node:net";
 import { join } from "node:path";
-import type { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf, OperatingError } from "../../base/errors.ts";
 import { FollowedFile } from "../../base/files/followed-file.ts";
@@ -21,7 +19,6 @@ import {
   type TlsCredentials,
   type TlsSource,
 } from "../../base/tls/credentials.ts";
-import { findClientFault } from "../../base/tls/failures.ts";
 import { findValidityFault } from "../../base/tls/validity.ts";
 import type { NodeOptions } from "../../options/node-options.ts";
 import type { Parameter } from "../admin/config.ts";
@@ -63,11 +60,6 @@ export class ClientTls implements Service, TlsSource {
   /** When the certificate in use ends, ms since 1970; 0 where there is none. */
   get untilMs(): number {
     return this.#current?.validity?.untilMs ?? 0;
-  }
-
-  /** Why a connection that uses TLS may not be served; undefined if it may. */
-  findCertificateFault(socket: Socket): string | undefined {
-    return this.#clientCaFile === "" ? undefined : findClientFault(socket as TLSSocket);
   }
 
   onRenewed(run: () => void): () => void {

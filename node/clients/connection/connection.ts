@@ -8,7 +8,6 @@
  * 4. It has a share of each turn, in time and in bytes of replies. The rest of its pipeline waits in the backlog.
  */
 
-import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { socketAddress } from "../../base/network/host-port.ts";
@@ -30,6 +29,7 @@ import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { ReplyQueue } from "../state/reply-queue.ts";
 import type { ClientSession } from "../state/session.ts";
 import type { ClientMemory } from "./client-memory.ts";
+import type { ClientSocket } from "./client-socket.ts";
 import { Input, type Uploads } from "./input.ts";
 import { MemoryUse, type MemoryUser } from "./memory-use.ts";
 import { Output } from "./output.ts";
@@ -69,7 +69,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   #laterBytes = 0;
   lastActiveMs: number;
   lastCommand = "NULL";
-  readonly #socket: Socket;
+  readonly #socket: ClientSocket;
   readonly #deps: ConnectionDeps;
   readonly #decoder = new Decoder();
   readonly #guard = new OutputGuard();
@@ -93,7 +93,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   /** Set once the socket is closed while commands are left: it ends them in any case. */
   #orphanTimer: Timer | undefined;
 
-  constructor(socket: Socket, session: ClientSession, deps: ConnectionDeps) {
+  constructor(socket: ClientSocket, session: ClientSession, deps: ConnectionDeps) {
     this.#socket = socket;
     this.session = session;
     this.#deps = deps;
@@ -112,7 +112,6 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   /** Begins to read. */
   open(): void {
     const socket = this.#socket;
-    socket.setNoDelay(true);
     socket.on("data", (chunk: Buffer) => this.#onData(chunk));
     socket.on("end", () => this.#onEnd());
     socket.on("error", () => socket.destroy());
@@ -186,7 +185,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     const { lane, transaction } = this.session;
     // Open calls lie in the decoder's buffers. A few small ones are not worth counting again in each turn.
     const inputBytes = Math.max(this.#decoder.reservedBytes, lane.heldBytes > LARGE_BYTES ? lane.heldBytes : 0);
-    return inputBytes + waitingBytes + transaction.queuedBytes;
+    return inputBytes + (this.#socket.heldInputBytes ?? 0) + waitingBytes + transaction.queuedBytes;
   }
 
   hasRoomFor(reply: "next" | "behind" | "long"): boolean {

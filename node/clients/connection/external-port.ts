@@ -36,7 +36,7 @@ export class ExternalPort {
   }
 
   /** Whether the connection came in on this port. */
-  has(socket: Socket): boolean {
+  has(socket: { readonly localPort?: number | undefined }): boolean {
     return this.#open !== undefined && socket.localPort === this.#open.port;
   }
 

@@ -1,7 +1,7 @@
 /** When one connection's socket is read: not while its input has no room, and not beyond a turn's share of uploads. */
 
-import type { Socket } from "node:net";
 import type { Turn } from "../../calls/scheduling/turn.ts";
+import type { ClientSocket } from "./client-socket.ts";
 
 /** A read of this size says that the client has sent more. */
 const FULL_READ_BYTES = 32 * 1024;
@@ -49,17 +49,17 @@ export class Uploads {
 }
 
 export class Input {
-  readonly #socket: Socket;
+  readonly #socket: ClientSocket;
   readonly #uploads: Uploads;
   readonly #isFull: () => boolean;
   readonly #fullReadBytes: number;
   #isWaiting = false;
 
-  constructor(socket: Socket, uploads: Uploads, isFull: () => boolean) {
+  constructor(socket: ClientSocket, uploads: Uploads, isFull: () => boolean) {
     this.#socket = socket;
     this.#uploads = uploads;
     this.#isFull = isFull;
-    this.#fullReadBytes = "encrypted" in socket ? FULL_TLS_READ_BYTES : FULL_READ_BYTES;
+    this.#fullReadBytes = socket.encrypted ? FULL_TLS_READ_BYTES : FULL_READ_BYTES;
   }
 
   /** Reads on, or stops reading, as there is room. */

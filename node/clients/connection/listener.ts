@@ -10,12 +10,12 @@ import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
 import type { Service } from "../../base/lifecycle.ts";
 import type { Logger } from "../../base/log.ts";
 import { hostPort } from "../../base/network/host-port.ts";
-import { poolReads } from "../../base/network/pooled-socket.ts";
 import { errorReply } from "../../calls/replies/refusals.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Statistics } from "../admin/statistics.ts";
 import { ClientSession, type SessionServices } from "../state/session.ts";
-import { ADMIN_CONNECTIONS, AdminDoor } from "./admin-door.ts";
+import { ADMIN_CONNECTIONS, AdminDoor, MAX_WAITING } from "./admin-door.ts";
+import type { ClientSocket, SocketHost } from "./client-socket.ts";
 import type { ClientTls } from "./client-tls.ts";
 import { Connection, type ConnectionDeps } from "./connection.ts";
 import { ExternalPort } from "./external-port.ts";
@@ -31,6 +31,8 @@ const SWEEP_MS = 1_000;
 const REFUSED_MS = 1_000;
 /** Clients that are told so at once; more are closed without a word, since each of them is an open file. */
 const MAX_REFUSED = 16;
+/** The most sockets beyond `maxclients`. */
+export const SURPLUS_SOCKETS = MAX_REFUSED + MAX_WAITING + ADMIN_CONNECTIONS;
 /** Connections that the system keeps while we do not accept: Redis's tcp-backlog. */
 const BACKLOG = 511;
 /** Redis's tcp-keepalive: a half-open connection is noticed after it. */
@@ -58,6 +60,7 @@ export interface ListenerDeps {
   readonly connection: Omit<ConnectionDeps, "onClosed">;
   readonly settings: ListenerSettings;
   readonly tls: ClientTls;
+  readonly sockets: SocketHost;
   /** The port for external clients that the topology names now. */
   readonly externalPort: () => number | undefined;
 }
@@ -80,10 +83,14 @@ export class Listener implements Service {
   constructor(address: { readonly host: string; readonly port: number }, deps: ListenerDeps) {
     this.#address = address;
     this.#deps = deps;
-    const { clock, clients, services, tls, log } = deps;
+    const { clock, clients, services, tls, log, sockets } = deps;
     const onWrongPassword = (address: string) => clients.noteWrongAdmin(address);
     this.#adminDoor = new AdminDoor({ clock, tables: services.tables, onWrongPassword });
-    this.#gate = new TlsGate(tls, { clock, log, onPassed: (socket, hasPlace) => this.#admit(socket, hasPlace) });
+    this.#gate = new TlsGate({
+      clock,
+      sockets,
+      onPassed: (socket, hasPlace, fault) => this.#admit(socket, hasPlace, fault),
+    });
     tls.onRequired = () => this.#drainPlain();
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
     this.#external = new ExternalPort(
@@ -100,8 +107,9 @@ export class Listener implements Service {
     return typeof address === "object" && address !== null ? address.port : this.#address.port;
   }
 
-  get tlsCounts(): { readonly plainClients: number; readonly failedHandshakes: number } {
-    return { plainClients: this.#connections.size - this.#secure.size, failedHandshakes: this.#gate.failureCount };
+  /** Clients that do not use TLS. */
+  get plainCount(): number {
+    return this.#connections.size - this.#secure.size;
   }
 
   /** @throws OperatingError `ListenFailed` when the port cannot be taken. */
@@ -147,10 +155,13 @@ export class Listener implements Service {
   }
 
   #accept(socket: Socket): void {
-    const { statistics, settings, tls } = this.#deps;
+    const { statistics, settings, tls, sockets } = this.#deps;
     statistics.connectionCount++;
     const hasPlace = this.#takenCount < settings.maxClients;
-    if (tls.mode === "disabled") this.#admit(poolReads(socket), hasPlace);
+    if (sockets.isFull) {
+      statistics.rejectedConnections++;
+      socket.destroy();
+    } else if (tls.mode === "disabled") this.#admit(sockets.adopt(socket), hasPlace);
     else this.#gate.enter(socket, hasPlace);
   }
 
@@ -159,7 +170,7 @@ export class Listener implements Service {
   }
 
   /** @param hasPlace whether it was within `maxclients` when it came. */
-  #admit(socket: Socket, hasPlace: boolean): void {
+  #admit(socket: ClientSocket, hasPlace: boolean, certificateFault?: string): void {
     const { settings, services } = this.#deps;
     if (settings.isProtected && services.tables.default.isOpen && !isLoopback(socket.remoteAddress)) {
       if (!this.#hasLoggedProtection) this.#deps.log.warn({ address: socket.remoteAddress }, PROTECTED_HINT);
@@ -168,7 +179,6 @@ export class Listener implements Service {
       return;
     }
     const hasRoom = () => this.#takenCount < settings.maxClients + ADMIN_CONNECTIONS;
-    const certificateFault = "encrypted" in socket ? this.#deps.tls.findCertificateFault(socket) : undefined;
     if (this.#lacksTls(socket)) this.#refuse(socket, TLS_REQUIRED_TEXT);
     else if (certificateFault !== undefined) this.#refuse(socket, `ERR ${certificateFault}`);
     else if (hasPlace || this.#takenCount < settings.maxClients) this.#open(socket);
@@ -179,8 +189,8 @@ export class Listener implements Service {
     }
   }
 
-  #lacksTls(socket: Socket): boolean {
-    return this.#deps.tls.mode === "required" && !("encrypted" in socket);
+  #lacksTls(socket: ClientSocket): boolean {
+    return this.#deps.tls.mode === "required" && !socket.encrypted;
   }
 
   /** TLS has become required. Plain connections are answered what they have asked, and then closed. */
@@ -205,20 +215,20 @@ export class Listener implements Service {
     );
   }
 
-  #open(socket: Socket): void {
+  #open(socket: ClientSocket): void {
     const { clients, settings, services } = this.#deps;
     if (settings.keepAliveMs > 0) socket.setKeepAlive(true, settings.keepAliveMs);
     const session = new ClientSession(clients.nextId(), services);
     session.isExternal = this.#external.has(socket);
     const connection = new Connection(socket, session, { ...this.#deps.connection, onClosed: this.#forget });
     this.#connections.add(connection);
-    if ("encrypted" in socket) this.#secure.add(connection);
+    if (socket.encrypted) this.#secure.add(connection);
     clients.add(connection);
     connection.open();
   }
 
   /** Tells the client, and lets go of the socket whatever it does: one that is not read would never end. */
-  #refuse(socket: Socket, text = "ERR max number of clients reached"): void {
+  #refuse(socket: ClientSocket, text = "ERR max number of clients reached"): void {
     this.#deps.statistics.rejectedConnections++;
     socket.on("error", () => socket.destroy());
     // Connections that wait for their handshake without a place share these open files.
@@ -233,7 +243,8 @@ export class Listener implements Service {
       timer.cancel();
     });
     socket.resume();
-    socket.end(errorReply(text));
+    socket.write(errorReply(text));
+    socket.end();
   }
 
   readonly #forget = (connection: Connection): void => {

@@ -3,7 +3,6 @@
  * end of the turn. A long reply is not copied, and reaches the socket a part in each turn.
  */
 
-import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { type ClaimedBytes, NO_CLAIM } from "../../calls/replies/claims.ts";
 import { errorReply } from "../../calls/replies/refusals.ts";
@@ -12,6 +11,7 @@ import type { Lapse } from "../../calls/scheduling/turn.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import type { Statistics } from "../admin/statistics.ts";
+import type { ClientSocket } from "./client-socket.ts";
 import { PushJoiner } from "./push-joiner.ts";
 
 /** Replies up to this size are handed to the socket as one-byte strings, longer ones as buffers: measured faster. */
@@ -30,7 +30,7 @@ const joiner = new PushJoiner();
 export class Output {
   /** The size of what was added in this turn. */
   turnBytes = 0;
-  readonly #socket: Socket;
+  readonly #socket: ClientSocket;
   readonly #statistics: Statistics;
   readonly #onDrained: () => void;
   /** Start, end and count of replies of each range. A count of 0: these are in the log already, or need not be. */
@@ -49,7 +49,7 @@ export class Output {
   #isDiscarding = false;
 
   /** @param onDrained is called when output that had to wait is with the system. */
-  constructor(socket: Socket, statistics: Statistics, onDrained: () => void) {
+  constructor(socket: ClientSocket, statistics: Statistics, onDrained: () => void) {
     this.#socket = socket;
     this.#statistics = statistics;
     this.#onDrained = onDrained;
@@ -173,7 +173,7 @@ export class Output {
       // The sockets are read before the look, in case this process stood still.
       timer = clock.after(LINGER_MS, () => setImmediate(look));
     };
-    socket.once("close", () => timer?.cancel());
+    socket.on("close", () => timer?.cancel());
     socket.resume();
     this.#endBy(() => socket.end(closeWhenSilent));
   }

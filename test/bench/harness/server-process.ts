@@ -35,11 +35,13 @@ export const REDIS: ServerCommand = {
 export function pikaNode(
   options: {
     readonly extra?: readonly string[];
+    /** The checkout whose program runs; default: this one. */
+    readonly root?: string;
     /** Modules that the process loads first, as file URLs; told the directory. */
     readonly preload?: (directory: string) => readonly string[];
   } = {},
 ): ServerCommand {
-  const { extra = [], preload = () => [] } = options;
+  const { extra = [], preload = () => [], root = ROOT } = options;
   return {
     name: "pika",
     command: "env",
@@ -47,7 +49,7 @@ export function pikaNode(
       `NODE_OPTIONS=${preload(directory)
         .map((url) => `--import=${url}`)
         .join(" ")}`,
-      ...[join(ROOT, "bin/pika"), "node", "--host", "127.0.0.1", "--port", `${port}`],
+      ...[join(root, "bin/pika"), "node", "--host", "127.0.0.1", "--port", `${port}`],
       ...["--peer-port", `${port + 1}`, "--http-port", `${port + 2}`],
       ...["--data-dir", join(directory, "data"), ...extra],
     ],

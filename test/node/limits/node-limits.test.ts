@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
-import { findLimits } from "../../../node/limits/node-limits.ts";
+import { type ChosenLimits, findLimits } from "../../../node/limits/node-limits.ts";
 
 const MIB = 1024 * 1024;
 const place = { openFiles: 1024, memoryBytes: 400 * MIB };
 
-function find(chosen: { cacheBytes?: number; memoryBytes?: number }) {
+function find(chosen: Partial<ChosenLimits>, cores = 2) {
   const warnings: unknown[] = [];
   const log = { ...silentLogger, warn: (fields: unknown) => void warnings.push(fields) };
-  const limits = findLimits({ cacheBytes: 0, memoryBytes: 0, ...chosen }, place, log);
+  const limits = findLimits({ cacheBytes: 0, memoryBytes: 0, ioThreads: -1, ...chosen }, { ...place, cores }, log);
   return { limits, warnings };
 }
 
@@ -23,4 +23,32 @@ test("a cache that is above the limit of memory is kept and named, with the limi
 test("memoryBytes stands for what is measured", () => {
   const { limits, warnings } = find({ cacheBytes: 256 * MIB, memoryBytes: 640 * MIB });
   expect([limits.memoryLimit, warnings.length]).toEqual([640 * MIB, 0]);
+});
+
+test.each([
+  [{ memoryBytes: 640 * MIB }, 2.9, 0],
+  [{ memoryBytes: 640 * MIB }, 3, 2],
+  [{ memoryBytes: 511 * MIB }, 64, 0],
+  [{ memoryBytes: 640 * MIB, ioThreads: 0 }, 64, 0],
+  [{ ioThreads: 4 }, 1, 4],
+])("a node with %j and %d cores has %i I/O threads", (chosen, cores, count) => {
+  expect(find(chosen, cores).limits.ioThreads).toBe(count);
+});
+
+test("I/O threads take memory and files from the budget, and leave the largest command and reply as they are", () => {
+  const [none, two] = [find({ memoryBytes: 640 * MIB }).limits, find({ memoryBytes: 640 * MIB }, 4).limits];
+  const sharedBytes = ({ memory }: typeof none) =>
+    memory.cacheBytes + 2.5 * memory.writeBufferBytes + (4 / 3) * memory.bufferBytes;
+  expect((sharedBytes(none) - sharedBytes(two)) / MIB).toBeCloseTo(48);
+  expect(two.memory).toMatchObject({ commandBytes: none.memory.commandBytes, replyBytes: none.memory.replyBytes });
+  expect(none.openFiles.clients - two.openFiles.clients).toBe(16);
+});
+
+test("the limit that the operator derives causes no warning, with chosen or automatic I/O threads", () => {
+  const cacheBytes = 256 * MIB;
+  expect(find({ cacheBytes, memoryBytes: 640 * MIB }, 8).warnings).toEqual([]);
+  expect(find({ cacheBytes, memoryBytes: 688 * MIB, ioThreads: 2 }).warnings).toEqual([]);
+  expect(find({ cacheBytes, memoryBytes: 640 * MIB, ioThreads: 2 }).warnings).toMatchObject([
+    { neededBytes: 688 * MIB },
+  ]);
 });

@@ -26,3 +26,10 @@ test.each([
 ])("where the user says %s of resources", (_, user, resources) => {
   expect(withMemory(user, 768 * MIB)).toEqual(resources);
 });
+
+test("I/O threads add to a node's memory only if the field names a number", () => {
+  const sizes = [{}, { ioThreads: -1 }, { ioThreads: 0 }, { ioThreads: 2 }, { ioThreads: "4" }].map(
+    (config) => nodeMemoryBytes(config, nodeOptions) / MIB,
+  );
+  expect(sizes).toEqual([640, 640, 640, 688, 736]);
+});

@@ -202,6 +202,7 @@ export class LinkedNodes implements TopologySource {
           resetStatistics: () => plane.executors.resetKeyspace(),
           saveTarget: plane,
           onShutdown: () => fatal("shutdown"),
+          fatal,
           parameters: [],
         },
       },

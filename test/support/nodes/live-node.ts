@@ -96,6 +96,7 @@ export class LiveNode {
           resetStatistics: () => plane.executors.resetKeyspace(),
           saveTarget: plane,
           onShutdown: () => complaints.push({ level: "fatal", message: "shutdown", fields: undefined }),
+          fatal: (error) => complaints.push({ level: "fatal", message: String(error), fields: undefined }),
           parameters: [],
         },
       },

@@ -105,6 +105,8 @@ export interface HarnessNode {
 }
 
 export class Harness {
+  /** The I/O threads of each node, unless the options name a number. */
+  static ioThreads = 0;
   readonly topology: FakeTopology;
   readonly links = new HarnessLinks();
   nodes: HarnessNode[] = [];
@@ -184,6 +186,7 @@ export class Harness {
         slowLogMicros: 10_000,
         cacheBytes: 0,
         idsFrom: 1_000_000 * index,
+        ioThreads: Harness.ioThreads,
         ...this.#options.server,
       },
       {
@@ -196,6 +199,9 @@ export class Harness {
           resetStatistics: () => {},
           saveTarget: { lastSaveMs: 0, save: () => Promise.resolve() },
           onShutdown: () => {},
+          fatal: (error) => {
+            throw error;
+          },
           parameters: [],
         },
       },

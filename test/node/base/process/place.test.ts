@@ -62,3 +62,28 @@ describe("memory", () => {
     expect(measure(second)).toBe(200 * 2 ** 20);
   });
 });
+
+describe("the CPU limit", () => {
+  const measure = (files: Readonly<Record<string, string>>) => measurePlace(reading(files), 2 ** 30, 16).cores;
+
+  test("is the least quota of a group of version 2 and all above it, or else the machine's cores", () => {
+    const files = {
+      "/proc/self/mountinfo": "30 25 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
+      "/proc/self/cgroup": "0::/pod/node\n",
+      "/sys/fs/cgroup/pod/node/cpu.max": "max 100000\n",
+    };
+    expect(measure(files)).toBe(16);
+    expect(measure({ ...files, "/sys/fs/cgroup/pod/cpu.max": "250000 100000\n" })).toBe(2.5);
+    expect(measure({ ...files, "/sys/fs/cgroup/pod/cpu.max": "6400000 100000\n" })).toBe(16);
+  });
+
+  test("is the quota of a group of version 1", () => {
+    const files = {
+      "/proc/self/mountinfo": "30 25 0:26 /docker/abc /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu,cpuacct\n",
+      "/proc/self/cgroup": "5:cpuset:/\n4:cpu,cpuacct:/docker/abc\n",
+      "/sys/fs/cgroup/cpu/cpu.cfs_period_us": "50000\n",
+    };
+    expect(measure({ ...files, "/sys/fs/cgroup/cpu/cpu.cfs_quota_us": "150000\n" })).toBe(3);
+    expect(measure({ ...files, "/sys/fs/cgroup/cpu/cpu.cfs_quota_us": "-1\n" })).toBe(16);
+  });
+});

@@ -1,0 +1,23 @@
+/** How many I/O threads a node has, and what each one costs. Nodes and the operator use the same figures. */
+
+const MIB = 1024 * 1024;
+
+export const IO_THREAD_NAME = "pika-io";
+/** A thread's heap and code, its two rings, and its spare buffers. */
+export const IO_THREAD_BYTES = 24 * MIB;
+/** The value of the option that leaves the choice to the node. */
+export const AUTOMATIC_IO_THREADS = -1;
+
+const DEFAULT_COUNT = 2;
+/** With fewer cores, the threads would take their time from the command thread. */
+const LEAST_CORES = 3;
+/** A smaller node has no memory to spare. */
+const LEAST_MEMORY_BYTES = 512 * MIB;
+
+export function countIoThreads(
+  option: number,
+  limits: { readonly cores: number; readonly memoryBytes: number },
+): number {
+  if (option !== AUTOMATIC_IO_THREADS) return option;
+  return limits.cores >= LEAST_CORES && limits.memoryBytes >= LEAST_MEMORY_BYTES ? DEFAULT_COUNT : 0;
+}

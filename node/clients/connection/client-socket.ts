@@ -1,0 +1,71 @@
+/**
+ * The port between the command thread and its clients' sockets. local-sockets.ts keeps them on this thread, and
+ * node/clients/io moves them to I/O threads.
+ */
+
+import type { Socket } from "node:net";
+import type { Service } from "../../base/lifecycle.ts";
+
+type SocketEvent = "end" | "close" | "error" | "drain";
+
+/**
+ * The part of `net.Socket` that the client port uses, with the same meaning. A `net.Socket` therefore needs no wrapper.
+ * No method emits an event or calls back before it returns.
+ */
+export interface ClientSocket {
+  readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
+  readonly localAddress?: string | undefined;
+  readonly localPort?: number | undefined;
+  readonly encrypted?: boolean;
+  readonly destroyed: boolean;
+  readonly bytesRead: number;
+  /** Input that an I/O thread has read and that `data` has not delivered yet. */
+  readonly heldInputBytes?: number;
+  /** Output that the kernel has not taken yet. */
+  readonly writableLength: number;
+  readonly writableNeedDrain: boolean;
+  on(event: "data", listener: (chunk: Buffer) => void): this;
+  on(event: SocketEvent, listener: () => void): this;
+  off(event: "data", listener: (chunk: Buffer) => void): this;
+  off(event: SocketEvent, listener: () => void): this;
+  pause(): void;
+  resume(): void;
+  isPaused(): boolean;
+  unshift(chunk: Buffer): void;
+  write(text: string, encoding: "latin1"): void;
+  /** The bytes must not change afterwards. */
+  write(bytes: Buffer, onWritten?: () => void): void;
+  cork(): void;
+  uncork(): void;
+  end(onEnded?: () => void): void;
+  destroySoon(): void;
+  destroy(): void;
+  setKeepAlive(isOn: true, delayMs: number): void;
+}
+
+/** How a screening ends. One of the two is called once, unless the screening is dropped first. */
+export interface ScreeningEvents {
+  /** Nothing has been read from the socket yet. `certificateFault` says why the client's certificate is refused. */
+  readonly onPassed: (socket: ClientSocket, certificateFault: string | undefined) => void;
+  readonly onClosed: () => void;
+}
+
+/** A connection whose first byte, or whose TLS handshake, is still awaited. */
+export interface Screening {
+  /** Its time is over: a silent connection passes as plain, and an unfinished handshake is closed. */
+  expire(): void;
+  drop(): void;
+}
+
+export type HandshakeFailed = (address: string, why: string) => void;
+
+/** Takes over sockets that a server has just accepted. The caller must not use those again. */
+export interface SocketHost extends Service {
+  /** Whether another socket would exceed the open files of clients, counting those that are still being closed. */
+  readonly isFull: boolean;
+  /** For a port without TLS. */
+  adopt(accepted: Socket): ClientSocket;
+  /** For a port with TLS: the first byte tells TLS from RESP. */
+  screen(accepted: Socket, events: ScreeningEvents): Screening;
+}

@@ -1,0 +1,175 @@
+/**
+ * One end of the link between the command thread and an I/O thread: a ring in each direction, a counter on which each end sleeps,
+ * and a message port for what is rare or is not bytes.
+ *
+ * Invariants
+ * 1. Records and messages arrive in the order in which they were sent. A record announces each message.
+ * 2. Sending never blocks. What the ring cannot take waits here, and senders of data must then stop until `whenRoom` calls them.
+ * 3. An end reads its ring at most once in an event-loop iteration, and wakes the other end once for all that it has sent.
+ */
+
+import { MessageChannel, type MessagePort, receiveMessageOnPort, type Transferable } from "node:worker_threads";
+import { present } from "../../base/assert.ts";
+import { copyRange } from "../../base/bytes/bytes.ts";
+import { createRingMemory, NO_ROOM, RingReader, type RingRecord, RingWriter } from "./ring.ts";
+
+/** The kind of record that announces a message. Callers use the kinds below it. */
+const MESSAGE = 127;
+const EMPTY = Buffer.alloc(0);
+
+/** What one end needs. It can be passed to a worker, with `port` transferred. */
+export interface ChannelEnd {
+  readonly inbox: SharedArrayBuffer;
+  readonly outbox: SharedArrayBuffer;
+  readonly ownBell: Int32Array;
+  readonly otherBell: Int32Array;
+  readonly port: MessagePort;
+}
+
+export interface ChannelDeps<In> {
+  readonly onRecord: (record: RingRecord) => void;
+  readonly onMessage: (message: In) => void;
+  /** Calls back when this thread has sent all that belongs together. */
+  readonly defer: (flush: () => void) => void;
+}
+
+export function createChannelEnds(ringBytes: number): [ChannelEnd, ChannelEnd] {
+  const [there, back] = [createRingMemory(ringBytes), createRingMemory(ringBytes)];
+  const createBell = () => new Int32Array(new SharedArrayBuffer(4));
+  const [first, second] = [createBell(), createBell()];
+  const { port1, port2 } = new MessageChannel();
+  return [
+    { inbox: back, outbox: there, ownBell: first, otherBell: second, port: port1 },
+    { inbox: there, outbox: back, ownBell: second, otherBell: first, port: port2 },
+  ];
+}
+
+export class Channel<Out, In> {
+  /** The memory that `reserve` points into. */
+  readonly buf: Buffer;
+  readonly #end: ChannelEnd;
+  readonly #deps: ChannelDeps<In>;
+  readonly #reader: RingReader;
+  readonly #writer: RingWriter;
+  /** Records that found no room: at most one read and a few events for each connection. */
+  readonly #overflow: { readonly kind: number; readonly id: number; readonly bytes: Buffer }[] = [];
+  /** Senders that wait for room, the longest waiting first. */
+  readonly #waiting = new Set<() => void>();
+  /** The value of this end's bell before the ring was last read. */
+  #seenCount = 0;
+  #isFull = false;
+  #isFlushDue = false;
+  #isClosed = false;
+
+  constructor(end: ChannelEnd, deps: ChannelDeps<In>) {
+    this.#end = end;
+    this.#deps = deps;
+    this.#reader = new RingReader(end.inbox);
+    this.#writer = new RingWriter(end.outbox);
+    this.buf = this.#writer.buf;
+  }
+
+  get isFull(): boolean {
+    return this.#isFull;
+  }
+
+  /** Begins to receive. This does not keep the event loop alive. */
+  open(): void {
+    this.#poll();
+  }
+
+  /** Stops receiving, and drops all that is sent from now on. */
+  close(): void {
+    this.#isClosed = true;
+    this.#isFull = true;
+    this.#overflow.length = 0;
+    this.#waiting.clear();
+    this.#end.port.close();
+    ring(this.#end.ownBell);
+  }
+
+  /** Adds a record, and returns where in `buf` the caller must put its bytes at once, or NO_ROOM. */
+  reserve(kind: number, id: number, sizeBytes: number): number {
+    if (this.#isFull) return NO_ROOM;
+    const at = this.#writer.add(kind, id, sizeBytes);
+    if (at === NO_ROOM) this.#isFull = true;
+    else if (!this.#isFlushDue) {
+      this.#isFlushDue = true;
+      this.#deps.defer(this.#flush);
+    }
+    return at;
+  }
+
+  /** Copies the bytes, into the ring or else into this thread's memory. */
+  send(kind: number, id: number, bytes: Buffer = EMPTY): void {
+    const at = this.reserve(kind, id, bytes.length);
+    if (at !== NO_ROOM) copyRange(bytes, 0, bytes.length, this.buf, at);
+    else if (!this.#isClosed) this.#overflow.push({ kind, id, bytes: Buffer.from(bytes) });
+  }
+
+  /** Sends a record that holds one unsigned 32-bit number, little-endian. */
+  sendCount(kind: number, id: number, count: number): void {
+    const bytes = Buffer.allocUnsafe(4);
+    bytes.writeUInt32LE(count);
+    this.send(kind, id, bytes);
+  }
+
+  post(message: Out, transferred: Transferable[] = []): void {
+    this.#end.port.postMessage(message, transferred);
+    this.send(MESSAGE, 0);
+  }
+
+  /** Calls `run` once when the ring, which is full now, has room again. */
+  whenRoom(run: () => void): void {
+    if (!this.#isClosed) this.#waiting.add(run);
+  }
+
+  /** Lets the other end see what was sent. */
+  readonly #flush = (): void => {
+    this.#isFlushDue = false;
+    if (this.#writer.publish()) ring(this.#end.otherBell);
+  };
+
+  readonly #poll = (): void => {
+    if (this.#isClosed) return;
+    this.#seenCount = Atomics.load(this.#end.ownBell, 0);
+    if (this.#reader.read(this.#take)) ring(this.#end.otherBell);
+    if (this.#isFull && !this.#isClosed) this.#useRoom();
+    // What arrives until then needs no wake-up.
+    setImmediate(this.#wait);
+  };
+
+  readonly #wait = (): void => {
+    const result = Atomics.waitAsync(this.#end.ownBell, 0, this.#seenCount);
+    if (result.async) void result.value.then(this.#poll);
+    else this.#poll();
+  };
+
+  readonly #take = (record: RingRecord): void => {
+    if (this.#isClosed) return;
+    if (record.kind !== MESSAGE) this.#deps.onRecord(record);
+    else this.#deps.onMessage(present(receiveMessageOnPort(this.#end.port), "an announced message").message);
+  };
+
+  #useRoom(): void {
+    this.#isFull = false;
+    let sentCount = 0;
+    for (const { kind, id, bytes } of this.#overflow) {
+      const at = this.reserve(kind, id, bytes.length);
+      if (at === NO_ROOM) break;
+      bytes.copy(this.buf, at);
+      sentCount++;
+    }
+    this.#overflow.splice(0, sentCount);
+    for (const run of this.#waiting) {
+      if (this.#isFull) return;
+      this.#waiting.delete(run);
+      run();
+    }
+  }
+}
+
+function ring(bell: Int32Array): void {
+  Atomics.add(bell, 0, 1);
+  Atomics.notify(bell, 0);
+}

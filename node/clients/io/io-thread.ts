@@ -1,0 +1,181 @@
+/** The command thread's handle of one I/O thread (io-worker.ts), with the sockets that it owns. */
+
+import type { Socket } from "node:net";
+import { extname } from "node:path";
+import { type Transferable, Worker } from "node:worker_threads";
+import { SystemClock } from "../../base/clock.ts";
+import { messageOf, OperatingError } from "../../base/errors.ts";
+import type { Service } from "../../base/lifecycle.ts";
+import { IO_THREAD_NAME } from "../../base/process/io-threads.ts";
+import type { TlsMaterial, TlsSource } from "../../base/tls/credentials.ts";
+import type { HandshakeFailed, Screening, ScreeningEvents } from "../connection/client-socket.ts";
+import { Channel, type ChannelEnd, createChannelEnds } from "./channel.ts";
+import type { IoWorkerSetup } from "./io-worker.ts";
+import { ORDER, type OrderMessage, REPORT, type ReportMessage, RING_BYTES } from "./protocol.ts";
+import type { RingRecord } from "./ring.ts";
+import { ThreadSocket } from "./thread-socket.ts";
+
+/** Sources end in .ts, and what is built in .js. */
+const PROGRAM = new URL(`./io-worker${extname(import.meta.filename)}`, import.meta.url);
+const HEAP_LIMITS = { maxYoungGenerationSizeMb: 3 };
+/** A thread that has not ended by then is terminated. */
+const STOP_MS = 3_000;
+/** Ids stay small integers. They wrap around, and skip those in use. */
+const ID_COUNT = 2 ** 30;
+
+export interface IoThreadDeps {
+  readonly tls: TlsSource;
+  readonly onHandshakeFailed: HandshakeFailed;
+  /** The thread has ended by itself, and its connections are lost. */
+  readonly fatal: (error: unknown) => void;
+}
+
+export class IoThread implements Service {
+  readonly #deps: IoThreadDeps;
+  readonly #channel: Channel<OrderMessage, ReportMessage>;
+  readonly #workerEnd: ChannelEnd;
+  /** A socket stays here until the thread has closed it. */
+  readonly #sockets = new Map<number, ThreadSocket>();
+  readonly #screenings = new Map<number, ScreeningEvents>();
+  readonly #ready = Promise.withResolvers<void>();
+  readonly #exited = Promise.withResolvers<void>();
+  #worker: Worker | undefined;
+  #state: "starting" | "running" | "stopping" | "ended" = "starting";
+  #material: TlsMaterial | undefined;
+  #lastId = 0;
+
+  constructor(deps: IoThreadDeps) {
+    this.#deps = deps;
+    const [own, other] = createChannelEnds(RING_BYTES);
+    this.#workerEnd = other;
+    this.#channel = new Channel(own, {
+      onRecord: (record) => this.#onRecord(record),
+      onMessage: (message) => this.#onMessage(message),
+      // All replies of a turn are written in one callback.
+      defer: (flush) => process.nextTick(flush),
+    });
+  }
+
+  get socketCount(): number {
+    return this.#sockets.size;
+  }
+
+  /** @throws OperatingError `IoThreadFailed`. */
+  start(): Promise<void> {
+    const workerData: IoWorkerSetup = this.#workerEnd;
+    const worker = new Worker(PROGRAM, {
+      name: IO_THREAD_NAME,
+      workerData,
+      transferList: [workerData.port],
+      resourceLimits: HEAP_LIMITS,
+      execArgv: [],
+      // Otherwise Node would open the standard streams, which the log writes to by itself.
+      stdout: true,
+      stderr: true,
+    });
+    this.#worker = worker;
+    let cause: unknown;
+    worker.on("error", (error) => {
+      cause = error;
+      // The thread's messages may be gone, although the ring still announces them.
+      this.#channel.close();
+    });
+    worker.once("exit", (code) => this.#onExit(cause ?? `exit code ${code}`));
+    this.#channel.open();
+    return this.#ready.promise;
+  }
+
+  /** The thread first sends what was written to its sockets. */
+  async stop(): Promise<void> {
+    const worker = this.#worker;
+    if (worker === undefined || this.#state === "ended") return;
+    this.#state = "stopping";
+    this.#channel.post({ type: "stop" });
+    // The other thread runs in real time, whatever clock the node has.
+    const timer = new SystemClock().after(STOP_MS, () => void worker.terminate());
+    await this.#exited.promise;
+    timer.cancel();
+  }
+
+  adopt(accepted: Socket): ThreadSocket {
+    return this.#transfer("adopt", accepted);
+  }
+
+  screen(accepted: Socket, events: ScreeningEvents): Screening {
+    const { material } = this.#deps.tls.current;
+    const sent = this.#material;
+    if (sent?.cert !== material.cert || sent?.key !== material.key || sent?.ca !== material.ca) {
+      this.#material = material;
+      this.#channel.post({ type: "certificate", material });
+    }
+    const socket = this.#transfer("screen", accepted);
+    const id = this.#lastId;
+    this.#screenings.set(id, events);
+    socket.once("close", () => {
+      if (this.#screenings.delete(id)) events.onClosed();
+    });
+    return {
+      expire: () => this.#channel.send(ORDER.expire, id),
+      drop: () => {
+        if (this.#screenings.delete(id)) socket.destroy();
+      },
+    };
+  }
+
+  #transfer(type: "adopt" | "screen", accepted: Socket): ThreadSocket {
+    do this.#lastId = (this.#lastId + 1) % ID_COUNT;
+    while (this.#sockets.has(this.#lastId));
+    const id = this.#lastId;
+    const socket = new ThreadSocket(id, accepted, this.#channel);
+    if (this.#state === "running" && this.#post({ type, id, socket: accepted })) this.#sockets.set(id, socket);
+    else {
+      accepted.destroy();
+      socket.noteClosed();
+    }
+    return socket;
+  }
+
+  /** A transfer duplicates the descriptor, which fails if the process has none left. Only that connection is lost. */
+  #post(message: OrderMessage & { readonly socket: Socket }): boolean {
+    try {
+      // Node's types do not list sockets as transferable yet.
+      this.#channel.post(message, [message.socket as unknown as Transferable]);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  #onRecord(record: RingRecord): void {
+    const { id, kind } = record;
+    this.#sockets.get(id)?.take(record);
+    if (kind === REPORT.closed) this.#sockets.delete(id);
+  }
+
+  #onMessage(message: ReportMessage): void {
+    if (message.type === "handshakeFailed") this.#deps.onHandshakeFailed(message.address, message.why);
+    else if (message.type === "ready") {
+      if (this.#state === "starting") this.#state = "running";
+      this.#ready.resolve();
+    } else {
+      const [socket, events] = [this.#sockets.get(message.id), this.#screenings.get(message.id)];
+      if (socket === undefined || events === undefined) return;
+      this.#screenings.delete(message.id);
+      socket.encrypted = message.isEncrypted;
+      events.onPassed(socket, message.certificateFault);
+    }
+  }
+
+  #onExit(cause: unknown): void {
+    const wasRunning = this.#state === "running";
+    this.#state = "ended";
+    this.#channel.close();
+    for (const socket of this.#sockets.values()) socket.noteClosed();
+    this.#sockets.clear();
+    const text = `an I/O thread has ended (${messageOf(cause)}); --io-threads 0 runs the node without I/O threads`;
+    const error = new OperatingError("IoThreadFailed", text, { cause });
+    this.#ready.reject(error);
+    this.#exited.resolve();
+    if (wasRunning) this.#deps.fatal(error);
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * An I/O thread's side of a client's socket: it carries out the orders of thread-socket.ts, and reports what happens.
+ * It stops reading when the client's input window or the ring is full. Node then still reads a little ahead, and so notices a
+ * client that leaves.
+ */
+
+import type { Socket } from "node:net";
+import type { Channel } from "./channel.ts";
+import { INPUT_WINDOW_BYTES, ORDER, type OrderMessage, RECORD_BYTES, REPORT, type ReportMessage } from "./protocol.ts";
+import type { RingRecord } from "./ring.ts";
+
+/** Output up to this size is handed to the socket as a one-byte string, which is faster than a buffer. */
+const TEXT_BYTES = 16 * 1024;
+const MAX_SPARE_BLOCKS = 16;
+
+/** Buffers of finished writes. Without reuse, a stream of large replies leaves tens of megabytes to the collector. */
+const spareBlocks: Buffer[] = [];
+
+export interface OwnedSocketDeps {
+  readonly channel: Channel<ReportMessage, OrderMessage>;
+  /** Asks for calls of `reportHeld` until that returns false. */
+  readonly watch: (socket: OwnedSocket) => void;
+  readonly onClosed: (id: number) => void;
+}
+
+export class OwnedSocket {
+  readonly #id: number;
+  readonly #socket: Socket;
+  readonly #deps: OwnedSocketDeps;
+  #creditBytes = INPUT_WINDOW_BYTES;
+  #isStopped = false;
+  #isWatched = false;
+  /** Output that the command thread counts until it is confirmed. */
+  #awaitedBytes = 0;
+  #reportedOutputBytes = 0;
+  #reportedInputBytes = 0;
+
+  constructor(id: number, socket: Socket, deps: OwnedSocketDeps) {
+    this.#id = id;
+    this.#socket = socket;
+    this.#deps = deps;
+  }
+
+  open(): void {
+    const socket = this.#socket;
+    const { channel, onClosed } = this.#deps;
+    socket.on("data", (chunk: Buffer) => this.#onData(chunk));
+    socket.on("end", () => channel.send(REPORT.ended, this.#id));
+    socket.on("error", () => socket.destroy());
+    socket.on("close", () => onClosed(this.#id));
+  }
+
+  take(record: RingRecord): void {
+    const { kind, buf, start, end } = record;
+    const socket = this.#socket;
+    if (socket.destroyed) return;
+    if (kind === ORDER.write) {
+      socket.write(buf.toString("latin1", start, end), "latin1");
+      if (!this.#isWatched && socket.writableLength > 0) this.#watch();
+    } else if (kind === ORDER.writeConfirmed) this.#writeConfirmed(record);
+    else if (kind === ORDER.credit) {
+      this.#creditBytes += buf.readUInt32LE(start);
+      this.#readOn();
+    } else if (kind === ORDER.keepAlive) socket.setKeepAlive(true, 1000 * buf.readUInt32LE(start));
+    else if (kind === ORDER.end) socket.end(() => this.#confirmEnd());
+    else if (kind === ORDER.destroySoon) this.destroySoon();
+    else if (kind === ORDER.destroy) socket.destroy();
+  }
+
+  destroySoon(): void {
+    this.#socket.destroySoon();
+  }
+
+  /** Reports changes in the bytes that the command thread does not know of. Returns whether there may be further changes. */
+  reportHeld(): boolean {
+    const socket = this.#socket;
+    const { channel } = this.#deps;
+    if (socket.destroyed) return false;
+    if (channel.isFull) return true;
+    const outputBytes = Math.max(0, socket.writableLength - this.#awaitedBytes);
+    const inputBytes = socket.readableLength;
+    if (outputBytes !== this.#reportedOutputBytes) channel.sendCount(REPORT.heldOutput, this.#id, outputBytes);
+    if (inputBytes !== this.#reportedInputBytes) channel.sendCount(REPORT.heldInput, this.#id, inputBytes);
+    this.#reportedOutputBytes = outputBytes;
+    this.#reportedInputBytes = inputBytes;
+    this.#isWatched = outputBytes > 0 || inputBytes > 0 || this.#isStopped;
+    return this.#isWatched;
+  }
+
+  #watch(): void {
+    this.#isWatched = true;
+    this.#deps.watch(this);
+  }
+
+  #onData(chunk: Buffer): void {
+    const { channel } = this.#deps;
+    if (chunk.length <= RECORD_BYTES) channel.send(REPORT.data, this.#id, chunk);
+    else {
+      for (let at = 0; at < chunk.length; at += RECORD_BYTES) {
+        channel.send(REPORT.data, this.#id, chunk.subarray(at, at + RECORD_BYTES));
+      }
+    }
+    this.#creditBytes -= chunk.length;
+    if (this.#creditBytes > 0 && !channel.isFull) return;
+    this.#isStopped = true;
+    this.#socket.pause();
+    this.#watch();
+    this.#readOn();
+  }
+
+  readonly #readOn = (): void => {
+    if (!this.#isStopped || this.#creditBytes <= 0) return;
+    const { channel } = this.#deps;
+    if (channel.isFull) channel.whenRoom(this.#readOn);
+    else {
+      this.#isStopped = false;
+      this.#socket.resume();
+    }
+  };
+
+  #writeConfirmed({ buf, start, end }: RingRecord): void {
+    const sizeBytes = end - start;
+    const block = sizeBytes > TEXT_BYTES ? (spareBlocks.pop() ?? Buffer.allocUnsafeSlow(RECORD_BYTES)) : undefined;
+    const confirm = (error?: Error | null) => {
+      this.#awaitedBytes -= sizeBytes;
+      if (error || this.#socket.destroyed) return;
+      if (block !== undefined && spareBlocks.length < MAX_SPARE_BLOCKS) spareBlocks.push(block);
+      if (this.#reportedOutputBytes > 0) this.reportHeld();
+      this.#deps.channel.sendCount(REPORT.written, this.#id, sizeBytes);
+    };
+    this.#awaitedBytes += sizeBytes;
+    if (block === undefined) this.#socket.write(buf.toString("latin1", start, end), "latin1", confirm);
+    else this.#socket.write(block.subarray(0, buf.copy(block, 0, start, end)), confirm);
+  }
+
+  #confirmEnd(): void {
+    if (!this.#socket.destroyed) this.#deps.channel.send(REPORT.finished, this.#id);
+  }
+}

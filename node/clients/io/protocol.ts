@@ -1,0 +1,64 @@
+/**
+ * What the command thread and an I/O thread say to each other. A record's id names a socket. Records for a socket that the
+ * receiver has closed are ignored. Both threads run the same program, so nothing here has a version.
+ */
+
+import type { Socket } from "node:net";
+import type { TlsMaterial } from "../../base/tls/credentials.ts";
+
+/** The size of each of a thread's two rings. */
+export const RING_BYTES = 1024 * 1024;
+/** The most bytes in one record. */
+export const RECORD_BYTES = 64 * 1024;
+/** An I/O thread stops reading a socket when so many of its bytes have not been consumed. */
+export const INPUT_WINDOW_BYTES = 128 * 1024;
+
+/** Records to an I/O thread. */
+export const ORDER = {
+  /** Bytes to send. The thread reports them, by `heldOutput`, only if the kernel does not take them. */
+  write: 1,
+  /** Bytes to send, which `written` confirms. */
+  writeConfirmed: 2,
+  /** A count of input bytes that were consumed. */
+  credit: 3,
+  /** Closes the sending side, which `finished` confirms. */
+  end: 4,
+  destroySoon: 5,
+  destroy: 6,
+  /** A count of seconds. */
+  keepAlive: 7,
+  /** The time for the socket's screening is over. */
+  expire: 8,
+} as const;
+
+/** Records to the command thread. */
+export const REPORT = {
+  data: 1,
+  /** A count of bytes of `writeConfirmed` that the kernel has taken. */
+  written: 2,
+  /** How many bytes of `write` the thread holds now. */
+  heldOutput: 3,
+  /** How many bytes of input it holds now. */
+  heldInput: 4,
+  /** The client has closed its sending side. */
+  ended: 5,
+  finished: 6,
+  /** The last record of each socket. */
+  closed: 7,
+} as const;
+
+export type OrderMessage =
+  | { readonly type: "adopt" | "screen"; readonly id: number; readonly socket: Socket }
+  /** Precedes the first `screen`, and the first one after each renewal. */
+  | { readonly type: "certificate"; readonly material: TlsMaterial }
+  | { readonly type: "stop" };
+
+export type ReportMessage =
+  | { readonly type: "ready" }
+  | {
+      readonly type: "passed";
+      readonly id: number;
+      readonly isEncrypted: boolean;
+      readonly certificateFault: string | undefined;
+    }
+  | { readonly type: "handshakeFailed"; readonly address: string; readonly why: string };

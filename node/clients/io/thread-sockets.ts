@@ -1,0 +1,48 @@
+/** Gives each client's socket to the I/O thread that has the fewest. It stays there until it is closed. */
+
+import type { Socket } from "node:net";
+import { assert } from "../../base/assert.ts";
+import type { ClientSocket, Screening, ScreeningEvents, SocketHost } from "../connection/client-socket.ts";
+import { IoThread, type IoThreadDeps } from "./io-thread.ts";
+
+export interface ThreadSocketsOptions {
+  readonly threadCount: number;
+  /** The open files that clients' sockets may take. */
+  readonly maxSockets: number;
+}
+
+export class ThreadSockets implements SocketHost {
+  readonly #threads: readonly IoThread[];
+  readonly #maxSockets: number;
+
+  constructor({ threadCount, maxSockets }: ThreadSocketsOptions, deps: IoThreadDeps) {
+    assert(threadCount > 0, "sockets need a thread");
+    this.#threads = Array.from({ length: threadCount }, () => new IoThread(deps));
+    this.#maxSockets = maxSockets;
+  }
+
+  get isFull(): boolean {
+    return this.#threads.reduce((sum, { socketCount }) => sum + socketCount, 0) >= this.#maxSockets;
+  }
+
+  /** @throws OperatingError `IoThreadFailed`. */
+  async start(): Promise<void> {
+    await Promise.all(this.#threads.map((thread) => thread.start()));
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#threads.map((thread) => thread.stop()));
+  }
+
+  adopt(accepted: Socket): ClientSocket {
+    return this.#choose().adopt(accepted);
+  }
+
+  screen(accepted: Socket, events: ScreeningEvents): Screening {
+    return this.#choose().screen(accepted, events);
+  }
+
+  #choose(): IoThread {
+    return this.#threads.reduce((best, thread) => (thread.socketCount < best.socketCount ? thread : best));
+  }
+}
