@@ -1,13 +1,16 @@
 /** The Dockerfile, built by buildah, gives the image that the test cluster runs: `make image-check`. */
 
-import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { hasImageBuilder, ImageBuilder } from "../kube/images/builder.ts";
 import { fillRoot } from "../kube/images/images.ts";
 import { PROGRAM_LAYOUT, USER } from "../kube/images/layout.ts";
+import { openEnd } from "../support/backup/import-bench.ts";
+import { freePort } from "../support/free-port.ts";
 
 const NAME = "localhost/pika:check";
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, "../../package.json"), "utf8")) as {
@@ -76,5 +79,26 @@ describe.runIf(hasImageBuilder())("the Dockerfile", () => {
       env: { PATH: process.env.PATH },
     });
     expect(native.trim()).toBe("function");
+  });
+
+  test("gives a new node RocksDB, and does not fall back to LevelDB", async () => {
+    const [program = "", ...args] = PROGRAM_LAYOUT.entrypoint;
+    mkdirSync(join(root, "data"), { recursive: true });
+    chownSync(join(root, "data"), USER, USER);
+    const port = await freePort();
+    const flags = ["--data-dir=/data", "--host=127.0.0.1", `--port=${port}`, "--peer-port=0", "--http-port=0"];
+    const node = spawn("chroot", [`--userspec=${USER}:${USER}`, root, program, ...args, "node", ...flags], {
+      env: { PATH: process.env.PATH },
+      stdio: ["ignore", "inherit", "inherit"],
+    });
+    const ended = once(node, "exit");
+    onTestFinished(async () => {
+      node.kill("SIGKILL");
+      await ended;
+    });
+    const { ask } = await openEnd(port);
+    expect(await ask("SET", "key", "value")).toBe("OK");
+    expect(await ask("SAVE")).toBe("OK");
+    expect(await ask("INFO", "persistence")).toContain("storage_engine:rocksdb");
   });
 });

@@ -5,7 +5,8 @@
  */
 
 import { createRequire } from "node:module";
-import { messageOf, OperatingError } from "../../base/errors.ts";
+import { OperatingError } from "../../base/errors.ts";
+import { explainLoadFailure } from "./load-failure.ts";
 
 /** The addon reads `start` and `end` of a buffer, if it has them, so a part of it needs no object of its own. */
 export type BufferPart = Buffer & { start: number; end: number };
@@ -43,7 +44,7 @@ export interface NativeDatabase extends NativeReader {
   getDBProperty(name: string): string | undefined;
   estimateCount(gte: Buffer, lt: Buffer): { readonly count: number };
   syncWal(resolve: Resolve, reject: Reject): void;
-  readonly compact: (...args: [Resolve, Reject, gte?: Buffer, lte?: Buffer, rewritesLastLevel?: boolean]) => void;
+  readonly compact: (...args: [Resolve, Reject, gte?: Buffer, lte?: Buffer, isForced?: boolean]) => void;
   /** Iterators take their bounds from the key buffer. They put each entry into these buffers, and its two lengths into the state. */
   setDefaultKeyBuffer(buffer: Buffer): void;
   setDefaultValueBuffer(buffer: Buffer): void;
@@ -92,22 +93,18 @@ const PACKAGES = (process.platform === "linux" ? ["-glibc", "-musl"] : [""]).map
 
 let loaded: Binding | undefined;
 
-/** @throws OperatingError `EngineUnavailable` if this platform has no binary, or it was not installed. */
+/** @throws OperatingError `EngineUnavailable` if this platform has no binary, it was not installed, or a library is too old for it. */
 export function loadBinding(): Binding {
-  const reasons: string[] = [];
+  const errors: unknown[] = [];
   for (const name of PACKAGES) {
     try {
       loaded ??= createRequire(import.meta.url)(name) as Binding;
       return loaded;
     } catch (error) {
-      reasons.push(messageOf(error).split("\n")[0] ?? "");
+      errors.push(error);
     }
   }
-  throw new OperatingError(
-    "EngineUnavailable",
-    `RocksDB cannot be loaded on ${PLATFORM} (${reasons[0]}): it needs Linux with glibc 2.34 or musl, or macOS, ` +
-      "on x64 or arm64, and an installation without --omit=optional and --ignore-scripts",
-  );
+  throw new OperatingError("EngineUnavailable", explainLoadFailure(PLATFORM, errors));
 }
 
 export function readProperty(database: NativeDatabase, name: string): number {
