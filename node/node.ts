@@ -396,6 +396,7 @@ class PikaNode implements RunningNode {
             for (const table of this.#quotas?.tables ?? []) table.resetStatistics();
           },
           saveTarget: plane,
+          compact: () => storage.compact(),
           onShutdown: () => this.#deps.onStop(undefined),
           fatal: this.#fatal,
           parameters: listPlaneParameters(plane, this.#options, {

@@ -94,6 +94,8 @@ export interface NodeServices {
   readonly resetStatistics: () => void;
   /** For SAVE and LASTSAVE. */
   readonly saveTarget: SaveTarget;
+  /** COMPACT: undefined if it will run, or the error. Absent: the node has no files to compact. */
+  readonly compact?: () => string | undefined;
   /** SHUTDOWN was asked for. */
   readonly onShutdown: () => void;
   /** The node cannot go on. */

@@ -8,6 +8,7 @@
  *   protected       the mark of data that a node without managers began, to which protected mode applies (standalone-access.ts)
  *   reserve         room for when the disk is full (shard/disk/reserve.ts)
  *   data-check.json how far the background check is (storage/data-check.ts)
+ *   slot-peaks.json the largest size of each slot since its last compaction (storage/space/slot-peaks.ts)
  *   database.next/  the copy that a conversion makes; identity.json has "isSwitching": true while it replaces database/
  *   database/  binlog/  lost-writes/  topology.json  notifications.json
  *   retired-<node id>/   what a retired id left: the identity, all of the line above, and
@@ -259,7 +260,7 @@ function moveOwned(path: string, target: string): void {
     syncDirectory(target);
     syncDirectory(path);
   };
-  for (const name of [...OWNED, NEXT_DATABASE, "data-check.json"]) move(name);
+  for (const name of [...OWNED, NEXT_DATABASE, "data-check.json", "slot-peaks.json"]) move(name);
   // The identity last, and only once all else is there for good.
   sync();
   move(IDENTITY);

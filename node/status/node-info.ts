@@ -12,7 +12,7 @@ import type { NodeStorage } from "../storage/node-storage.ts";
 export interface NodeInfoSources {
   readonly programVersion: string;
   readonly plane: DataPlane;
-  readonly storage?: Pick<NodeStorage, "report" | "damage" | "check">;
+  readonly storage?: Pick<NodeStorage, "report" | "damage" | "check" | "isCompacting">;
   /** Undefined for a node on its own. */
   readonly peering: Pick<Peering, "followerLags" | "following" | "peers" | "replication"> | undefined;
   readonly topology: () => Topology | undefined;
@@ -29,7 +29,7 @@ export function describeNode(section: string, sources: NodeInfoSources): InfoLin
     case "persistence":
       return describePersistence(sources);
     case "stats":
-      return describeStats(sources.plane);
+      return { ...describeStats(sources.plane), is_compact: sources.storage?.isCompacting ? "Yes" : "No" };
     case "replication":
       return { ...describeReplication(sources), ...describeConsensus(sources) };
     default:

@@ -8,7 +8,7 @@
 
 import { statfsSync } from "node:fs";
 import { present } from "../base/assert.ts";
-import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
+import type { Clock } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { DataPlane } from "../data-plane.ts";
@@ -20,7 +20,6 @@ import { RocksStore } from "../engine/rocksdb/rocksdb-store.ts";
 import { fitWriteBuffer } from "../engine/rocksdb/tuning.ts";
 import type { DiskStore } from "../engine/store/disk-store.ts";
 import type { BufferSweeper } from "../limits/buffer-sweeper.ts";
-import { createDiskReclaimer } from "../limits/disk-reclaimer.ts";
 import { DiskUse } from "../limits/disk-use.ts";
 import type { NodeLimits } from "../limits/node-limits.ts";
 import { DATABASE_FILES } from "../limits/open-files.ts";
@@ -31,8 +30,7 @@ import { DataCheck } from "./data-check.ts";
 import { EngineChoice } from "./engine-choice.ts";
 import { IndexMemory, type IndexMemoryOptions, indexLimitBytes } from "./index-memory.ts";
 import { NodeStore } from "./node-store.ts";
-
-const MEASURE_BLOBS_MS = 5000;
+import { DiskSpace } from "./space/disk-space.ts";
 
 export interface NodeStorageOptions extends Pick<NodeOptions, "engine" | "dataCheckSeconds"> {
   readonly limits: NodeLimits;
@@ -58,6 +56,7 @@ export class NodeStorage {
   #plane: DataPlane | undefined;
   #disk: DiskUse | undefined;
   #indexes: IndexMemory | undefined;
+  #space: DiskSpace | undefined;
 
   constructor(options: NodeStorageOptions, deps: NodeStorageDeps) {
     const { directory, clock, log } = deps;
@@ -91,6 +90,7 @@ export class NodeStorage {
       create: () => this.#createStore(directory.identity.engine, directory.databasePath),
       beforeFirstWrite: mayChange ? () => this.#choice.beforeFirstWrite() : undefined,
       onDamage: this.damage.report,
+      mayCompact: () => this.#space?.hasRoomForBlobs ?? true,
     });
     return this.#store;
   }
@@ -109,6 +109,15 @@ export class NodeStorage {
   /** What RocksDB's indexes and filters need to keep all SST files open. */
   get indexBytes(): number {
     return this.#indexes?.neededBytes ?? 0;
+  }
+
+  get isCompacting(): boolean {
+    return this.#space?.reclaimer.isCompacting ?? false;
+  }
+
+  /** COMPACT: undefined if it will run, or the error. To be used after `keepers`. */
+  compact(): string | undefined {
+    return present(this.#space, "the keeper of a started node's disk space").compact();
   }
 
   prepare(): Promise<void> {
@@ -138,25 +147,9 @@ export class NodeStorage {
       },
       clock,
     );
-    const reclaimer = createDiskReclaimer(plane, { store, clock, log });
+    this.#space = new DiskSpace(plane, { directory: directory.path, store, clock, log });
     if (store.damageAtOpen !== undefined) this.damage.report(store.damageAtOpen);
-    return [this.#disk, reclaimer, held, this.#indexes, this.#keepRoomForBlobs(plane), this.check];
-  }
-
-  /** A compaction that fills the disk fails, and is tried again and again. So clients must leave it its room. */
-  #keepRoomForBlobs({ room }: DataPlane): Service {
-    let timer: RepeatingTimer | undefined;
-    const measure = async (): Promise<void> => {
-      const { disk } = this.store;
-      if (!(disk instanceof RocksStore)) return;
-      room.compactionBytes = await disk.blobCompactionBytes().catch(() => room.compactionBytes);
-    };
-    return {
-      start: async () => {
-        timer = every(this.#deps.clock, MEASURE_BLOBS_MS, measure);
-      },
-      stop: async () => await timer?.stop(),
-    };
+    return [this.#disk, this.#space, held, this.#indexes, this.check];
   }
 
   get #indexMemory(): IndexMemoryOptions {

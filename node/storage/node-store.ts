@@ -8,6 +8,8 @@
  *   directory, which earlier releases can open.
  */
 
+import type { FileUse } from "../engine/rocksdb/blob-files.ts";
+import { RocksStore } from "../engine/rocksdb/rocksdb-store.ts";
 import { type CheckStep, type DiskStore, storeError } from "../engine/store/disk-store.ts";
 import { MemoryStore } from "../engine/store/memory-store.ts";
 import { PackedBatch, unpack } from "../engine/store/packed-batch.ts";
@@ -33,6 +35,8 @@ export interface NodeStoreDeps {
   /** If the database is empty when it is opened, this runs before its first write, while it is closed. It may replace it. */
   readonly beforeFirstWrite: (() => Promise<void>) | undefined;
   readonly onDamage: (error: unknown) => void;
+  /** False while a compaction could fill the disk. `compact` then does nothing, and DiskReclaimer does the work later. */
+  readonly mayCompact?: () => boolean;
 }
 
 /** Made before the engine was chosen. */
@@ -136,8 +140,23 @@ export class NodeStore implements DiskStore {
     return this.#current.readRanges(reads).catch(this.#rethrow);
   }
 
-  compact(range: StoreRange): Promise<void> {
+  async compact(range: StoreRange): Promise<void> {
+    if (this.#deps.mayCompact?.() !== false) await this.compactUnchecked(range);
+  }
+
+  /** For a caller that has checked the free space itself. */
+  compactUnchecked(range: StoreRange): Promise<void> {
     return this.#current.compact(range).catch(this.#rethrow);
+  }
+
+  /** See Compactor. Only blob files need this, and LevelDB has none. */
+  async compactAll(isForced: boolean): Promise<void> {
+    if (this.disk instanceof RocksStore) await this.disk.compactAll(isForced).catch(this.#rethrow);
+  }
+
+  async fileUse(): Promise<FileUse> {
+    if (this.disk instanceof RocksStore) return await this.disk.fileUse();
+    return { sstBytes: await this.approximateSize(ALL_KEYS), blobs: [], unfinishedBytes: 0 };
   }
 
   async approximateSize(range: StoreRange): Promise<number> {

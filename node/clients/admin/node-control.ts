@@ -29,6 +29,7 @@ export interface NodeControlDeps {
   readonly saves: Saves;
   readonly node: Pick<NodeControl, "setActiveExpiry" | "resetStatistics"> & {
     readonly onShutdown: () => void;
+    readonly compact?: NodeControl["compact"];
     readonly time?: Pick<NodeTime, "correct">;
   };
   readonly calls: Calls;
@@ -83,6 +84,7 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
     lastSaveSeconds: () => saves.lastSeconds(),
     save: () => saves.save(),
     saveInBackground: () => saves.saveInBackground(),
+    compact: () => node.compact?.(),
   };
 }
 

@@ -14,6 +14,7 @@ import { objectHelpCommands } from "./object-help.ts";
 import { restoreCommands } from "./restore.ts";
 import { scriptingCommands } from "./scripting.ts";
 import { commandTableCommands } from "./server/command-table.ts";
+import { compactCommands } from "./server/compact.ts";
 import { debugCommands } from "./server/debug.ts";
 import { habitCommands } from "./server/habits.ts";
 import { latencyCommands } from "./server/latency.ts";
@@ -32,6 +33,7 @@ export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...serverCommands,
   ...debugCommands,
   ...habitCommands,
+  ...compactCommands,
   ...waitCommands,
   ...commandTableCommands,
   ...clusterCommands,

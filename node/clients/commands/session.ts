@@ -205,6 +205,8 @@ export interface NodeControl {
   save(): Promise<string | undefined>;
   /** BGSAVE: undefined where it has begun, or the error. */
   saveInBackground(): string | undefined;
+  /** COMPACT: undefined if it will run, or the error. */
+  compact(): string | undefined;
 }
 
 export interface Session {

@@ -1,34 +1,32 @@
-/**
- * Manual compactions, one at a time, which return the space of deleted data to the disk.
- *
- * Values of 2 KiB and more lie in blob files, and a compaction rewrites only the oldest quarter of those. Compacting a deleted
- * range therefore frees none of its blobs. If they are much of the database, the whole key range is compacted again and again
- * in the background, until they are gone.
- */
+/** Runs manual compactions one at a time. Each takes a thread of the pool until it ends. */
 
 import type { StoreRange } from "../store/store.ts";
-import { type NativeDatabase, readProperty } from "./binding.ts";
-
-/** Dead blobs are collected once they are this share of all files. */
-const DEAD_SHARE = 0.25;
-const LEAST_DEAD_BYTES = 8 * 1024 * 1024;
+import type { NativeDatabase } from "./binding.ts";
 
 export class Compactor {
   readonly #database: NativeDatabase;
   #last: Promise<unknown> = Promise.resolve();
-  #isCollecting = false;
+  #wholeCount = 0;
   #isStopped = false;
 
   constructor(database: NativeDatabase) {
     this.#database = database;
   }
 
-  /** While blobs are being collected, which can take hours, the range is only queued. */
-  async compact({ gte, lt }: StoreRange): Promise<void> {
-    const done = this.#enqueue(gte, lt, false);
-    if (this.#isCollecting) return;
-    await done;
-    void this.#collectBlobs();
+  /** While the whole database is being compacted, which can take hours, the range is only queued. */
+  async compact(range: StoreRange): Promise<void> {
+    const done = this.#enqueue(range, false);
+    if (this.#wholeCount === 0) await done;
+  }
+
+  /** @param isForced also rewrites the last level, and every live value of every blob file. */
+  async compactAll(isForced: boolean): Promise<void> {
+    this.#wholeCount++;
+    try {
+      await this.#enqueue(undefined, isForced);
+    } finally {
+      this.#wholeCount--;
+    }
   }
 
   /** Closing the database cancels the compaction that is running. */
@@ -36,40 +34,11 @@ export class Compactor {
     this.#isStopped = true;
   }
 
-  async #collectBlobs(): Promise<void> {
-    if (this.#isCollecting) return;
-    this.#isCollecting = true;
-    try {
-      for (let before = ""; this.#hasManyDeadBlobs() && before !== this.#describeBlobs(); ) {
-        before = this.#describeBlobs();
-        await this.#enqueue(undefined, undefined, true);
-      }
-    } catch {
-      // RocksDB keeps a background error, and the next write reports it.
-    } finally {
-      this.#isCollecting = false;
-    }
-  }
-
-  #hasManyDeadBlobs(): boolean {
-    if (this.#isStopped) return false;
-    const [dead = 0, blobs = 0, tables = 0] = [
-      "live-blob-file-garbage-size",
-      "live-blob-file-size",
-      "live-sst-files-size",
-    ].map((name) => readProperty(this.#database, name));
-    return dead > Math.max(LEAST_DEAD_BYTES, DEAD_SHARE * (blobs + tables));
-  }
-
-  /** The count and the sizes of the blob files. */
-  #describeBlobs(): string {
-    return this.#database.getDBProperty("rocksdb.blob-stats") ?? "";
-  }
-
-  #enqueue(gte: Buffer | undefined, lt: Buffer | undefined, rewritesLastLevel: boolean): Promise<void> {
+  #enqueue(range: StoreRange | undefined, isForced: boolean): Promise<void> {
     const run = (resolve: () => void, reject: (error: Error) => void): void =>
-      this.#isStopped ? resolve() : this.#database.compact(resolve, reject, gte, lt, rewritesLastLevel);
+      this.#isStopped ? resolve() : this.#database.compact(resolve, reject, range?.gte, range?.lt, isForced);
     const done = this.#last.then(() => new Promise<void>(run));
+    // RocksDB keeps a background error, and the next write reports it.
     this.#last = done.catch(() => undefined);
     return done;
   }

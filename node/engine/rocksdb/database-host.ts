@@ -21,6 +21,7 @@ import {
   readMany,
   readProperty,
 } from "./binding.ts";
+import { type FileUse, parseBlobFiles } from "./blob-files.ts";
 import { Compactor } from "./compactor.ts";
 import { forceClose } from "./forced-close.ts";
 import { openWithOptionsFile } from "./options-file.ts";
@@ -35,6 +36,7 @@ const CHECK_BYTES = 512 * 1024;
 const SPLIT_CHUNKS = 4;
 const NO_BOUND = Buffer.alloc(0);
 const ANY_KEY = Buffer.alloc(1);
+const BEHIND_ALL_KEYS = Buffer.of(0xff);
 
 export interface SentRange {
   readonly gte: Uint8Array;
@@ -162,11 +164,16 @@ export class DatabaseHost {
     return this.#opened.compactor.compact({ gte: bufferOf(gte), lt: bufferOf(lt) });
   }
 
-  /** The addon estimates only keys, so this assumes that all have the same size. */
+  compactAll(isForced: boolean): Promise<void> {
+    return this.#opened.compactor.compactAll(isForced);
+  }
+
+  /** The addon estimates only keys, so this assumes that all take the same room in SST files. */
   approximateSize({ gte, lt }: SentRange): number {
     const { database } = this.#opened;
     const { count } = database.estimateCount(bufferOf(gte), bufferOf(lt));
-    return this.#fileBytes() * Math.min(1, count / Math.max(1, readProperty(database, "estimate-num-keys")));
+    const all = database.estimateCount(ANY_KEY, BEHIND_ALL_KEYS).count;
+    return readProperty(database, "live-sst-files-size") * Math.min(1, count / Math.max(1, all));
   }
 
   /** RocksDB verifies each block and each blob that it reads, so a walk over all entries is a check. The position is a key in hex. */
@@ -209,19 +216,25 @@ export class DatabaseHost {
     };
   }
 
-  blobBytes(): number {
-    return readProperty(this.#opened.database, "live-blob-file-size");
+  fileUse(): FileUse {
+    const { database } = this.#opened;
+    const isCompacting = readProperty(database, "num-running-compactions") > 0;
+    const foundBytes = isCompacting ? this.#measureBlobFiles() : 0;
+    // This includes the replaced files that iterators still use.
+    const knownBytes = readProperty(database, "total-blob-file-size");
+    return {
+      sstBytes: readProperty(database, "live-sst-files-size"),
+      blobs: knownBytes === 0 ? [] : parseBlobFiles(database.getDBProperty("rocksdb.sstables") ?? ""),
+      unfinishedBytes: Math.max(0, foundBytes - knownBytes),
+    };
   }
 
   /** How much less the blob files hold than the manifest says. RocksDB itself checks only its SST files when it opens. */
   lostBlobBytes(): number {
-    const { database, location } = this.#opened;
-    const versionOf = () => readProperty(database, "current-super-version-number");
-    const sizeOf = (name: string) => statSync(join(location, name), { throwIfNoEntry: false })?.size ?? 0;
+    const versionOf = () => readProperty(this.#opened.database, "current-super-version-number");
     for (;;) {
-      const [version, liveBytes] = [versionOf(), this.blobBytes()];
-      const names = readdirSync(location).filter((name) => name.endsWith(".blob"));
-      const foundBytes = names.reduce((sum, name) => sum + sizeOf(name), 0);
+      const [version, liveBytes] = [versionOf(), this.#blobBytes()];
+      const foundBytes = this.#measureBlobFiles();
       // A compaction that has ended meanwhile has replaced files.
       if (foundBytes >= liveBytes || version === versionOf()) return Math.max(0, liveBytes - foundBytes);
     }
@@ -263,6 +276,16 @@ export class DatabaseHost {
   }
 
   #fileBytes(): number {
-    return readProperty(this.#opened.database, "live-sst-files-size") + this.blobBytes();
+    return readProperty(this.#opened.database, "live-sst-files-size") + this.#blobBytes();
+  }
+
+  #blobBytes(): number {
+    return readProperty(this.#opened.database, "live-blob-file-size");
+  }
+
+  #measureBlobFiles(): number {
+    const { location } = this.#opened;
+    const sizeOf = (name: string) => statSync(join(location, name), { throwIfNoEntry: false })?.size ?? 0;
+    return readdirSync(location).reduce((sum, name) => sum + (name.endsWith(".blob") ? sizeOf(name) : 0), 0);
   }
 }

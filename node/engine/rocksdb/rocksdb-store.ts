@@ -33,6 +33,7 @@ import type {
   WriteOptions,
 } from "../store/store.ts";
 import { loadBinding, type NativeDatabase, readMany } from "./binding.ts";
+import type { FileUse } from "./blob-files.ts";
 import type { SentRange, SentRead } from "./database-host.ts";
 import { StoreThread } from "./store-thread.ts";
 import { chooseOpenFiles, isWorthReopening, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
@@ -41,7 +42,7 @@ export interface RocksStoreOptions {
   /** The database's directory. It is created if it is missing. */
   readonly location: string;
   readonly tuning: RocksTuning;
-  /** Is told of the entries that an iterator has read. */
+  /** Called with the entries that an iterator has read. */
   readonly onIterated?: (count: number, sizeBytes: number) => void;
 }
 
@@ -208,6 +209,13 @@ export class RocksStore implements DiskStore {
     if (refusal === undefined) await this.#convert("compacting", thread.call("compact", [toSent(range)]));
   }
 
+  /** See Compactor. */
+  async compactAll(isForced: boolean): Promise<void> {
+    const { thread, refusal } = this.#opened();
+    if (refusal !== undefined) throw refusal;
+    await this.#convert("compacting", thread.call("compactAll", [isForced]));
+  }
+
   approximateSize(range: StoreRange): Promise<number> {
     return this.#read(this.#opening, "measuring a range", ({ thread }) =>
       thread.call("approximateSize", [toSent(range)]),
@@ -232,12 +240,11 @@ export class RocksStore implements DiskStore {
     });
   }
 
-  /** The most that one compaction of blob files writes before it deletes anything: it rewrites a quarter of them. */
-  async blobCompactionBytes(): Promise<number> {
-    return (await this.#read(this.#opening, "measuring its files", ({ thread }) => thread.call("blobBytes", []))) / 4;
+  fileUse(): Promise<FileUse> {
+    return this.#read(this.#opening, "measuring its files", ({ thread }) => thread.call("fileUse", []));
   }
 
-  /** @param of what was made in an earlier opening is of no use in a later one. */
+  /** @param of the opening in which a batch or a snapshot was made. It is invalid in a later one. */
   #opened(of = this.#opening): Opening {
     if (of === undefined || of !== this.#opening) throw notOpenError(this.#options.location);
     return of;

@@ -22,7 +22,7 @@ const LOST_FILE = /(\.(sst|ldb|blob)|MANIFEST-\d+): No such file|\.ldb: Invalid 
 export interface DiskStore extends Store {
   /** A file of data that the last opening found missing or truncated. The rest of the database can be read. */
   readonly damageAtOpen: OperatingError | undefined;
-  /** About the bytes that the range takes on disk. */
+  /** About the bytes that the range takes in SST files. Blob files are not counted. */
   approximateSize(range: StoreRange): Promise<number>;
   /**
    * Reads a few megabytes and verifies their checksums.

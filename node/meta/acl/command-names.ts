@@ -10,12 +10,12 @@ cluster|bumpepoch cluster|count-failure-reports cluster|countkeysinslot cluster|
 cluster|failover cluster|flushslots cluster|forget cluster|getkeysinslot cluster|help cluster|info cluster|keyslot
 cluster|links cluster|meet cluster|myid cluster|myshardid cluster|nodes cluster|replicas cluster|replicate cluster|reset
 cluster|saveconfig cluster|set-config-epoch cluster|setslot cluster|shards cluster|slaves cluster|slots command
-command|count command|docs command|getkeys command|getkeysandflags command|help command|info command|list config|get
-config|help config|resetstat config|rewrite config|set copy dbsize debug|help debug|loadaof debug|object debug|protocol
-debug|quicklist-packed-threshold debug|reload debug|set-active-expire debug|sleep decr decrby del delex delifeq delvx
-digest discard dump echo eval eval_ro evalsha evalsha_ro exec exists expire expireat expiretime fcall fcall_ro flushall
-flushdb function|delete function|dump function|flush function|help function|kill function|list function|load
-function|restore function|stats geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
+command|count command|docs command|getkeys command|getkeysandflags command|help command|info command|list compact
+config|get config|help config|resetstat config|rewrite config|set copy dbsize debug|help debug|loadaof debug|object
+debug|protocol debug|quicklist-packed-threshold debug|reload debug|set-active-expire debug|sleep decr decrby del delex
+delifeq delvx digest discard dump echo eval eval_ro evalsha evalsha_ro exec exists expire expireat expiretime fcall
+fcall_ro flushall flushdb function|delete function|dump function|flush function|help function|kill function|list
+function|load function|restore function|stats geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
 georadiusbymember_ro geosearch geosearchstore get getbit getdel getex getrange getset hdel hello hexists hexpire
 hexpireat hexpiretime hget hgetall hgetdel hgetex hincrby hincrbyfloat hkeys hlen hmget hmset hpersist hpexpire
 hpexpireat hpexpiretime hpttl hrandfield hscan hscanx hset hsetex hsetnx hstrlen httl hvals incr incrby incrbyfloat info

@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
+import { blobCompactionBytes } from "../../../../node/engine/rocksdb/blob-files.ts";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
 import { ALL_KEYS } from "../../../../node/storage/conversion.ts";
 import { describeStore } from "../../../contract/store.contract.ts";
 import { canMount, SmallDisk } from "../../../support/limits/small-disk.ts";
 import { filesIn, flipBit, putAll, SMALL_TUNING } from "../../../support/storage/disk-stores.ts";
-import { waitFor } from "../../../support/wait-for.ts";
 
 const root = mkdtempSync(join(tmpdir(), "pika-rocks-"));
 let count = 0;
@@ -18,11 +18,6 @@ const newLocation = () => join(root, String(count++));
 const keyOf = (i: number) => Buffer.from(`key ${String(i).padStart(6, "0")}`);
 const entries = (from: number, length: number, valueBytes: number) =>
   Array.from({ length }, (_, i) => [keyOf(from + i), randomBytes(valueBytes)] as const);
-const sizeOf = (location: string) =>
-  filesIn(location, /\.(sst|blob)$/).reduce(
-    (sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0),
-    0,
-  );
 
 async function opened(location: string, tuning = SMALL_TUNING) {
   const store = new RocksStore({ location, tuning });
@@ -76,19 +71,21 @@ test.runIf(canMount())("a compaction that fills the disk is an error, and loses 
   expect(await store.getMany(written.map(([key]) => key))).toEqual(written.map(([, value]) => value));
 });
 
-test("compacting deleted large values frees their blob files, though live values share them", async () => {
+test("the room for a compaction covers the oldest quarter of the blob files, which can hold nearly all bytes", async () => {
   const location = newLocation();
-  const store = await opened(location);
-  for (let round = 0; round < 24; round++) {
-    await putAll(store, [...entries(round * 250, 250, 4096), ...entries(900_000 + round, 1, 4096)]);
+  const store = await opened(location, { ...SMALL_TUNING, writeBufferBytes: 64 * 1024 * 1024 });
+  for (const [at, length] of [1000, 1, 1, 1].entries()) {
+    await putAll(store, entries(1000 * at, length, 4096));
+    await store.compact({ gte: keyOf(1000 * at), lt: keyOf(1000 * at + 1) });
   }
-  const batch = store.newBatch();
-  for (let i = 0; i < 6000; i++) batch.delete(keyOf(i));
-  await store.write(batch, { sync: true });
-  expect(sizeOf(location)).toBeGreaterThan(20_000_000);
-  await store.compact({ gte: keyOf(0), lt: keyOf(6000) });
-  await waitFor(() => sizeOf(location) < 9_000_000);
-  expect(store.getSync(keyOf(900_000))).toHaveLength(4096);
+  const before = filesIn(location, /\.blob$/);
+  const reservedBytes = blobCompactionBytes(await store.fileUse());
+  await putAll(store, [...entries(0, 1, 1), ...entries(9000, 1, 1)]);
+  await store.compact(ALL_KEYS);
+  const written = filesIn(location, /\.blob$/).filter((path) => !before.includes(path));
+  const writtenBytes = written.reduce((sum, path) => sum + statSync(path).size, 0);
+  expect(writtenBytes).toBeGreaterThan(4_000_000);
+  expect(reservedBytes / writtenBytes).toBeCloseTo(1, 1);
 });
 
 test("a range's size is its share of the files", async () => {

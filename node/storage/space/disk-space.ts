@@ -1,0 +1,104 @@
+/** Looks after the disk space of a node's database: keeps room for its compactions, and returns the space of deleted data. */
+
+import { type Clock, every, type RepeatingTimer } from "../../base/clock.ts";
+import type { Service } from "../../base/lifecycle.ts";
+import type { Logger } from "../../base/log.ts";
+import { formatBytes } from "../../base/text/format-bytes.ts";
+import type { DataPlane } from "../../data-plane.ts";
+import { droppedGenerationKey, type Generation, generationRange } from "../../engine/format/key-codec.ts";
+import { blobCompactionBytes, type FileUse } from "../../engine/rocksdb/blob-files.ts";
+import { ignoreDamage } from "../../engine/store/store.ts";
+import type { NodeStore } from "../node-store.ts";
+import { stepBytes, watermarkBytes } from "./compaction-room.ts";
+import { DiskReclaimer } from "./disk-reclaimer.ts";
+
+/** As often as the free space is measured, because a running compaction turns reserved space into used space. */
+const MEASURE_EVERY_MS = 1000;
+/** RocksDB holds a lock while it lists its files, so a large database is measured less often. */
+const FILES_PER_SKIP = 512;
+
+export interface DiskSpaceDeps {
+  readonly directory: string;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly store: NodeStore;
+}
+
+export class DiskSpace implements Service {
+  readonly reclaimer: DiskReclaimer;
+  readonly #plane: DataPlane;
+  readonly #deps: DiskSpaceDeps;
+  #timer: RepeatingTimer | undefined;
+  #use: FileUse | undefined;
+  #skipCount = 0;
+
+  constructor(plane: DataPlane, deps: DiskSpaceDeps) {
+    this.#plane = plane;
+    this.#deps = deps;
+    this.reclaimer = new DiskReclaimer({
+      ...deps,
+      disk: () => plane.room.health.report,
+      slotSizes: () => this.#slotSizes(),
+      isDeleted: async (generation) => (await this.#isDeleted(generation).catch(ignoreDamage)) ?? false,
+      deletedCount: () => plane.engine.garbage.deletedCount,
+      flush: () => plane.save(),
+    });
+  }
+
+  /** Whether the disk has room for the values that any compaction copies. */
+  get hasRoomForBlobs(): boolean {
+    return this.#use === undefined || blobCompactionBytes(this.#use) <= this.#plane.room.availableBytes;
+  }
+
+  /** COMPACT: undefined if it will run, or the error. */
+  compact(): string | undefined {
+    const { state, availableBytes } = this.#plane.room.health.report;
+    if (state === "WriteFailed") return "ERR cannot compact, because the disk fails writes: check the volume";
+    const liveBytes = [...this.#slotSizes().values()].reduce((sum, size) => sum + size, 0);
+    const neededBytes = this.#use === undefined ? 0 : stepBytes(this.#use, liveBytes);
+    if (availableBytes < neededBytes) {
+      return `ERR a compaction needs ${formatBytes(neededBytes)} of free disk space, but ${formatBytes(availableBytes)} are left: enlarge the volume or delete data`;
+    }
+    this.reclaimer.request();
+    return undefined;
+  }
+
+  async start(): Promise<void> {
+    await this.#measure();
+    this.#timer = every(this.#deps.clock, MEASURE_EVERY_MS, () => this.#measure());
+    await this.reclaimer.start();
+  }
+
+  async stop(): Promise<void> {
+    await this.#timer?.stop();
+    await this.reclaimer.stop();
+  }
+
+  /** A compaction that fills the disk fails, and is tried again and again. So clients must leave it its room. */
+  async #measure(): Promise<void> {
+    if (this.#skipCount-- > 0) return;
+    // While the database is being reopened, the last figures hold.
+    const use = await this.#deps.store.fileUse().catch(() => undefined);
+    if (use === undefined) return;
+    this.#use = use;
+    this.#skipCount = Math.floor(use.blobs.length / FILES_PER_SKIP);
+    this.#plane.room.compactionBytes = watermarkBytes(use);
+  }
+
+  #slotSizes(): Map<Generation, number> {
+    const { replicas, engine } = this.#plane;
+    const spaces = [...replicas.all()].flatMap(({ table, slot }) => engine.slot(table, slot) ?? []);
+    return new Map(spaces.map(({ flushed }) => [flushed.generation, flushed.sizeBytes]));
+  }
+
+  /** The mark is read first, because a read of a half-deleted range walks over all its tombstones. A slot without a mark may be closed. */
+  async #isDeleted(generation: Generation): Promise<boolean> {
+    const { store } = this.#deps;
+    const [mark] = await store.getMany([droppedGenerationKey(generation)]);
+    if (mark !== undefined) return false;
+    const [slice] = await store.readRanges([
+      { ...generationRange(generation), limit: 1, maxBytes: 1, isReverse: false },
+    ]);
+    return slice?.count === 0;
+  }
+}
