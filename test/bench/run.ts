@@ -5,7 +5,8 @@
  * takes ten minutes a load and 10 GB of data. The parts `large-database` and `large-move` run only where they are named.
  * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-keys 3000000`, `--move-fields 10000000`
  * and `--move-string-mib 256`; 0 leaves a row out. `--move-mibps` replaces the default limit.
- * The part `beyond-memory` needs root, Go and micromamba. So does `beyond-memory-tenfold`, which runs only where it is named.
+ * The part `beyond-memory` needs root, Go and micromamba. So do `beyond-memory-large-values` and `beyond-memory-tenfold`,
+ * which runs only where it is named. `--data-scale 0.1` gives these three a tenth of their data, in the same memory.
  * The part `backup` needs micromamba and 30 GB of disk, and runs only where it is named.
  * The part `many-clients` takes `--clients 10000`, and runs only where it is named: it needs `ulimit -Hn` of 16,384 or more.
  */
@@ -15,7 +16,8 @@ import { findSealLack } from "../chaos/sealed.ts";
 import { canLimitMemory } from "../support/limits/memory-group.ts";
 import { hasEtcd } from "../support/managers/etcd.ts";
 import { canRun } from "../support/not-run.ts";
-import { benchBeyondMemory, TENFOLD_DATA, USUAL_DATA } from "./beyond-memory/beyond-memory.ts";
+import { benchBeyondMemory } from "./beyond-memory/beyond-memory.ts";
+import { LARGE_DATA, TENFOLD_DATA, USUAL_DATA } from "./beyond-memory/data-sets.ts";
 import { benchBackup } from "./cluster/backup.ts";
 import { benchConsistent } from "./cluster/consistent.ts";
 import { benchFailover } from "./cluster/failover.ts";
@@ -51,6 +53,7 @@ interface BenchOptions extends MoveOptions {
   /** 10 minutes a load, 10 GB of data. */
   readonly isLong: boolean;
   readonly clientCount: number;
+  readonly dataScale: number;
 }
 
 /** Each part with its title, in the order of the report. */
@@ -73,10 +76,14 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   collections: ["Large collections", benchCollections],
   "large-values": ["Small commands beside large values", ({ rounds }) => benchLargeValues({ rounds })],
   "larger-than-cache": ["Random writes over ten times the cache", benchLargerThanCache],
-  "beyond-memory": ["Data larger than memory, beside Kvrocks", ({ rounds }) => benchBeyondMemory(USUAL_DATA, rounds)],
+  "beyond-memory": ["Data larger than memory, beside Kvrocks", (options) => benchBeyondMemory(USUAL_DATA, options)],
+  "beyond-memory-large-values": [
+    "Values of 8 kB and large collections, beside Kvrocks",
+    (options) => benchBeyondMemory(LARGE_DATA, options),
+  ],
   "beyond-memory-tenfold": [
     "Ten times the data, beside Kvrocks",
-    ({ rounds }) => benchBeyondMemory(TENFOLD_DATA, rounds),
+    (options) => benchBeyondMemory(TENFOLD_DATA, options),
   ],
   "table-files": ["Sizes of SST files and blocks", benchTableFiles],
   "large-database": ["A database of 100 GB", benchLargeDatabase],
@@ -147,6 +154,7 @@ async function main(): Promise<void> {
       "move-fields": { type: "string", default: "10000000" },
       "move-string-mib": { type: "string", default: "256" },
       clients: { type: "string", default: "10000" },
+      "data-scale": { type: "string", default: "1" },
       long: { type: "boolean", default: false },
     },
   });
@@ -155,6 +163,7 @@ async function main(): Promise<void> {
     isQuick: values.quick,
     isLong: values.long,
     clientCount: Number(values.clients),
+    dataScale: Number(values["data-scale"]),
     slotBytes: Number(values["move-gb"]) * 1e9,
     valueBytes: Number(values["move-value-bytes"]),
     limitMiBps: values["move-mibps"] === undefined ? undefined : Number(values["move-mibps"]),

@@ -1,83 +1,94 @@
-/** A node and Kvrocks with more data than their memory limit. They take turns at each load, so that both meet the same host. */
+/** A node and Kvrocks with more data than their memory limit. They alternate within each load, so that both meet the same host. */
 
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
-import { type DataSet, KVROCKS, LimitedServer, type LoadResult, PIKA, RIVAL } from "./servers.ts";
-
-export const USUAL_DATA: DataSet = { stringCount: 6_000_000, valueBytes: 500, isInOrder: false };
-/** Longer values and keys in order keep the two fills within an hour. Values of 2 KiB would go to blob files, which have no indexes. */
-export const TENFOLD_DATA: DataSet = { stringCount: 16_000_000, valueBytes: 1900, isInOrder: true };
+import { alternate, type LoadResult } from "./alternate.ts";
+import { type DataSet, type Limits, type Load, scaleData } from "./data-sets.ts";
+import { KVROCKS, LimitedServer, type LoadFlags, PIKA, RIVAL } from "./servers.ts";
 
 const LIMIT_MIB = 1024;
 const SMALL_LIMIT_MIB = 256;
 const SMALL_SECONDS = 20;
-const SECONDS = 5;
-/** A fill ends by itself. */
-const FILL_SECONDS = 24 * 3600;
-const READS = { floor: 0.75, goal: 1.3 };
-type Load = readonly [name: string, title: string, limits: Pick<Judged, "floor" | "goal">];
-const STRING_LOADS: readonly Load[] = [
-  ["get", "GET, uniform", READS],
-  ["get-pipeline", "GET, uniform, pipelined", { goal: 1.3 }],
-  ["get-zipf", "GET, Zipf", READS],
-  ["mixed-zipf", "half GET, half SET, Zipf", READS],
-  ["set", "SET over existing keys, pipelined", { floor: 0.3, goal: 1.2 }],
-];
-const COLLECTION_LOADS: readonly Load[] = [
-  ["hashes", "half HGETALL, half HSET", { goal: 1.3 }],
-  ["sorted-sets", "half ZRANGEBYSCORE, half ZADD", { goal: 1.3 }],
-];
+/** A round of a load has so many slices of one second on each server. */
+const SLICES = 4;
+/** A slice of a fill takes a few seconds. It ends by itself, long before its time limit. */
+const FILL_SLICE = { sizeBytes: 64e6, seconds: 24 * 3600 };
 
 type Pair = readonly [ours: LoadResult, theirs: LoadResult];
+type Work = Pick<LoadFlags, "load" | "keys" | "bytes">;
+type Row = Judged & { readonly line: string };
 
 const METHOD = `Each server has a memory limit of ${LIMIT_MIB} MiB that includes the page cache.
 Kvrocks ${KVROCKS.version} has a block cache of a quarter of the limit, memtables of 32 MiB and Snappy. Pika has its defaults.
-A load has 50 connections, or 16 with a pipeline of 16, and a run lasts ${SECONDS} s.
-Then 300,000 hashes of ten fields of 100 B and 10,000 sorted sets of 200 members are added. Their loads begin after a restart with cold caches.
-Each cell gives Pika's figure and then Kvrocks's, from the run with the median ratio. Costs include the compactions that follow.`;
-const TENFOLD_METHOD = `The method is that of the section above, without the collections.
-The fill sends the keys in order. That spares Kvrocks its compactions, but not Pika, which orders keys by hash.`;
+A load has 50 connections, or 16 with a pipeline of 16. Fills send their keys in scattered order.
+The servers alternate after each second, or after each ${FILL_SLICE.sizeBytes / 1e6} MB of a fill, and the one that waits is suspended. A round gives each ${SLICES} s.
+Each cell gives Pika's figure and then Kvrocks's, from the round with the median ratio. Costs include the compactions that follow.`;
 
-export async function benchBeyondMemory(data: DataSet, rounds: number): Promise<string> {
+export async function benchBeyondMemory(
+  fullData: DataSet,
+  options: { readonly rounds: number; readonly dataScale: number },
+): Promise<string> {
+  const data = scaleData(fullData, options.dataScale);
   const servers: LimitedServer[] = [];
   try {
     for (const contender of [PIKA, RIVAL]) servers.push(await LimitedServer.start(contender, LIMIT_MIB));
     const [ours, theirs] = servers as [LimitedServer, LimitedServer];
-    const runBoth = async (load: string, seconds: number): Promise<Pair> => {
-      const pair = [await ours.run(load, data, seconds), await theirs.run(load, data, seconds)] as const;
-      process.stdout.write(`${load}: ${pair.map(({ rate }) => rate.toFixed(0)).join(" against ")} a second\n`);
-      return pair;
-    };
-    const isUsual = data === USUAL_DATA;
-    const rows = [describe("fill, pipelined", [await runBoth("fill", FILL_SECONDS)], { floor: 0.8, goal: 1.3 })];
+    const bytes = data.valueBytes;
+    const filled = await fill(servers, { load: "fill", keys: data.stringCount, bytes });
+    const rows = [describe("fill, pipelined", [filled], data.fillLimits)];
     const space = judgeSpace(ours.databaseBytes(), theirs.databaseBytes());
-    const compare = async ([load, title, limits]: Load): Promise<void> => {
+    const compare = async ({ name, title, limits }: Load, keys: number): Promise<void> => {
+      const slices = Array.from({ length: SLICES }, () => ({ load: name, keys, bytes, seconds: 1 }));
       const pairs: Pair[] = [];
-      for (let round = 0; round < rounds; round++) pairs.push(await runBoth(load, SECONDS));
+      for (let round = 0; round < options.rounds; round++) pairs.push(await runBoth(servers, slices));
       rows.push(describe(title, pairs, limits));
     };
-    for (const load of STRING_LOADS) await compare(load);
-    if (isUsual) {
-      for (const [load] of COLLECTION_LOADS) await runBoth(`fill-${load}`, FILL_SECONDS);
+    for (const load of data.stringLoads) await compare(load, data.stringCount);
+    for (const { name, itemCount, itemBytes } of data.collectionLoads) {
+      const pair = await fill(servers, { load: `fill-${name}`, keys: itemCount, bytes: itemBytes });
+      rows.push(describe(`fill of ${name.replaceAll("-", " ")}`, [pair], { goal: 1.3 }));
+    }
+    if (data.collectionLoads.length > 0) {
       for (const server of servers) await server.restart(LIMIT_MIB);
       for (const server of servers) server.forgetFiles();
-      for (const load of COLLECTION_LOADS) await compare(load);
     }
-    const text = [
-      `The data are ${data.stringCount.toLocaleString("en")} strings of ${data.valueBytes.toLocaleString("en")} B that compress to half. ${isUsual ? METHOD : TENFOLD_METHOD}`,
-      "",
-      "| load | thousand/s | p99 ms | CPU µs a command | bytes read a command | bytes written a command |",
-      "|---|---|---|---|---|---|",
-      ...rows.map(({ line }) => line),
-      "",
-      formatJudgement([...rows, space]),
-    ].join("\n");
-    if (isUsual) return text;
+    for (const load of data.collectionLoads) await compare(load, load.itemCount);
+    const text = formatReport(data, rows, space);
+    if (!data.hasSmallMemoryRun) return text;
     // The kernel may end the node in what follows.
     process.stdout.write(`${text}\n`);
     return `${text}\n\n${await runInSmallMemory(ours, data)}`;
   } finally {
     for (const server of servers) await server.remove();
   }
+}
+
+function fill(servers: readonly LimitedServer[], work: Work): Promise<Pair> {
+  const step = Math.ceil(FILL_SLICE.sizeBytes / work.bytes);
+  const sliceOf = (i: number) => ({ ...work, seconds: FILL_SLICE.seconds, from: i * step, to: (i + 1) * step });
+  return runBoth(
+    servers,
+    Array.from({ length: Math.ceil(work.keys / step) }, (_, i) => sliceOf(i)),
+  );
+}
+
+async function runBoth(servers: readonly LimitedServer[], slices: readonly LoadFlags[]): Promise<Pair> {
+  const pair = (await alternate(servers, slices)) as [LoadResult, LoadResult];
+  process.stdout.write(`${slices[0]?.load}: ${pair.map(({ rate }) => rate.toFixed(0)).join(" against ")} a second\n`);
+  return pair;
+}
+
+function formatReport(data: DataSet, rows: readonly Row[], space: Judged): string {
+  const added = data.collectionLoads.map((load) => load.describe(load.itemCount)).join(" and ");
+  return [
+    `The data are ${data.stringCount.toLocaleString("en")} strings of ${data.valueBytes.toLocaleString("en")} B that compress to half. ${METHOD}`,
+    ...(added === "" ? [] : [`Then ${added} are added. Their loads begin after a restart with cold caches.`]),
+    "",
+    "| load | thousand/s | p99 ms | CPU µs a command | of that, Pika's command thread | bytes read a command | bytes written a command |",
+    "|---|---|---|---|---|---|---|",
+    ...rows.map(({ line }) => line),
+    "",
+    formatJudgement([...rows, space]),
+  ].join("\n");
 }
 
 function judgeSpace(ourBytes: number, theirBytes: number): Judged {
@@ -96,19 +107,16 @@ async function runInSmallMemory(server: LimitedServer, data: DataSet): Promise<s
     "| load | commands/s | p99 ms | CPU µs a command | bytes read a command | peak RssAnon, MiB |",
     "|---|---|---|---|---|---|",
   ];
-  for (const [load, title] of STRING_LOADS) {
-    const { rate, p99Ms, cpuUs, readBytes, peakBytes } = await server.run(load, data, SMALL_SECONDS);
+  for (const { name, title } of data.stringLoads) {
+    const slice = { load: name, keys: data.stringCount, bytes: data.valueBytes, seconds: SMALL_SECONDS };
+    const [{ rate, p99Ms, cpuUs, readBytes, peakBytes }] = (await alternate([server], [slice])) as [LoadResult];
     const cells = [rate, p99Ms, cpuUs, readBytes, peakBytes / 2 ** 20].map((value) => value.toFixed(0));
     lines.push(`| ${title} | ${cells.join(" | ")} |`);
   }
   return lines.join("\n");
 }
 
-function describe(
-  what: string,
-  pairs: readonly Pair[],
-  limits: Pick<Judged, "floor" | "goal">,
-): Judged & { line: string } {
+function describe(what: string, pairs: readonly Pair[], limits: Limits): Row {
   const ratioOf = ([ours, theirs]: Pair): number => ours.rate / theirs.rate;
   const sorted = pairs.toSorted((a, b) => ratioOf(a) - ratioOf(b));
   const median = sorted[(sorted.length - 1) >> 1] as Pair;
@@ -118,6 +126,7 @@ function describe(
     cell(({ rate }) => rate / 1000, 1),
     cell(({ p99Ms }) => p99Ms, 1),
     cell(({ cpuUs }) => cpuUs, 0),
+    median[0].threadUs.toFixed(0),
     cell(({ readBytes }) => readBytes, 0),
     cell(({ writtenBytes }) => writtenBytes, 0),
   ];

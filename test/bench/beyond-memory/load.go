@@ -22,14 +22,19 @@ import (
 var (
 	port    = flag.String("port", "6379", "the server's port")
 	name    = flag.String("load", "get", "which load to send")
-	keys    = flag.Int64("keys", 1_000_000, "strings in the data set")
-	seconds = flag.Float64("seconds", 10, "how long to send; a fill ends when it has written every key")
+	keys    = flag.Int64("keys", 1_000_000, "items that the load chooses from: strings, small collections, or batches of elements of large ones")
+	seconds = flag.Float64("seconds", 10, "how long to send; a fill ends when it has written its items")
 	size    = flag.Int("bytes", 500, "of each string")
-	inOrder = flag.Bool("in-order", false, "fill in the order of the keys")
+	from    = flag.Int64("from", 0, "the first item that a fill writes")
+	to      = flag.Int64("to", math.MaxInt64, "the item at which a fill stops, unless -keys is lower")
 	filled  atomic.Int64
 )
 
-const hashes, fields, sortedSets, members = 300_000, 10, 10_000, 200
+// The elements of a small hash and of a small sorted set.
+const fields, members = 10, 200
+
+// There are so many large collections of each type. One command of their fill adds a batch of elements.
+const largeCount, batch = 16, 100
 
 type client struct {
 	out    []byte
@@ -53,24 +58,40 @@ type load struct {
 
 var loads = map[string]load{
 	"fill": {16, 16, func(c *client) bool {
-		i := filled.Add(1) - 1
-		return i < *keys && c.set(i)
+		i, isDue := nextItem()
+		return isDue && c.set(i)
 	}},
 	"fill-hashes": {16, 4, func(c *client) bool {
-		i := filled.Add(1) - 1
+		i, isDue := nextItem()
 		args := [][]byte{keyOf("hash:", i)}
 		for field := range int64(fields) {
 			args = append(args, number(field), c.value(100))
 		}
-		return i < hashes && c.command("HSET", args...)
+		return isDue && c.command("HSET", args...)
 	}},
 	"fill-sorted-sets": {16, 1, func(c *client) bool {
-		i := filled.Add(1) - 1
+		i, isDue := nextItem()
 		args := [][]byte{keyOf("zset:", i)}
 		for range members {
-			args = append(args, c.score(), keyOf("user:", c.uniform()))
+			args = append(args, c.score(), c.member())
 		}
-		return i < sortedSets && c.command("ZADD", args...)
+		return isDue && c.command("ZADD", args...)
+	}},
+	"fill-large-hashes": {16, 1, func(c *client) bool {
+		i, isDue := nextItem()
+		args := [][]byte{keyOf("large-hash:", i%largeCount)}
+		for field := range int64(batch) {
+			args = append(args, keyOf("field:", i*batch+field), c.value(100))
+		}
+		return isDue && c.command("HSET", args...)
+	}},
+	"fill-large-sorted-sets": {16, 1, func(c *client) bool {
+		i, isDue := nextItem()
+		args := [][]byte{keyOf("large-zset:", i%largeCount)}
+		for range batch {
+			args = append(args, c.score(), c.member())
+		}
+		return isDue && c.command("ZADD", args...)
 	}},
 	"get":          {50, 1, func(c *client) bool { return c.get(c.uniform()) }},
 	"get-pipeline": {16, 16, func(c *client) bool { return c.get(c.uniform()) }},
@@ -83,33 +104,49 @@ var loads = map[string]load{
 		return c.get(c.zipf(*keys))
 	}},
 	"hashes": {50, 1, func(c *client) bool {
-		key := keyOf("hash:", c.draw.Int64N(hashes))
+		key := keyOf("hash:", c.uniform())
 		if c.writes() {
 			return c.command("HSET", key, number(c.draw.Int64N(fields)), c.value(100))
 		}
 		return c.command("HGETALL", key)
 	}},
-	"sorted-sets": {50, 1, func(c *client) bool {
-		key, score := keyOf("zset:", c.draw.Int64N(sortedSets)), c.score()
+	"sorted-sets": {50, 1, func(c *client) bool { return c.useSortedSet(keyOf("zset:", c.uniform())) }},
+	"large-hashes": {50, 1, func(c *client) bool {
+		i := c.uniform()
+		key, field := keyOf("large-hash:", i%largeCount), keyOf("field:", i*batch+c.draw.Int64N(batch))
 		if c.writes() {
-			return c.command("ZADD", key, score, keyOf("user:", c.uniform()))
+			return c.command("HSET", key, field, c.value(100))
 		}
-		return c.command("ZRANGEBYSCORE", key, score, []byte("+inf"), []byte("LIMIT"), number(0), number(10))
+		return c.command("HGET", key, field)
+	}},
+	"large-sorted-sets": {50, 1, func(c *client) bool {
+		return c.useSortedSet(keyOf("large-zset:", c.uniform()%largeCount))
 	}},
 }
 
-// Neighbouring numbers give keys that are far apart in any order, unless the fill is in order.
-func keyOf(prefix string, i int64) []byte {
-	step := uint64(0x9e3779b97f4a7c15)
-	if *inOrder {
-		step = math.MaxUint64 / uint64(max(*keys, hashes))
+// The next item of a fill, and whether it is to be written.
+func nextItem() (int64, bool) {
+	i := *from + filled.Add(1) - 1
+	return i, i < min(*to, *keys)
+}
+
+func (c *client) useSortedSet(key []byte) bool {
+	if c.writes() {
+		return c.command("ZADD", key, c.score(), c.member())
 	}
+	return c.command("ZRANGEBYSCORE", key, c.score(), []byte("+inf"), []byte("LIMIT"), number(0), number(10))
+}
+
+// Neighbouring numbers give keys that are far apart in any order.
+func keyOf(prefix string, i int64) []byte {
+	const step = 0x9e3779b97f4a7c15
 	return hex.AppendEncode([]byte(prefix), binary.BigEndian.AppendUint64(nil, uint64(i)*step))
 }
 
 func number(n int64) []byte        { return strconv.AppendInt(nil, n, 10) }
 func (c *client) writes() bool     { return c.draw.Uint32()&1 == 0 }
 func (c *client) score() []byte    { return number(c.draw.Int64N(1e9)) }
+func (c *client) member() []byte   { return keyOf("user:", c.draw.Int64()) }
 func (c *client) uniform() int64   { return c.draw.Int64N(*keys) }
 func (c *client) get(i int64) bool { return c.command("GET", keyOf("user:", i)) }
 func (c *client) set(i int64) bool { return c.command("SET", keyOf("user:", i), c.value(*size)) }

@@ -38,20 +38,29 @@ export const RIVAL: Contender = {
   }),
 };
 
-export interface DataSet {
-  readonly stringCount: number;
-  readonly valueBytes: number;
-  /** Whether the fill sends the keys in their order. */
-  readonly isInOrder: boolean;
+/** The flags of load.go. */
+export interface LoadFlags {
+  readonly load: string;
+  readonly keys: number;
+  readonly bytes: number;
+  readonly seconds: number;
+  readonly from?: number;
+  readonly to?: number;
 }
 
-/** Costs are for one command, and include the compactions that the load has caused. */
-export interface LoadResult {
-  readonly rate: number;
-  readonly p99Ms: number;
+/** What a server has used since it started. */
+export interface Usage {
   readonly cpuUs: number;
+  /** The CPU time of its main thread, on which a node executes commands. */
+  readonly threadUs: number;
   readonly readBytes: number;
   readonly writtenBytes: number;
+}
+
+export interface SliceResult {
+  readonly commandCount: number;
+  readonly seconds: number;
+  readonly p99Ms: number;
   /** The highest RssAnon that was seen. */
   readonly peakBytes: number;
 }
@@ -88,23 +97,22 @@ export class LimitedServer {
   }
 
   /** @throws if a command failed, or a key that was written is missing. */
-  async run(load: string, data: DataSet, seconds: number): Promise<LoadResult> {
+  async send(flags: LoadFlags): Promise<SliceResult> {
     const { port, directory, name } = this.process;
-    const before = this.#used();
-    const flags = { port, load, seconds, keys: data.stringCount, bytes: data.valueBytes, "in-order": data.isInOrder };
-    const args = Object.entries(flags).map(([flag, value]) => `-${flag}=${value}`);
+    const args = Object.entries({ port, ...flags }).map(([flag, value]) => `-${flag}=${value}`);
     let peakBytes = 0;
     using _sampler = setInterval(() => {
       if (existsSync(`/proc/${this.process.pid}`)) peakBytes = Math.max(peakBytes, this.process.rssAnonBytes());
     }, SAMPLE_MS);
     const { stdout } = await promisify(execFile)(join(directory, "load"), args);
-    await this.#settle();
     const { Commands, Errors, Misses, Seconds, P99Ms } = JSON.parse(stdout);
-    if (Errors + Misses > 0) throw new Error(`${name}, ${load}: ${Errors} errors and ${Misses} missing keys`);
-    const [cpuUs = 0, readBytes = 0, writtenBytes = 0] = this.#used().map(
-      (now, i) => (now - (before[i] ?? 0)) / Commands,
-    );
-    return { rate: Commands / Seconds, p99Ms: P99Ms, cpuUs, readBytes, writtenBytes, peakBytes };
+    if (Errors + Misses > 0) throw new Error(`${name}, ${flags.load}: ${Errors} errors and ${Misses} missing keys`);
+    return { commandCount: Commands, seconds: Seconds, p99Ms: P99Ms, peakBytes };
+  }
+
+  /** A suspended server keeps its pending compactions for later, and takes no CPU from the other one. */
+  setSuspended(isSuspended: boolean): void {
+    process.kill(this.process.pid, isSuspended ? "SIGSTOP" : "SIGCONT");
   }
 
   /** The files of its database, without write-ahead logs. */
@@ -125,16 +133,20 @@ export class LimitedServer {
     this.#group.remove();
   }
 
-  #used(): readonly number[] {
-    const io = readFileSync(`/proc/${this.process.pid}/io`, "utf8");
-    const bytes = ["read_bytes", "write_bytes"].map((name) =>
-      Number(new RegExp(`^${name}: (\\d+)`, "m").exec(io)?.[1]),
-    );
-    return [1e6 * this.process.cpuSeconds(), ...bytes];
+  usage(): Usage {
+    const { pid } = this.process;
+    const io = readFileSync(`/proc/${pid}/io`, "utf8");
+    const bytesOf = (name: string) => Number(new RegExp(`^${name}: (\\d+)`, "m").exec(io)?.[1]);
+    return {
+      cpuUs: 1e6 * this.process.cpuSeconds(),
+      threadUs: Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8"), 10) / 1000,
+      readBytes: bytesOf("read_bytes"),
+      writtenBytes: bytesOf("write_bytes"),
+    };
   }
 
-  /** A node may keep its last writes dirty for longer than this waits, so they are flushed first. */
-  async #settle(): Promise<void> {
+  /** Waits for its compactions. A node may keep its last writes dirty for longer than that, so they are flushed first. */
+  async settle(): Promise<void> {
     if (this.#contender === PIKA) await promisify(execFile)("redis-cli", ["-p", `${this.process.port}`, "save"]);
     for (let step = 0, idleCount = 0; step < MAX_SETTLE_STEPS && idleCount < 2; step++) {
       const before = this.process.cpuSeconds();
