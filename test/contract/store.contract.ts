@@ -79,6 +79,19 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(await store.getMany([])).toEqual([]);
     });
 
+    test("a value of any size stays as it is during later reads", async () => {
+      const values = [0, 1, 4096, 16_383, 16_384, 16_385, 100_000].map((size, i) => Buffer.alloc(size, i + 1));
+      const keys = values.map((_, i) => bytes("k".repeat(i + 1)));
+      const batch = store.newBatch();
+      for (const [i, key] of keys.entries()) batch.put(key, values[i] as Buffer);
+      await store.write(batch, { sync: false });
+      const pooled = Promise.all(keys.map((_, from) => store.getMany(keys.slice(from))));
+      const areFrom = (from: number, read: readonly (Buffer | undefined)[]) =>
+        values.slice(from).every((value, i) => read[i]?.equals(value));
+      const direct = keys.map((key) => store.getSync(key));
+      expect([areFrom(0, direct), (await pooled).every((read, from) => areFrom(from, read))]).toEqual([true, true]);
+    });
+
     test("a batch counts, copies what it is given, and its last operation on a key wins", async () => {
       const batch = store.newBatch();
       const key = bytes("k");

@@ -39,7 +39,8 @@ export interface NativeDatabase extends NativeReader {
   close(): void;
   /** Deletes the files. */
   destroy(): void;
-  getSync(key: Buffer, flags: number): Buffer | undefined;
+  /** Without flags, a value that fits goes into the default value buffer, and its length is returned. */
+  getSync(key: Buffer, flags: number): Buffer | number | undefined;
   getDBIntProperty(name: string): number | undefined;
   getDBProperty(name: string): string | undefined;
   estimateCount(gte: Buffer, lt: Buffer): { readonly count: number };
@@ -111,18 +112,22 @@ export function readProperty(database: NativeDatabase, name: string): number {
   return database.getDBIntProperty(`rocksdb.${name}`) ?? 0;
 }
 
+/** Where the keys of a read end. A small typed array lies on V8's heap, and moving it out for the addon is expensive. */
+const sharedEnds = new Int32Array(1024);
+
 /** Reads the keys with one MultiGet on the thread pool. The values share one buffer. */
 export function readMany(source: NativeReader, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
   if (keys.length === 0) return Promise.resolve([]);
-  const ends = new Int32Array(keys.length);
+  const count = keys.length;
+  const ends = count <= sharedEnds.length ? sharedEnds : new Int32Array(count);
   let end = 0;
-  for (let i = 0; i < keys.length; i++) {
+  for (let i = 0; i < count; i++) {
     end += (keys[i] as Buffer).length;
     ends[i] = end;
   }
   return new Promise((resolve, reject) => {
-    const split = (packed: Buffer) => resolve(splitValues(packed, ends.length));
-    source.getMany(Buffer.concat(keys, end), ends, ends.length, split, reject);
+    const split = (packed: Buffer) => resolve(splitValues(packed, count));
+    source.getMany(Buffer.concat(keys, end), ends, count, split, reject);
   });
 }
 

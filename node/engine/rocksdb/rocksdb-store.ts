@@ -35,6 +35,7 @@ import type {
 import { loadBinding, type NativeDatabase, readMany } from "./binding.ts";
 import type { FileUse } from "./blob-files.ts";
 import type { SentRange, SentRead } from "./database-host.ts";
+import { PointReader } from "./point-reader.ts";
 import { StoreThread } from "./store-thread.ts";
 import { chooseOpenFiles, isWorthReopening, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
 
@@ -58,6 +59,7 @@ export interface IndexUse {
 interface Opening {
   readonly thread: StoreThread;
   readonly database: NativeDatabase;
+  readonly points: PointReader;
   readonly files: OpenFiles;
   readonly reads: Set<Promise<unknown>>;
   refusal?: OperatingError;
@@ -80,7 +82,6 @@ interface RocksSnapshot extends StoreSnapshot {
 export class RocksStore implements DiskStore {
   damageAtOpen: OperatingError | undefined;
   readonly #options: RocksStoreOptions;
-  readonly #newBufferFlag = loadBinding().constants.ALWAYS_CREATE_NEW_BUFFER_FLAG;
   readonly #statistics = new StatisticsSum();
   #opening: Opening | undefined;
   #writing: Promise<unknown> = Promise.resolve();
@@ -88,6 +89,7 @@ export class RocksStore implements DiskStore {
 
   /** @throws OperatingError `EngineUnavailable`. */
   constructor(options: RocksStoreOptions) {
+    loadBinding();
     this.#options = options;
   }
 
@@ -103,7 +105,7 @@ export class RocksStore implements DiskStore {
       this.damageAtOpen = lostBytes > 0 ? damagedFileError(lost, "opening it", location) : undefined;
       const database = new (loadBinding().Database)();
       database.open(location, nativeOptions(tuning, files));
-      this.#opening = { thread, database, files, reads: new Set() };
+      this.#opening = { thread, database, points: new PointReader(database), files, reads: new Set() };
     } catch (thrown) {
       await thread.stop();
       throw storeError(thrown, "opening it", location);
@@ -121,7 +123,7 @@ export class RocksStore implements DiskStore {
 
   getSync(key: Buffer): Buffer | undefined {
     try {
-      return this.#opened().database.getSync(key, this.#newBufferFlag);
+      return this.#opened().points.get(key);
     } catch (thrown) {
       throw storeError(thrown, "reading", this.#options.location);
     }

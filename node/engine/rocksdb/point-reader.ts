@@ -1,0 +1,29 @@
+/**
+ * Point reads through one handle of the database. A Buffer that the addon creates has native memory of its own, which is
+ * expensive to allocate and to collect. So values come through one shared buffer, and are copied to Node's pool from there.
+ */
+
+import type { NativeDatabase } from "./binding.ts";
+
+/** It takes a page of a collection. The addon creates a Buffer for a larger value. */
+const SHARED_BYTES = 16 * 1024;
+
+export class PointReader {
+  readonly #database: NativeDatabase;
+  readonly #shared = Buffer.allocUnsafeSlow(SHARED_BYTES);
+
+  /** @param database an open handle that nobody iterates with, because iterators use its value buffer too. */
+  constructor(database: NativeDatabase) {
+    this.#database = database;
+    database.setDefaultValueBuffer(this.#shared);
+  }
+
+  /** The value belongs to the caller: later reads do not change it. */
+  get(key: Buffer): Buffer | undefined {
+    const found = this.#database.getSync(key, 0);
+    if (typeof found !== "number") return found;
+    const value = Buffer.allocUnsafe(found);
+    this.#shared.copy(value, 0, 0, found);
+    return value;
+  }
+}
