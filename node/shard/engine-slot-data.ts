@@ -75,6 +75,10 @@ export class EngineSlotData implements SlotData {
     return this.#engine.readAhead(this.space, database, key);
   }
 
+  wouldMiss(buf: Buffer, start: number, end: number): boolean {
+    return this.tx.wouldMiss(buf, start, end);
+  }
+
   peekBytes(database: number, key: KeyBytes): number {
     return this.#engine.sampler.peekBytes(this.space, database, key);
   }

@@ -67,6 +67,8 @@ export interface SlotData {
   beginLasting(stamp: TransactionStamp): LastingTransaction;
   /** See Engine.readAhead. Absent where all data are in memory. */
   readAhead?(database: number, key: KeyBytes): boolean;
+  /** See OverlayTransaction.wouldMiss. Absent where all data are in memory. */
+  wouldMiss?(buf: Buffer, start: number, end: number): boolean;
   /** See RecordSampler.peekBytes. */
   peekBytes?(database: number, key: KeyBytes): number;
   /** Whether the transaction would change anything. */

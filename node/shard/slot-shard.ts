@@ -160,6 +160,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     let result: typeof BLOCK | void;
     let hasChanges: boolean;
     try {
+      if (this.#wouldMiss(command, argv)) return this.#abort(MISS, reply, mark);
       result = hasEvents ? node.events.run(this.table, command, context) : command.execute(context);
       hasChanges = result !== BLOCK && this.data.hasChanges();
       if (hasChanges) {
@@ -189,6 +190,12 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     if (hasChanges) this.#commit();
     else this.data.rollback();
     return result === BLOCK ? "block" : "done";
+  }
+
+  /** A random command is executed in any case, because it must keep its seed. */
+  #wouldMiss({ hasOneKey, isRandom, keys }: DataCommand, argv: Argv): boolean {
+    if (!hasOneKey || isRandom || keys.kind !== "range" || keys.first >= argv.count) return false;
+    return this.data.wouldMiss?.(argv.buf, argv.start(keys.first), argv.end(keys.first)) === true;
   }
 
   executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome {

@@ -85,7 +85,7 @@ export class ByteIndex {
   #pageCount = 0;
   /** The key that is being looked up. */
   #generation = 0;
-  /** What lay there: read by nobody, so that the read is made. */
+  /** Nobody reads this. Storing into it keeps the compiler from removing a prefetching read. */
   touched = 0;
 
   constructor(slab: Slab) {
@@ -169,6 +169,15 @@ export class ByteIndex {
     if (!this.#setPage(ref, ref)) return;
     this.#pageCount++;
     this.#growPages();
+  }
+
+  /** Whether an entry with this mixed hash is at `ref`. It reads no item, so `ref` may be stale. */
+  has(ref: Ref, mixed: number): boolean {
+    const { table, mask } = this.#partOf(mixed);
+    for (let at = mixed & mask; table[2 * at] !== 0; at = (at + 1) & mask) {
+      if (table[2 * at] === ref) return table[2 * at + 1] === mixed;
+    }
+    return false;
   }
 
   /** Takes an entry out; its header must still be in place. */

@@ -29,6 +29,8 @@ export const FLAG_PARITY = 1 << 28;
 export const FLAG_ABSENT = 1 << 27;
 /** A page; otherwise a record. */
 export const FLAG_PAGE = 1 << 26;
+/** Read on the thread pool for a command that has yet to run. That first use earns it no second chance. */
+export const FLAG_AWAITED = 1 << 25;
 export const KEY_LENGTH_MASK = 0xffff;
 
 export const PAGE_KEY_BYTES = 10;

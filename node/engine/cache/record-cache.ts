@@ -4,7 +4,8 @@
  *
  * Invariants
  * - Bytes of chunks and index stay within `cacheBytes` but for what is dirty and a few chunks of slack; `trim`, called
- *   between commands only, evicts clean entries (second chance) and gives chunks back.
+ *   between commands only, evicts clean entries and gives chunks back. Records that were read once go first (probation.ts),
+ *   and other entries get a second chance.
  * - A dirty entry is never evicted. An entry whose generation no slot has is garbage, dirty or not.
  * - Nothing cached refers to memory of others: keys and values are copied in.
  */
@@ -17,11 +18,13 @@ import { ByteIndex } from "./byte-index.ts";
 import {
   ENTRY_HEADER_BYTES,
   FLAG_ABSENT,
+  FLAG_AWAITED,
   FLAG_DIRTY,
   FLAG_PAGE,
   FLAG_PARITY,
   FLAG_REFERENCED,
   KEY_LENGTH_MASK,
+  mixEntryHash,
   PAGE_KEY_BYTES,
   type PageKey,
   WORD_DIRTY_POSITION,
@@ -34,7 +37,8 @@ import type { DirtyList } from "./dirty-list.ts";
 import type { DirtyTracker } from "./dirty-tracker.ts";
 import { EvictedFilter } from "./evicted-filter.ts";
 import { PageReaders } from "./page-readers.ts";
-import { ALLOCATED, type Ref, type Slab, type SlabChunk } from "./slab.ts";
+import { Probation } from "./probation.ts";
+import { ALLOCATED, type Ref, type Slab } from "./slab.ts";
 
 /** Below this a loop copies faster than a call (measured: a call costs about 35 ns). */
 const LOOP_COPY_BYTES = 40;
@@ -50,8 +54,9 @@ const TRIM_ROUNDS = 3;
 const RESERVE_CHUNKS = 4;
 /** With the default cache, the filter spares 97 % of the lookups of new keys after 6 million evictions, and half after 30 million. */
 const FILTER_SHARE = 1 / 32;
+const USE_FLAGS = FLAG_REFERENCED | FLAG_AWAITED;
 
-/** What is to become an entry without a transaction: read from the database on the thread pool. */
+/** A record or page that was read from the database, and enters the cache without a transaction. */
 export interface LoadedEntry {
   readonly generation: Generation;
   readonly pageFlag: number;
@@ -73,6 +78,9 @@ export class RecordCache {
   readonly #spaces: ReadonlyMap<number, SlotSpace>;
   readonly #reserveBytes: number;
   readonly #evicted: EvictedFilter;
+  /** Made by the first read into a full cache. */
+  #probation: Probation | undefined;
+  readonly #cacheBytes: number;
   readonly #moved: (from: Ref, to: Ref) => void;
   #handChunk = 1;
   #handItem = 0;
@@ -90,14 +98,15 @@ export class RecordCache {
     this.index = new ByteIndex(deps.slab);
     this.readers = new PageReaders(deps.slab);
     this.limitBytes = options.cacheBytes;
+    this.#cacheBytes = options.cacheBytes;
     this.#reserveBytes = Math.min(RESERVE_CHUNKS * deps.slab.chunkBytes, options.cacheBytes / 4);
     this.#evicted = new EvictedFilter(FILTER_SHARE * options.cacheBytes);
     this.#moved = (from, to) => this.#entryMoved(from, to);
   }
 
-  /** Bytes of memory that the cache holds: chunks, index and filter. */
+  /** Bytes of memory that the cache holds: chunks, index, filter and probation queue. */
   get sizeBytes(): number {
-    return this.slab.usedBytes + this.index.sizeBytes + this.#evicted.sizeBytes;
+    return this.slab.usedBytes + this.index.sizeBytes + this.#evicted.sizeBytes + (this.#probation?.sizeBytes ?? 0);
   }
 
   /** Whether the database may have a record that is not cached. */
@@ -111,7 +120,9 @@ export class RecordCache {
     const { words } = chunk;
     const at = this.slab.wordOf(ref);
     const flags = words[at + WORD_FLAGS] as number;
-    if ((flags & FLAG_REFERENCED) === 0) words[at + WORD_FLAGS] = flags | FLAG_REFERENCED;
+    if ((flags & USE_FLAGS) !== FLAG_REFERENCED) {
+      words[at + WORD_FLAGS] = flags & FLAG_AWAITED ? flags & ~USE_FLAGS : flags | FLAG_REFERENCED;
+    }
     if (flags & FLAG_ABSENT) return false;
     const start = (at << 2) + ENTRY_HEADER_BYTES + (flags & KEY_LENGTH_MASK);
     out.buf = chunk.buf;
@@ -171,7 +182,7 @@ export class RecordCache {
     if (isAlone && this.slab.fits(ref, sizeBytes)) {
       const { words } = this.slab.chunkOf(ref);
       const at = this.slab.wordOf(ref);
-      words[at + WORD_FLAGS] = ((words[at + WORD_FLAGS] as number) & ~FLAG_ABSENT) | FLAG_REFERENCED;
+      words[at + WORD_FLAGS] = ((words[at + WORD_FLAGS] as number) & ~(FLAG_ABSENT | FLAG_AWAITED)) | FLAG_REFERENCED;
       words[at + WORD_LENGTH] = valueBytes;
       this.#copyValue(ref, entry);
       this.dirty.afterChange(space, ref);
@@ -241,16 +252,17 @@ export class RecordCache {
     this.#retired.length = 0;
   }
 
-  /** Takes in what a transaction read from the database. It gets no second chance until it is read again, so one-off reads evict each other. */
+  /** Takes in what a transaction read from the database. It gets no second chance until it is read again. */
   insertLoaded(space: SlotSpace, entry: OverlayEntry): void {
     const made = this.#make(space.generation, entry, entry.bodyEnd - entry.bodyStart);
     if (entry.existed) this.#copyValue(made, entry);
     else this.#setAbsent(made);
     this.slab.chunkOf(made).words[this.slab.wordOf(made) + WORD_FLAGS] = this.flagsOf(made) & ~FLAG_REFERENCED;
     this.index.insert(made);
+    if (entry.pageFlag === 0) this.#startProbation(made, mixEntryHash(entry.hash, space.generation, 0));
   }
 
-  /** Takes in what was read meanwhile, unless the cache knows better by now. */
+  /** Takes in what was read for a command that is about to use it, unless the cache has an entry by now. */
   insertRead(loaded: LoadedEntry): void {
     const { generation, pageFlag, hash, key, value } = loaded;
     if (this.index.findLoaded(loaded) !== 0) return;
@@ -258,15 +270,32 @@ export class RecordCache {
     this.#writeHeader(made, {
       generation,
       hash,
-      flags: pageFlag | key.length | FLAG_REFERENCED,
+      flags: pageFlag | key.length | (pageFlag === 0 ? USE_FLAGS : FLAG_REFERENCED),
       length: value?.length ?? 0,
     });
     const { buf } = this.slab.chunkOf(made);
     const at = (this.slab.wordOf(made) << 2) + ENTRY_HEADER_BYTES;
-    key.copy(buf, at);
-    if (value) value.copy(buf, at + key.length);
+    copyBytes(key, 0, key.length, buf, at);
+    if (value) buf.set(value, at + key.length);
     else this.#setAbsent(made);
     this.index.insert(made);
+    if (pageFlag === 0) this.#startProbation(made, mixEntryHash(hash, generation, 0));
+  }
+
+  /** While the cache has room, it keeps all that is read. */
+  #startProbation(ref: Ref, mixed: number): void {
+    if (this.sizeBytes + 2 * this.#reserveBytes < this.limitBytes) return;
+    this.#probation ??= new Probation(this.#cacheBytes);
+    this.#probation.add(ref, mixed, this.slab.chunkOf(ref).itemBytes);
+  }
+
+  /** Evicts the records at the end of the queue that nobody has used since they were read. */
+  #endProbations(probation: Probation): void {
+    for (let steps = 0; probation.isOver(this.limitBytes) && steps < TRIM_STEPS; steps++) {
+      const ref = probation.oldestRef;
+      const isUnused = this.index.has(ref, probation.oldestMixed) && (this.flagsOf(ref) & FLAG_REFERENCED) === 0;
+      probation.shift(isUnused && this.#evict(ref));
+    }
   }
 
   /** Entry `position` of a frozen set is in the database now: it is clean, and freed if it need not be kept. */
@@ -320,6 +349,7 @@ export class RecordCache {
   trim(): void {
     const { slab } = this;
     const limit = this.limitBytes;
+    if (this.#probation !== undefined) this.#endProbations(this.#probation);
     if (this.sizeBytes + slab.chunkBytes <= limit && !slab.isCrowded) return;
     const lastRound = this.#roundCount + TRIM_ROUNDS;
     for (let steps = 0; slab.usedBytes - slab.liveBytes < this.#reserveBytes && steps < TRIM_STEPS; steps++) {
@@ -370,21 +400,22 @@ export class RecordCache {
       }
       chunk = chunks[this.#handChunk];
     }
-    const index = this.#handItem++;
-    this.#evict(chunk, index);
+    this.#evict(chunk.refOf(this.#handItem++));
   }
 
-  #evict(chunk: SlabChunk, index: number): void {
-    const at = (index * chunk.itemBytes) >>> 2;
+  /** Returns false for an item that is free or dirty, or that loses its second chance instead. */
+  #evict(ref: Ref): boolean {
+    const chunk = this.slab.chunkOf(ref);
+    const at = this.slab.wordOf(ref);
     const flags = chunk.words[at + WORD_FLAGS] as number;
-    // A free item has no bit of sign.
-    if (flags >= 0) return;
+    // The sign bit of a free item is clear.
+    if (flags >= 0) return false;
     const space = this.#spaces.get(chunk.words[at + WORD_GENERATION] as number);
     if (space !== undefined) {
-      if (flags & FLAG_DIRTY) return;
+      if (flags & FLAG_DIRTY) return false;
       if (flags & FLAG_REFERENCED) {
         chunk.words[at + WORD_FLAGS] = flags & ~FLAG_REFERENCED;
-        return;
+        return false;
       }
       if ((flags & FLAG_ABSENT) === 0) space.isComplete = false;
       if ((flags & (FLAG_ABSENT | FLAG_PAGE)) === 0 && space.isTracked) {
@@ -392,7 +423,8 @@ export class RecordCache {
       }
     }
     this.evictionCount++;
-    this.drop(chunk.refOf(index));
+    this.drop(ref);
+    return true;
   }
 
   #entryMoved(from: Ref, to: Ref): void {
@@ -415,7 +447,7 @@ export class RecordCache {
     if (previous !== 0) {
       const old = this.slab.chunkOf(previous).words;
       const from = this.slab.wordOf(previous);
-      flags |= (old[from + WORD_FLAGS] as number) & ~(FLAG_ABSENT | KEY_LENGTH_MASK);
+      flags |= (old[from + WORD_FLAGS] as number) & ~(FLAG_ABSENT | FLAG_AWAITED | KEY_LENGTH_MASK);
       words[at + 4] = old[from + 4] as number;
     }
     words[at + WORD_FLAGS] = flags;

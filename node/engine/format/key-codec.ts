@@ -148,7 +148,7 @@ export function recordKey(place: RecordPlace, hash: number, userKey: KeyBytes): 
   const key = newRecordKey(place, 4 + userKey.end - userKey.start);
   const offset = recordKeyOffset(key);
   writeU32(key, offset - 4, hash);
-  userKey.buf.copy(key, offset, userKey.start, userKey.end);
+  copyRange(userKey.buf, userKey.start, userKey.end, key, offset);
   return key;
 }
 

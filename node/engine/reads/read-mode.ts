@@ -1,7 +1,7 @@
 /**
  * Decides whether a read of what is not cached stops this thread or goes to the thread pool, from how long such reads have taken.
  *
- *   from the page cache, about 10 µs    here, because the way over the pool costs this thread more than that
+ *   from the page cache, about 10 µs    here, because a read on the pool costs this thread more than that
  *   from a local SSD, about 100 µs      on the pool if several are wanted at once, and otherwise here
  *   from a cloud disk, about 1 ms       on the pool, because reading here would cap the node at a thousand reads a second
  */
@@ -15,7 +15,7 @@ const DISK_READ_US = 50;
 const OVERLAP_FROM_SHARE = 1 / 3;
 /** Weight of one sample: the mean of some 32 reads. */
 const WEIGHT = 1 / 32;
-/** No sample counts for more: a thread that lost its core for some ms says nothing of the disk. */
+/** No sample counts for more: a thread that lost its core for some milliseconds says nothing about the disk. */
 const MAX_SAMPLE_US = 2000;
 /**
  * A read beside those of the pool may queue behind them, on a disk that takes one at a time. Counted in full, it would keep
@@ -23,23 +23,30 @@ const MAX_SAMPLE_US = 2000;
  */
 const QUEUED_SHARE = 1 / 4;
 const FAST_JOB_KEYS = 6;
+/** Beyond so many keys, a job's share of this thread's time for each key hardly falls. */
+const BUSY_JOB_KEYS = 16;
+/** A busy event-loop iteration takes about so many times as long as its commands took to ask for their reads. */
+const TICK_PER_GATHERING = 3;
 
 export interface ReadMode {
   readonly isAsynchronous: boolean;
   readonly averageUs: number;
+  /** As `averageUs`, with the time that reads have queued behind those of the pool. */
+  readonly fullAverageUs: number;
   /** The share of reads that have waited for the disk. */
   readonly diskShare: number;
 }
 
-export const FIRST_READ_MODE: ReadMode = { isAsynchronous: false, averageUs: 0, diskShare: 0 };
+export const FIRST_READ_MODE: ReadMode = { isAsynchronous: false, averageUs: 0, fullAverageUs: 0, diskShare: 0 };
 
 /** The mode after a synchronous read that took `sampleUs`. */
 export function nextReadMode(mode: ReadMode, sampleUs: number, isPoolBusy = false): ReadMode {
   const countedUs = Math.min(isPoolBusy ? QUEUED_SHARE * sampleUs : sampleUs, MAX_SAMPLE_US);
   const averageUs = mode.averageUs + (countedUs - mode.averageUs) * WEIGHT;
+  const fullAverageUs = mode.fullAverageUs + (Math.min(sampleUs, MAX_SAMPLE_US) - mode.fullAverageUs) * WEIGHT;
   const diskShare = mode.diskShare + (Number(sampleUs > DISK_READ_US) - mode.diskShare) * WEIGHT;
   const limitUs = mode.isAsynchronous ? SYNCHRONOUS_BELOW_US : ASYNCHRONOUS_ABOVE_US;
-  return { isAsynchronous: averageUs > limitUs, averageUs, diskShare };
+  return { isAsynchronous: averageUs > limitUs, averageUs, fullAverageUs, diskShare };
 }
 
 /** Whether reads that are wanted at the same time should go to the pool. */
@@ -47,7 +54,13 @@ export function shouldOverlap({ isAsynchronous, diskShare }: ReadMode): boolean 
   return isAsynchronous || diskShare > OVERLAP_FROM_SHARE;
 }
 
-/** The least keys for a job of the thread pool, which reads them one after the other. A slow disk needs them side by side, and a fast one few wake-ups. */
-export function keysPerPoolRead({ isAsynchronous }: ReadMode): number {
-  return isAsynchronous ? 1 : FAST_JOB_KEYS;
+/**
+ * The least number of keys in a job of the thread pool. A job reads its keys one after the other, so a slow disk needs small jobs.
+ * But each job costs this thread about as much as a command. A busy thread would take a result only after its iteration, so its
+ * jobs may last that long.
+ * @param gatheringUs how long this iteration has worked since its first read was asked for.
+ */
+export function keysPerPoolRead({ isAsynchronous, fullAverageUs }: ReadMode, gatheringUs: number): number {
+  const fitting = Math.floor((TICK_PER_GATHERING * gatheringUs) / Math.max(DISK_READ_US, fullAverageUs));
+  return Math.max(isAsynchronous ? 1 : FAST_JOB_KEYS, Math.min(BUSY_JOB_KEYS, fitting));
 }

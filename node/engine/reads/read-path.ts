@@ -1,5 +1,6 @@
 /**
- * Reads of what is not cached: on this thread, measured, or on the thread pool, gathered.
+ * Reads records and pages that are not cached. A read is either made and timed on this thread, or goes to the thread pool
+ * with the other reads of its event-loop iteration.
  * Invariant: what the pool read enters the cache only if no flush of the slot ended meanwhile and the slot is still in
  * the same generation: otherwise the database may have been older than what was evicted since, and the command that
  * wanted it simply misses again.
@@ -22,8 +23,10 @@ import { FIRST_READ_MODE, keysPerPoolRead, nextReadMode, type ReadMode, shouldOv
 import { readPrefix } from "./readable-prefix.ts";
 import { RecordPack } from "./record-pack.ts";
 
-/** While reads are asynchronous, every so manieth is made here all the same, to see whether the disk became fast: at 1 ms
- * a read that costs 8 µs for each miss. */
+/**
+ * While reads go to the pool, one in so many is made here to see whether the disk has become fast. If a read takes 1 ms,
+ * that costs 8 µs for each miss.
+ */
 const PROBE_EVERY = 128;
 /** So many reads in one event-loop iteration may be those of a single command, which would gain nothing from the pool. */
 const LONE_READS = 4;
@@ -77,7 +80,10 @@ export class ReadPath {
   /** Hashes of the database keys of reads that met damage. One damaged key fails all that are read with it. */
   readonly #suspects = new Set<number>();
   #inFlightCount = 0;
+  /** Whether the waiting reads go to the pool at the end of this iteration. */
   #isScheduled = false;
+  /** When the first waiting read of this iteration was asked for, moved on by the time of synchronous reads. Monotonic ms. */
+  #gatheringSinceMs = 0;
   /** Set while the database is closed for a reopen: only the pool's reads can wait for it. */
   #paused: { readonly resumed: Promise<void>; readonly resume: () => void } | undefined;
   #pauseCount = 0;
@@ -100,6 +106,11 @@ export class ReadPath {
     this.#clock = deps.clock;
     this.#account = deps.account;
     this.#fatal = deps.fatal;
+  }
+
+  /** Whether reads are waiting for the thread pool or are in flight. */
+  get isBusy(): boolean {
+    return this.#loads.size > 0;
   }
 
   /** Whether the next read should be thrown as a MISS rather than made here. */
@@ -158,7 +169,9 @@ export class ReadPath {
     } catch (error) {
       throw this.#failed(error);
     }
-    this.mode = nextReadMode(this.mode, (this.#clock.monotonicMs() - startMs) * 1000, this.#inFlightCount > 0);
+    const elapsedMs = this.#clock.monotonicMs() - startMs;
+    this.mode = nextReadMode(this.mode, 1000 * elapsedMs, this.#inFlightCount > 0);
+    this.#gatheringSinceMs += elapsedMs;
     this.syncReadCount++;
     return value;
   }
@@ -189,10 +202,8 @@ export class ReadPath {
     this.#waiting.push(wanted);
     if (!this.#isScheduled) {
       this.#isScheduled = true;
-      setImmediate(() => {
-        this.#isScheduled = false;
-        this.#dispatch();
-      });
+      this.#gatheringSinceMs = this.#clock.monotonicMs();
+      setImmediate(this.#endGathering);
     }
     return wanted.loaded.promise;
   }
@@ -249,11 +260,16 @@ export class ReadPath {
     return error;
   }
 
-  #dispatch(): void {
+  readonly #endGathering = (): void => {
+    this.#isScheduled = false;
+    this.#dispatch(1000 * (this.#clock.monotonicMs() - this.#gatheringSinceMs));
+  };
+
+  #dispatch(gatheringUs: number): void {
     const limit = Math.min(this.#poolReads, this.limit);
     while (this.#waiting.length > 0 && this.#inFlightCount < limit) {
       const share = Math.ceil(this.#waiting.length / (limit - this.#inFlightCount));
-      const batch = this.#waiting.splice(0, Math.max(share, keysPerPoolRead(this.mode)));
+      const batch = this.#waiting.splice(0, Math.max(share, keysPerPoolRead(this.mode, gatheringUs)));
       this.#inFlightCount++;
       void this.#read(batch);
     }
@@ -282,6 +298,6 @@ export class ReadPath {
     }
     for (const { entry } of batch) this.#loads.delete(entry.hash | 0);
     this.#inFlightCount--;
-    this.#dispatch();
+    if (!this.#isScheduled) this.#dispatch(0);
   }
 }

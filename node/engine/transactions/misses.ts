@@ -6,7 +6,7 @@
 import { assert } from "../../base/assert.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { FLAG_PAGE, hashPage, PAGE_KEY_BYTES, writePageKey } from "../cache/cache-entry.ts";
-import { pageKey } from "../format/key-codec.ts";
+import { pageKey, recordKeyOffset } from "../format/key-codec.ts";
 import type { IndexPiece } from "../ordered/index-piece.ts";
 import type { PieceRequest } from "../ordered/piece-loader.ts";
 import type { SlotIndex } from "../ordered/slot-index.ts";
@@ -82,9 +82,14 @@ export class Misses {
 
   /** Remembers what was missing and ends the attempt. */
   missEntry(entry: MissedEntry): never {
+    this.noteEntry(entry);
+    throw MISS;
+  }
+
+  /** As `missEntry`, for a caller that ends the attempt by itself. */
+  noteEntry(entry: MissedEntry): void {
     this.#missed = { kind: "entries", entries: [entry] };
     this.#hasMissed = true;
-    throw MISS;
   }
 
   missPage(space: SlotSpace, tree: TreeId, page: PageNumber): never {
@@ -151,6 +156,11 @@ export function lostPage({ table, slot, generation }: SlotSpace, tree: TreeId, p
     `page ${page} of tree ${tree} of table ${table}, slot ${slot} is missing: restore this node from its replicas`,
     { data: { table, slot, generation, tree, page } },
   );
+}
+
+/** @param hash salted, as the cache knows it. */
+export function missedRecord(space: SlotSpace, hash: number, databaseKey: Buffer): MissedEntry {
+  return { space, pageFlag: 0, hash, key: databaseKey.subarray(recordKeyOffset(databaseKey)), databaseKey };
 }
 
 function missedPage(space: SlotSpace, tree: TreeId, page: PageNumber): MissedEntry {

@@ -22,7 +22,7 @@ import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE, FLAG_PARITY, PageKey } from "../cac
 import type { RecordCache } from "../cache/record-cache.ts";
 import type { Ref } from "../cache/slab.ts";
 import { type DeadBytes, visitTrees } from "../cleanup/dead-bytes.ts";
-import { pageKey, recordKey, recordKeyOffset } from "../format/key-codec.ts";
+import { pageKey, recordKey } from "../format/key-codec.ts";
 import type { KeySpan } from "../format/key-span.ts";
 import { isRecordTree } from "../format/record-format.ts";
 import { scanOrdered } from "../ordered/key-scan.ts";
@@ -38,7 +38,7 @@ import {
   View,
 } from "../transaction.ts";
 import { DatabaseOverlay } from "./database-overlay.ts";
-import { lostPage, Misses } from "./misses.ts";
+import { lostPage, Misses, missedRecord } from "./misses.ts";
 import { Overlay, type TouchedVisitor } from "./overlay.ts";
 import { OverlayCommit } from "./overlay-commit.ts";
 import {
@@ -235,6 +235,23 @@ export class OverlayTransaction implements Transaction {
    */
   loadMissed(): Promise<void> {
     return this.#misses.load();
+  }
+
+  /**
+   * Whether a command would miss the record that it reads first. If so, `rollback` and `loadMissed` must follow, as after a MISS.
+   * This spares the command's first attempt and its exception. It checks only while the thread pool has other reads.
+   */
+  wouldMiss(buf: Buffer, start: number, end: number): boolean {
+    if (!this.#reads.isBusy || this.#overlay.count !== 0 || this.#isLasting || this.#databases.isEmptied) return false;
+    const space = this.#activeSpace();
+    const hash = (hash32(this.hashKey, buf, start, end) ^ this.#databases.salt) >>> 0;
+    const isCached = this.#cache.index.find(space.generation, hash, buf, start, end) !== 0;
+    if (isCached || !this.#cache.mayBeStored(space, hash)) return false;
+    const databaseKey = this.#databaseKey(hash, buf, start, end);
+    const mustMiss = this.#misses.mustMiss(databaseKey);
+    if (mustMiss) this.#misses.noteEntry(missedRecord(space, hash, databaseKey));
+    else this.#setLoadedRecord(this.#reads.readSync(databaseKey), this.#overlay.addRecord(hash, buf, start, end));
+    return mustMiss;
   }
 
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
@@ -495,7 +512,10 @@ export class OverlayTransaction implements Transaction {
 
   #loadRecord(hash: number, buf: Buffer, start: number, end: number): OverlayEntry {
     const value = this.#readStored(hash, buf, start, end);
-    const entry = this.#overlay.addRecord(hash, buf, start, end);
+    return this.#setLoadedRecord(value, this.#overlay.addRecord(hash, buf, start, end));
+  }
+
+  #setLoadedRecord(value: Buffer | undefined, entry: OverlayEntry): OverlayEntry {
     entry.keyspace = this.#databases.keyspace;
     this.#setLoaded(entry, value);
     if (this.#activeSpace().deadBytes !== undefined && value !== undefined && isRecordTree(value, 0)) {
@@ -514,14 +534,16 @@ export class OverlayTransaction implements Transaction {
   }
 
   #readStored(hash: number, buf: Buffer, start: number, end: number): Buffer | undefined {
-    const space = this.#activeSpace();
-    const { salt, keyspace } = this.#databases;
-    const databaseKey = recordKey({ generation: space.generation, keyspace }, (hash ^ salt) >>> 0, { buf, start, end });
-    if (this.#misses.mustMiss(databaseKey)) {
-      const key = databaseKey.subarray(recordKeyOffset(databaseKey));
-      this.#misses.missEntry({ space, pageFlag: 0, hash, key, databaseKey });
-    }
+    const databaseKey = this.#databaseKey(hash, buf, start, end);
+    if (this.#misses.mustMiss(databaseKey))
+      this.#misses.missEntry(missedRecord(this.#activeSpace(), hash, databaseKey));
     return this.#reads.readSync(databaseKey);
+  }
+
+  #databaseKey(hash: number, buf: Buffer, start: number, end: number): Buffer {
+    const { generation } = this.#activeSpace();
+    const { salt, keyspace } = this.#databases;
+    return recordKey({ generation, keyspace }, (hash ^ salt) >>> 0, { buf, start, end });
   }
 
   #findPage(tree: TreeId, page: PageNumber, lookBeforeEnd: number): Ref {

@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { FIRST_READ_MODE, nextReadMode, type ReadMode } from "../../../../node/engine/reads/read-mode.ts";
+import {
+  FIRST_READ_MODE,
+  keysPerPoolRead,
+  nextReadMode,
+  type ReadMode,
+} from "../../../../node/engine/reads/read-mode.ts";
 
 function after(mode: ReadMode, sampleUs: number, count: number): ReadMode {
   let next = mode;
@@ -28,4 +33,13 @@ test("reads that only queue behind those of the pool come back, and those of a s
       after(FIRST_READ_MODE, 1000, 10),
     );
   expect([beside(300), beside(1000)].map(({ isAsynchronous }) => isAsynchronous)).toEqual([false, true]);
+});
+
+test.each([
+  { latencyUs: 100, idle: 6, busy: 15 },
+  { latencyUs: 300, idle: 1, busy: 5 },
+  { latencyUs: 1000, idle: 1, busy: 1 },
+])("with reads of $latencyUs µs, only a busy thread makes larger jobs", ({ latencyUs, idle, busy }) => {
+  const mode = after(FIRST_READ_MODE, latencyUs, 1000);
+  expect([keysPerPoolRead(mode, 30), keysPerPoolRead(mode, 510)]).toEqual([idle, busy]);
 });
