@@ -5,8 +5,7 @@
  * two looks in a row, the heap is collected at most every ten seconds.
  */
 
-import { setFlagsFromString } from "node:v8";
-import { measureMemory, runInNewContext } from "node:vm";
+import { measureMemory } from "node:vm";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 
@@ -73,11 +72,4 @@ export function collectInSteps(): void {
   } finally {
     process.emitWarning = emitWarning;
   }
-}
-
-/** Collects this process's heap at once. The whole holds the thread for ten milliseconds or more, the young objects for about one. */
-export function heapCollector(part: "whole" | "young" = "whole"): () => void {
-  setFlagsFromString("--expose-gc");
-  const collect = runInNewContext("gc") as (options?: { readonly type: "minor" }) => void;
-  return part === "whole" ? () => collect() : () => collect({ type: "minor" });
 }

@@ -5,11 +5,12 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
+import { heapCollector } from "../base/process/heap-collector.ts";
 import { measureAnonymousBytes, measureMemory } from "../base/process/process-memory.ts";
 import type { DataPlane } from "../data-plane.ts";
 import { commandLimit, replyLimit } from "../resp/limits.ts";
 import { BufferRoom } from "./buffer-room.ts";
-import { collectInSteps, GarbageWatch, heapCollector } from "./garbage-watch.ts";
+import { collectInSteps, GarbageWatch } from "./garbage-watch.ts";
 import type { MemoryBudget } from "./memory.ts";
 
 export class MemoryGuard implements Service {

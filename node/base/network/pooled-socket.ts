@@ -54,7 +54,10 @@ export function poolReads(accepted: Socket): Socket {
   return replace(accepted, false);
 }
 
-/** As `poolReads`, for a listener that copies each chunk at once: a chunk is valid only during its `data` event. */
+/**
+ * As `poolReads`, for a listener that copies each chunk at once: a chunk is valid only during its `data` event.
+ * A pause stops reading at once.
+ */
 export function lendReads(accepted: Socket): Socket {
   return replace(accepted, true);
 }
@@ -67,6 +70,6 @@ function replace(accepted: Socket, isLent: boolean): Socket {
   accepted.destroy();
   const onread: OnReadOpts = { buffer: landing, callback: (sizeBytes) => take(socket, sizeBytes, isLent) };
   const options = { handle, onread, allowHalfOpen: accepted.allowHalfOpen };
-  const socket: Socket = new PooledSocket(options as SocketConstructorOpts);
+  const socket: Socket = new (isLent ? Socket : PooledSocket)(options as SocketConstructorOpts);
   return socket;
 }

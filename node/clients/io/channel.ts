@@ -5,7 +5,7 @@
  * Invariants
  * 1. Records and messages arrive in the order in which they were sent. A record announces each message.
  * 2. Sending never blocks. What the ring cannot take waits here, and senders of data must then stop until `whenRoom` calls them.
- * 3. An end reads its ring at most once in an event-loop iteration, and wakes the other end once for all that it has sent.
+ * 3. An end lets the event loop run between two reads of its ring, and wakes the other end once for all that it has sent.
  */
 
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Transferable } from "node:worker_threads";

@@ -19,6 +19,7 @@ import { LocalSockets } from "../connection/local-sockets.ts";
 import { Channel, type ChannelEnd } from "./channel.ts";
 import { OwnedSocket, type OwnedSocketDeps } from "./owned-socket.ts";
 import { ORDER, type OrderMessage, REPORT, type ReportMessage } from "./protocol.ts";
+import { ReadSweeper } from "./read-sweeper.ts";
 import type { RingRecord } from "./ring.ts";
 
 /** How often the command thread learns what a stalled socket holds. */
@@ -70,7 +71,12 @@ class IoWorker {
     this.#local = new LocalSockets(this.#certificate, (address, why) =>
       channel.post({ type: "handshakeFailed", address, why }),
     );
-    this.#socketDeps = { channel, watch: (socket) => this.#watch(socket), onClosed: (id) => this.#forget(id) };
+    this.#socketDeps = {
+      channel,
+      sweeper: new ReadSweeper(),
+      watch: (socket) => this.#watch(socket),
+      onClosed: (id) => this.#forget(id),
+    };
   }
 
   start(): void {

@@ -1,12 +1,12 @@
 /**
  * An I/O thread's side of a client's socket: it carries out the orders of thread-socket.ts, and reports what happens.
- * It stops reading when the client's input window or the ring is full. Node then still reads a little ahead, and so notices a
- * client that leaves.
+ * It stops reading when the client's input window or the ring is full.
  */
 
 import type { Socket } from "node:net";
 import type { Channel } from "./channel.ts";
 import { INPUT_WINDOW_BYTES, ORDER, type OrderMessage, RECORD_BYTES, REPORT, type ReportMessage } from "./protocol.ts";
+import type { ReadSweeper } from "./read-sweeper.ts";
 import type { RingRecord } from "./ring.ts";
 
 /** Output up to this size is handed to the socket as a one-byte string, which is faster than a buffer. */
@@ -20,6 +20,7 @@ export interface OwnedSocketDeps {
   readonly channel: Channel<ReportMessage, OrderMessage>;
   /** Asks for calls of `reportHeld` until that returns false. */
   readonly watch: (socket: OwnedSocket) => void;
+  readonly sweeper: ReadSweeper;
   readonly onClosed: (id: number) => void;
 }
 
@@ -93,13 +94,15 @@ export class OwnedSocket {
   }
 
   #onData(chunk: Buffer): void {
-    const { channel } = this.#deps;
+    const { channel, sweeper } = this.#deps;
     if (chunk.length <= RECORD_BYTES) channel.send(REPORT.data, this.#id, chunk);
     else {
       for (let at = 0; at < chunk.length; at += RECORD_BYTES) {
         channel.send(REPORT.data, this.#id, chunk.subarray(at, at + RECORD_BYTES));
       }
     }
+    this.#reportedInputBytes = Math.max(0, this.#reportedInputBytes - chunk.length);
+    sweeper.noteRead(chunk.length);
     this.#creditBytes -= chunk.length;
     if (this.#creditBytes > 0 && !channel.isFull) return;
     this.#isStopped = true;

@@ -38,7 +38,7 @@ export const REPORT = {
   written: 2,
   /** How many bytes of `write` the thread holds now. */
   heldOutput: 3,
-  /** How many bytes of input it holds now. */
+  /** How many bytes of input it holds now. Both threads subtract later `data` from this count. */
   heldInput: 4,
   /** The client has closed its sending side. */
   ended: 5,

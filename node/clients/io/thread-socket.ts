@@ -5,7 +5,7 @@
  * 1. The I/O thread holds a bounded part of the output. The rest waits here uncopied, so a slow client fills no ring.
  * 2. `writableLength` includes what the I/O thread holds. A short write to an idle socket is not confirmed, so it counts only
  *    once that thread reports that the kernel has not taken it.
- * 3. Input is credited when it is delivered, so a paused socket soon stops being read.
+ * 3. Input is credited when it is delivered, and not during a pause, so a paused socket soon stops being read.
  */
 
 import { EventEmitter } from "node:events";
@@ -175,6 +175,7 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
 
   #onData(chunk: Buffer): void {
     this.bytesRead += chunk.length;
+    this.#threadInputBytes = Math.max(0, this.#threadInputBytes - chunk.length);
     if (this.#isPaused || this.#input.length > 0) {
       this.#input.push(chunk);
       this.#inputBytes += chunk.length;
@@ -182,6 +183,7 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
   }
 
   #flow(): void {
+    this.#credit();
     while (!this.#isPaused && this.#input.length > 0) {
       const chunk = this.#input.shift() as Buffer;
       this.#inputBytes -= chunk.length;
@@ -194,11 +196,14 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
 
   #deliver(chunk: Buffer): void {
     this.#uncreditedBytes += chunk.length;
-    if (this.#uncreditedBytes >= CREDIT_BYTES) {
-      this.#channel.sendCount(ORDER.credit, this.#id, this.#uncreditedBytes);
-      this.#uncreditedBytes = 0;
-    }
     this.emit("data", chunk);
+    this.#credit();
+  }
+
+  #credit(): void {
+    if (this.#uncreditedBytes < CREDIT_BYTES || this.#isPaused || this.destroyed) return;
+    this.#channel.sendCount(ORDER.credit, this.#id, this.#uncreditedBytes);
+    this.#uncreditedBytes = 0;
   }
 
   /** False if the write needs a confirmation, or has to wait. */

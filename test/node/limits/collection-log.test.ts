@@ -1,7 +1,7 @@
 import { GCProfiler } from "node:v8";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { heapCollector } from "../../../node/base/process/heap-collector.ts";
 import { CollectionLog } from "../../../node/limits/collection-log.ts";
-import { heapCollector } from "../../../node/limits/garbage-watch.ts";
 
 const [collectAll, collectYoung] = [heapCollector(), heapCollector("young")];
 

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { collectInSteps, GarbageWatch, heapCollector } from "../../../node/limits/garbage-watch.ts";
+import { heapCollector } from "../../../node/base/process/heap-collector.ts";
+import { collectInSteps, GarbageWatch } from "../../../node/limits/garbage-watch.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
 

@@ -1,4 +1,4 @@
-import { heapCollector } from "../../../node/limits/garbage-watch.ts";
+import { heapCollector } from "../../../node/base/process/heap-collector.ts";
 
 const collect = heapCollector();
 

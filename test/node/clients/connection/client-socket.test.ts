@@ -195,6 +195,22 @@ describe("I/O threads", () => {
     expect(pairs.map(({ atClient }) => String(atClient.bytes()))).toEqual(["last", "last"]);
   });
 
+  test("count the input that they hold, until the moment that it is delivered", async () => {
+    const host = createHost(1);
+    await host.start();
+    onTestFinished(() => host.stop());
+    const { client, socket, atServer } = await connectTo(host, true);
+    socket.pause();
+    client.write(MUCH.subarray(0, 200_000));
+    await waitFor(() => (socket.heldInputBytes ?? 0) > socket.bytesRead);
+    const held: (number | undefined)[] = [];
+    socket.on("data", () => held.push(socket.heldInputBytes));
+    socket.resume();
+    await waitFor(() => atServer.sizeBytes === 200_000);
+    // A client that seemed to hold memory would keep its turn to be read, while others wait for room.
+    expect(held.at(-1)).toBe(0);
+  });
+
   test("count a socket against the open files until they have closed it", async () => {
     const host = new ThreadSockets({ threadCount: 1, maxSockets: 1 }, { tls, onHandshakeFailed() {}, fatal() {} });
     await host.start();

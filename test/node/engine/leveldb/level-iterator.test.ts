@@ -2,9 +2,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { heapCollector } from "../../../../node/base/process/heap-collector.ts";
 import { measureAnonymousBytes } from "../../../../node/base/process/process-memory.ts";
 import { LevelStore } from "../../../../node/engine/leveldb/leveldb-store.ts";
-import { heapCollector } from "../../../../node/limits/garbage-watch.ts";
 
 const PAGE_BYTES = 4096;
 const MIB = 1024 * 1024;
