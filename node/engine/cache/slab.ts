@@ -34,7 +34,7 @@ export const ALLOCATED = 0x80000000 | 0;
 /** Empty chunks that are kept for the next class that needs one, not counted as used. */
 const MAX_SPARE_CHUNKS = 4;
 
-export class SlabChunk {
+class SlabChunk {
   readonly id: number;
   readonly buf: Buffer;
   readonly words: Int32Array;
