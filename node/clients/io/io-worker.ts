@@ -88,9 +88,16 @@ class IoWorker {
     const { id, kind } = record;
     const socket = this.#sockets.get(id);
     if (socket !== undefined) socket.take(record);
-    else if (kind === ORDER.expire) this.#screenings.get(id)?.expire();
-    else if (kind === ORDER.destroy && this.#screenings.has(id)) {
-      this.#screenings.get(id)?.drop();
+    // This thread may have fallen behind, so it polls its sockets before it ends a screening.
+    else if (kind === ORDER.expire) afterPoll(() => this.#screenings.get(id)?.expire());
+    else if (kind === ORDER.destroy) afterPoll(() => this.#drop(id));
+  }
+
+  #drop(id: number): void {
+    const screening = this.#screenings.get(id);
+    if (screening === undefined) this.#sockets.get(id)?.destroy();
+    else {
+      screening.drop();
       this.#forget(id);
     }
   }
@@ -144,6 +151,11 @@ class IoWorker {
     for (const socket of this.#sockets.values()) socket.destroySoon();
     this.#clock.after(LAST_WRITES_MS, () => process.exit());
   }
+}
+
+/** The first callback may still run in this iteration of the event loop. */
+function afterPoll(run: () => void): void {
+  setImmediate(() => setImmediate(run));
 }
 
 // Waiting on shared memory does not keep a thread alive.

@@ -65,7 +65,11 @@ export class OwnedSocket {
     } else if (kind === ORDER.keepAlive) socket.setKeepAlive(true, 1000 * buf.readUInt32LE(start));
     else if (kind === ORDER.end) socket.end(() => this.#confirmEnd());
     else if (kind === ORDER.destroySoon) this.destroySoon();
-    else if (kind === ORDER.destroy) socket.destroy();
+    else if (kind === ORDER.destroy) this.destroy();
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
   }
 
   destroySoon(): void {

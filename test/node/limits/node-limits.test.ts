@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
+import { AUTOMATIC_IO_THREADS, IO_THREAD_BYTES } from "../../../node/base/process/io-threads.ts";
 import { type ChosenLimits, findLimits } from "../../../node/limits/node-limits.ts";
 
 const MIB = 1024 * 1024;
@@ -8,7 +9,11 @@ const place = { openFiles: 1024, memoryBytes: 400 * MIB };
 function find(chosen: Partial<ChosenLimits>, cores = 2) {
   const warnings: unknown[] = [];
   const log = { ...silentLogger, warn: (fields: unknown) => void warnings.push(fields) };
-  const limits = findLimits({ cacheBytes: 0, memoryBytes: 0, ioThreads: -1, ...chosen }, { ...place, cores }, log);
+  const limits = findLimits(
+    { cacheBytes: 0, memoryBytes: 0, ioThreads: AUTOMATIC_IO_THREADS, ...chosen },
+    { ...place, cores },
+    log,
+  );
   return { limits, warnings };
 }
 
@@ -39,7 +44,7 @@ test("I/O threads take memory and files from the budget, and leave the largest c
   const [none, two] = [find({ memoryBytes: 640 * MIB }).limits, find({ memoryBytes: 640 * MIB }, 4).limits];
   const sharedBytes = ({ memory }: typeof none) =>
     memory.cacheBytes + 2.5 * memory.writeBufferBytes + (4 / 3) * memory.bufferBytes;
-  expect((sharedBytes(none) - sharedBytes(two)) / MIB).toBeCloseTo(48);
+  expect((sharedBytes(none) - sharedBytes(two)) / MIB).toBeCloseTo((2 * IO_THREAD_BYTES) / MIB);
   expect(two.memory).toMatchObject({ commandBytes: none.memory.commandBytes, replyBytes: none.memory.replyBytes });
   expect(none.openFiles.clients - two.openFiles.clients).toBe(16);
 });
