@@ -3,14 +3,14 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { assert } from "../../../node/base/assert.ts";
-import { type S3Server, startS3Server } from "../../support/backup/s3-server.ts";
+import { startS3Server } from "../../support/backup/s3-server.ts";
 import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
 import { RespClient } from "../harness/resp-client.ts";
 import { cpuSecondsOf, pause } from "../harness/server-process.ts";
 import { rowOf, tableOf, until } from "./moves.ts";
 
-const VALUE_BYTES = 1000;
+export const VALUE_BYTES = 1000;
 const BATCH_KEYS = 200;
 const WRITERS = 4;
 const LOAD_MS = 20_000;
@@ -29,6 +29,12 @@ const METHOD = `One node has a table of 16 slots with values of ${VALUE_BYTES} b
 cores. The base copy is timed from the start of the archiver. Then ${WRITERS} connections overwrite keys in pipelines of ${BATCH_KEYS}, as fast as they can, for ${LOAD_MS / 1000} s.
 "Behind" is the age of the newest restorable moment in the manager's status. The restore replays that log too, and fills a second table on the same node.
 Memory is the peak resident size.`;
+
+interface ArchiveLocation {
+  readonly url: string;
+  readonly endpoint?: string | undefined;
+  readonly region?: string | undefined;
+}
 
 interface Measured {
   readonly gigabytes: number;
@@ -78,7 +84,7 @@ async function measure(gigabytes: number): Promise<Measured> {
       write(cluster, () => (isDone() ? undefined : [written++, (written - 1) % keyCount]));
     await writeUntil(() => written >= keyCount);
 
-    await cluster.apply(writeManifest(cluster, s3));
+    await cluster.apply(writeManifest(cluster, s3.location()));
     await until(20, async () => cluster.pidOf("archiver") !== undefined);
     const archiver = cluster.pidOf("archiver") as number;
     const copyFromMs = performance.now();
@@ -95,7 +101,7 @@ async function measure(gigabytes: number): Promise<Measured> {
     const archiverMib = Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${archiver}/status`, "utf8"))?.[1]) / 1024;
 
     const restoreFromMs = performance.now();
-    await cluster.apply(writeManifest(cluster, s3, { restore: { table: "default", backup: "end" } }));
+    await cluster.apply(writeManifest(cluster, s3.location(), { restore: { table: "default", backup: "end" } }));
     await until(POLL_MS, () => isRestored(cluster));
     const restoreRate = rateSince(restoreFromMs);
     await compare(cluster, keyCount);
@@ -106,12 +112,12 @@ async function measure(gigabytes: number): Promise<Measured> {
   }
 }
 
-function writeManifest(cluster: LocalClusterProcess, s3?: S3Server, clone?: object): string {
+export function writeManifest(cluster: LocalClusterProcess, archive?: ArchiveLocation, clone?: object): string {
   const document = (kind: string, name: string, spec: object) =>
     JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec });
   const table = { clusterRef: { name: "bench" }, slots: 16, replicas: 1 };
-  const { url, endpoint, region } = s3?.location() ?? {};
-  const backup = s3 && { url, endpoint, region, tables: ["default"] };
+  const { url, endpoint, region } = archive ?? {};
+  const backup = archive && { url, endpoint, region, tables: ["default"] };
   const documents = [
     document("PikaCluster", "bench", { nodes: { replicas: 1, config: { memoryBytes: "1Gi" } }, backup }),
     document("PikaTable", "default", table),
@@ -121,7 +127,10 @@ function writeManifest(cluster: LocalClusterProcess, s3?: S3Server, clone?: obje
 }
 
 /** @param next gives the numbers of the next value and its key. */
-async function write(cluster: LocalClusterProcess, next: () => readonly [number, number] | undefined): Promise<void> {
+export async function write(
+  cluster: LocalClusterProcess,
+  next: () => readonly [number, number] | undefined,
+): Promise<void> {
   const nextBatch = () =>
     Array.from({ length: BATCH_KEYS }, next).flatMap((numbers) => {
       if (numbers === undefined) return [];

@@ -1,4 +1,4 @@
-/** How fast one slot moves between two nodes, and what the clients of other slots notice of it. */
+/** How fast one slot moves between two nodes, and what the clients of other slots notice. ../bulk-against.ts compares two checkouts. */
 
 import { fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -39,7 +39,7 @@ export interface Shape {
   readonly check: readonly string[];
 }
 
-const SLOTS = 4;
+export const SLOTS = 4;
 export const [MOVED_KEY = "", ...OTHER_KEYS] = keysOf("default", SLOTS);
 export const NO_LIMIT = 10_000;
 const BEFORE_MS = 10_000;
@@ -53,7 +53,7 @@ const COLUMNS = [
   "RssAnon MiB",
 ];
 const DROP_COLUMNS = ["drop: s", "drop: p99 ms", "SST files after it, MB"];
-const SMALL_STRING_BYTES = 100;
+export const SMALL_STRING_BYTES = 100;
 
 export interface Stage {
   readonly cluster: BenchCluster;
@@ -112,7 +112,7 @@ export function tableOf(columns: readonly string[], rows: readonly string[]): st
   return [rowOf(columns), `|${"---|".repeat(columns.length)}`, ...rows].join("\n");
 }
 
-function stringsOf(count: number, valueBytes: number): Shape {
+export function stringsOf(count: number, valueBytes: number): Shape {
   return {
     name: `${count} strings of ${valueBytes} bytes`,
     count,
@@ -157,7 +157,7 @@ export async function setLimit(manager: ManagerClient, bandwidthMiBps: number): 
   await manager.putCluster({ owner, generation: generation + 1, spec: { ...spec, placement } });
 }
 
-async function fill(cluster: BenchCluster, { name, count, batchCount, write }: Shape): Promise<void> {
+export async function fill(cluster: BenchCluster, { name, count, batchCount, write }: Shape): Promise<void> {
   const fromMs = performance.now();
   const client = await RespClient.connect((await cluster.roles()).leader.port);
   let sent = client.pipeline(OTHER_KEYS.map((key) => ["SET", key, "small"]));
@@ -174,7 +174,7 @@ async function fill(cluster: BenchCluster, { name, count, batchCount, write }: S
 }
 
 /** Asks for the first slot to move to the node that does not have it. */
-export async function beginMove({ cluster, manager }: Stage): Promise<void> {
+export async function beginMove({ cluster, manager }: Pick<Stage, "cluster" | "manager">): Promise<void> {
   const { leader, other } = await cluster.roles();
   const [from, to] = await Promise.all([manager.node(leader.name), manager.node(other.name)]);
   await manager.moveSlot("default", 0, { expectedEpoch: (await manager.cluster()).epoch, from: from.id, to: to.id });
@@ -229,12 +229,12 @@ export async function probe({ cluster, bystander }: Stage, work: () => Promise<v
   }
 }
 
-function cpuOf({ nodes }: BenchCluster): number {
+export function cpuOf({ nodes }: BenchCluster): number {
   return nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
 }
 
-/** Idle: for two seconds no table has changed, and the nodes have taken less than a quarter of a core. */
-async function untilIdle(cluster: BenchCluster): Promise<void> {
+/** Idle: for two seconds no SST file has changed, and the nodes have taken less than a quarter of a core. */
+export async function untilIdle(cluster: BenchCluster): Promise<void> {
   const look = () => ({ cpuSeconds: cpuOf(cluster), tableBytes: cluster.tableBytes() });
   let last = look();
   await until(2000, async () => {

@@ -1,0 +1,148 @@
+/** One round of a move or of a restore, with the program of one of several checkouts. ../bulk-against.ts runs and compares them. */
+
+import { join } from "node:path";
+import { assert, present } from "../../../node/base/assert.ts";
+import type { ManagerClient } from "../../../operator/manager/api/client.ts";
+import { LocalClusterProcess, run } from "../../support/processes/local-cluster.ts";
+import { BenchCluster } from "../harness/bench-cluster.ts";
+import { RespClient } from "../harness/resp-client.ts";
+import { cpuSecondsOf, findFreePorts } from "../harness/server-process.ts";
+import { VALUE_BYTES, write, writeManifest } from "./backup.ts";
+import {
+  beginMove,
+  fill,
+  NO_LIMIT,
+  SLOTS,
+  SMALL_STRING_BYTES,
+  setLimit,
+  stringsOf,
+  until,
+  untilIdle,
+} from "./moves.ts";
+
+export interface Round {
+  readonly sizeBytes: number;
+  readonly seconds: number;
+  /** By process. */
+  readonly cpuSeconds: Readonly<Record<string, number>>;
+}
+
+export interface Contest {
+  /** @param side the index of a checkout. */
+  run(side: number): Promise<Round>;
+  remove(): Promise<void>;
+}
+
+const POLL_MS = 50;
+/** The share of the keys that the archived log overwrites, as in the large table of backup.ts. */
+const LOGGED_SHARE = 0.05;
+
+/** Each checkout gets two nodes, between which a slot of small strings moves back and forth. */
+export async function startMoves(roots: readonly string[], keyCount: number): Promise<Contest> {
+  const clusters = roots.map((root) => new BenchCluster({ nodeCount: 2, slotCount: SLOTS, replicaCount: 1, root }));
+  const managers: ManagerClient[] = [];
+  const remove = async () => {
+    for (const manager of managers) manager.close();
+    for (const cluster of clusters) await cluster.remove();
+  };
+  try {
+    for (const cluster of clusters) {
+      await cluster.start(await findFreePorts(50));
+      const manager = cluster.connectManagers();
+      managers.push(manager);
+      await setLimit(manager, NO_LIMIT);
+      await fill(cluster, stringsOf(keyCount, SMALL_STRING_BYTES));
+    }
+  } catch (error) {
+    await remove();
+    throw error;
+  }
+  return { run: (side) => move(present(clusters[side], "a cluster"), present(managers[side], "its manager")), remove };
+}
+
+/** The time runs until the old replica is removed. Deleting its keys comes after that, and is counted apart. */
+async function move(cluster: BenchCluster, manager: ManagerClient): Promise<Round> {
+  const { leader, other } = await cluster.roles();
+  const keyCount = await call(other.port, "DBSIZE");
+  const sizeBytes = (await manager.table("default")).bytes;
+  const [source, target] = [startCpuTimer(leader.pid), startCpuTimer(other.pid)];
+  const fromMs = performance.now();
+  await beginMove({ cluster, manager });
+  await until(POLL_MS, async () => !(await manager.table("default")).slots.migrating);
+  const seconds = (performance.now() - fromMs) / 1000;
+  const cpuSeconds = { source: source(), target: target() };
+  const drop = startCpuTimer(leader.pid);
+  assert((await cluster.roles()).leader === other, "the slot has moved");
+  assert((await call(other.port, "DBSIZE")) === keyCount, "the slot has its keys");
+  await untilIdle(cluster);
+  return { sizeBytes, seconds, cpuSeconds: { ...cpuSeconds, "the drop afterwards": drop() } };
+}
+
+/** The first checkout archives the table of backup.ts in a directory. Each round restores it into a new node. */
+export async function startRestores(roots: readonly string[], gigabytes: number): Promise<Contest> {
+  const programs = roots.map((root) => join(root, "bin/pika"));
+  const keyCount = Math.round((gigabytes * 1e9) / VALUE_BYTES);
+  const source = await LocalClusterProcess.create("bench", 1);
+  source.program = present(programs[0], "a checkout");
+  try {
+    await archive(source, keyCount);
+  } catch (error) {
+    await source.remove();
+    throw error;
+  }
+  return {
+    run: (side) => restore(present(programs[side], "a checkout"), source.archiveUrl, keyCount),
+    remove: () => source.remove(),
+  };
+}
+
+async function archive(source: LocalClusterProcess, keyCount: number): Promise<void> {
+  const up = await source.up(writeManifest(source));
+  assert(up.code === 0, up.stderr);
+  let written = 0;
+  const writeUpTo = (count: number) =>
+    write(source, () => (written >= count ? undefined : [written++, (written - 1) % keyCount]));
+  await writeUpTo(keyCount);
+  await source.apply(writeManifest(source, { url: source.archiveUrl }));
+  await source.restorable(Date.now(), 600_000);
+  await writeUpTo((1 + LOGGED_SHARE) * keyCount);
+  const named = await source.pika("backup", "create", "end", "--wait");
+  assert(named.code === 0, named.stderr);
+  await source.down();
+}
+
+/** The time is that of the whole command. The node's CPU time includes writing what it still had in memory. */
+async function restore(program: string, url: string, keyCount: number): Promise<Round> {
+  const target = await LocalClusterProcess.create("bench", 1);
+  target.program = program;
+  try {
+    const up = await target.up(writeManifest(target));
+    assert(up.code === 0, up.stderr);
+    const port = target.clientPort(0);
+    const command = [program, "restore", `redis://127.0.0.1:${port}`, "--url", url, "--table", "default"];
+    // This fills Node's compile cache.
+    await run("env", [...command, "--dry-run"]);
+    const node = startCpuTimer(present(target.pidOf("node-0"), "a node"));
+    const timed = 'TIMEFORMAT="%R %U %S"; time "$@" --backup end';
+    const { code, stderr } = await run("env", ["LC_ALL=C", "bash", "-c", timed, "bash", ...command]);
+    assert(code === 0, stderr);
+    const [seconds = 0, user = 0, system = 0] = stderr.trim().split(/\s/).slice(-3).map(Number);
+    await call(port, "SAVE");
+    const cpuSeconds = { "pika restore": user + system, node: node() };
+    assert(Number(await call(port, "DBSIZE")) === keyCount, "the restored table has all keys");
+    return { sizeBytes: keyCount * VALUE_BYTES, seconds, cpuSeconds };
+  } finally {
+    await target.remove();
+  }
+}
+
+/** The result returns the CPU seconds that the process has taken since. */
+function startCpuTimer(pid: number): () => number {
+  const fromSeconds = cpuSecondsOf(pid);
+  return () => cpuSecondsOf(pid) - fromSeconds;
+}
+
+async function call(port: number, command: string): ReturnType<RespClient["call"]> {
+  const client = await RespClient.connect(port);
+  return await client.call(command).finally(() => client.close());
+}
