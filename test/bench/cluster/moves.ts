@@ -229,7 +229,7 @@ export async function probe({ cluster, bystander }: Stage, work: () => Promise<v
   }
 }
 
-export function cpuOf({ nodes }: BenchCluster): number {
+function cpuOf({ nodes }: BenchCluster): number {
   return nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
 }
 
