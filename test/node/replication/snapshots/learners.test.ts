@@ -57,7 +57,7 @@ describe.each(["snapshot", "log"])("a copy by %s", (way) => {
     const cluster = await startFilled(2);
     const { disk, plane } = cluster.machine(TARGET);
     await cluster.passUntil(() => cluster.copiedBytes > 0);
-    disk.files.freeBytes = 200.5 * MIB;
+    disk.files.freeBytes = 200.25 * MIB;
     await cluster.passUntil(() => cluster.target.copies()[0]?.failure?.count === 3);
     expect(cluster.target.copies()[0]?.failure?.reason).toContain("has room for 200 MiB");
     expect(plane.room.refuse()).toBeUndefined();

@@ -127,7 +127,10 @@ test("over data of feature level 1 it serves, says what waits, and applies that 
     putTable: async (name, request) => {
       const input = { name, request: { ...request, adopt: stored.clusterId }, nowMs: 0, hashSeed: "0".repeat(16) };
       const result = putTable(stored, input);
-      if (!result.ok) throw new OperatingError(result.fault.code, result.fault.message);
+      if (!result.ok) {
+        const { code, message, path = null, neededLevel = null } = result.fault;
+        throw new OperatingError(code, message, { data: { path, neededLevel } });
+      }
       stored = result.state;
     },
     status: async () => {
