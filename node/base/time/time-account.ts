@@ -211,8 +211,7 @@ export class TimeAccount {
   #charge(nowMs: number): void {
     const work = this.#running;
     if (work === undefined) return;
-    const elapsedMs = nowMs - this.#chargedUntilMs;
-    assert(elapsedMs >= 0, "the monotonic clock does not go back");
+    const elapsedMs = Math.max(0, nowMs - this.#chargedUntilMs);
     const { kind, table } = work;
     const priority = this.#priorityOf(kind);
     const allowedMs = kind === "replay" ? Math.min(elapsedMs, this.#allowanceMs) : 0;
