@@ -35,7 +35,8 @@ export function comparable({ tables, libraries, users }: ReleaseContents) {
     name,
     keys: keys.map(({ dump: _, ...rest }) => rest),
     libraries: libraries?.[name] ?? [],
-    users: users?.[name] ?? [],
+    // ACL LIST names each command that a table's login may not run, and no release before 0.4.0 had COMPACT.
+    users: (users?.[name] ?? []).map((line) => line.replace(" -compact", "")),
   }));
 }
 
