@@ -137,7 +137,7 @@ describe("consistent tables", { timeout: 180_000 }, () => {
     await expect(redis.set("alone", "1")).rejects.toThrow(REFUSAL);
     await expect
       .poll(async () => (await cluster.status()).stdout, PATIENT)
-      .toMatch(/^error: table ledger: 4 of 4 slots have lost the majority/m);
+      .toMatch(/^error: table ledger: 4 slots have no majority of voters/m);
     const readMetrics = async () => (await fetch(`http://127.0.0.1:${cluster.httpPort(leader)}/metrics`)).text();
     await expect.poll(readMetrics, PATIENT).toMatch(/^pika_node_consensus_groups_leaderless [1-9]/m);
     thaw();
