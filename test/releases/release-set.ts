@@ -95,16 +95,21 @@ export async function readCluster(
   const tables: Record<string, readonly KeyContents[]> = {};
   const libraries: Record<string, readonly string[]> = {};
   const users: Record<string, readonly string[]> = {};
-  for (const name of names) {
+  const read = async (name: string, triesLeft: number): Promise<void> => {
     const redis = await connectTable(cluster, name);
     try {
       tables[name] = await readTable(redis, level);
       libraries[name] = await readLibraries(redis, level);
       users[name] = await readUsers(redis, level);
+    } catch (error) {
+      // The manager spreads the leaders some time after a start, and a Redirect table then names its new one.
+      if (triesLeft === 0 || !(error as Error).message.startsWith("MOVED ")) throw error;
+      await read(name, triesLeft - 1);
     } finally {
       redis.disconnect();
     }
-  }
+  };
+  for (const name of names) await read(name, 3);
   return { tables, libraries, users, facts: await readFacts(cluster) };
 }
 
