@@ -2,6 +2,8 @@
  * `node test/bench/bulk-against.ts CHECKOUT [rounds] [move] [restore]`: the rate and the CPU time of a move and of a restore,
  * against those of another checkout. The checkouts take turns in short rounds, since a host's speed changes within minutes.
  * `--keys` sizes the slot that moves, and `--gb` the table that is restored.
+ * A round of 500,000 keys takes 25 s, mostly to delete the old replicas, and filling the slots takes as long.
+ * A move takes about two seconds whatever its size, so with few keys the rate until the hand-over says more about a large slot.
  * On a busy machine use `--together`, which runs both at the same time. Only the ratios of CPU time mean anything then.
  */
 
@@ -49,7 +51,10 @@ function figuresOf(round: Round): ReadonlyMap<string, number> {
   const cpu = [["all", total] as const, ...parts].map(
     ([name, seconds]) => [`CPU s per GB, ${name}`, (1e9 * seconds) / round.sizeBytes] as const,
   );
-  return new Map([["MB/s", rateOf(round)], ...cpu]);
+  const figures = new Map([["MB/s", rateOf(round)], ...cpu]);
+  const { handOverSeconds: seconds } = round;
+  if (seconds !== undefined) figures.set("MB/s until the hand-over", rateOf({ ...round, seconds }));
+  return figures;
 }
 
 const rows: string[] = [];
@@ -59,7 +64,12 @@ for (const name of named.length > 0 ? named : Object.keys(CONTESTS)) {
   if (contest === undefined) throw new Error(`there is no benchmark ${name}: choose move or restore`);
   const results: (readonly [Round, Round])[] = [];
   try {
-    for (let number = 0; number < Number(rounds); number++) results.push(await runRound(contest, number));
+    for (let number = 0; number < Number(rounds); number++) {
+      const pair = await runRound(contest, number);
+      results.push(pair);
+      const [theirs, ours] = pair.map((round) => `${rateOf(round).toFixed(1)} MB/s in ${round.seconds.toFixed(1)} s`);
+      process.stdout.write(`${name}, round ${number + 1}: the other ${theirs}, this one ${ours}\n`);
+    }
   } finally {
     await contest.remove();
   }

@@ -5,6 +5,7 @@ import { assert, present } from "../../../node/base/assert.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { LocalClusterProcess, run } from "../../support/processes/local-cluster.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
+import { guardCluster } from "../harness/cluster-guard.ts";
 import { RespClient } from "../harness/resp-client.ts";
 import { cpuSecondsOf, findFreePorts } from "../harness/server-process.ts";
 import { VALUE_BYTES, write, writeManifest } from "./backup.ts";
@@ -23,6 +24,8 @@ import {
 export interface Round {
   readonly sizeBytes: number;
   readonly seconds: number;
+  /** The part of a move's time until the target leads. The rest does not depend on the slot's size. */
+  readonly handOverSeconds?: number;
   /** By process. */
   readonly cpuSeconds: Readonly<Record<string, number>>;
 }
@@ -34,6 +37,7 @@ export interface Contest {
 }
 
 const POLL_MS = 50;
+const CLUSTER_PORTS = 50;
 /** The share of the keys that the archived log overwrites, as in the large table of backup.ts. */
 const LOGGED_SHARE = 0.05;
 
@@ -41,21 +45,22 @@ const LOGGED_SHARE = 0.05;
 export async function startMoves(roots: readonly string[], keyCount: number): Promise<Contest> {
   const clusters = roots.map((root) => new BenchCluster({ nodeCount: 2, slotCount: SLOTS, replicaCount: 1, root }));
   const managers: ManagerClient[] = [];
-  const remove = async () => {
-    for (const manager of managers) manager.close();
-    for (const cluster of clusters) await cluster.remove();
+  const portBase = await findFreePorts(CLUSTER_PORTS * clusters.length);
+  const prepare = async (cluster: BenchCluster, side: number) => {
+    await cluster.start(portBase + CLUSTER_PORTS * side);
+    const manager = cluster.connectManagers();
+    managers[side] = manager;
+    await setLimit(manager, NO_LIMIT);
+    await fill(cluster, stringsOf(keyCount, SMALL_STRING_BYTES));
   };
-  try {
-    for (const cluster of clusters) {
-      await cluster.start(await findFreePorts(50));
-      const manager = cluster.connectManagers();
-      managers.push(manager);
-      await setLimit(manager, NO_LIMIT);
-      await fill(cluster, stringsOf(keyCount, SMALL_STRING_BYTES));
-    }
-  } catch (error) {
+  const remove = async () => {
+    for (const manager of Object.values(managers)) manager.close();
+    await Promise.all(clusters.map((cluster) => cluster.remove()));
+  };
+  const failure = (await Promise.allSettled(clusters.map(prepare))).find((one) => one.status === "rejected");
+  if (failure !== undefined) {
     await remove();
-    throw error;
+    throw failure.reason;
   }
   return { run: (side) => move(present(clusters[side], "a cluster"), present(managers[side], "its manager")), remove };
 }
@@ -68,6 +73,8 @@ async function move(cluster: BenchCluster, manager: ManagerClient): Promise<Roun
   const [source, target] = [startCpuTimer(leader.pid), startCpuTimer(other.pid)];
   const fromMs = performance.now();
   await beginMove({ cluster, manager });
+  await untilLeads(other.port);
+  const handOverSeconds = (performance.now() - fromMs) / 1000;
   await until(POLL_MS, async () => !(await manager.table("default")).slots.migrating);
   const seconds = (performance.now() - fromMs) / 1000;
   const cpuSeconds = { source: source(), target: target() };
@@ -75,7 +82,17 @@ async function move(cluster: BenchCluster, manager: ManagerClient): Promise<Roun
   assert((await cluster.roles()).leader === other, "the slot has moved");
   assert((await call(other.port, "DBSIZE")) === keyCount, "the slot has its keys");
   await untilIdle(cluster);
-  return { sizeBytes, seconds, cpuSeconds: { ...cpuSeconds, "the drop afterwards": drop() } };
+  return { sizeBytes, seconds, handOverSeconds, cpuSeconds: { ...cpuSeconds, "the drop afterwards": drop() } };
+}
+
+/** Waits until the node leads the first slot. It keeps one connection, since the polls take CPU time from the move. */
+async function untilLeads(port: number): Promise<void> {
+  const client = await RespClient.connect(port);
+  const leads = async () => {
+    const slots = (await client.call("CLUSTER", "SLOTS")) as unknown as [number, number, [string, number]][];
+    return slots[0]?.[2][1] === port;
+  };
+  await until(POLL_MS, leads).finally(() => client.close());
 }
 
 /** The first checkout archives the table of backup.ts in a directory. Each round restores it into a new node. */
@@ -84,6 +101,7 @@ export async function startRestores(roots: readonly string[], gigabytes: number)
   const keyCount = Math.round((gigabytes * 1e9) / VALUE_BYTES);
   const source = await LocalClusterProcess.create("bench", 1);
   source.program = present(programs[0], "a checkout");
+  guardCluster(source.program, source.dataDir);
   try {
     await archive(source, keyCount);
   } catch (error) {
@@ -115,6 +133,7 @@ async function archive(source: LocalClusterProcess, keyCount: number): Promise<v
 async function restore(program: string, url: string, keyCount: number): Promise<Round> {
   const target = await LocalClusterProcess.create("bench", 1);
   target.program = program;
+  guardCluster(program, target.dataDir);
   try {
     const up = await target.up(writeManifest(target));
     assert(up.code === 0, up.stderr);

@@ -233,14 +233,14 @@ function cpuOf({ nodes }: BenchCluster): number {
   return nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
 }
 
-/** Idle: for two seconds no SST file has changed, and the nodes have taken less than a quarter of a core. */
+/** Idle: for a second no SST file has changed, and the nodes have taken less than a quarter of a core. */
 export async function untilIdle(cluster: BenchCluster): Promise<void> {
   const look = () => ({ cpuSeconds: cpuOf(cluster), tableBytes: cluster.tableBytes() });
   let last = look();
-  await until(2000, async () => {
+  await until(1000, async () => {
     const before = last;
     last = look();
-    return last.cpuSeconds - before.cpuSeconds < 0.5 && last.tableBytes === before.tableBytes;
+    return last.cpuSeconds - before.cpuSeconds < 0.25 && last.tableBytes === before.tableBytes;
   });
 }
 

@@ -10,6 +10,7 @@ import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
 import { StateDirectory } from "../../../operator/cli/local/state-directory.ts";
 import { connectManagers } from "../../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
+import { guardCluster } from "./cluster-guard.ts";
 import { RespClient } from "./resp-client.ts";
 import { ROOT } from "./server-process.ts";
 
@@ -89,6 +90,7 @@ export class BenchCluster {
   constructor(shape: ClusterShape) {
     this.#shape = shape;
     this.#directory = shape.directory ?? mkdtempSync(join(tmpdir(), "pika-bench-"));
+    if (shape.directory === undefined) guardCluster(this.#program, join(this.#directory, "data"), this.#directory);
   }
 
   async start(portBase: number): Promise<void> {
@@ -147,13 +149,13 @@ export class BenchCluster {
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
+  get #program(): string {
+    return join(this.#shape.root ?? ROOT, "bin/pika");
+  }
+
   async #pika(verb: string, ...args: string[]): Promise<void> {
-    await execute(
-      join(this.#shape.root ?? ROOT, "bin/pika"),
-      [verb, ...args, "--data-dir", join(this.#directory, "data")],
-      {
-        timeout: START_DEADLINE_MS,
-      },
-    );
+    await execute(this.#program, [verb, ...args, "--data-dir", join(this.#directory, "data")], {
+      timeout: START_DEADLINE_MS,
+    });
   }
 }
