@@ -25,6 +25,10 @@ const CONNECT_SECONDS = 5;
 const SILENCE_SECONDS = 30;
 /** A larger argument goes to the socket as it is, without a copy. */
 const COPIED_BYTES = 16 * 1024;
+const STAR = 0x2a;
+const DOLLAR = 0x24;
+const ZERO = 0x30;
+const CRLF = 0x0d0a;
 
 function remedyOf(error: unknown, { side }: Address): string {
   switch (codeOf(error)) {
@@ -59,7 +63,9 @@ export class Connection {
   readonly #name: string;
   readonly #socket: Socket;
   readonly #watchdog: Timer;
-  readonly #out = new ByteWriter();
+  #out = new ByteWriter();
+  /** A buffer that the socket has finished with. A new one for each large batch would cost a page fault every 4 KiB. */
+  #spare: ByteWriter | undefined;
   #waiting: Waiting[] = [];
   #answeredCount = 0;
   #isFlushDue = false;
@@ -86,7 +92,7 @@ export class Connection {
   /** The reply, an error reply too; undefined where it has more than `maxBytes`. */
   send(command: Command, maxBytes: number): Promise<Reply | undefined> {
     if (this.failure !== undefined) return Promise.reject(this.failure);
-    this.#writeText(`*${command.length}\r\n`);
+    this.#writeHeader(STAR, command.length);
     for (const part of command) this.#writeArgument(part);
     if (!this.#isFlushDue) {
       this.#isFlushDue = true;
@@ -109,13 +115,22 @@ export class Connection {
       this.#writeText(`$${Buffer.byteLength(text)}\r\n${text}\r\n`);
       return;
     }
-    this.#writeText(`$${part.length}\r\n`);
+    this.#writeHeader(DOLLAR, part.length);
     if (part.length <= COPIED_BYTES) this.#out.raw(part, 0, part.length);
     else {
       this.#flush();
       this.#socket.write(part);
     }
-    this.#out.u16(0x0d0a);
+    this.#out.u16(CRLF);
+  }
+
+  #writeHeader(type: number, count: number): void {
+    const out = this.#out;
+    let unit = 1;
+    while (10 * unit <= count) unit *= 10;
+    out.u8(type);
+    for (; unit >= 1; unit /= 10) out.u8(ZERO + (Math.floor(count / unit) % 10));
+    out.u16(CRLF);
   }
 
   #writeText(text: string): void {
@@ -126,8 +141,14 @@ export class Connection {
 
   #flush(): void {
     this.#isFlushDue = false;
-    if (this.#out.length > 0 && this.failure === undefined) this.#socket.write(Buffer.from(this.#out.written()));
-    this.#out.length = 0;
+    const out = this.#out;
+    if (out.length === 0 || this.failure !== undefined) return;
+    this.#out = this.#spare ?? new ByteWriter();
+    this.#spare = undefined;
+    this.#socket.write(out.written(), () => {
+      out.length = 0;
+      if (out.buf.length > (this.#spare?.buf.length ?? 0)) this.#spare = out;
+    });
   }
 
   #read(parser: ReplyParser, chunk: Buffer): void {
