@@ -1,0 +1,29 @@
+/**
+ * V8 counts new buffers against the growth of the heap, which is small in a process that mostly moves bytes. Left to itself it
+ * collects the whole heap for every ten megabytes that pass through, and that is a third of the CPU of large values.
+ */
+
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { type Clock, every } from "../clock.ts";
+
+const TUNE_EVERY_MS = 1000;
+/** What the heap and new buffers together may grow by between two full collections: this share of the memory, at most. */
+const GROWTH_SHARE = 1 / 12;
+const MAX_GROWTH_BYTES = 128 * 1024 * 1024;
+
+/** Makes full collections rarer for the rest of the process. It tunes from time to time, since the heap changes. */
+export function tuneHeapGrowth(clock: Clock, memoryBytes: number): void {
+  // V8 would take a burst for a sign that objects of its kind live long, make all later ones old from the start, and free
+  // their buffers only by full collections.
+  setFlagsFromString("--no-allocation-site-pretenuring");
+  const tune = () =>
+    setFlagsFromString(`--heap-growing-percent=${growthPercent(getHeapStatistics().used_heap_size, memoryBytes)}`);
+  tune();
+  every(clock, TUNE_EVERY_MS, tune);
+}
+
+/** 0 leaves it to V8. */
+function growthPercent(heapBytes: number, memoryBytes: number): number {
+  const percent = Math.floor((100 * Math.min(MAX_GROWTH_BYTES, GROWTH_SHARE * memoryBytes)) / heapBytes);
+  return percent < 100 ? 0 : percent;
+}
