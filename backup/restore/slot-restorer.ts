@@ -1,6 +1,7 @@
 /**
  * Restores one slot at a time. A record of the base copy goes straight to the target if it is inline and the log never
- * touches its key. All else is rebuilt in a scratch data plane, and written from there.
+ * touches its key. So does the result of a log that only overwrites keys. All else is rebuilt in a scratch data plane, and
+ * written from there. The plane's code is loaded only then, because that takes as long as restoring 20 MB.
  */
 
 import { join } from "node:path";
@@ -17,18 +18,20 @@ import type { SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import type { ArchivedTable, BaseCopy } from "../archive/objects.ts";
 import type { WholeValue } from "../writer/key-writer.ts";
 import { isBatchFull } from "../writer/piece-writer.ts";
-import { TouchedKeys } from "./core/touched-keys.ts";
+import { Overwrites } from "./core/overwrites.ts";
+import type { TouchedKeys } from "./core/touched-keys.ts";
 import { JOURNAL_KEY, type Tally } from "./journal.ts";
 import type { LogSpool } from "./log-spool.ts";
 import type { RestoreStatus } from "./restore-status.ts";
-import { ScratchPlane, type ScratchSlot } from "./scratch-plane.ts";
-import { readLibraries, readValue } from "./stored-value.ts";
+import type { ScratchPlane, ScratchSlot } from "./scratch-plane.ts";
+import { readLibraries, readValue, WHOLE_BYTES } from "./stored-value.ts";
 import type { WriteQueue } from "./write-queue.ts";
 
 const MIB = 1024 * 1024;
 /** Opening a plane is slow, so small slots share one until it holds this much. */
 const PLANE_BYTES = 32 * MIB;
 const SLOT_OVERHEAD_BYTES = 64 * 1024;
+const OVERWRITE_LIMITS = { valueBytes: WHOLE_BYTES, memoryBytes: 32 * MIB };
 const READ_RECORDS = 1000;
 const READ_BYTES = MIB / 2;
 /** The first byte of a snapshot entry's key (docs/formats/keys.md). */
@@ -59,6 +62,14 @@ export interface SlotRestorerDeps {
   readonly nowMs: () => number;
 }
 
+type RecordsByDatabase = Map<number, StoredRecord[]>;
+
+function addRecord(byDatabase: RecordsByDatabase, database: number, record: StoredRecord): void {
+  const records = byDatabase.get(database);
+  if (records === undefined) byDatabase.set(database, [record]);
+  else records.push(record);
+}
+
 export class SlotRestorer {
   /** Counts all that was given to the writer. */
   readonly tally: Tally;
@@ -79,18 +90,20 @@ export class SlotRestorer {
   async restore(job: SlotJob): Promise<void> {
     const { spool, status } = this.#deps;
     this.#slotEndBytes = status.doneBytes + job.sizeBytes;
-    const touched = new TouchedKeys(this.#hashKey, spool.sizeOf(job.slot));
-    for await (const bodies of this.#readLog(job)) for (const body of bodies) touched.noteEntry(body);
-    let scratch = touched.hasCommands ? await this.#beginScratch(job) : undefined;
+    const log = (await this.#findOverwrites(job)) ?? (await this.#findTouched(job));
+    let scratch = log instanceof Overwrites ? undefined : await this.#beginScratch(job);
     for await (const entries of job.parts) {
-      const rest = await this.#writeUntouched(entries, { base: job.base, touched });
+      const rest = await this.#writeUntouched(entries, job.base, log);
       if (rest.length === 0) continue;
       scratch ??= await this.#beginScratch(job);
       await scratch.install(rest);
       this.#noteScratch(rest.reduce((sum, { key, value }) => sum + key.length + value.length, 0));
     }
-    if (scratch !== undefined) await this.#rebuild(job, scratch);
+    await scratch?.commit();
+    if (log instanceof Overwrites) await this.#writeOverwrites(job, log);
+    else await this.#replay(job, scratch as ScratchSlot);
     spool.remove(job.slot);
+    if (scratch !== undefined) await this.#writeScratch(scratch);
     if (this.#planeBytes >= PLANE_BYTES) await this.close();
     status.doneBytes = this.#slotEndBytes;
     this.tally.doneSlots++;
@@ -116,9 +129,26 @@ export class SlotRestorer {
     }
   }
 
+  /** Undefined if the log must be replayed. */
+  async #findOverwrites(job: SlotJob): Promise<Overwrites | undefined> {
+    const overwrites = new Overwrites(OVERWRITE_LIMITS);
+    for await (const bodies of this.#readLog(job)) {
+      if (!bodies.every((body) => overwrites.noteEntry(body))) return undefined;
+    }
+    return overwrites;
+  }
+
+  async #findTouched(job: SlotJob): Promise<TouchedKeys> {
+    const { TouchedKeys } = await import("./core/touched-keys.ts");
+    const touched = new TouchedKeys(this.#hashKey, this.#deps.spool.sizeOf(job.slot));
+    for await (const bodies of this.#readLog(job)) for (const body of bodies) touched.noteEntry(body);
+    return touched;
+  }
+
   async #beginScratch({ slot, base }: SlotJob): Promise<ScratchSlot> {
     const { directory, table, clock } = this.#deps;
     if (this.#plane === undefined) {
+      const { ScratchPlane } = await import("./scratch-plane.ts");
       const options = { directory: join(directory, `plane-${slot}`), table: table.id as TableId };
       this.#plane = new ScratchPlane({ ...options, hashKey: this.#hashKey }, clock);
       await this.#plane.start();
@@ -130,10 +160,11 @@ export class SlotRestorer {
   /** Returns the entries that the scratch database needs. It needs no index, since nothing expires or is scanned in order there. */
   async #writeUntouched(
     entries: Iterable<SnapshotEntry>,
-    { base, touched }: { readonly base: BaseCopy; readonly touched: TouchedKeys },
+    base: BaseCopy,
+    log: Overwrites | TouchedKeys,
   ): Promise<SnapshotEntry[]> {
     const keyspaces = base.databases?.states.map(({ keyspace }) => keyspace) ?? [0];
-    const byDatabase = new Map<number, StoredRecord[]>();
+    const byDatabase: RecordsByDatabase = new Map();
     const rest: SnapshotEntry[] = [];
     for (const entry of entries) {
       const { key, value } = entry;
@@ -142,24 +173,42 @@ export class SlotRestorer {
       const hashAt = kind === KIND.record ? 1 : 5;
       const isRecord = kind === KIND.record || kind === KIND.keyspaceRecord;
       const database = isRecord ? keyspaces.indexOf(kind === KIND.record ? 0 : key.readUInt32BE(1)) : -1;
-      if (database < 0 || isRecordTree(value, 0) || touched.has(key.readUInt32BE(hashAt))) rest.push(entry);
-      else {
-        if (!byDatabase.has(database)) byDatabase.set(database, []);
-        byDatabase.get(database)?.push({ key: key.subarray(hashAt + 4), value });
+      if (database < 0) {
+        rest.push(entry);
+        continue;
       }
+      const name = key.subarray(hashAt + 4);
+      const isReplayed = !(log instanceof Overwrites);
+      if (!isReplayed && log.has(database, name)) continue;
+      if (isRecordTree(value, 0) || (isReplayed && log.has(key.readUInt32BE(hashAt)))) rest.push(entry);
+      else addRecord(byDatabase, database, { key: name, value });
     }
-    const pages = { hashKey: this.#hashKey, readPage: () => undefined };
-    for (const [database, records] of byDatabase) await this.#write(records, { database, pages, weight: 1 });
+    await this.#writeInline(byDatabase);
     return rest;
   }
 
-  async #rebuild(job: SlotJob, scratch: ScratchSlot): Promise<void> {
-    await scratch.commit();
+  async #writeOverwrites(job: SlotJob, overwrites: Overwrites): Promise<void> {
+    for await (const bodies of this.#readLog(job)) {
+      const byDatabase: RecordsByDatabase = new Map();
+      const add = (database: number, record: StoredRecord) => addRecord(byDatabase, database, record);
+      for (const body of bodies) overwrites.takeEntry(body, add);
+      await this.#writeInline(byDatabase);
+    }
+  }
+
+  async #writeInline(byDatabase: RecordsByDatabase): Promise<void> {
+    const pages = { hashKey: this.#hashKey, readPage: () => undefined };
+    for (const [database, records] of byDatabase) await this.#write(records, { database, pages, weight: 1 });
+  }
+
+  async #replay(job: SlotJob, scratch: ScratchSlot): Promise<void> {
     for await (const bodies of this.#readLog(job)) {
       await scratch.replay(bodies);
       this.#noteScratch(bodies.reduce((sum, body) => sum + body.length, 0));
     }
-    this.#deps.spool.remove(job.slot);
+  }
+
+  async #writeScratch(scratch: ScratchSlot): Promise<void> {
     const { store } = this.#plane as ScratchPlane;
     const stored = await scratch.open();
     try {

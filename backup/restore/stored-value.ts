@@ -27,7 +27,7 @@ export interface Library {
 }
 
 /** A larger value is written in pieces. The smallest node takes about 4 MiB in one command. */
-const WHOLE_BYTES = 1024 * 1024;
+export const WHOLE_BYTES = 1024 * 1024;
 
 export function readValue(stored: StoredRecord, pages: PageSource): WholeValue | LargeValue {
   const { key, value } = stored;

@@ -23,8 +23,6 @@ const LOG_BYTES_PER_BYTE = 32;
 export const commandRegistry = new CommandRegistry<never>(dataCommands);
 
 export class TouchedKeys {
-  /** Whether the log has any command. Other entries change no key. */
-  hasCommands = false;
   readonly #hashKey: HashKey;
   readonly #bits: Uint8Array;
   readonly #header = new EntryHeader();
@@ -40,7 +38,6 @@ export class TouchedKeys {
     const body = { buf, view: viewOf(buf) };
     readHeader(body.view, 0, this.#header);
     if (this.#header.kind !== KIND_COMMANDS) return;
-    this.hasCommands = true;
     for (let left = this.#header.count, at = ENTRY_HEADER_BYTES; left > 0 && !this.#isAll; left--) {
       at = readCommand(body, { at, end: buf.length }, this.#argv);
       this.#isAll = at < 0 || !this.#noteKeys(this.#argv);

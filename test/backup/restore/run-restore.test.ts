@@ -1,8 +1,9 @@
 /** What a restore brings back: archives of a real data plane, written into another one and compared with the source. */
 
 import { readdirSync } from "node:fs";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
+import { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import type { Command } from "../../../operator/redis/connection.ts";
 import { markMoment } from "../../support/backup/archived-node.ts";
 import { type BenchShapes, RestoreBench } from "../../support/backup/restore-bench.ts";
@@ -89,6 +90,54 @@ test.each(seeds({ first: 1, count: 4 }))("every moment comes back, into other sl
     expect(new Set(areIndexed)).toEqual(new Set([shapes?.targetSplitKeys !== undefined]));
   }
   expect(readdirSync(bench.scratchDir)).toEqual([]);
+});
+
+function drawOverwrite(random: Prng): Command[] {
+  const [key, other] = [`k${random.nextBelow(30)}`, `k${random.nextBelow(30)}`];
+  const value = `\xff${random.nextBelow(1000)}`.repeat(random.nextBelow(3) ** 12);
+  const changes: Command[][] = [
+    [["SET", key, value]],
+    [["set", key, value, "ex", 100_000]],
+    [["SET", key, value, "PX", 100_000_000]],
+    [["SET", key, value, "EXAT", FAR_MS / 1000]],
+    [["SET", key, value, "PXAT", 1]],
+    [["SETEX", key, 100_000, value]],
+    [["PSETEX", key, 100_000_000, value]],
+    [["MSET", key, "first", other, value, key, "second"]],
+    [["DEL", key, other]],
+    [["UNLINK", key]],
+    [["MULTI"], ["DEL", key], ["SET", other, value], ["EXEC"]],
+    [["SELECT", random.nextBelow(3)]],
+  ];
+  return changes[random.nextBelow(changes.length)] as Command[];
+}
+
+test.each(seeds({ first: 1, count: 2 }))("a log that only overwrites keys is not replayed (seed %i)", async (seed) => {
+  const random = new Prng(seed);
+  bench = await RestoreBench.start(SHAPES[seed % SHAPES.length]);
+  const { source } = bench;
+  for (const database of [1, 0]) {
+    await source.client.run([["SELECT", database], ...times(30, (i) => drawValue(random, `k${i}`, [1, 140])).flat()]);
+  }
+  await source.copy();
+  const moments: [number, unknown][] = [];
+  for (let round = 0; round < 2; round++) {
+    const commands = times(50, () => drawOverwrite(random)).flat();
+    await Promise.all(commands.map((command) => source.client.ask(...command)));
+    moments.push([await markMoment(), await source.client.readAll()]);
+  }
+  await source.seal();
+  const replay = vi.spyOn(SlotReplica.prototype, "appendFromLeader");
+  onTestFinished(() => replay.mockRestore());
+  for (const [timeMs, expected] of moments) {
+    await bench.client.run([["FLUSHALL"]]);
+    await bench.restore({ time: timeOf(timeMs) });
+    expect(await bench.client.readAll()).toEqual(expected);
+    const keyspace = String(await bench.client.ask("INFO", "keyspace"));
+    const keyCount = [...keyspace.matchAll(/keys=(\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0);
+    expect(bench.output).toContain(`restored ${keyCount} keys as of ${timeOf(timeMs)}`);
+  }
+  expect(replay).not.toHaveBeenCalled();
 });
 
 test("the moment before a FLUSHALL has the keys, and the latest has what came after it", async () => {

@@ -2,29 +2,14 @@
 
 import { expect, test } from "vitest";
 import { TouchedKeys } from "../../../../backup/restore/core/touched-keys.ts";
-import { Argv } from "../../../../node/base/argv.ts";
 import { hash32 } from "../../../../node/base/bytes/hash.ts";
-import {
-  commandSizeBytes,
-  ENTRY_HEADER_BYTES,
-  EntryHeader,
-  KIND_COMMANDS,
-  KIND_NOOP,
-  viewOf,
-  writeCommand,
-  writeHeader,
-} from "../../../../node/binlog/entry.ts";
+import { entryOf } from "../../../support/backup/log-entry.ts";
 
 const HASH_KEY = { k0: 1, k1: 2 };
 const KEYS = ["a", "b", "c", "d"];
 
 function touchedBy(...lines: readonly string[]): TouchedKeys {
-  const commands = lines.map((line) => Argv.of(...line.split(" ")));
-  const buf = Buffer.alloc(commands.reduce((sum, argv) => sum + commandSizeBytes(argv), ENTRY_HEADER_BYTES));
-  const out = { buf, view: viewOf(buf) };
-  const kind = lines.length === 0 ? KIND_NOOP : KIND_COMMANDS;
-  let at = writeHeader(out.view, 0, { ...new EntryHeader(), kind, count: lines.length });
-  for (const argv of commands) at = writeCommand(out, at, argv);
+  const buf = entryOf(...lines);
   const touched = new TouchedKeys(HASH_KEY, buf.length);
   touched.noteEntry(buf);
   return touched;
@@ -56,5 +41,5 @@ test.each([
 test("every command of an entry counts, and a noop has none", () => {
   expect(keysOf(touchedBy("INCR a", "DECR d"))).toBe("ad");
   expect(keysOf(touchedBy("FLUSHDB", "INCR a"))).toBe("abcd");
-  expect([touchedBy().hasCommands, touchedBy("INCR a").hasCommands]).toEqual([false, true]);
+  expect(keysOf(touchedBy())).toBe("");
 });

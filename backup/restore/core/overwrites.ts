@@ -1,0 +1,137 @@
+/**
+ * The result of a slot's log that only sets and deletes strings, whatever they held before. The last write of each key is
+ * then its state, so the log needs no replay. The log is read twice, and only its keys are kept in memory.
+ * It declines a log with any other command, with a large value, or with too many keys.
+ */
+
+import { Argv } from "../../../node/base/argv.ts";
+import { assert } from "../../../node/base/assert.ts";
+import {
+  ENTRY_HEADER_BYTES,
+  EntryHeader,
+  isWellFormedEntry,
+  KIND_COMMANDS,
+  readCommand,
+  viewOf,
+} from "../../../node/binlog/entry.ts";
+import type { StoredRecord } from "../../../node/commands/keys/stored-key.ts";
+import { readExpireAt, SetOptions } from "../../../node/commands/string/set-options.ts";
+import { MILLISECONDS, SECONDS, type TimeUnit } from "../../../node/datatypes/expiry.ts";
+import { RECORD_STRING, recordHeaderBytes, writeRecordHeader } from "../../../node/engine/format/record-format.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+
+export interface OverwriteLimits {
+  readonly valueBytes: number;
+  /** For all keys together. */
+  readonly memoryBytes: number;
+}
+
+/** Positions in the command. A deletion has no value. `expireAtMs` is 0 for never. */
+interface Write {
+  readonly key: number;
+  readonly value: number | undefined;
+  readonly expireAtMs: number;
+}
+
+/** What an entry of the map takes beside its key. */
+const ENTRY_BYTES = 96;
+/** V8 hashes only the length of a very long string. */
+const MAX_KEY_BYTES = 4096;
+
+const options = new SetOptions();
+
+export class Overwrites {
+  readonly #limits: OverwriteLimits;
+  readonly #scratch = { header: new EntryHeader(), argv: new Argv() };
+  /** By database and key: its writes that were noted and not taken yet. */
+  readonly #counts = new Map<string, number>();
+  #memoryBytes = 0;
+
+  constructor(limits: OverwriteLimits) {
+    this.#limits = limits;
+  }
+
+  /** The first pass. False means that the log must be replayed, and that this object is of no more use. */
+  noteEntry(body: Buffer): boolean {
+    return this.#visit(body, ({ key, value }, argv) => {
+      const valueBytes = value === undefined ? 0 : argv.lengthOf(value);
+      if (argv.lengthOf(key) > MAX_KEY_BYTES || valueBytes > this.#limits.valueBytes) return false;
+      const name = nameOf(argv.database, argv.view(key));
+      const count = this.#counts.get(name) ?? 0;
+      this.#counts.set(name, count + 1);
+      if (count === 0) this.#memoryBytes += ENTRY_BYTES + name.length;
+      return this.#memoryBytes <= this.#limits.memoryBytes;
+    });
+  }
+
+  /** Whether the log sets or deletes the key, so that its record in the base copy is void. */
+  has(database: number, key: Buffer): boolean {
+    return this.#counts.size > 0 && this.#counts.has(nameOf(database, key));
+  }
+
+  /** The second pass, over the same entries. Calls `take` for each string that no later write replaces or deletes. */
+  takeEntry(body: Buffer, take: (database: number, record: StoredRecord) => void): void {
+    const isKnown = this.#visit(body, ({ key, value, expireAtMs }, argv) => {
+      const name = nameOf(argv.database, argv.view(key));
+      const count = this.#counts.get(name) ?? 0;
+      this.#counts.set(name, count - 1);
+      if (count === 1 && value !== undefined) {
+        take(argv.database, { key: argv.view(key), value: recordOf(argv.view(value), expireAtMs) });
+      }
+      return count > 0;
+    });
+    assert(isKnown, "both passes read the same log");
+  }
+
+  #visit(buf: Buffer, onWrite: (write: Write, argv: Argv) => boolean): boolean {
+    const { header, argv } = this.#scratch;
+    if (!isWellFormedEntry(buf, this.#scratch) || header.level > MAX_FEATURE_LEVEL) return false;
+    if (header.kind !== KIND_COMMANDS) return true;
+    const body = { buf, view: viewOf(buf) };
+    for (let left = header.count, at = ENTRY_HEADER_BYTES; left > 0; left--) {
+      at = readCommand(body, { at, end: buf.length }, argv);
+      if (!writesOf(argv, header.nowMs)?.every((write) => onWrite(write, argv))) return false;
+    }
+    return true;
+  }
+}
+
+function nameOf(database: number, key: Buffer): string {
+  return `${database} ${key.toString("latin1")}`;
+}
+
+function recordOf(text: Buffer, expireAtMs: number): Buffer {
+  const header = { type: RECORD_STRING, isTree: false, expireAtMs } as const;
+  const record = Buffer.allocUnsafe(recordHeaderBytes(header) + text.length);
+  record.set(text, writeRecordHeader(record, 0, header));
+  return record;
+}
+
+/** Undefined if the command's effect may depend on the data, or if it fails, as it can in a transaction. */
+function writesOf(argv: Argv, nowMs: number): Write[] | undefined {
+  const { count } = argv;
+  const name = argv.text(0).toLowerCase();
+  const setUntil = (value: number, index: number, unit: TimeUnit) => {
+    const expireAtMs = readExpireAt(argv, { index, unit, name }, nowMs);
+    return typeof expireAtMs === "string" ? undefined : [{ key: 1, value, expireAtMs }];
+  };
+  switch (name) {
+    case "set": {
+      if (count === 3) return [{ key: 1, value: 2, expireAtMs: 0 }];
+      // An expiry takes two arguments, which leaves none for a condition.
+      const unit = count === 5 && options.readForSet(argv) ? options.unit : undefined;
+      return unit === undefined ? undefined : setUntil(2, 4, unit);
+    }
+    case "setex":
+    case "psetex":
+      return count === 4 ? setUntil(3, 2, name === "setex" ? SECONDS : MILLISECONDS) : undefined;
+    case "mset":
+      if (count % 2 === 0) return undefined;
+      return Array.from({ length: count >> 1 }, (_, i) => ({ key: 2 * i + 1, value: 2 * i + 2, expireAtMs: 0 }));
+    case "del":
+    case "unlink":
+      return Array.from({ length: count - 1 }, (_, i) => ({ key: i + 1, value: undefined, expireAtMs: 0 }));
+    default:
+      return undefined;
+  }
+}
