@@ -1,8 +1,9 @@
 /**
  * A socket whose short reads are cut from a common pool. An ordinary one takes 64 KiB from the allocator for each read, then a
- * second block of the right size, and leaves that to the collector. For all else it is an ordinary socket.
+ * second block of the right size, and leaves that to the collector. Its short writes can bypass the stream as well.
  */
 
+import { writeSync } from "node:fs";
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from "node:net";
 import { Duplex } from "node:stream";
 import { copyRange } from "../bytes/bytes.ts";
@@ -15,7 +16,26 @@ const MAX_POOLED_BYTES = POOL_BYTES / 4;
 let pool = Buffer.allocUnsafeSlow(POOL_BYTES);
 let usedBytes = 0;
 
-class PooledSocket extends Socket {
+class DirectSocket extends Socket {
+  /** Valid until the socket is destroyed. Negative on a system whose sockets have no descriptor. */
+  descriptor = -1;
+
+  /**
+   * Gives the kernel as much of `buf[start, end)` as it takes at once, and returns that count. The caller passes the rest to
+   * `write`. It takes nothing while earlier output waits.
+   */
+  tryWrite(buf: Buffer, start: number, end: number): number {
+    if (this.descriptor < 0 || !this.writable || this.writableLength > 0) return 0;
+    try {
+      return writeSync(this.descriptor, buf, start, end - start);
+    } catch {
+      // The kernel's buffer is full or the connection is broken. `write` handles both.
+      return 0;
+    }
+  }
+}
+
+class PooledSocket extends DirectSocket {
   /** With `onread`, Node would stop reading at once, and so not notice a peer that leaves meanwhile. */
   override pause(): this {
     return Duplex.prototype.pause.call(this) as this;
@@ -70,6 +90,7 @@ function replace(accepted: Socket, isLent: boolean): Socket {
   accepted.destroy();
   const onread: OnReadOpts = { buffer: landing, callback: (sizeBytes) => take(socket, sizeBytes, isLent) };
   const options = { handle, onread, allowHalfOpen: accepted.allowHalfOpen };
-  const socket: Socket = new (isLent ? Socket : PooledSocket)(options as SocketConstructorOpts);
+  const socket: DirectSocket = new (isLent ? DirectSocket : PooledSocket)(options as SocketConstructorOpts);
+  socket.descriptor = "fd" in handle && typeof handle.fd === "number" ? handle.fd : -1;
   return socket;
 }

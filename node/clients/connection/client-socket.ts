@@ -36,12 +36,26 @@ export interface ClientSocket {
   write(text: string, encoding: "latin1"): void;
   /** The bytes must not change afterwards. */
   write(bytes: Buffer, onWritten?: () => void): void;
+  /**
+   * Copies as much of `buf[start, end)` as can be sent without waiting, and returns that count. It is cheaper than `write`,
+   * and a socket need not have it. Use it through `writeShort`.
+   */
+  tryWrite?(buf: Buffer, start: number, end: number): number;
   cork(): void;
   uncork(): void;
   end(onEnded?: () => void): void;
   destroySoon(): void;
   destroy(): void;
   setKeepAlive(isOn: true, delayMs: number): void;
+}
+
+/** Up to this size, a one-byte string is a cheaper copy for `write` than a buffer. */
+export const SHORT_WRITE_BYTES = 16 * 1024;
+
+/** Writes at most SHORT_WRITE_BYTES from memory that the caller may reuse at once. */
+export function writeShort(socket: ClientSocket, buf: Buffer, start: number, end: number): void {
+  const restStart = start + (socket.tryWrite?.(buf, start, end) ?? 0);
+  if (restStart < end) socket.write(buf.toString("latin1", restStart, end), "latin1");
 }
 
 /** How a screening ends. One of the two is called once, unless the screening is dropped first. */

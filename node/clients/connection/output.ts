@@ -11,11 +11,9 @@ import type { Lapse } from "../../calls/scheduling/turn.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import type { Statistics } from "../admin/statistics.ts";
-import type { ClientSocket } from "./client-socket.ts";
+import { type ClientSocket, SHORT_WRITE_BYTES, writeShort } from "./client-socket.ts";
 import { PushJoiner } from "./push-joiner.ts";
 
-/** Replies up to this size are handed to the socket as one-byte strings, longer ones as buffers: measured faster. */
-const TEXT_BYTES = 16 * 1024;
 /** What the socket is given of a long reply at once. */
 const PART_BYTES = 1024 * 1024;
 /** In place of a range's count: the next long reply stands here. */
@@ -206,8 +204,8 @@ export class Output {
     const { buf } = reply;
     const sizeBytes = end - start;
     this.#statistics.writeCount++;
-    if (sizeBytes <= TEXT_BYTES && !this.#isWritingPart) {
-      this.#socket.write(buf.toString("latin1", start, end), "latin1");
+    if (sizeBytes <= SHORT_WRITE_BYTES && !this.#isWritingPart) {
+      writeShort(this.#socket, buf, start, end);
       return;
     }
     // No copy is made where the buffer is given away, unless a small part would keep a huge one alive.

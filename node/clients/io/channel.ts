@@ -1,5 +1,5 @@
 /**
- * One end of the link between the command thread and an I/O thread: a ring in each direction, a counter on which each end sleeps,
+ * One end of the link between the command thread and an I/O thread: a ring in each direction, a bell on which each end sleeps,
  * and a message port for what is rare or is not bytes.
  *
  * Invariants
@@ -9,8 +9,9 @@
  */
 
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Transferable } from "node:worker_threads";
-import { present } from "../../base/assert.ts";
+import { assert, present } from "../../base/assert.ts";
 import { copyRange } from "../../base/bytes/bytes.ts";
+import { Bell, ring } from "./bell.ts";
 import { createRingMemory, NO_ROOM, RingReader, type RingRecord, RingWriter } from "./ring.ts";
 
 /** The kind of record that announces a message. Callers use the kinds below it. */
@@ -27,16 +28,18 @@ export interface ChannelEnd {
 }
 
 export interface ChannelDeps<In> {
+  /** This thread's bell, whose counter is the end's `ownBell`. */
+  readonly bell: Bell;
   readonly onRecord: (record: RingRecord) => void;
   readonly onMessage: (message: In) => void;
   /** Calls back when this thread has sent all that belongs together. */
   readonly defer: (flush: () => void) => void;
 }
 
-export function createChannelEnds(ringBytes: number): [ChannelEnd, ChannelEnd] {
+/** The first end is for the thread that has `bell`. */
+export function createChannelEnds(ringBytes: number, bell: Bell): [ChannelEnd, ChannelEnd] {
   const [there, back] = [createRingMemory(ringBytes), createRingMemory(ringBytes)];
-  const createBell = () => new Int32Array(new SharedArrayBuffer(4));
-  const [first, second] = [createBell(), createBell()];
+  const [first, second] = [bell.counter, new Bell().counter];
   const { port1, port2 } = new MessageChannel();
   return [
     { inbox: back, outbox: there, ownBell: first, otherBell: second, port: port1 },
@@ -55,13 +58,12 @@ export class Channel<Out, In> {
   readonly #overflow: { readonly kind: number; readonly id: number; readonly bytes: Buffer }[] = [];
   /** Senders that wait for room, the longest waiting first. */
   readonly #waiting = new Set<() => void>();
-  /** The value of this end's bell before the ring was last read. */
-  #seenCount = 0;
   #isFull = false;
   #isFlushDue = false;
   #isClosed = false;
 
   constructor(end: ChannelEnd, deps: ChannelDeps<In>) {
+    assert(deps.bell.counter === end.ownBell, "a channel listens to the bell that the other end rings");
     this.#end = end;
     this.#deps = deps;
     this.#reader = new RingReader(end.inbox);
@@ -75,7 +77,7 @@ export class Channel<Out, In> {
 
   /** Begins to receive. This does not keep the event loop alive. */
   open(): void {
-    this.#poll();
+    this.#deps.bell.listen(this.#poll);
   }
 
   /** Stops receiving, and drops all that is sent from now on. */
@@ -85,7 +87,7 @@ export class Channel<Out, In> {
     this.#overflow.length = 0;
     this.#waiting.clear();
     this.#end.port.close();
-    ring(this.#end.ownBell);
+    this.#deps.bell.forget(this.#poll);
   }
 
   /** Adds a record, and returns where in `buf` the caller must put its bytes at once, or NO_ROOM. */
@@ -131,18 +133,8 @@ export class Channel<Out, In> {
   };
 
   readonly #poll = (): void => {
-    if (this.#isClosed) return;
-    this.#seenCount = Atomics.load(this.#end.ownBell, 0);
     if (this.#reader.read(this.#take)) ring(this.#end.otherBell);
     if (this.#isFull && !this.#isClosed) this.#useRoom();
-    // What arrives until then needs no wake-up.
-    setImmediate(this.#wait);
-  };
-
-  readonly #wait = (): void => {
-    const result = Atomics.waitAsync(this.#end.ownBell, 0, this.#seenCount);
-    if (result.async) void result.value.then(this.#poll);
-    else this.#poll();
   };
 
   readonly #take = (record: RingRecord): void => {
@@ -167,9 +159,4 @@ export class Channel<Out, In> {
       run();
     }
   }
-}
-
-function ring(bell: Int32Array): void {
-  Atomics.add(bell, 0, 1);
-  Atomics.notify(bell, 0);
 }

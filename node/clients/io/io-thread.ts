@@ -9,6 +9,7 @@ import type { Service } from "../../base/lifecycle.ts";
 import { IO_THREAD_NAME } from "../../base/process/io-threads.ts";
 import type { TlsMaterial, TlsSource } from "../../base/tls/credentials.ts";
 import type { HandshakeFailed, Screening, ScreeningEvents } from "../connection/client-socket.ts";
+import type { Bell } from "./bell.ts";
 import { Channel, type ChannelEnd, createChannelEnds } from "./channel.ts";
 import type { IoWorkerSetup } from "./io-worker.ts";
 import { ORDER, type OrderMessage, REPORT, type ReportMessage, RING_BYTES } from "./protocol.ts";
@@ -44,11 +45,13 @@ export class IoThread implements Service {
   #material: TlsMaterial | undefined;
   #lastId = 0;
 
-  constructor(deps: IoThreadDeps) {
+  /** @param bell the command thread's. */
+  constructor(bell: Bell, deps: IoThreadDeps) {
     this.#deps = deps;
-    const [own, other] = createChannelEnds(RING_BYTES);
+    const [own, other] = createChannelEnds(RING_BYTES, bell);
     this.#workerEnd = other;
     this.#channel = new Channel(own, {
+      bell,
       onRecord: (record) => this.#onRecord(record),
       onMessage: (message) => this.#onMessage(message),
       // All replies of a turn are written in one callback.

@@ -16,6 +16,7 @@ import {
 } from "../../base/tls/credentials.ts";
 import type { Screening } from "../connection/client-socket.ts";
 import { LocalSockets } from "../connection/local-sockets.ts";
+import { Bell } from "./bell.ts";
 import { Channel, type ChannelEnd } from "./channel.ts";
 import { OwnedSocket, type OwnedSocketDeps } from "./owned-socket.ts";
 import { ORDER, type OrderMessage, REPORT, type ReportMessage } from "./protocol.ts";
@@ -63,6 +64,7 @@ class IoWorker {
 
   constructor(end: ChannelEnd) {
     const channel = new Channel<ReportMessage, OrderMessage>(end, {
+      bell: new Bell(end.ownBell),
       onRecord: (record) => this.#onRecord(record),
       onMessage: (message) => this.#onMessage(message),
       defer: setImmediate,

@@ -4,13 +4,12 @@
  */
 
 import type { Socket } from "node:net";
+import { SHORT_WRITE_BYTES, writeShort } from "../connection/client-socket.ts";
 import type { Channel } from "./channel.ts";
 import { INPUT_WINDOW_BYTES, ORDER, type OrderMessage, RECORD_BYTES, REPORT, type ReportMessage } from "./protocol.ts";
 import type { ReadSweeper } from "./read-sweeper.ts";
 import type { RingRecord } from "./ring.ts";
 
-/** Output up to this size is handed to the socket as a one-byte string, which is faster than a buffer. */
-const TEXT_BYTES = 16 * 1024;
 const MAX_SPARE_BLOCKS = 16;
 
 /** Buffers of finished writes. Without reuse, a stream of large replies leaves tens of megabytes to the collector. */
@@ -56,7 +55,7 @@ export class OwnedSocket {
     const socket = this.#socket;
     if (socket.destroyed) return;
     if (kind === ORDER.write) {
-      socket.write(buf.toString("latin1", start, end), "latin1");
+      writeShort(socket, buf, start, end);
       if (!this.#isWatched && socket.writableLength > 0) this.#watch();
     } else if (kind === ORDER.writeConfirmed) this.#writeConfirmed(record);
     else if (kind === ORDER.credit) {
@@ -127,7 +126,8 @@ export class OwnedSocket {
 
   #writeConfirmed({ buf, start, end }: RingRecord): void {
     const sizeBytes = end - start;
-    const block = sizeBytes > TEXT_BYTES ? (spareBlocks.pop() ?? Buffer.allocUnsafeSlow(RECORD_BYTES)) : undefined;
+    const block =
+      sizeBytes > SHORT_WRITE_BYTES ? (spareBlocks.pop() ?? Buffer.allocUnsafeSlow(RECORD_BYTES)) : undefined;
     const confirm = (error?: Error | null) => {
       this.#awaitedBytes -= sizeBytes;
       if (error || this.#socket.destroyed) return;

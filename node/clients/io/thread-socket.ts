@@ -12,15 +12,14 @@ import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { copyRange } from "../../base/bytes/bytes.ts";
 import { copyToPool } from "../../base/network/pooled-socket.ts";
-import type { ClientSocket } from "../connection/client-socket.ts";
+import { type ClientSocket, SHORT_WRITE_BYTES } from "../connection/client-socket.ts";
 import type { Channel } from "./channel.ts";
 import { INPUT_WINDOW_BYTES, ORDER, type OrderMessage, RECORD_BYTES, REPORT, type ReportMessage } from "./protocol.ts";
 import { NO_ROOM, type RingRecord } from "./ring.ts";
 
 /** Output that may be with the I/O thread and await its confirmation. */
 const OUTPUT_WINDOW_BYTES = 256 * 1024;
-/** The longest write without a confirmation, and how much may be written so before one is asked for. */
-const SHORT_WRITE_BYTES = 16 * 1024;
+/** How much may be sent in short writes before a confirmation is asked for. */
 const UNCONFIRMED_BYTES = 64 * 1024;
 const CREDIT_BYTES = INPUT_WINDOW_BYTES / 4;
 
@@ -102,15 +101,29 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
 
   write(data: string | Buffer, then?: "latin1" | (() => void)): void {
     if (this.destroyed || this.#isEnding) return;
-    if (typeof then !== "function" && this.#writeShort(data)) return;
-    if (data.length > 0) this.#output.push(typeof data === "string" ? Buffer.from(data, "latin1") : data);
-    this.#outputBytes += data.length;
+    const bytes = typeof data === "string" ? Buffer.from(data, "latin1") : data;
+    if (typeof then !== "function" && this.tryWrite(bytes, 0, bytes.length) === bytes.length) return;
+    if (bytes.length > 0) this.#output.push(bytes);
+    this.#outputBytes += bytes.length;
     if (typeof then === "function") {
       const pendingBytes = this.#awaitedBytes + this.#outputBytes;
       if (pendingBytes === 0) process.nextTick(then);
       else this.#callbacks.push({ mark: this.#confirmedBytes + pendingBytes, run: then });
     }
     if (!this.#isCorked) this.#sendOutput();
+  }
+
+  /** Takes all, or nothing if the write needs a confirmation or has to wait. */
+  tryWrite(buf: Buffer, start: number, end: number): number {
+    const sizeBytes = end - start;
+    if (sizeBytes > SHORT_WRITE_BYTES || this.#unconfirmedBytes + sizeBytes > UNCONFIRMED_BYTES) return 0;
+    if (this.destroyed || this.#isEnding || this.#isCorked || this.writableLength > 0) return 0;
+    const channel = this.#channel;
+    const at = channel.reserve(ORDER.write, this.#id, sizeBytes);
+    if (at === NO_ROOM) return 0;
+    copyRange(buf, start, end, channel.buf, at);
+    this.#unconfirmedBytes += sizeBytes;
+    return sizeBytes;
   }
 
   cork(): void {
@@ -204,20 +217,6 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
     if (this.#uncreditedBytes < CREDIT_BYTES || this.#isPaused || this.destroyed) return;
     this.#channel.sendCount(ORDER.credit, this.#id, this.#uncreditedBytes);
     this.#uncreditedBytes = 0;
-  }
-
-  /** False if the write needs a confirmation, or has to wait. */
-  #writeShort(data: string | Buffer): boolean {
-    const sizeBytes = data.length;
-    if (sizeBytes > SHORT_WRITE_BYTES || this.#unconfirmedBytes + sizeBytes > UNCONFIRMED_BYTES) return false;
-    if (this.#isCorked || this.writableLength > 0) return false;
-    const channel = this.#channel;
-    const at = channel.reserve(ORDER.write, this.#id, sizeBytes);
-    if (at === NO_ROOM) return false;
-    if (typeof data === "string") channel.buf.write(data, at, sizeBytes, "latin1");
-    else copyRange(data, 0, sizeBytes, channel.buf, at);
-    this.#unconfirmedBytes += sizeBytes;
-    return true;
   }
 
   readonly #sendOutput = (): void => {

@@ -3,6 +3,7 @@
 import type { Socket } from "node:net";
 import { assert } from "../../base/assert.ts";
 import type { ClientSocket, Screening, ScreeningEvents, SocketHost } from "../connection/client-socket.ts";
+import { Bell } from "./bell.ts";
 import { IoThread, type IoThreadDeps } from "./io-thread.ts";
 
 export interface ThreadSocketsOptions {
@@ -17,7 +18,8 @@ export class ThreadSockets implements SocketHost {
 
   constructor({ threadCount, maxSockets }: ThreadSocketsOptions, deps: IoThreadDeps) {
     assert(threadCount > 0, "sockets need a thread");
-    this.#threads = Array.from({ length: threadCount }, () => new IoThread(deps));
+    const bell = new Bell();
+    this.#threads = Array.from({ length: threadCount }, () => new IoThread(bell, deps));
     this.#maxSockets = maxSockets;
   }
 

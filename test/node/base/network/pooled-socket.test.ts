@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { poolReads } from "../../../../node/base/network/pooled-socket.ts";
+import type { ClientSocket } from "../../../../node/clients/connection/client-socket.ts";
 
 async function connectPair(): Promise<{ client: Socket; served: Socket }> {
   const accepted = Promise.withResolvers<Socket>();
@@ -59,4 +60,25 @@ test("a paused socket notices that the other side has left", async () => {
   served.pause();
   client.resetAndDestroy();
   expect((await once(served, "error"))[0]).toMatchObject({ code: "ECONNRESET" });
+});
+
+test("a direct write works with this Node, and never overtakes output that waits", async () => {
+  const { client, served } = await connectPair();
+  const socket: ClientSocket = served;
+  expect(socket.tryWrite?.(Buffer.from("(one)"), 1, 4)).toBe(3);
+  expect(String((await once(client, "data"))[0])).toBe("one");
+  socket.cork();
+  socket.write("two", "latin1");
+  expect(socket.tryWrite?.(Buffer.from("three"), 0, 5)).toBe(0);
+});
+
+test("a direct write to a broken connection takes nothing, and does not throw", async () => {
+  const { client, served } = await connectPair();
+  const socket: ClientSocket = served.on("error", () => {});
+  client.resetAndDestroy();
+  let takenBytes: number | undefined;
+  // The event loop does not run meanwhile, so the socket has not noticed the reset.
+  do takenBytes = socket.tryWrite?.(Buffer.alloc(4096), 0, 4096);
+  while (takenBytes);
+  expect([takenBytes, socket.destroyed]).toEqual([0, false]);
 });

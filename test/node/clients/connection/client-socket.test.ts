@@ -8,7 +8,7 @@ import type { Worker } from "node:worker_threads";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { createServerCredentials, type TlsSource } from "../../../../node/base/tls/credentials.ts";
-import type { ClientSocket, SocketHost } from "../../../../node/clients/connection/client-socket.ts";
+import { type ClientSocket, type SocketHost, writeShort } from "../../../../node/clients/connection/client-socket.ts";
 import { LocalSockets } from "../../../../node/clients/connection/local-sockets.ts";
 import { RING_BYTES } from "../../../../node/clients/io/protocol.ts";
 import { ThreadSockets } from "../../../../node/clients/io/thread-sockets.ts";
@@ -122,7 +122,7 @@ describe.each([
     const events: string[] = [];
     socket.write("first", "latin1");
     socket.write(MUCH, () => events.push("written"));
-    socket.write("last", "latin1");
+    writeShort(socket, Buffer.from("last"), 0, 4);
     socket.end(() => events.push("ended"));
     await echo();
     expect(events).toEqual([]);
@@ -136,9 +136,11 @@ describe.each([
   test("counts short writes that the kernel does not take, and emits drain when they are gone", async () => {
     const { client, atClient, socket } = await open();
     client.pause();
+    const reused = Buffer.alloc(5002);
     let sentBytes = 0;
     for (; socket.writableLength < MIB; sentBytes += 5000) {
-      socket.write(MUCH.toString("latin1", sentBytes, sentBytes + 5000), "latin1");
+      MUCH.copy(reused, 1, sentBytes);
+      writeShort(socket, reused, 1, 5001);
       await nextTurn();
     }
     expect(socket.writableNeedDrain).toBe(true);
@@ -171,6 +173,17 @@ describe.each([
     expect([socket.destroyed, atServer.events]).toEqual([true, []]);
     await waitFor(() => atClient.events.length > 0 && atServer.events.length > 0);
     expect([String(atClient.bytes()), atServer.events]).toEqual(["bye", ["close"]]);
+  });
+
+  test("drops a short write after destroy, when another connection may have its descriptor", async () => {
+    const { socket, atServer } = await open();
+    socket.destroy();
+    await waitFor(() => atServer.events.includes("close"));
+    const next = await open();
+    writeShort(socket, Buffer.from("stray"), 0, 5);
+    next.socket.end();
+    await waitFor(() => next.atClient.events.includes("end"));
+    expect([next.atClient.sizeBytes, next.atServer.sizeBytes]).toEqual([0, 0]);
   });
 
   test("closes when its client leaves without reading", async () => {
