@@ -25,6 +25,8 @@ export class LogTail {
   readonly #limitBytes: number;
   #chunks: Chunk[] = [];
   #sizeBytes = 0;
+  /** How many chunks were opened since the last write. Only they, and the one before them, can have unwritten bytes. */
+  #openedCount = 0;
 
   /** @param limitBytes memory for chunks that are in the file already. */
   constructor(limitBytes: number) {
@@ -47,6 +49,7 @@ export class LogTail {
     chunk.length = 0;
     chunk.writtenBytes = 0;
     this.#chunks.push(chunk);
+    this.#openedCount++;
     this.#sizeBytes += chunk.buf.length;
     return chunk;
   }
@@ -60,6 +63,29 @@ export class LogTail {
       if (chunk.segment.firstSequence < segment.firstSequence) return undefined;
     }
     return undefined;
+  }
+
+  /** The chunks with bytes that are not in the file, oldest first. */
+  unwritten(): Chunk[] {
+    const chunks: Chunk[] = [];
+    for (let i = this.#firstOpenIndex; i < this.#chunks.length; i++) {
+      const chunk = this.#chunks[i] as Chunk;
+      if (chunk.writtenBytes < chunk.length) chunks.push(chunk);
+    }
+    return chunks;
+  }
+
+  /** All bytes are in the file now. */
+  noteWritten(): void {
+    for (let i = this.#firstOpenIndex; i < this.#chunks.length; i++) {
+      const chunk = this.#chunks[i] as Chunk;
+      chunk.writtenBytes = chunk.length;
+    }
+    this.#openedCount = 0;
+  }
+
+  get #firstOpenIndex(): number {
+    return Math.max(0, this.#chunks.length - 1 - this.#openedCount);
   }
 
   /** Takes back what is not in the file. */

@@ -386,11 +386,12 @@ export class LogWriter {
   /** Writes what was appended. After an error, `#dropRecords` must follow. */
   #writeRecords(): void {
     this.#current.cutBack();
-    if (this.#outside.length > 0) this.#writeWithOutside();
-    else for (const chunk of this.#deps.tail.chunks) if (chunk.writtenBytes < chunk.length) this.#writeChunk(chunk);
+    const unwritten = this.#deps.tail.unwritten();
+    if (this.#outside.length > 0) this.#writeWithOutside(unwritten);
+    else for (const chunk of unwritten) this.#writeChunk(chunk);
     const { segment } = this.#current;
     const chunk = this.#chunk as Chunk;
-    for (const written of this.#deps.tail.chunks) written.writtenBytes = written.length;
+    this.#deps.tail.noteWritten();
     segment.sizeBytes = chunk.baseOffset + chunk.length;
     segment.recordCount += this.#turnRecordCount;
     this.#turnRecordCount = 0;
@@ -411,11 +412,11 @@ export class LogWriter {
   }
 
   /** Writes the turn's chunks and the records between them, in the order of the file. */
-  #writeWithOutside(): void {
+  #writeWithOutside(unwritten: readonly Chunk[]): void {
     const next = this.#next;
     const writes: Write[] = [...this.#outside];
-    for (const { segment, baseOffset, buf, writtenBytes: from, length } of this.#deps.tail.chunks) {
-      if (from < length) writes.push({ segment, offset: baseOffset + from, pieces: [buf.subarray(from, length)] });
+    for (const { segment, baseOffset, buf, writtenBytes: from, length } of unwritten) {
+      writes.push({ segment, offset: baseOffset + from, pieces: [buf.subarray(from, length)] });
     }
     writes.sort((a, b) => a.segment.firstSequence - b.segment.firstSequence || a.offset - b.offset);
     for (let { segment, offset, pieces } of writes) {

@@ -142,7 +142,7 @@ export class Shards implements Executors {
 
   remove(shard: SlotShard): void {
     this.#listenerCount -= shard.writtenListeners.length;
-    shard.writtenListeners.length = 0;
+    shard.writtenListeners = [];
     const slots = this.#tables.get(shard.table);
     if (slots?.[shard.slot] !== shard) return;
     slots[shard.slot] = undefined;
@@ -152,12 +152,12 @@ export class Shards implements Executors {
 
   /** Calls `listener` after each turn that put entries of the slot into the log, or failed to. */
   onWritten(shard: SlotShard, listener: () => void): () => void {
-    shard.writtenListeners.push(listener);
+    shard.writtenListeners = [...shard.writtenListeners, listener];
     this.#listenerCount++;
     return () => {
       const at = shard.writtenListeners.indexOf(listener);
       if (at < 0) return;
-      shard.writtenListeners.splice(at, 1);
+      shard.writtenListeners = shard.writtenListeners.toSpliced(at, 1);
       this.#listenerCount--;
     };
   }
@@ -208,8 +208,7 @@ export class Shards implements Executors {
 
   #notify(touched: readonly SlotLog[]): void {
     for (const { table, slot } of touched) {
-      // A copy: a listener may stop listening.
-      for (const listener of this.find(table, slot)?.writtenListeners.slice() ?? []) listener();
+      for (const listener of this.find(table, slot)?.writtenListeners ?? []) listener();
     }
   }
 }

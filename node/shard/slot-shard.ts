@@ -61,8 +61,8 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   writtenSlots: readonly number[] = [];
   /** The position that the data is at. */
   readonly state: MutableState;
-  /** Called after each turn that put entries of this slot into the log. */
-  readonly writtenListeners: (() => void)[] = [];
+  /** Called after each turn that put entries of this slot into the log. The list is replaced, never changed. */
+  writtenListeners: readonly (() => void)[] = [];
   /** See FollowerProgress. */
   followersNeedFrom = Number.POSITIVE_INFINITY;
   copiesNeedFrom = Number.POSITIVE_INFINITY;

@@ -12,6 +12,9 @@ export class WrittenSlots {
   readonly #slots = new Set<number>();
   #table: TableId | undefined;
   #last = -1;
+  /** One bit for each of the slots 0 to 63, which are all that most tables have. A bit is cheaper to test than the set. */
+  #lowBits = 0;
+  #highBits = 0;
   #isWhole = false;
 
   /** A command that may write is sent to a slot. Called for each of them: cheap. */
@@ -19,6 +22,7 @@ export class WrittenSlots {
     if (table === this.#table && (slot === this.#last || this.#isWhole)) return;
     if (table !== this.#table) this.#begin(table);
     this.#last = slot;
+    if (slot < 64 && this.#testAndSet(slot)) return;
     this.#slots.add(slot);
     if (this.#slots.size > MAX_SLOTS) this.noteAll(table);
   }
@@ -39,6 +43,17 @@ export class WrittenSlots {
     this.#table = table;
     this.#slots.clear();
     this.#last = -1;
+    this.#lowBits = 0;
+    this.#highBits = 0;
     this.#isWhole = false;
+  }
+
+  /** Sets the slot's bit, and returns whether it was set before. */
+  #testAndSet(slot: number): boolean {
+    const bit = 1 << (slot & 31);
+    const bits = slot < 32 ? this.#lowBits : this.#highBits;
+    if (slot < 32) this.#lowBits = bits | bit;
+    else this.#highBits = bits | bit;
+    return (bits & bit) !== 0;
   }
 }

@@ -1,15 +1,17 @@
 /**
  * The highest index of a slot that is durable, from where the log was written and up to where it is synced.
- * Bounded: when more turns than MAX_MARKS wait for a sync, the youngest are taken together.
+ * Bounded: when more turns than MAX_MARKS wait for a sync, the newest are merged.
  */
 
 import { isBehind, type LogPlace } from "../../binlog/local-record.ts";
 
 const MAX_MARKS = 64;
 
+/** A place in the log, and the slot's last index before it. */
 interface Mark {
-  readonly place: LogPlace;
-  readonly index: number;
+  segment: number;
+  offset: number;
+  index: number;
 }
 
 export class DurableIndex {
@@ -22,15 +24,22 @@ export class DurableIndex {
   }
 
   /** The log was written up to `place`, and with it the slot up to `index`. */
-  written(place: LogPlace, index: number): void {
-    if (this.#marks.length >= MAX_MARKS) this.#marks.pop();
-    this.#marks.push({ place, index });
+  written({ segment, offset }: LogPlace, index: number): void {
+    if (this.#marks.length < MAX_MARKS) {
+      this.#marks.push({ segment, offset, index });
+      return;
+    }
+    // This is the usual case under load, for each slot in each turn, so it allocates nothing.
+    const last = this.#marks[MAX_MARKS - 1] as Mark;
+    last.segment = segment;
+    last.offset = offset;
+    last.index = index;
   }
 
-  /** The answer when all before `durable` is. */
+  /** The slot's highest durable index, if the log is durable up to `durable`. */
   at(durable: LogPlace): number {
     let passed = 0;
-    while (passed < this.#marks.length && !isBehind((this.#marks[passed] as Mark).place, durable)) passed++;
+    while (passed < this.#marks.length && !isBehind(this.#marks[passed] as Mark, durable)) passed++;
     if (passed > 0) {
       this.#index = (this.#marks[passed - 1] as Mark).index;
       this.#marks.splice(0, passed);
@@ -38,7 +47,7 @@ export class DurableIndex {
     return this.#index;
   }
 
-  /** The slot's log was cut or begun anew: nothing behind `index` counts. */
+  /** The slot's log was cut or restarted: nothing after `index` counts. */
   reset(index: number): void {
     this.#index = Math.min(this.#index, index);
     this.#marks = this.#marks.filter((mark) => mark.index <= index);

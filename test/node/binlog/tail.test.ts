@@ -64,3 +64,21 @@ test("what a failed turn encoded is dropped", () => {
   expect(tail.chunks).toEqual([chunk]);
   expect(chunk.length).toBe(100);
 });
+
+test("a turn's bytes are found in the chunk that it began in and in those that it opened", () => {
+  const tail = new LogTail(1024 * KIB);
+  const offsets = () => tail.unwritten().map(({ baseOffset }) => baseOffset);
+  tail.open(segment, 0, 10).length = 100;
+  const begun = tail.open(segment, 100, 10);
+  begun.length = 50;
+  tail.noteWritten();
+  expect(offsets()).toEqual([]);
+  begun.length = 100;
+  for (const offset of [200, 300, 400]) tail.open(segment, offset, 10).length = 100;
+  expect(offsets()).toEqual([100, 200, 300, 400]);
+  tail.dropUnwritten();
+  begun.length = 60;
+  expect(offsets()).toEqual([100]);
+  tail.noteWritten();
+  expect([offsets(), begun.writtenBytes]).toEqual([[], 60]);
+});

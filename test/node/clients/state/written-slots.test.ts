@@ -21,3 +21,12 @@ test("keeps the slots of one table, and the whole table beyond a few", () => {
   written.noteAll(ONE);
   expect(written.of(ONE)).toBeUndefined();
 });
+
+test("tells all slots apart, also after a switch of table", () => {
+  const written = new WrittenSlots();
+  const slots = [0, 32, 64, 96, 31, 63, 95, 1, 33];
+  for (const table of [ONE, TWO]) {
+    for (const slot of [...slots, ...slots]) written.note(table, slot);
+    expect(written.of(table)).toEqual(new Set(slots));
+  }
+});
