@@ -8,6 +8,8 @@
 
 /** The most writes that share a delay, and the longest delay that they may add up to. */
 const SHARED = { count: 32, delayMs: 16 };
+/** A timer cannot wait less, so shorter delays are added up. */
+const SHORTEST_TIMER_MS = 1;
 
 export class WriteThrottle {
   /** Whether the lane's next write has had its delay. */
@@ -21,8 +23,8 @@ export class WriteThrottle {
   holds(delayMs: number, turnNumber: number, isSmall: boolean): boolean {
     if (this.#wasDelayed) return false;
     const count = this.#sharedCount + 1;
-    if (!isSmall || turnNumber > this.#lastTurn || count > SHARED.count || count * delayMs > SHARED.delayMs)
-      return true;
+    const isShared = turnNumber <= this.#lastTurn || this.#sharedCount * delayMs < SHORTEST_TIMER_MS;
+    if (!isSmall || !isShared || count > SHARED.count || count * delayMs > SHARED.delayMs) return true;
     this.#sharedCount = count;
     return false;
   }

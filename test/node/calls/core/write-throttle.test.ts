@@ -21,7 +21,12 @@ function delaysOf(count: number, delayMs: number, { isSmall = true, turnsApart =
 
 test("writes of a pipeline share delays, and wait as long in all", () => {
   expect(delaysOf(17, 2)).toEqual([2, 16, 16]);
-  expect(delaysOf(65, 0.25)).toEqual([0.25, 8, 8]);
+  expect(delaysOf(68, 0.25)).toEqual([1, 8, 8]);
+});
+
+test("delays that are too short for a timer are added up", () => {
+  expect(delaysOf(12, 0.25, { turnsApart: 2 })).toEqual([1, 1, 1]);
+  expect(delaysOf(2, 0.25, { isSmall: false })).toEqual([0.25, 0.25]);
 });
 
 test("each write has its own delay if it is large, comes later, or the delay is long", () => {
