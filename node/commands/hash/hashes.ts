@@ -9,6 +9,7 @@ import { Hash } from "../../datatypes/collections/hash.ts";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../datatypes/long-double.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { addIntegers, parseInteger, readInteger } from "../argument-reader.ts";
+import { missAhead } from "../elements/miss-ahead.ts";
 import { openCollection } from "../elements/open-collection.ts";
 import { always, counted, when } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
@@ -39,7 +40,12 @@ function putPairs(context: DataContext, name: string): number {
   }
   if (!openCollection(context, hash)) return -1;
   let added = 0;
-  for (let i = 2; i < argv.count; i += 2) if (putPair(context, i)) added++;
+  let i = 2;
+  try {
+    for (; i < argv.count; i += 2) if (putPair(context, i)) added++;
+  } catch (thrown) {
+    throw missAhead(thrown, { argv, from: i + 2, step: 2 }, hash.missAlso);
+  }
   hash.close();
   return added;
 }
@@ -77,11 +83,16 @@ function* executeHmget(context: DataContext, read: Hash): Steps {
   if (!openCollection(context, read)) return;
   const { argv, reply } = context;
   reply.array(argv.count - 2);
-  for (let i = 2; i < argv.count; i++) {
-    const start = reply.length;
-    if (read.find(argv.buf, argv.start(i), argv.end(i))) reply.bulk(read.value.buf, read.value.start, read.value.end);
-    else reply.nil();
-    if (isPauseDue(reply.length - start)) yield;
+  let i = 2;
+  try {
+    for (; i < argv.count; i++) {
+      const start = reply.length;
+      if (read.find(argv.buf, argv.start(i), argv.end(i))) reply.bulk(read.value.buf, read.value.start, read.value.end);
+      else reply.nil();
+      if (isPauseDue(reply.length - start)) yield;
+    }
+  } catch (thrown) {
+    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, read.missAlso);
   }
 }
 
@@ -89,8 +100,13 @@ function executeHdel(context: DataContext): void {
   if (!openCollection(context, hash)) return;
   const { argv, reply } = context;
   let removed = 0;
-  for (let i = 2; i < argv.count && hash.storedCount() > 0; i++) {
-    if (hash.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
+  let i = 2;
+  try {
+    for (; i < argv.count && hash.storedCount() > 0; i++) {
+      if (hash.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
+    }
+  } catch (thrown) {
+    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, hash.missAlso);
   }
   hash.close();
   reply.integer(removed);

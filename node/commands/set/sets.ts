@@ -9,6 +9,7 @@ import { samplePositions } from "../../datatypes/sampling.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isSameArgument, parseInteger, readClampedInteger } from "../argument-reader.ts";
 import { executeElementScan } from "../elements/element-scan.ts";
+import { missAhead } from "../elements/miss-ahead.ts";
 import { openCollection } from "../elements/open-collection.ts";
 import { executeRandomPick } from "../elements/random-elements.ts";
 import { counted, popEvents, when } from "../events/event-rules.ts";
@@ -37,7 +38,12 @@ function executeSadd(context: DataContext): void {
   if (!openCollection(context, set)) return;
   const { argv, reply } = context;
   let added = 0;
-  for (let i = 2; i < argv.count; i++) if (set.add(argv.buf, argv.start(i), argv.end(i))) added++;
+  let i = 2;
+  try {
+    for (; i < argv.count; i++) if (set.add(argv.buf, argv.start(i), argv.end(i))) added++;
+  } catch (thrown) {
+    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, set.missAlso);
+  }
   set.close();
   reply.integer(added);
 }
@@ -46,8 +52,13 @@ function executeSrem(context: DataContext): void {
   if (!openCollection(context, set)) return;
   const { argv, reply } = context;
   let removed = 0;
-  for (let i = 2; i < argv.count && set.exists(); i++) {
-    if (set.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
+  let i = 2;
+  try {
+    for (; i < argv.count && set.exists(); i++) {
+      if (set.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
+    }
+  } catch (thrown) {
+    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, set.missAlso);
   }
   set.close();
   reply.integer(removed);
@@ -59,9 +70,14 @@ function executeSismember(context: DataContext): void {
 
 function executeSmismember(context: DataContext): void {
   if (!openCollection(context, set)) return;
-  const count = context.argv.count;
-  context.reply.array(count - 2);
-  for (let i = 2; i < count; i++) context.reply.integer(isMember(context, i) ? 1 : 0);
+  const { argv } = context;
+  context.reply.array(argv.count - 2);
+  let i = 2;
+  try {
+    for (; i < argv.count; i++) context.reply.integer(isMember(context, i) ? 1 : 0);
+  } catch (thrown) {
+    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, set.missAlso);
+  }
 }
 
 function executeScard(context: DataContext): void {

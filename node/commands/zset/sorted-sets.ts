@@ -10,6 +10,7 @@ import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readDouble } from "../argument-reader.ts";
 import { executeElementScan } from "../elements/element-scan.ts";
+import { missAhead } from "../elements/miss-ahead.ts";
 import { openCollection } from "../elements/open-collection.ts";
 import { executeRandomPick } from "../elements/random-elements.ts";
 import { counted, when, written } from "../events/event-rules.ts";
@@ -95,10 +96,17 @@ function executeZadd(context: DataContext): void {
   }
   let added = 0;
   let changed = 0;
-  for (let i = options.first; i < argv.count; i += 2) {
-    const outcome = putMember(context, readDouble(argv, i) as number, i + 1);
-    if (outcome === ADDED) added++;
-    else if (outcome === CHANGED) changed++;
+  let i = options.first;
+  try {
+    for (; i < argv.count; i += 2) {
+      const outcome = putMember(context, readDouble(argv, i) as number, i + 1);
+      if (outcome === ADDED) added++;
+      else if (outcome === CHANGED) changed++;
+    }
+  } catch (thrown) {
+    throw missAhead(thrown, { argv, from: i + 1, step: 2 }, (buf, start, end, index) =>
+      zset.missAlsoToChange(buf, start, end, readDouble(argv, index - 1) as number),
+    );
   }
   zset.close();
   reply.integer(options.isCh ? added + changed : added);
@@ -162,8 +170,15 @@ function executeZrem(context: DataContext): void {
   if (!openCollection(context, zset)) return;
   const { argv, reply } = context;
   let removed = 0;
-  for (let i = 2; i < argv.count && zset.exists(); i++) {
-    if (zset.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
+  let i = 2;
+  try {
+    for (; i < argv.count && zset.exists(); i++) {
+      if (zset.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
+    }
+  } catch (thrown) {
+    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, (buf, start, end) =>
+      zset.missAlsoToChange(buf, start, end),
+    );
   }
   zset.close();
   reply.integer(removed);
@@ -184,9 +199,14 @@ function executeZscore(context: DataContext): void {
 
 function executeZmscore(context: DataContext): void {
   if (!openCollection(context, zset)) return;
-  const count = context.argv.count;
-  context.reply.array(count - 2);
-  for (let i = 2; i < count; i++) replyScoreOf(context, i);
+  const { argv } = context;
+  context.reply.array(argv.count - 2);
+  let i = 2;
+  try {
+    for (; i < argv.count; i++) replyScoreOf(context, i);
+  } catch (thrown) {
+    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, zset.missAlso);
+  }
 }
 
 function hasWithscore(argv: Argv): boolean {

@@ -77,6 +77,12 @@ export class HashedTree {
     return this.#tree.delete(key.buf, 0, key.end);
   }
 
+  /** See `KeyedTree.missAlso`. */
+  missAlso(element: Buffer, start: number, end: number): boolean {
+    const key = this.#makeKey(element, start, end);
+    return this.#tree.missAlso(key.buf, 0, key.end);
+  }
+
   removeAt(index: number): void {
     this.#tree.removeRange(index, index + 1);
   }

@@ -47,6 +47,11 @@ export abstract class KeyedCollection<Inline extends KeyedEntries> extends Colle
     return true;
   }
 
+  /** After a MISS: has the next uncached page of this element read with it. */
+  readonly missAlso = (element: Buffer, start: number, end: number): void => {
+    if (this.isTree) this.tree.missAlso(element, start, end);
+  };
+
   /** Stands before the element of a position. */
   seek(index: number): void {
     if (this.isTree) this.tree.seek(index);

@@ -53,11 +53,13 @@ export interface PositionRange {
   to: number;
 }
 
-/** The positions with scores from `min` to `max`. */
+/** The positions with scores from `min` to `max`. An open end needs no search, and so reads no page. */
 export function findScoreRange(zset: Zset, min: ScoreBound, max: ScoreBound): PositionRange {
+  const isFromFirst = min.score === Number.NEGATIVE_INFINITY && !min.isExclusive;
+  const isToLast = max.score === Number.POSITIVE_INFINITY && !max.isExclusive;
   return {
-    from: zset.rankOfScore(min.score, min.isExclusive),
-    to: zset.rankOfScore(max.score, !max.isExclusive),
+    from: isFromFirst ? 0 : zset.rankOfScore(min.score, min.isExclusive),
+    to: isToLast ? zset.count() : zset.rankOfScore(max.score, !max.isExclusive),
   };
 }
 

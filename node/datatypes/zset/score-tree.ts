@@ -58,6 +58,12 @@ export class ScoreTree {
     this.#tree.delete(key.buf, 0, key.end);
   }
 
+  /** See `KeyedTree.missAlso`. */
+  missAlso(score: number, member: Buffer, start: number, end: number): void {
+    const key = this.#makeKey(score, member, start, end);
+    this.#tree.missAlso(key.buf, 0, key.end);
+  }
+
   /** Removes what lies at positions [from, to). */
   removeRange(from: number, to: number): void {
     this.#tree.removeRange(from, to);

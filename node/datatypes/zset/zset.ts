@@ -112,6 +112,19 @@ export class Zset extends Collection {
     return true;
   }
 
+  /** After a MISS: has the next uncached page of this member read with it. */
+  readonly missAlso = (member: Buffer, start: number, end: number): void => {
+    if (this.isTree) this.#members.missAlso(member, start, end);
+  };
+
+  /** As `missAlso`, for a member that is about to be removed, or to get `newScore`. */
+  missAlsoToChange(member: Buffer, start: number, end: number, newScore?: number): void {
+    if (!this.isTree) return;
+    const isScoreKnown = !this.#members.missAlso(member, start, end) && this.find(member, start, end);
+    if (isScoreKnown) this.#scores.missAlso(this.score, member, start, end);
+    if (newScore !== undefined) this.#scores.missAlso(newScore, member, start, end);
+  }
+
   /** Removes the members of positions [from, to). */
   *removeRange(from: number, to: number): Steps {
     if (from >= to) return;

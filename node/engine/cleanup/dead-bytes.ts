@@ -4,12 +4,12 @@
  * `quota.maxBytes` keep this estimate. It is not stored: after a restart the collectors go on at once.
  */
 
-import { readU32, readU48 } from "../../base/bytes/bytes.ts";
+import { readU48 } from "../../base/bytes/bytes.ts";
 import { PAGE_KEY_BYTES } from "../cache/cache-entry.ts";
 import { descriptorsOffset, isRecordTree, recordPayloadStart, recordType } from "../format/record-format.ts";
 import type { TreeId } from "../transaction.ts";
 import { KEYED, LEAF_MAX_BYTES } from "../trees/page.ts";
-import { DESCRIPTOR_BYTES, treeSizeBytes } from "../trees/tree-pages.ts";
+import { DESCRIPTOR_BYTES, treeLastPage, treeSizeBytes } from "../trees/tree-pages.ts";
 
 const FULL_PAGE_BYTES = PAGE_KEY_BYTES + LEAF_MAX_BYTES;
 /** What a page of a keyed tree takes beside its content, on average. Such a page is at least half full. */
@@ -18,7 +18,6 @@ const PAGE_SLACK_BYTES = 256;
 const MAX_TREES = 65_536;
 /** In a tree's descriptor. */
 const KIND_OFFSET = 7;
-const NEXT_PAGE_OFFSET = 12;
 
 /** A record's value, where it lies. */
 interface StoredValue {
@@ -42,7 +41,7 @@ export function visitTrees({ buf, start, end }: StoredValue, visit: (tree: TreeI
   const first = recordPayloadStart(buf, start) + descriptorsOffset(recordType(buf, start));
   for (let at = first; at + DESCRIPTOR_BYTES <= end; at += DESCRIPTOR_BYTES) {
     const contentBytes = treeSizeBytes(buf, at);
-    const pageCount = Math.min(readU32(buf, at + NEXT_PAGE_OFFSET) - 1, Math.ceil((2 * contentBytes) / LEAF_MAX_BYTES));
+    const pageCount = Math.min(treeLastPage(buf, at), Math.ceil((2 * contentBytes) / LEAF_MAX_BYTES));
     visit(readU48(buf, at), contentBytes + (buf[at + KIND_OFFSET] === KEYED ? pageCount * PAGE_SLACK_BYTES : 0));
   }
 }

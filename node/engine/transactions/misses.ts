@@ -92,8 +92,9 @@ export class Misses {
     this.#hasMissed = true;
   }
 
-  missPage(space: SlotSpace, tree: TreeId, page: PageNumber): never {
-    this.missEntry(missedPage(space, tree, page));
+  /** As `noteEntry`, for a page. */
+  notePage(space: SlotSpace, tree: TreeId, page: PageNumber): void {
+    this.noteEntry(missedPage(space, tree, page));
   }
 
   /** Has a page read together with what ended the attempt. */

@@ -31,6 +31,7 @@ import type { ReadPath } from "../reads/read-path.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import {
   type KeyVisitor,
+  MISS,
   type PageChange,
   type PageNumber,
   type Transaction,
@@ -52,6 +53,7 @@ import {
 import { PageEdits } from "./page-edits.ts";
 import { scanKeyspace } from "./record-scan.ts";
 import { ScanOrder } from "./scan-order.ts";
+import { findPagesToReadWith } from "./small-value.ts";
 import type { SlotChanges, TransactionDeps } from "./transaction-deps.ts";
 
 const EMPTY = Buffer.alloc(0);
@@ -329,7 +331,9 @@ export class OverlayTransaction implements Transaction {
 
   missAlso(tree: TreeId, page: PageNumber): boolean {
     if (this.#overlay.findPage(tree, page) !== undefined || this.#findPage(tree, page, 0) !== 0) return false;
-    this.#misses.addPage(this.#activeSpace(), tree, page);
+    const space = this.#activeSpace();
+    if (space.origin !== undefined && this.#cachedPage(space.origin, tree, page) !== undefined) return false;
+    this.#misses.addPage(space, tree, page);
     return true;
   }
 
@@ -576,10 +580,26 @@ export class OverlayTransaction implements Transaction {
     const cached = origin && this.#cachedPage(origin, tree, page);
     if (cached !== undefined) return cached;
     const databaseKey = pageKey(space.generation, tree, page);
-    if (this.#misses.mustMiss(databaseKey)) this.#misses.missPage(space, tree, page);
+    if (this.#misses.mustMiss(databaseKey)) {
+      this.#misses.notePage(space, tree, page);
+      if (origin === undefined && !this.#isLasting) this.#missRestOfValue(tree, page);
+      throw MISS;
+    }
     const value = this.#reads.readSync(databaseKey);
     if (value === undefined) throw lostPage(space, tree, page);
     return value;
+  }
+
+  /** A page nearly always belongs to the record that was read last. */
+  #missRestOfValue(tree: TreeId, page: PageNumber): void {
+    const record = this.#view;
+    const loaded = this.#overlay.count === 1 ? this.#overlay.at(0) : undefined;
+    const isKnown =
+      loaded?.pageFlag === 0 && loaded.state === OVERLAY_LOADED
+        ? loaded.viewPresent(record)
+        : this.#lastEnd >= 0 && this.#lastRef !== 0 && this.#cache.view(this.#lastRef, record);
+    if (!isKnown) return;
+    for (const other of findPagesToReadWith({ tree, page }, record)) this.missAlso(other.tree, other.page);
   }
 
   #cachedPage(space: SlotSpace, tree: TreeId, page: PageNumber): Buffer | undefined {

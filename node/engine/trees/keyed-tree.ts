@@ -95,6 +95,18 @@ export class KeyedTree extends ElementTree {
     return below + findElement(this.read(number, 0), search);
   }
 
+  /** After a MISS: has the first uncached page on the way to this key read with it. False if all are cached. */
+  missAlso(buf: Buffer, start: number, end: number): boolean {
+    this.#search.begin(buf, start, end);
+    let number = this.root;
+    for (let level = this.height; this.tx.missAlso?.(this.id, number) === false; level--) {
+      if (level === 0) return false;
+      const page = this.read(number, level);
+      number = childPage(page, findChild(page, this.#search));
+    }
+    return true;
+  }
+
   /** Goes to the leaf where the key belongs; returns its index there, or -1. */
   #find(buf: Buffer, start: number, end: number): number {
     const search = this.#search;

@@ -45,6 +45,16 @@ export function treeSizeBytes(buf: Buffer, at: number): number {
   return readU48(buf, at + 26);
 }
 
+/** The root of the tree whose descriptor lies at `buf[at]`. */
+export function treeRoot(buf: Buffer, at: number): PageNumber {
+  return readU32(buf, at + 8);
+}
+
+/** The page number that this tree gave out last. */
+export function treeLastPage(buf: Buffer, at: number): PageNumber {
+  return readU32(buf, at + 12) - 1;
+}
+
 export class TreePages {
   readonly kind: TreeKind;
   /** Elements, or bytes for kind 3. */

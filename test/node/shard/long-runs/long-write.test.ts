@@ -185,8 +185,11 @@ test("a draft over a slow disk waits for the pages that it lacks", async () => {
   const shouldMiss = vi.spyOn(ReadPath.prototype, "shouldMiss").mockImplementation((isForcedSync) => !isForcedSync);
   onTestFinished(() => shouldMiss.mockRestore());
   const run = new TestRun(shard, ["SADD", "k", ...members(700)]);
+  let missCount = 0;
+  while (!run.isOver) if ((await run.step()) === "miss") missCount++;
   expect([await run.finish(), await node.run(0, "SCARD", "k")]).toEqual([":700\r\n", ":2800\r\n"]);
-  expect(run.parts.length).toBeGreaterThan(10);
+  // The record, the root and the leaves.
+  expect(missCount).toBeGreaterThanOrEqual(3);
 });
 
 const SIX_STEPS = longText(6_000_000);
