@@ -33,6 +33,29 @@ async function isServed(own: Harness, node = 0): Promise<void> {
   await other.send(command("PING")).expect("+PONG\r\n");
 }
 
+/**
+ * Waits until the client `id` of a node has unsent output, and neither that nor `progress` changes while another client is served
+ * 50 times. Returns the highest output that was seen. How much remains depends on what the kernel took from the last write.
+ */
+async function untilStalled(
+  own: Harness,
+  where: { id: number; node: number },
+  progress: () => number,
+): Promise<number> {
+  const other = await own.raw(where.node);
+  let highest = 0;
+  let before = "";
+  for (let quiet = 0; quiet < 50; ) {
+    const outputBytes = clientOf(own, where.id, where.node)?.bufferUse.outputBytes ?? 0;
+    const now = `${progress()} ${outputBytes}`;
+    highest = Math.max(highest, outputBytes);
+    quiet = now === before && outputBytes > 0 ? quiet + 1 : 0;
+    before = now;
+    await other.send(command("PING")).expect("+PONG\r\n");
+  }
+  return highest;
+}
+
 /** Writes as fast as the socket takes it, until `totalBytes`; answers how much was handed to the system. */
 function writeMuch(client: RawClient, piece: Buffer, totalBytes: number): () => number {
   const { socket } = client;
@@ -100,22 +123,11 @@ it("a client that never reads makes the node hold a bounded output, whatever it 
   const client = await own.raw();
   await client.send(command("SET", "a", "x".repeat(100_000))).expect("+OK\r\n");
   client.socket.pause();
-  let isDone = false;
-  const gets = Buffer.from(command("GET", "a").repeat(1000));
-  const taken = writeMuch(client, gets, 64 * MIB);
-  let highest = 0;
-  let before = -1;
-  await waitFor(() => {
-    const { inputBytes, outputBytes } = clientOf(own, 1)?.bufferUse ?? { inputBytes: 0, outputBytes: 0 };
-    highest = Math.max(highest, outputBytes);
-    isDone = taken() === before && inputBytes > 0 && outputBytes > MIB;
-    before = taken();
-    return isDone;
-  });
-  expect(highest).toBeLessThan(3 * MIB);
+  const taken = writeMuch(client, Buffer.from(command("GET", "a").repeat(1000)), 64 * MIB);
+  expect(await untilStalled(own, { id: 1, node: 0 }, taken)).toBeLessThan(3 * MIB);
+  expect(clientOf(own, 1)?.bufferUse.inputBytes).toBeGreaterThan(0);
   expect(clientOf(own, 1)?.bufferUse.inputBytes).toBeLessThan(2 * MIB);
   expect(taken()).toBeLessThan(64 * MIB);
-  await isServed(own);
   client.socket.destroy();
   await waitFor(() => clientOf(own, 1) === undefined);
 });
@@ -127,11 +139,7 @@ it("a client that never reads replies of a peer is held back, and others are ser
   await client.send(command("SET", "a", "x".repeat(100_000))).expect("+OK\r\n");
   client.socket.pause();
   client.send(command("GET", "a").repeat(1000));
-  await waitFor(() => {
-    const use = clientOf(own, 1, 1)?.bufferUse;
-    return use !== undefined && use.outputBytes > MIB && use.pendingCount === 0;
-  });
-  await isServed(own, 1);
+  await untilStalled(own, { id: 1, node: 1 }, () => own.links.arrived.length);
   expect(own.links.arrived.length).toBeLessThan(200);
   client.socket.resume();
   await client.until(
@@ -150,19 +158,7 @@ it("a client that asks for many large values of two nodes and does not read has 
   client.socket.pause();
   const count = 100;
   client.send((command("GET", "a") + command("GET", "a") + command("GET", "b")).repeat(count));
-  const other = await own.raw();
-  let highest = 0;
-  let before = -1;
-  // At rest: neither does another request go out, nor does the output change.
-  for (let quiet = 0; quiet < 50; ) {
-    const use = clientOf(own, 1)?.bufferUse ?? { outputBytes: 0, pendingCount: 0 };
-    const now = own.links.arrived.length + use.outputBytes;
-    highest = Math.max(highest, use.outputBytes);
-    quiet = now === before && use.outputBytes > 0 ? quiet + 1 : 0;
-    before = now;
-    await other.send(command("PING")).expect("+PONG\r\n");
-  }
-  expect(highest).toBeLessThan(24 * MIB);
+  expect(await untilStalled(own, { id: 1, node: 0 }, () => own.links.arrived.length)).toBeLessThan(24 * MIB);
   expect(own.links.arrived.length).toBeLessThan(40);
   client.socket.resume();
   await client.until(
