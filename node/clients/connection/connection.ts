@@ -301,7 +301,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     if (this.#state === "ready") this.#run();
     // What is whole is executed by now.
     if (this.#decoder.heldBytes > 0) {
-      this.#decoder.detach();
+      // A lone command that waits for the disk is soon over, and its call refers to the chunk anyway.
+      if (this.#decoder.bufferedBytes > 0 || !this.session.lane.isWorking) this.#decoder.detach();
       this.#memory.note();
       this.#input.adjust();
     }

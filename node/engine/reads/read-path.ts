@@ -19,6 +19,7 @@ import { PieceLoader } from "../ordered/piece-loader.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type RangeRead, type RangeSlice, type Store } from "../store/store.ts";
 import { type LoadedRange, LoadedRanges, type ScanStart } from "./loaded-range.ts";
+import { PendingReads } from "./pending-reads.ts";
 import { FIRST_READ_MODE, keysPerPoolRead, nextReadMode, type ReadMode, shouldOverlap } from "./read-mode.ts";
 import { readPrefix } from "./readable-prefix.ts";
 import { RecordPack } from "./record-pack.ts";
@@ -75,8 +76,7 @@ export class ReadPath {
   #missCount = 0;
   #turnReadCount = 0;
   #waiting: Wanted[] = [];
-  /** What is waiting or in flight, by its hash. If two keys share one, they may be read twice. */
-  readonly #loads = new Map<number, Wanted>();
+  readonly #loads = new PendingReads<Wanted>();
   /** Hashes of the database keys of reads that met damage. One damaged key fails all that are read with it. */
   readonly #suspects = new Set<number>();
   #inFlightCount = 0;
@@ -110,7 +110,7 @@ export class ReadPath {
 
   /** Whether reads are waiting for the thread pool or are in flight. */
   get isBusy(): boolean {
-    return this.#loads.size > 0;
+    return this.#loads.count > 0;
   }
 
   /** Whether the next read should be thrown as a MISS rather than made here. */
@@ -128,7 +128,7 @@ export class ReadPath {
   /** Whether the read could overlap with others. */
   #hasCompany(): boolean {
     if (!shouldOverlap(this.mode)) return false;
-    if (this.#loads.size > 0) return true;
+    if (this.#loads.count > 0) return true;
     if (this.#turnReadCount++ === 0) {
       setImmediate(() => {
         this.#turnReadCount = 0;
@@ -195,10 +195,10 @@ export class ReadPath {
 
   /** Reads one missed entry on the pool, together with what else is missed in this turn; resolves when it is cached. */
   load(entry: MissedEntry): Promise<void> {
-    const known = this.#loads.get(entry.hash | 0);
-    if (known?.entry.databaseKey.equals(entry.databaseKey)) return known.loaded.promise;
+    const known = this.#loads.find(entry);
+    if (known !== undefined) return known.loaded.promise;
     const wanted = { entry, loaded: Promise.withResolvers<void>() };
-    this.#loads.set(entry.hash | 0, wanted);
+    this.#loads.add(wanted);
     this.#waiting.push(wanted);
     if (!this.#isScheduled) {
       this.#isScheduled = true;
@@ -296,7 +296,7 @@ export class ReadPath {
       if (isStoreDamage(error)) for (const { entry } of batch) this.#suspects.add(crc32(entry.databaseKey));
       for (const { loaded } of batch) loaded.reject(error);
     }
-    for (const { entry } of batch) this.#loads.delete(entry.hash | 0);
+    for (const wanted of batch) this.#loads.remove(wanted);
     this.#inFlightCount--;
     if (!this.#isScheduled) this.#dispatch(0);
   }

@@ -6,6 +6,7 @@
 
 import { createRequire } from "node:module";
 import { OperatingError } from "../../base/errors.ts";
+import { noteValues } from "../../base/network/large-reads.ts";
 import { explainLoadFailure } from "./load-failure.ts";
 
 /** The addon reads `start` and `end` of a buffer, if it has them, so a part of it needs no object of its own. */
@@ -132,6 +133,7 @@ export function readMany(source: NativeReader, keys: readonly Buffer[]): Promise
 }
 
 function splitValues(packed: Buffer, count: number): (Buffer | undefined)[] {
+  noteValues(packed.length);
   const values: (Buffer | undefined)[] = [];
   for (let i = 0, at = 4 * count; i < count; i++) {
     const length = packed.readInt32LE(4 * i);

@@ -3,6 +3,7 @@
  * expensive to allocate and to collect. So values come through one shared buffer, and are copied to Node's pool from there.
  */
 
+import { noteValues } from "../../base/network/large-reads.ts";
 import type { NativeDatabase } from "./binding.ts";
 
 /** It takes a page of a collection. The addon creates a Buffer for a larger value. */
@@ -21,6 +22,8 @@ export class PointReader {
   /** The value belongs to the caller: later reads do not change it. */
   get(key: Buffer): Buffer | undefined {
     const found = this.#database.getSync(key, 0);
+    if (found === undefined) return undefined;
+    noteValues(typeof found === "number" ? found : found.length);
     if (typeof found !== "number") return found;
     const value = Buffer.allocUnsafe(found);
     this.#shared.copy(value, 0, 0, found);

@@ -1,0 +1,51 @@
+/**
+ * The reads that wait for the thread pool or are in flight, by their database keys.
+ *
+ * It is no Map, because V8 links each table that a Map has outgrown to the next one. Once one of them is old, young collections
+ * keep all later ones, with every read that they ever held and its buffers. Only a full collection would free those.
+ */
+
+import { assert } from "../../base/assert.ts";
+
+/** A power of two, and more than there are reads at most times. */
+const BUCKETS = 4096;
+
+export interface PendingRead {
+  readonly entry: { readonly hash: number; readonly databaseKey: Buffer };
+}
+
+interface Link<Read> {
+  readonly read: Read;
+  next: Link<Read> | undefined;
+}
+
+export class PendingReads<Read extends PendingRead> {
+  count = 0;
+  readonly #buckets: (Link<Read> | undefined)[] = new Array(BUCKETS).fill(undefined);
+
+  find({ hash, databaseKey }: PendingRead["entry"]): Read | undefined {
+    for (let link = this.#buckets[hash & (BUCKETS - 1)]; link !== undefined; link = link.next) {
+      if (link.read.entry.databaseKey.equals(databaseKey)) return link.read;
+    }
+    return undefined;
+  }
+
+  add(read: Read): void {
+    const at = read.entry.hash & (BUCKETS - 1);
+    this.#buckets[at] = { read, next: this.#buckets[at] };
+    this.count++;
+  }
+
+  /** The read must have been added. */
+  remove(read: Read): void {
+    const at = read.entry.hash & (BUCKETS - 1);
+    let before: Link<Read> | undefined;
+    let link = this.#buckets[at];
+    for (; link !== undefined && link.read !== read; link = link.next) before = link;
+    assert(link !== undefined, "a read is removed once, after it was added");
+    if (before === undefined) this.#buckets[at] = link.next;
+    else before.next = link.next;
+    link.next = undefined;
+    this.count--;
+  }
+}
