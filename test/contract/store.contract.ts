@@ -117,6 +117,20 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(keys.findIndex((key, i) => !store.getSync(key)?.equals(Buffer.alloc(i, i)))).toBe(-1);
     });
 
+    test("batches that are in flight together take effect in their order, and closing waits for them", async () => {
+      const keys = Array.from({ length: 1500 }, (_, i) => bytes(`k${i}`));
+      const writes = [1, 2, 3, 4].map((number) => {
+        const batch = store.newBatch();
+        for (const key of keys.slice(number)) batch.put(key, Buffer.alloc(200, number));
+        return store.write(batch, { sync: true, mayBeSplit: number !== 3 });
+      });
+      await writes[2];
+      await Promise.all([store.close(), ...writes]);
+      await store.open();
+      const found = (await store.getMany(keys)).map((value) => value?.[0] ?? 0);
+      expect(found).toEqual(keys.map((_, i) => Math.min(i, 4)));
+    });
+
     test("the longest keys are written, read, and bound a range", async () => {
       const [a, b, c] = ["a", "b", "c"].map((last) => "k".repeat(65_555) + last) as [string, string, string];
       await put(store, { [a]: "1", [b]: "2", [c]: "3" });

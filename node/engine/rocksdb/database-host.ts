@@ -7,12 +7,12 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { present } from "../../base/assert.ts";
-import { messageOf } from "../../base/errors.ts";
 import type { CheckStep } from "../store/disk-store.ts";
-import { bufferOf, type Chunks, freeChunks } from "../store/packed-batch.ts";
+import { bufferOf, type Chunks } from "../store/packed-batch.ts";
 import { type PackedSlices, SlicePacker } from "../store/range-slice.ts";
 import type { StoreStatistics } from "../store/statistics.ts";
-import type { RangeRead, WriteOptions } from "../store/store.ts";
+import type { RangeRead } from "../store/store.ts";
+import { BatchWriter } from "./batch-writer.ts";
 import {
   loadBinding,
   type NativeDatabase,
@@ -26,14 +26,11 @@ import { Compactor } from "./compactor.ts";
 import { forceClose } from "./forced-close.ts";
 import { openWithOptionsFile } from "./options-file.ts";
 import { RangeReader } from "./range-reader.ts";
-import { stage } from "./staging.ts";
 import { parseStatistics } from "./statistics-text.ts";
 import { chooseOpenFiles, type IndexNeed, nativeOptions, type OpenFiles, type RocksTuning } from "./tuning.ts";
 
 /** A step of a check keeps batches and iterators waiting, so it is short. */
 const CHECK_BYTES = 512 * 1024;
-/** A transaction keeps several tables of its keys. With about 100 KB they fit the CPU's cache, and a key costs a third less. */
-const SPLIT_CHUNKS = 4;
 const NO_BOUND = Buffer.alloc(0);
 const ANY_KEY = Buffer.alloc(1);
 const BEHIND_ALL_KEYS = Buffer.of(0xff);
@@ -52,6 +49,7 @@ export interface SentRead extends Omit<RangeRead, "gte" | "lt"> {
 interface Open {
   readonly location: string;
   readonly database: NativeDatabase;
+  readonly writer: BatchWriter;
   readonly ranges: RangeReader;
   readonly compactor: Compactor;
 }
@@ -92,27 +90,12 @@ export class DatabaseHost {
     }
   }
 
-  /** After a failure, the transaction is left to `close`: it cannot be rolled back, and no other write follows. */
-  async write(chunks: Chunks, { sync, mayBeSplit }: WriteOptions): Promise<void> {
-    const { database } = this.#opened;
-    const partChunks = mayBeSplit ? SPLIT_CHUNKS : chunks.length;
-    let committed: Promise<void> | undefined;
-    // The addon's thread commits one part while the next one is staged.
-    for (let at = 0; at < chunks.length; at += partChunks) {
-      const transaction = new (loadBinding().Transaction)(database, { disableSnapshot: true });
-      for (const chunk of chunks.slice(at, at + partChunks)) {
-        stage(chunk, transaction);
-        freeChunks([chunk]);
-      }
-      if (committed !== undefined) await committed;
-      committed = new Promise<void>((resolve, reject) => transaction.commit(resolve, reject));
-    }
-    await committed;
-    if (!sync) return;
-    await new Promise<void>((resolve, reject) => database.syncWal(resolve, reject)).catch((error: unknown) => {
-      // The batch is visible and may not be durable. Even if the disk was only full, the store must not go on.
-      throw new Error(`fsync of the write-ahead log failed: ${messageOf(error).replace(/no space left/i, "no room")}`);
-    });
+  write(chunks: Chunks, mayBeSplit: boolean): Promise<void> {
+    return this.#opened.writer.write(chunks, mayBeSplit);
+  }
+
+  sync(): Promise<void> {
+    return this.#opened.writer.sync();
   }
 
   openSnapshot(id: number): void {
@@ -262,7 +245,7 @@ export class DatabaseHost {
       return opened;
     });
     const [ranges, compactor] = [new RangeReader(database), new Compactor(database)];
-    this.#open = { location, database, ranges, compactor };
+    this.#open = { location, database, writer: new BatchWriter(database, tuning.writeBufferBytes), ranges, compactor };
   }
 
   /** Reads the properties of every SST file, unless the files are so few that their indexes fit in any case. */

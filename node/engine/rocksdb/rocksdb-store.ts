@@ -4,7 +4,8 @@
  *
  * Invariants
  * 1. Every error that leaves this file is an OperatingError.
- * 2. Batches are written one at a time. After one has failed, every write fails until the store is opened again.
+ * 2. Batches are committed one at a time, and the next one is staged while one is synced.
+ *    After one has failed, every write fails until the store is opened again.
  * 3. `close` waits for the reads and writes in flight, and ends all snapshots and iterators.
  */
 
@@ -18,7 +19,7 @@ import {
   refuseDamagedLog,
   storeError,
 } from "../store/disk-store.ts";
-import { bufferOf, type Chunks, freeChunks, PackedBatch, unpack } from "../store/packed-batch.ts";
+import { bufferOf, type Chunks, entriesOf, freeChunks, PackedBatch } from "../store/packed-batch.ts";
 import { unpackSlices } from "../store/range-slice.ts";
 import { StatisticsSum, type StoreStatistics } from "../store/statistics.ts";
 import type {
@@ -84,7 +85,9 @@ export class RocksStore implements DiskStore {
   readonly #options: RocksStoreOptions;
   readonly #statistics = new StatisticsSum();
   #opening: Opening | undefined;
+  /** Ends when the last batch is committed and its sync has been asked for. */
   #writing: Promise<unknown> = Promise.resolve();
+  #syncing: Promise<unknown> = Promise.resolve();
   #lastId = 0;
 
   /** @throws OperatingError `EngineUnavailable`. */
@@ -117,6 +120,7 @@ export class RocksStore implements DiskStore {
     if (opening === undefined) return;
     this.#opening = undefined;
     await Promise.allSettled([this.#writing, ...opening.reads]);
+    await this.#syncing;
     opening.database.close();
     await this.#convert("closing it", opening.thread.call("close", [])).finally(() => opening.thread.stop());
   }
@@ -141,11 +145,21 @@ export class RocksStore implements DiskStore {
     assert(batch instanceof RocksBatch, "a batch is written by the store that made it");
     const opening = this.#opened(batch.opening);
     const chunks = batch.take();
-    const written = this.#writing.then(() => this.#writeNext(opening, chunks, options));
-    this.#writing = written.catch((error: OperatingError) => {
-      opening.refusal = error;
+    const refuse = (error: OperatingError) => {
+      opening.refusal ??= error;
+    };
+    let synced: Promise<void> | undefined;
+    const committed = this.#writing.then(async () => {
+      // An empty batch is not synced, but ends after those before it.
+      if (chunks.length === 0) await this.#syncing;
+      await this.#commit(opening, chunks, options);
+      if (!options.sync || chunks.length === 0) return;
+      synced = this.#convert("writing", opening.thread.call("sync", []));
+      this.#syncing = synced.catch(refuse);
     });
-    await written;
+    this.#writing = committed.catch(refuse);
+    await committed;
+    await synced;
   }
 
   snapshot(): StoreSnapshot {
@@ -252,12 +266,13 @@ export class RocksStore implements DiskStore {
     return of;
   }
 
-  async #writeNext({ thread, refusal }: Opening, chunks: Chunks, options: WriteOptions): Promise<void> {
+  async #commit({ thread, refusal }: Opening, chunks: Chunks, options: WriteOptions): Promise<void> {
     if (refusal !== undefined) {
       freeChunks(chunks);
       throw refusal;
     }
-    if (chunks.length > 0) await this.#convert("writing", thread.call("write", [chunks, options], chunks));
+    if (chunks.length > 0)
+      await this.#convert("writing", thread.call("write", [chunks, options.mayBeSplit === true], chunks));
   }
 
   async #read<T>(of: Opening | undefined, doing: string, read: (opening: Opening) => Promise<T>): Promise<T> {
@@ -283,11 +298,9 @@ export class RocksStore implements DiskStore {
   }
 
   #entriesOf(chunks: Chunks): StoreEntry[] {
-    const entries: StoreEntry[] = [];
-    unpack(chunks, { put: (key, value) => void entries.push({ key, value }), delete: () => {} });
     const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0);
     this.#options.onIterated?.(chunks.length, sizeBytes);
-    return entries;
+    return entriesOf(chunks);
   }
 
   #convert<T>(doing: string, work: Promise<T>): Promise<T> {

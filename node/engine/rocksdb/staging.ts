@@ -1,22 +1,30 @@
 /**
  * Puts the entries of a packed batch into a transaction. The addon looks up the properties `start` and `end` of each argument
- * by name, which is a sixth of what a key costs. That is quickest for an array that has neither those nor a prototype, so
- * short keys and values are copied into such arrays.
+ * by name, which is a sixth of what a key costs. That is quickest for a DataView that has neither those nor a prototype, so
+ * short keys and values are copied into such views.
  */
 
 import { copyRange } from "../../base/bytes/bytes.ts";
 import { bufferOf, forEachEntry } from "../store/packed-batch.ts";
 import type { BufferPart, NativeTransaction } from "./binding.ts";
 
+/** The calls of a transaction that writes. The addon takes any view of bytes. */
+export interface WriteTransaction extends NativeTransaction {
+  putSync(key: ArrayBufferView, value: ArrayBufferView): void;
+  removeSync(key: ArrayBufferView): void;
+  /** Blocks for as long as RocksDB stalls writes. */
+  commitSync(): void;
+}
+
 const SHORT_BYTES = 1024;
 
 class Argument {
   readonly #bytes = Buffer.allocUnsafeSlow(SHORT_BYTES);
   /** By their length. */
-  readonly #bare = new Array<Uint8Array | undefined>(SHORT_BYTES).fill(undefined);
+  readonly #bare = new Array<DataView | undefined>(SHORT_BYTES).fill(undefined);
 
   /** Valid until the next call. */
-  of(chunk: BufferPart, start: number, end: number): Uint8Array {
+  of(chunk: BufferPart, start: number, end: number): DataView | BufferPart {
     const length = end - start;
     if (length === 0 || length >= SHORT_BYTES) {
       chunk.start = start;
@@ -24,7 +32,7 @@ class Argument {
       return chunk;
     }
     copyRange(chunk, start, end, this.#bytes, 0);
-    this.#bare[length] ??= Object.setPrototypeOf(this.#bytes.subarray(0, length), null) as Uint8Array;
+    this.#bare[length] ??= Object.setPrototypeOf(new DataView(this.#bytes.buffer, 0, length), null) as DataView;
     return this.#bare[length];
   }
 }
@@ -32,7 +40,7 @@ class Argument {
 const KEY = new Argument();
 const VALUE = new Argument();
 
-export function stage(chunk: Uint8Array, transaction: NativeTransaction): void {
+export function stage(chunk: Uint8Array, transaction: WriteTransaction): void {
   const keys: BufferPart = Object.assign(bufferOf(chunk), { start: 0, end: 0 });
   const values: BufferPart = Object.assign(bufferOf(chunk), { start: 0, end: 0 });
   forEachEntry(keys, (keyStart, keyEnd, valueEnd) => {

@@ -6,7 +6,8 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import type { StoreBatch } from "./store.ts";
+import { EntryView } from "../../base/bytes/entry-view.ts";
+import type { StoreBatch, StoreEntry } from "./store.ts";
 
 const HEADER_BYTES = 8;
 const DELETE = 0xffff_ffff;
@@ -97,6 +98,17 @@ export function unpack(chunks: Chunks, into: Pick<StoreBatch, "put" | "delete">)
       else into.put(key, chunk.subarray(keyEnd, valueEnd));
     });
   }
+}
+
+/** The puts, as views of the chunks. */
+export function entriesOf(chunks: Chunks): StoreEntry[] {
+  const entries: StoreEntry[] = [];
+  for (const chunk of chunks.map(bufferOf)) {
+    forEachEntry(chunk, (keyStart, keyEnd, valueEnd) => {
+      if (valueEnd !== undefined) entries.push(new EntryView(chunk, keyStart, keyEnd, keyEnd, valueEnd));
+    });
+  }
+  return entries;
 }
 
 /** Frees their memory now. A garbage collection may be far off. */

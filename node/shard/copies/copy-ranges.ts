@@ -5,6 +5,7 @@
 
 import { hash } from "node:crypto";
 import { ByteWriter } from "../../base/bytes/byte-writer.ts";
+import { sizeOfEntry } from "../../base/bytes/entry-view.ts";
 import type { SnapshotEntry, SnapshotRange } from "../replica/replica-log.ts";
 
 const RANGE_ENTRIES = 16;
@@ -17,7 +18,7 @@ const scratch = new ByteWriter();
 
 export function sizeOfEntries(entries: Iterable<SnapshotEntry>): number {
   let sizeBytes = 0;
-  for (const { key, value } of entries) sizeBytes += key.length + value.length;
+  for (const entry of entries) sizeBytes += sizeOfEntry(entry);
   return sizeBytes;
 }
 

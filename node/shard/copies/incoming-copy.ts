@@ -4,14 +4,16 @@
  * Invariants
  * 1. What was left is read once, in the order of its keys. Each entry is in a range that matches the snapshot's, or is deleted.
  * 2. An entry is written only after all that was left up to its key has been read, and behind the deletions from that.
- * 3. One batch is written while the next one is made. If it fails, so does the next call, and nothing more is written.
+ * 3. At most two batches are in flight while the next one is made, and one with deletions is in flight alone.
+ * 4. Once a batch has failed, so does the next call, and no other batch is begun.
  */
 
-import { writeU64 } from "../../base/bytes/bytes.ts";
+import { copyRange, writeU64 } from "../../base/bytes/bytes.ts";
+import { EntryView, withoutKeyPrefix } from "../../base/bytes/entry-view.ts";
 import { ScratchBuffer } from "../../base/bytes/scratch-buffer.ts";
 import type { Pace } from "../../base/time/pace.ts";
 import { type Generation, generationRange, KIND_DROPPED_TREE, KIND_PAGE } from "../../engine/format/key-codec.ts";
-import type { Store, StoreIterator } from "../../engine/store/store.ts";
+import type { Store, StoreBatch, StoreIterator } from "../../engine/store/store.ts";
 import type { RangeComparison, SnapshotEntry, SnapshotRange } from "../replica/replica-log.ts";
 import { describeRange, isRangeFull, sizeOfEntries } from "./copy-ranges.ts";
 
@@ -22,6 +24,8 @@ const SLICE_ENTRIES = 1024;
 const SLICE_BYTES = 256 * 1024;
 /** Deletions wait for the next write, up to so many. */
 const MAX_STALE_KEYS = 1024;
+/** RocksDB stages the second one while it syncs the first. */
+const MAX_BATCHES_IN_FLIGHT = 2;
 
 export interface IncomingCopyDeps {
   readonly store: Store;
@@ -34,7 +38,7 @@ export interface IncomingCopyDeps {
 /** The next entries of a generation as a snapshot has them; none at the end. */
 export async function readSlice(iterator: StoreIterator | undefined, maxBytes = SLICE_BYTES): Promise<SnapshotEntry[]> {
   const entries = (await iterator?.next(SLICE_ENTRIES, maxBytes)) ?? [];
-  return entries.map(({ key, value }) => ({ key: key.subarray(GENERATION_BYTES), value }));
+  return entries.map((entry) => withoutKeyPrefix(entry, GENERATION_BYTES));
 }
 
 export class IncomingCopy {
@@ -43,7 +47,10 @@ export class IncomingCopy {
   nextTreeId = 1;
   readonly #deps: IncomingCopyDeps;
   readonly #key = new ScratchBuffer(USUAL_KEY_BYTES);
-  #written: Promise<void> = Promise.resolve();
+  /** The oldest comes first. They never reject. */
+  readonly #inFlight: Promise<void>[] = [];
+  #hasDeletionsInFlight = false;
+  #failure: { readonly error: unknown } | undefined;
   #isAllRead: boolean;
   #iterator: StoreIterator | undefined;
   /** Read and not looked at yet, the highest key first. */
@@ -65,7 +72,7 @@ export class IncomingCopy {
       const isSame = left.length > 0 && describeRange(left).digest.equals(digest);
       isWanted.push(!isSame);
       if (isSame) {
-        for (const { key } of left) this.#noteTree(key);
+        for (const { key } of left) this.#noteTree(key, 0);
         keptCount += left.length;
         keptBytes += sizeOfEntries(left);
       } else this.#markStale(left);
@@ -86,16 +93,20 @@ export class IncomingCopy {
   async finish(): Promise<void> {
     this.#markStale(await this.#takeThrough(undefined));
     if (this.#staleKeys.length > 0) await this.#writeBatch([]);
-    await this.#written;
+    await this.#waitForBatches(0);
+    if (this.#failure !== undefined) throw this.#failure.error;
   }
 
   /** Resolves with whether all that it was given is written. */
   async close(): Promise<boolean> {
     await this.#closeIterator();
-    return await this.#written.then(
-      () => true,
-      () => false,
-    );
+    await this.#waitForBatches(0);
+    return this.#failure === undefined;
+  }
+
+  /** Waits until at most `leftCount` batches are in flight. */
+  async #waitForBatches(leftCount: number): Promise<void> {
+    while (this.#inFlight.length > leftCount) await this.#inFlight.shift();
   }
 
   async #closeIterator(): Promise<void> {
@@ -141,35 +152,49 @@ export class IncomingCopy {
     const batch = store.newBatch();
     // A resumed copy compares whatever it finds, so half a batch does no harm. A stale key may be put again, though.
     const mayBeSplit = this.#staleKeys.length === 0;
-    for (const key of this.#staleKeys.splice(0)) batch.delete(this.#storeKey(key));
+    for (const key of this.#staleKeys.splice(0)) batch.delete(this.#storeKey(key, 0, key.length));
     let sliceEndBytes = SLICE_BYTES;
-    for (const { key, value } of entries) {
-      this.#noteTree(key);
-      batch.put(this.#storeKey(key), value);
+    for (const entry of entries) {
+      this.#put(batch, entry);
       if (batch.operationCount % SLICE_ENTRIES > 0 && batch.sizeBytes < sliceEndBytes) continue;
       sliceEndBytes = batch.sizeBytes + SLICE_BYTES;
       await pace.nextSlice();
     }
-    await this.#written.catch((error: unknown) => {
+    await this.#waitForBatches(mayBeSplit && !this.#hasDeletionsInFlight ? MAX_BATCHES_IN_FLIGHT - 1 : 0);
+    if (this.#failure !== undefined) {
       batch.discard();
-      throw error;
-    });
+      throw this.#failure.error;
+    }
+    this.#hasDeletionsInFlight = !mayBeSplit;
     // LevelDB's later synced batches do not cover it (docs/decisions/0010): it must be durable before the switch.
-    this.#written = this.#deps.write(batch, { sync: true, mayBeSplit });
-    this.#written.catch(() => undefined);
+    const written = this.#deps.write(batch, { sync: true, mayBeSplit });
+    this.#inFlight.push(
+      written.catch((error: unknown) => {
+        this.#failure ??= { error };
+      }),
+    );
+  }
+
+  #put(batch: StoreBatch, entry: SnapshotEntry): void {
+    const key =
+      entry instanceof EntryView
+        ? this.#storeKey(entry.buf, entry.keyStart, entry.keyEnd)
+        : this.#storeKey(entry.key, 0, entry.key.length);
+    this.#noteTree(key, GENERATION_BYTES);
+    batch.put(key, entry.value);
   }
 
   /** Valid until the next call. */
-  #storeKey(key: Buffer): Buffer {
-    const whole = this.#key.first(GENERATION_BYTES + key.length);
+  #storeKey(buf: Buffer, start: number, end: number): Buffer {
+    const whole = this.#key.first(GENERATION_BYTES + end - start);
     writeU64(whole, 0, this.generation);
-    whole.set(key, GENERATION_BYTES);
+    copyRange(buf, start, end, whole, GENERATION_BYTES);
     return whole;
   }
 
   /** A tree that waits for the collector does so here, too: its id must not be given to another one. */
-  #noteTree(key: Buffer): void {
-    const isOfTree = key[0] === KIND_PAGE || key[0] === KIND_DROPPED_TREE;
-    if (isOfTree) this.nextTreeId = Math.max(this.nextTreeId, key.readUIntBE(1, 6) + 1);
+  #noteTree(key: Buffer, kindAt: number): void {
+    const isOfTree = key[kindAt] === KIND_PAGE || key[kindAt] === KIND_DROPPED_TREE;
+    if (isOfTree) this.nextTreeId = Math.max(this.nextTreeId, key.readUIntBE(kindAt + 1, 6) + 1);
   }
 }

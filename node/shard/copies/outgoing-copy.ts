@@ -1,5 +1,6 @@
 /** The entries of a slot's snapshot in the order of their keys. The database reads the next slice while the last one is sent. */
 
+import { sizeOfEntry } from "../../base/bytes/entry-view.ts";
 import type { Pace } from "../../base/time/pace.ts";
 import type { SlotRecord } from "../../engine/format/slot-record.ts";
 import type { StoreIterator } from "../../engine/store/store.ts";
@@ -40,7 +41,7 @@ export class OutgoingCopy implements SnapshotSource {
       const entry = this.#slice.pop();
       if (entry === undefined) break;
       found.push(entry);
-      sizeBytes += entry.key.length + entry.value.length;
+      sizeBytes += sizeOfEntry(entry);
     }
     return found;
   }

@@ -7,6 +7,7 @@
 
 import { ByteReader } from "../../base/bytes/byte-reader.ts";
 import type { ByteWriter } from "../../base/bytes/byte-writer.ts";
+import { readEntry, sizeOfEntry, writeEntry } from "../../base/bytes/entry-view.ts";
 import { haveOwnKeyspaces, INTERNAL_DATABASE, type SlotDatabases } from "../../meta/tables/databases.ts";
 import { PART_BYTES } from "../frame.ts";
 import { BOOLEAN, BYTES, fixedBytes, list, oneOf, record, TEXT, U32, U64, type ValueOf } from "../layout.ts";
@@ -104,23 +105,25 @@ class ReceivedEntries {
 
   *[Symbol.iterator](): Iterator<SnapshotEntry> {
     const input = new ByteReader(protocolError, this.#bytes);
-    while (input.remaining > 0) yield { key: input.bytes(), value: input.bytes() };
+    while (input.remaining > 0) yield readEntry(input);
   }
 }
 
+function hasLargeEntry(entries: Iterable<SnapshotEntry>): boolean {
+  for (const entry of entries) if (sizeOfEntry(entry) >= PART_BYTES) return true;
+  return false;
+}
+
 export const snapshotChunkCodec: MessageCodec<SnapshotChunk> = {
-  isLarge: (m) => Iterator.from(m.entries).some(({ value }) => value.length >= PART_BYTES),
+  isLarge: (m) => hasLargeEntry(m.entries),
   write(out, m) {
     // Growing by doubling would copy the chunk twice more. A number, a count and a pair of lengths take at most 8 bytes each.
     let sizeBytes = 16;
-    for (const { key, value } of m.entries) sizeBytes += key.length + value.length + 8;
+    for (const entry of m.entries) sizeBytes += sizeOfEntry(entry) + 8;
     out.reserve(Math.min(sizeBytes, PART_BYTES));
     out.u32(m.number);
     out.varint(m.entries.length);
-    for (const { key, value } of m.entries) {
-      out.bytes(key, 0, key.length);
-      out.bytes(value, 0, value.length);
-    }
+    for (const entry of m.entries) writeEntry(out, entry);
   },
   read: (input) => ({ number: input.u32(), entries: new ReceivedEntries(input) }),
 };

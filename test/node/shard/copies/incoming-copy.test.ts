@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
 import { Pace } from "../../../../node/base/time/pace.ts";
 import { TimeAccount } from "../../../../node/base/time/time-account.ts";
 import { generationRange, pageKey } from "../../../../node/engine/format/key-codec.ts";
@@ -89,4 +90,46 @@ test("a batch that fails after its call has returned fails the copy, and nothing
   await expect(copy.write([pageOf(2, Buffer.alloc(1))])).rejects.toThrow("write 1 failed");
   await expect(copy.finish()).rejects.toThrow("write 1 failed");
   expect([await copy.close(), writeCount]).toEqual([false, 1]);
+});
+
+/** A copy whose batches end when the test says so. */
+async function copyWithHeldWrites(left: readonly SnapshotEntry[]) {
+  const { store } = await resume(left);
+  const writes: PromiseWithResolvers<void>[] = [];
+  const write = () => {
+    const held = Promise.withResolvers<void>();
+    writes.push(held);
+    return held.promise;
+  };
+  return { writes, copy: new IncomingCopy(GENERATION, true, { store, write, pace, signal: undefined }) };
+}
+
+async function idleTurns(): Promise<void> {
+  for (let i = 0; i < 20; i++) await nextTurn();
+}
+
+test("two batches are in flight at most, and the first one's failure is not hidden by the second", async () => {
+  const { copy, writes } = await copyWithHeldWrites([]);
+  await copy.write([pageOf(1, Buffer.alloc(1))]);
+  await copy.write([pageOf(2, Buffer.alloc(1))]);
+  const third = copy.write([pageOf(3, Buffer.alloc(1))]);
+  writes[1]?.resolve();
+  await idleTurns();
+  writes[0]?.reject(new Error("the first failed"));
+  await expect(third).rejects.toThrow("the first failed");
+  await expect(copy.finish()).rejects.toThrow("the first failed");
+  expect([await copy.close(), writes.length]).toEqual([false, 2]);
+});
+
+test("a batch with deletions is in flight alone", async () => {
+  const { copy, writes } = await copyWithHeldWrites([pageOf(2, Buffer.alloc(1))]);
+  await copy.write([pageOf(1, Buffer.alloc(1))]);
+  for (const tree of [2, 3]) {
+    const next = copy.write([pageOf(tree, Buffer.alloc(2))]);
+    await idleTurns();
+    expect(writes).toHaveLength(tree - 1);
+    writes.at(-1)?.resolve();
+    await next;
+  }
+  expect(writes).toHaveLength(3);
 });

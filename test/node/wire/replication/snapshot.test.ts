@@ -73,7 +73,11 @@ describeCodec({
     number: anyU32,
     entries: fc.array(fc.record({ key: anyBytes, value: anyBytes }), { maxLength: 5 }),
   }),
-  normalize: ({ number, entries }) => ({ number, count: entries.length, entries: [...entries] }),
+  normalize: ({ number, entries }) => ({
+    number,
+    count: entries.length,
+    entries: Array.from(entries, ({ key, value }) => ({ key, value })),
+  }),
 });
 
 describeCodec({
