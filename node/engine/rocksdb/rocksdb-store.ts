@@ -62,7 +62,9 @@ interface Opening {
   readonly database: NativeDatabase;
   readonly points: PointReader;
   readonly files: OpenFiles;
-  readonly reads: Set<Promise<unknown>>;
+  /** Reads in flight. A Set of their promises would keep their values until a full collection (see reads/pending-reads.ts). */
+  readCount: number;
+  onReadsEnded?: () => void;
   refusal?: OperatingError;
 }
 
@@ -108,7 +110,7 @@ export class RocksStore implements DiskStore {
       this.damageAtOpen = lostBytes > 0 ? damagedFileError(lost, "opening it", location) : undefined;
       const database = new (loadBinding().Database)();
       database.open(location, nativeOptions(tuning, files));
-      this.#opening = { thread, database, points: new PointReader(database), files, reads: new Set() };
+      this.#opening = { thread, database, points: new PointReader(database), files, readCount: 0 };
     } catch (thrown) {
       await thread.stop();
       throw storeError(thrown, "opening it", location);
@@ -119,7 +121,9 @@ export class RocksStore implements DiskStore {
     const opening = this.#opening;
     if (opening === undefined) return;
     this.#opening = undefined;
-    await Promise.allSettled([this.#writing, ...opening.reads]);
+    const { promise: readsEnded, resolve } = Promise.withResolvers<void>();
+    opening.onReadsEnded = resolve;
+    await Promise.allSettled([this.#writing, opening.readCount > 0 && readsEnded]);
     await this.#syncing;
     opening.database.close();
     await this.#convert("closing it", opening.thread.call("close", [])).finally(() => opening.thread.stop());
@@ -278,13 +282,13 @@ export class RocksStore implements DiskStore {
   async #read<T>(of: Opening | undefined, doing: string, read: (opening: Opening) => Promise<T>): Promise<T> {
     const opening = this.#opened(of);
     const reading = read(opening);
-    opening.reads.add(reading);
+    opening.readCount++;
     try {
       return await reading;
     } catch (thrown) {
       throw storeError(thrown, doing, this.#options.location);
     } finally {
-      opening.reads.delete(reading);
+      if (--opening.readCount === 0) opening.onReadsEnded?.();
     }
   }
 
