@@ -72,6 +72,11 @@ export class SwarmCluster {
     return ALL_NODES.slice(0, clusterSettings(this.setup).nodeCount);
   }
 
+  /** The version of the program that runs. */
+  get version(): string {
+    return this.#program.version;
+  }
+
   get record(): ClusterRecord | undefined {
     return this.#state.readRecord();
   }

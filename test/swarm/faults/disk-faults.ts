@@ -1,4 +1,4 @@
-/** Full disks, flipped bits and missing files. */
+/** Full disks, compactions, flipped bits and missing files. */
 
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -12,6 +12,7 @@ import {
   whenDiskIsLost,
   whenNodeFails,
 } from "../checks/promises.ts";
+import { Connection } from "../clients/connection.ts";
 import { logIn } from "../clients/connection-kinds.ts";
 import { clientPortOf, numberOf } from "../cluster/ports.ts";
 import { DATABASES } from "../plan/fields.ts";
@@ -108,7 +109,25 @@ async function listKeysProblems({ cluster, victim }: Scene): Promise<string[]> {
   return problems;
 }
 
+/** Sends COMPACT to every node, as the administrator. Releases before 0.4.0 lack the command. */
+async function compactAll({ cluster }: Scene): Promise<void> {
+  if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
+  for (const node of cluster.nodes) {
+    const connection = await Connection.open(clientPortOf(numberOf(node)));
+    const login = ["AUTH", "admin", clusterSettings(cluster.setup).adminPassword ?? ""];
+    await connection.pipeline([login, ["COMPACT"]]).finally(() => connection.close());
+  }
+}
+
+const hasAdministrator = (setup: Setup): boolean => clusterSettings(setup).adminPassword !== undefined;
+
 export const DISK_FAULTS = {
+  compact: { isPossible: hasAdministrator, promise: () => UNDISTURBED, begin: compactAll },
+  "compact-and-kill": {
+    isPossible: hasAdministrator,
+    promise: whenNodeFails,
+    begin: (scene) => compactAll(scene).then(() => kill(scene, scene.victim)),
+  },
   "full-disk": {
     overlapsEdits: true,
     errors: ["OOM", "MISCONF"],

@@ -81,6 +81,7 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "nodes.config.segmentBytes", share: 1, draw: oneOf("1Mi", "4Mi") },
   { path: "nodes.config.diskWatermarkBytes", share: 1, edits: 0, draw: oneOf("8Mi") },
   { path: "nodes.config.dataCheckSeconds", share: 1, edits: 0, draw: oneOf(5) },
+  { path: "auth.adminSecretRef", share: 0.5, edits: 0, draw: () => ({ name: PASSWORDS.name, key: PASSWORDS.keys[0] }) },
   { path: "failover.mode", share: 0.25, draw: oneOf("Automatic", "Manual") },
   { path: "failover.detectionSeconds", share: 0.3, draw: oneOf(2, 3) },
   { path: "placement.rebalance", share: 0.2, draw: oneOf("Automatic", "Manual") },

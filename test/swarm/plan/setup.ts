@@ -33,6 +33,7 @@ export interface ClusterSettings {
   readonly fsync: string;
   /** The feature level is held at that of the previous release. */
   readonly isLevelHeld: boolean;
+  readonly adminPassword: string | undefined;
 }
 
 export interface TableSettings {
@@ -104,6 +105,7 @@ export function clusterSettings({ cluster }: Setup): ClusterSettings {
     isManual: valueAt(cluster, "failover.mode") === "Manual",
     fsync: `${valueAt(cluster, "nodes.config.fsync") ?? "everysec"}`,
     isLevelHeld: cluster.featureLevel !== undefined,
+    adminPassword: valueAt(cluster, "auth.adminSecretRef.key") as string | undefined,
   };
 }
 
