@@ -13,8 +13,8 @@
 import { nextTurn } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { type Chunks, freeChunks } from "../store/packed-batch.ts";
-import { loadBinding, type NativeDatabase, readProperty } from "./binding.ts";
-import { stage, type WriteTransaction } from "./staging.ts";
+import { loadBinding, type NativeDatabase, type NativeTransaction, readProperty } from "./binding.ts";
+import { stage } from "./staging.ts";
 
 /** A transaction keeps several tables of its keys. With about 60 KB they fit the CPU's cache, and a key costs a third less. */
 const SPLIT_CHUNKS = 2;
@@ -35,7 +35,7 @@ export class BatchWriter {
   /** Resolves when readers see the batch. */
   async write(chunks: Chunks, mayBeSplit: boolean): Promise<void> {
     const partChunks = mayBeSplit ? SPLIT_CHUNKS : chunks.length;
-    const staged: WriteTransaction[] = [];
+    const staged: NativeTransaction[] = [];
     for (let at = 0; at < chunks.length; at += partChunks) {
       // This lets the thread's other calls run, and a sync end.
       if (at > 0) await nextTurn();
@@ -64,8 +64,8 @@ export class BatchWriter {
     });
   }
 
-  #stage(chunks: Chunks): WriteTransaction {
-    const transaction = new (loadBinding().Transaction)(this.#database, { disableSnapshot: true }) as WriteTransaction;
+  #stage(chunks: Chunks): NativeTransaction {
+    const transaction = new (loadBinding().Transaction)(this.#database, { disableSnapshot: true });
     for (const chunk of chunks) {
       stage(chunk, transaction);
       freeChunks([chunk]);

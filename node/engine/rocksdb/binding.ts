@@ -56,9 +56,11 @@ export interface NativeDatabase extends NativeReader {
 /** An atomic batch. Unless `disableSnapshot` is set, it is also a snapshot from its first read on. */
 export interface NativeTransaction extends NativeReader {
   getSync(key: Buffer, flags: number): Buffer | undefined;
-  putSync(key: Uint8Array | BufferPart, value: Uint8Array | BufferPart): void;
-  removeSync(key: Uint8Array | BufferPart): void;
+  putSync(key: ArrayBufferView, value: ArrayBufferView): void;
+  removeSync(key: ArrayBufferView): void;
   commit(resolve: Resolve, reject: Reject): void;
+  /** Blocks for as long as RocksDB stalls writes. */
+  commitSync(): void;
   abort(): void;
 }
 

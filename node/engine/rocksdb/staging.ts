@@ -8,14 +8,6 @@ import { copyRange } from "../../base/bytes/bytes.ts";
 import { bufferOf, forEachEntry } from "../store/packed-batch.ts";
 import type { BufferPart, NativeTransaction } from "./binding.ts";
 
-/** The calls of a transaction that writes. The addon takes any view of bytes. */
-export interface WriteTransaction extends NativeTransaction {
-  putSync(key: ArrayBufferView, value: ArrayBufferView): void;
-  removeSync(key: ArrayBufferView): void;
-  /** Blocks for as long as RocksDB stalls writes. */
-  commitSync(): void;
-}
-
 const SHORT_BYTES = 1024;
 
 class Argument {
@@ -40,7 +32,7 @@ class Argument {
 const KEY = new Argument();
 const VALUE = new Argument();
 
-export function stage(chunk: Uint8Array, transaction: WriteTransaction): void {
+export function stage(chunk: Uint8Array, transaction: NativeTransaction): void {
   const keys: BufferPart = Object.assign(bufferOf(chunk), { start: 0, end: 0 });
   const values: BufferPart = Object.assign(bufferOf(chunk), { start: 0, end: 0 });
   forEachEntry(keys, (keyStart, keyEnd, valueEnd) => {
