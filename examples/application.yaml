@@ -36,6 +36,8 @@ spec:
   # At this size, writes that grow the table get OOM. Reads and deletions go on.
   quota:
     maxBytes: 5Gi
+  # When both tables keep a node busy, this one gets four times the cache's share of its time.
+  priority: High
 ---
 # A cache on disk, which may be larger than memory:  redis-cli --user cache --pass trial-cache
 apiVersion: pika.io/v1alpha1
@@ -57,6 +59,8 @@ spec:
     evictionPolicy: allkeys-lru
     # Further commands are delayed, so that the cache leaves capacity to the other table.
     maxOpsPerSecond: 50000
+    # At each node, further connections are refused.
+    maxConnections: 2000
 ---
 # To rotate a password, keep the old one under <key>-previous, such as app-previous, until no client uses it.
 apiVersion: v1

@@ -1,6 +1,6 @@
 /**
- * The tables of the newest topology as connections see them: one object a table that lives as long as the process
- * and is brought up to date in place, so that a connection finds its table's facts without a look-up.
+ * The tables of the newest topology as connections see them. Each table has one object, which lives as long as the process
+ * and is updated in place, so that a connection finds its table's settings without a lookup.
  * Passwords are compared as SHA-256 in constant time.
  */
 
@@ -9,6 +9,7 @@ import { PermissionsCache } from "../meta/acl/permissions.ts";
 import type { TableId } from "../meta/ids.ts";
 import { hashLayout, layoutOf, type SlotLayout } from "../meta/slot.ts";
 import type { KeyRanges } from "../meta/tables/key-ranges.ts";
+import { DEFAULT_WEIGHT, weightOf } from "../meta/tables/table-priority.ts";
 import type { TableQuota } from "../meta/tables/table-quota.ts";
 import type { TableUser } from "../meta/tables/table-users.ts";
 import { isTogether } from "../meta/topology/together.ts";
@@ -43,13 +44,17 @@ export class TableView {
   isRedis74 = false;
   users: readonly TableUser[] = NO_USERS;
   quota: TableQuota | undefined = undefined;
-  /** Set by node/quota while the table has a quota. */
+  /** Set by node/quota while the table has a limit on its size or commands. */
   limits: TableLimits | undefined = undefined;
+  /** Its limit on client connections at this node. */
+  maxConnections: number | undefined = undefined;
+  /** Tables that compete for the thread share it in proportion to their weights. */
+  weight: number = DEFAULT_WEIGHT;
   /** See TableReach. */
   isTogether = false;
   /** The spec says `leaders: Together`. The slots may still be moving. */
   wantsTogether = false;
-  /** So many followers must have a write before it is answered. */
+  /** The number of followers that must have a write before it is answered. */
   minInSync = 0;
   /** Its replicas elect their leaders, and replies wait for the commit. */
   isConsistent = false;
@@ -68,7 +73,7 @@ export class TableView {
     this.ranges = ranges;
   }
 
-  /** Whether no password is wanted. */
+  /** Whether the table has no password. */
   get isOpen(): boolean {
     return this.passwordHashes.length === 0;
   }
@@ -92,7 +97,7 @@ export class Tables {
   /** What a connection sees before any topology is known, or where there is no table `default`. */
   readonly #none = Object.assign(new TableView(NO_TABLE, DEFAULT_TABLE, hashLayout(1)), { exists: false });
   #adminHashes: readonly string[] = [];
-  /** Tables that want a password. */
+  /** The number of tables that have a password. */
   #lockedCount = 0;
 
   /** Whether an administrator's password is set. */
@@ -118,6 +123,8 @@ export class Tables {
       view.isRedis74 = table.redisVersion === "7.4";
       view.users = table.users ?? NO_USERS;
       view.quota = table.quota;
+      view.maxConnections = table.quota?.maxConnections;
+      view.weight = weightOf(table.priority);
       view.isRestoring = table.isRestoring === true;
       view.wantsTogether = table.leaders === "Together";
       view.isTogether = isTogether(topology, table.id);
@@ -181,7 +188,7 @@ export class Tables {
     return this.#byName.get(DEFAULT_TABLE) ?? this.#none;
   }
 
-  /** Whom AUTH with this name is for. */
+  /** The table that AUTH with this name logs in to. */
   findUser(name: string): TableId | "admin" | "unknown" {
     return name === ADMIN_USER ? "admin" : ((this.#byName.get(name) ?? this.findLogin(name)?.table)?.id ?? "unknown");
   }

@@ -9,6 +9,7 @@ import type { ClusterId, NodeId, ReplicaId, TableId } from "./ids.ts";
 import type { LeaseRules } from "./lease-rules.ts";
 import { REDIS_SLOT_COUNT } from "./slot.ts";
 import { findSplitKeyFault, MAX_SPLIT_KEY_BYTES } from "./tables/split-keys.ts";
+import { TABLE_PRIORITIES } from "./tables/table-priority.ts";
 import { EVICTION_POLICIES, type TableQuota } from "./tables/table-quota.ts";
 import {
   MAX_RULES_LENGTH,
@@ -108,7 +109,9 @@ export const tableQuotaSchema = z.object({
   maxBytes: z.int().min(1).optional(),
   maxOpsPerSecond: z.int().min(1).optional(),
   evictionPolicy: z.enum(EVICTION_POLICIES).optional(),
+  maxConnections: z.int().min(1).optional(),
 }) satisfies z.ZodType<TableQuota>;
+export const storedPrioritySchema = z.enum(TABLE_PRIORITIES).exclude(["Normal"]);
 export const nodeStateSchema = z.enum(["active", "draining", "retired"]);
 /** A cluster has at most 256 nodes; retired ones that still hold a lost replica come on top. */
 export const MAX_NODES = 1024;

@@ -33,6 +33,7 @@ import {
   startIdSchema,
   tableIdSchema,
   tableNameSchema,
+  storedPrioritySchema,
   tableQuotaSchema,
   urlSchema,
   userNameSchema,
@@ -309,7 +310,10 @@ export const tableSpecSchema = z.object({
   redisVersion: z.literal("7.4").optional(),
   /** The declared users. Those of ACL SETUSER stay when this changes. */
   users: specUsersSchema.optional(),
+  /** Its `maxConnections` needs feature level 4. */
   quota: tableQuotaSchema.optional(),
+  /** Absent: Normal. It needs feature level 4. */
+  priority: storedPrioritySchema.optional(),
   /** Every replica keeps an ordered index of its keys. Always set with `splitKeys`. Both need feature level 3. */
   orderedKeys: z.literal(true).optional(),
   /** Present exactly in a table with `distribution: Range`. They never change. */

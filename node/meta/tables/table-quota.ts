@@ -1,7 +1,9 @@
-/** The limits of a table, which hold for the whole cluster. Pure. */
+/** The limits of a table. Size and commands are limited for the whole cluster, and connections at each node. Pure. */
 
 /** The feature level that brought quotas and eviction. */
 export const QUOTA_LEVEL = 3;
+/** The feature level that brought `maxConnections`. */
+export const CONNECTION_LIMIT_LEVEL = 4;
 
 /** Redis's names for `maxmemory-policy`. */
 export const EVICTION_POLICIES = [
@@ -24,4 +26,11 @@ export interface TableQuota {
   readonly maxOpsPerSecond?: number | undefined;
   /** What happens at `maxBytes`. Absent: noeviction. */
   readonly evictionPolicy?: EvictionPolicy | undefined;
+  /** Client connections at each node. Absent: no limit of its own. */
+  readonly maxConnections?: number | undefined;
+}
+
+/** Whether the nodes must count the table's size or commands. A limit on connections alone costs its commands nothing. */
+export function isMetered(quota: TableQuota | undefined): boolean {
+  return quota?.maxBytes !== undefined || quota?.maxOpsPerSecond !== undefined;
 }

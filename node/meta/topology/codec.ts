@@ -33,6 +33,7 @@ import {
   replicaCountSchema,
   tableIdSchema,
   tableNameSchema,
+  storedPrioritySchema,
   tableQuotaSchema,
   tableUsersSchema,
   urlSchema,
@@ -73,6 +74,7 @@ export const tableFieldsSchema = z.object({
   redisVersion: z.literal("7.4").optional(),
   users: tableUsersSchema.optional(),
   quota: tableQuotaSchema.optional(),
+  priority: storedPrioritySchema.optional(),
   orderedKeys: z.literal(true).optional(),
   firstKeys: firstKeysSchema.optional(),
 });

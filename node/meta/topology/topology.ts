@@ -5,6 +5,7 @@
 
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../ids.ts";
 import type { LeaseRules } from "../lease-rules.ts";
+import type { StoredPriority } from "../tables/table-priority.ts";
 import type { TableQuota } from "../tables/table-quota.ts";
 import type { TableUser } from "../tables/table-users.ts";
 import type { Gaps } from "./gaps.ts";
@@ -58,6 +59,8 @@ export interface TopologyTable {
   /** In the order of their names. Absent: none. */
   readonly users?: readonly TableUser[] | undefined;
   readonly quota?: TableQuota | undefined;
+  /** Absent: Normal. */
+  readonly priority?: StoredPriority | undefined;
   /** Every replica keeps an ordered index of its keys, or is building one. Always set with `firstKeys`. */
   readonly orderedKeys?: true | undefined;
   /**

@@ -6,6 +6,7 @@
 import { z } from "zod";
 import { splitKeysSchema, userNameSchema } from "../../../node/meta/schemas.ts";
 import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../../../node/meta/tables/split-keys.ts";
+import { TABLE_PRIORITIES } from "../../../node/meta/tables/table-priority.ts";
 import { EVICTION_POLICIES } from "../../../node/meta/tables/table-quota.ts";
 import { MAX_RULES_LENGTH } from "../../../node/meta/tables/table-users.ts";
 import { restoreSpec } from "./backup.ts";
@@ -93,6 +94,13 @@ const quota = z
       .optional()
       .describe(
         "Which keys are deleted at maxBytes, as Redis's maxmemory-policy. Defaults to noeviction, which refuses writes with OOM instead.",
+      ),
+    maxConnections: z
+      .int()
+      .min(1)
+      .optional()
+      .describe(
+        "Maximum number of the table's client connections at each node. Further ones are refused. Needs feature level 4.",
       ),
   })
   .refine(({ maxBytes, evictionPolicy = "noeviction" }) => evictionPolicy === "noeviction" || maxBytes !== undefined, {
@@ -197,6 +205,12 @@ export const tableSpec = z
         "The Redis version that the table reports, and whose reply formats it uses. Defaults to 7.0. 7.4 needs feature level 3.",
       ),
     quota: quota.optional(),
+    priority: z
+      .enum(TABLE_PRIORITIES)
+      .optional()
+      .describe(
+        "Weight of the table when tables compete for a node's thread: 1 for Low, 4 for Normal and 16 for High. It can be changed. Defaults to Normal. Low and High need feature level 4.",
+      ),
     leaders: z
       .enum(["Spread", "Together"])
       .optional()

@@ -6,10 +6,9 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../../node/base/errors.ts";
-import { dropAbsent } from "../../../node/base/plain-data.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
-import { type FieldLevel, readLevelRefusal } from "../../manager/core/field-levels.ts";
+import { type FieldLevel, readLevelRefusal, withStoredField } from "../../manager/core/field-levels.ts";
 
 export interface DeferredField extends FieldLevel {
   /** Absent for a field of the cluster. */
@@ -40,7 +39,7 @@ export async function putOrDefer<Spec extends object>(
       if (later === undefined) throw error;
       if (!refused.some(({ field }) => field === later.field)) refused.push(later);
       if (stored === undefined) return finish("notCreated");
-      const reduced = dropAbsent({ ...spec, [later.field]: stored[later.field as keyof Spec] }) as Spec;
+      const reduced = withStoredField(spec, stored, later.field);
       if (isDeepStrictEqual(reduced, spec)) return finish("unchanged");
       spec = reduced;
     }

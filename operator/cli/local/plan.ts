@@ -8,7 +8,6 @@
 
 import type { OptionTable } from "../../../node/base/options.ts";
 import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
-import { USERS_LEVEL } from "../../../node/meta/tables/table-users.ts";
 import type { ClientRouting } from "../../../node/meta/topology/topology.ts";
 import { failoverOf, minInSyncOf } from "../../api/v1alpha1/cluster/failover.ts";
 import { findHeldBelow, heldLevelOf } from "../../api/v1alpha1/cluster/held-level.ts";
@@ -27,6 +26,7 @@ import {
   planBackup,
   planRestore,
 } from "../backup/backup-plan.ts";
+import { listUnstorableFields } from "../../manager/core/field-levels.ts";
 import { formatCount } from "../output.ts";
 import { type ClientCertificateFiles, planClientCertificates } from "./client-certificates.ts";
 import { DEFAULT_HOST } from "./host.ts";
@@ -329,13 +329,12 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
 
 /** These fields would wait for ever. */
 function refuseHeld(located: Located<PikaTable>, cluster: PikaCluster, { features }: LocalFeatures): ManifestProblem[] {
-  const held = findHeldBelow(USERS_LEVEL, cluster.spec.featureLevel);
-  if (held === undefined) return [];
-  const { clientRouting, distribution, orderedKeys } = located.object.spec;
-  const routing = clientRouting === "Standalone" ? ["clientRouting"] : [];
-  const order = distribution === "Range" ? ["distribution"] : orderedKeys ? ["orderedKeys"] : [];
-  const fields = [...Object.keys(features ?? {}), ...routing, ...order];
-  return fields.map((field) => located.problem(["spec", field], `not supported: ${held}`));
+  const { clientRouting, splitKeys, orderedKeys } = located.object.spec;
+  const order = splitKeys ? { splitKeys } : { orderedKeys };
+  return listUnstorableFields({ ...features, clientRouting, ...order }).flatMap(({ field, level }) => {
+    const held = findHeldBelow(level, cluster.spec.featureLevel);
+    return held === undefined ? [] : [located.problem(["spec", ...field.split(".")], `not supported: ${held}`)];
+  });
 }
 
 function countAllowed(cluster: PikaCluster, { zones, nodes }: NonNullable<LocalTable["placement"]>): number {

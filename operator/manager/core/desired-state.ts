@@ -206,6 +206,7 @@ function fieldsForNodes(state: ClusterState, spec: TableSpec, before?: TopologyT
     redisVersion: spec.redisVersion,
     users: declareUsers(state, before?.users, spec.users),
     quota: spec.quota,
+    priority: spec.priority,
     orderedKeys: spec.orderedKeys,
   } satisfies Partial<TopologyTable>;
 }

@@ -4,30 +4,41 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
+import { dropAbsent } from "../../../node/base/plain-data.ts";
 import { BACKUP_LEVEL } from "../../../node/meta/api/backup-api.ts";
 import type { RequestedSpec } from "../../../node/meta/api/manager-api.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { ORDERED_KEYS_LEVEL } from "../../../node/meta/tables/split-keys.ts";
-import { QUOTA_LEVEL } from "../../../node/meta/tables/table-quota.ts";
+import { PRIORITY_LEVEL } from "../../../node/meta/tables/table-priority.ts";
+import { CONNECTION_LIMIT_LEVEL, QUOTA_LEVEL } from "../../../node/meta/tables/table-quota.ts";
 import { USERS_LEVEL } from "../../../node/meta/tables/table-users.ts";
 import { CONSISTENT_LEVEL } from "../../api/v1alpha1/table/consistency.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
 export interface FieldLevel {
-  /** The name of a top-level field of the spec. */
+  /** The path of a field below `spec`, such as `users` or `quota.maxConnections`. */
   readonly field: string;
   readonly level: number;
 }
 
-type FieldRow = FieldLevel & { readonly isUsed: (spec: RequestedSpec) => boolean };
+type FieldRow = FieldLevel & { readonly isUsed: (spec: Partial<RequestedSpec>) => boolean };
 
 const SPEC_PATH = "spec.";
 
 /** The feature level that brought `redisVersion` and the routing Standalone. */
 const IDENTITY_LEVEL = 3;
 
-/** Older processes would erase these, or refuse the whole record and topology. Not even an unplaced table has them too early. */
+/**
+ * Older processes would erase these, or refuse the whole record and topology. Not even an unplaced table has them too early.
+ * The highest level comes first.
+ */
 const UNSTORABLE_FIELDS: readonly FieldRow[] = [
+  { field: "priority", level: PRIORITY_LEVEL, isUsed: (spec) => spec.priority !== undefined },
+  {
+    field: "quota.maxConnections",
+    level: CONNECTION_LIMIT_LEVEL,
+    isUsed: (spec) => spec.quota?.maxConnections !== undefined,
+  },
   { field: "distribution", level: ORDERED_KEYS_LEVEL, isUsed: (spec) => spec.splitKeys !== undefined },
   { field: "orderedKeys", level: ORDERED_KEYS_LEVEL, isUsed: (spec) => spec.orderedKeys === true },
   { field: "users", level: USERS_LEVEL, isUsed: (spec) => spec.users !== undefined },
@@ -36,7 +47,6 @@ const UNSTORABLE_FIELDS: readonly FieldRow[] = [
   { field: "clientRouting", level: IDENTITY_LEVEL, isUsed: (spec) => spec.clientRouting === "Standalone" },
 ];
 
-/** The highest level first. */
 const TABLE_FIELDS: readonly FieldRow[] = [
   { field: "restore", level: BACKUP_LEVEL, isUsed: (spec) => spec.restore === true },
   { field: "consistency", level: CONSISTENT_LEVEL, isUsed: (spec) => spec.consistency === "Consistent" },
@@ -45,6 +55,7 @@ const TABLE_FIELDS: readonly FieldRow[] = [
   { field: "leaders", level: FAILOVER_LEVEL, isUsed: (spec) => spec.leaders === "Together" },
   { field: "placement", level: FAILOVER_LEVEL, isUsed: (spec) => spec.placement !== undefined },
 ];
+const TABLE_FIELDS_BY_LEVEL = TABLE_FIELDS.toSorted((a, b) => b.level - a.level);
 
 /** The first field of the spec that needs a higher feature level than the cluster has. */
 export function findLaterField({ settings }: ClusterState, spec: RequestedSpec): FieldLevel | undefined {
@@ -53,12 +64,25 @@ export function findLaterField({ settings }: ClusterState, spec: RequestedSpec):
 
 /** The field of the spec that needs the highest level, if that is above `featureLevel`. */
 export function findFieldAbove(featureLevel: number, spec: RequestedSpec): FieldLevel | undefined {
-  return TABLE_FIELDS.find(({ level, isUsed }) => featureLevel < level && isUsed(spec));
+  return TABLE_FIELDS_BY_LEVEL.find(({ level, isUsed }) => featureLevel < level && isUsed(spec));
 }
 
 /** The first field of the spec that cannot even be stored at the cluster's level. */
 export function findUnstorableField({ settings }: ClusterState, spec: RequestedSpec): FieldLevel | undefined {
   return UNSTORABLE_FIELDS.find(({ level, isUsed }) => settings.featureLevel < level && isUsed(spec));
+}
+
+/** All fields of the spec that cannot be stored at some feature level. */
+export function listUnstorableFields(spec: Partial<RequestedSpec>): FieldLevel[] {
+  return UNSTORABLE_FIELDS.filter(({ isUsed }) => isUsed(spec));
+}
+
+/** A copy of `spec` in which `field` has its stored value, or is absent if it has none. An object that this empties is removed. */
+export function withStoredField<Spec extends object>(spec: Spec, stored: Spec | undefined, field: string): Spec {
+  const [name, ...rest] = field.split(".") as [keyof Spec & string, ...string[]];
+  if (rest.length === 0) return dropAbsent({ ...spec, [name]: stored?.[name] }) as Spec;
+  const inner = withStoredField((spec[name] ?? {}) as object, stored?.[name] as object | undefined, rest.join("."));
+  return dropAbsent({ ...spec, [name]: Object.keys(inner).length > 0 ? inner : undefined }) as Spec;
 }
 
 /** The fields of a `NotSupported` refusal. */

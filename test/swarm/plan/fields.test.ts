@@ -10,7 +10,7 @@ import { schemaLines } from "../../support/reference/surface-schemas.ts";
 import { s3Secret } from "../cluster/s3-stand-in.ts";
 import { forVersion, TABLE_FIELDS } from "./fields.ts";
 import { drawPlan, type Plan, RESTORED_TABLE, setupsOf } from "./plan.ts";
-import { renderManifests, type Setup, valueAt, withSpec } from "./setup.ts";
+import { renderManifests, type Setup, type Spec, valueAt, withField, withSpec } from "./setup.ts";
 
 const PLANS = Array.from({ length: 500 }, (_, seed) => drawPlan(seed));
 
@@ -100,8 +100,10 @@ test("pika up accepts the manifests of every stage of a plan", async () => {
 });
 
 test("a program gets only the fields of its version", () => {
-  const setup = { cluster: {}, tables: { one: Object.fromEntries(TABLE_FIELDS.map(({ path }) => [path, 1])) } };
+  const paths = TABLE_FIELDS.map(({ path }) => path);
+  const setup = { cluster: {}, tables: { one: paths.reduce<Spec>((spec, path) => withField(spec, path, {}), {}) } };
   const older = TABLE_FIELDS.filter(({ since }) => since === undefined).map(({ path }) => path);
-  expect(Object.keys(forVersion(setup, "0.3.0").tables.one ?? {})).toEqual(older);
+  const kept = forVersion(setup, "0.3.0").tables.one ?? {};
+  expect(paths.filter((path) => valueAt(kept, path) !== undefined)).toEqual(older);
   expect(forVersion(setup, "0.10.0")).toEqual(setup);
 });

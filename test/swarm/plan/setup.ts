@@ -141,7 +141,10 @@ function isValidTable(setup: Setup, table: string): boolean {
   if (!parsed.success) return false;
   const { zones, nodes } = parsed.data.spec.placement ?? {};
   const { replicas, minInSyncReplicas } = tableSettings(setup, table);
-  const { nodeCount, hasZones } = clusterSettings(setup);
+  const { nodeCount, hasZones, isLevelHeld } = clusterSettings(setup);
+  const { priority = "Normal", quota } = parsed.data.spec;
+  // A held cluster stays at level 3.
+  if (isLevelHeld && (priority !== "Normal" || quota?.maxConnections !== undefined)) return false;
   const isAllowed = (index: number) =>
     (zones?.includes(hasZones ? (ZONES[index % ZONES.length] ?? "") : "") ?? true) &&
     (nodes?.includes(nodeName(index)) ?? true);

@@ -1,6 +1,6 @@
 /**
- * Turns `users`, `quota` and `redisVersion` of a PikaTable into the fields of the managers' TableSpec, for the operator and for
- * `pika up`. Unused fields are left out, since earlier managers drop them. Pure.
+ * Turns `users`, `quota`, `priority` and `redisVersion` of a PikaTable into the fields of the managers' TableSpec, for the operator
+ * and for `pika up`. Unused fields are left out, since earlier managers drop them. Pure.
  *
  * A field with a fault keeps its stored value, and every other field is converted. So one user's missing Secret never delays
  * the removal of another user. A new user with a fault is left out.
@@ -14,10 +14,10 @@ import { bytesOfQuantity } from "../fields.ts";
 import { type Passwords, readPasswords, type SecretFault, type SecretLookup } from "../passwords.ts";
 import type { PikaTable } from "../pika-table.ts";
 
-type Spec = Pick<PikaTable["spec"], "users" | "quota" | "redisVersion">;
+type Spec = Pick<PikaTable["spec"], "users" | "quota" | "priority" | "redisVersion">;
 type UserSpec = NonNullable<Spec["users"]>[number];
 
-export type TableFeatures = Pick<TableSpec, "users" | "quota" | "redisVersion">;
+export type TableFeatures = Pick<TableSpec, "users" | "quota" | "priority" | "redisVersion">;
 
 export interface FieldFault {
   /** The path of the field, below `spec`. */
@@ -49,6 +49,7 @@ export function convertFeatures(spec: Spec, sources: FeatureSources): ConvertedF
     features: {
       ...(users.length > 0 && { users }),
       ...dropAbsent({ quota: fault ? sources.stored?.quota : quota }),
+      ...(spec.priority && spec.priority !== "Normal" && { priority: spec.priority }),
       ...(spec.redisVersion === "7.4" && { redisVersion: spec.redisVersion }),
     },
     faults: [...converted.flatMap(({ faults }) => faults), ...(fault ? [fault] : [])],
@@ -90,12 +91,13 @@ function findLengthFault({ length }: string): string | undefined {
 }
 
 function convertQuota(spec: Spec["quota"]): { readonly quota?: TableSpec["quota"]; readonly fault?: FieldFault } {
-  const { maxOpsPerSecond, evictionPolicy: policy } = spec ?? {};
+  const { maxOpsPerSecond, maxConnections, evictionPolicy: policy } = spec ?? {};
   const maxBytes = spec?.maxBytes === undefined ? undefined : bytesOfQuantity(spec.maxBytes);
   if (maxBytes !== undefined && (maxBytes < 1 || !Number.isSafeInteger(maxBytes))) {
     const message = `is ${spec?.maxBytes}, and must be above 0 and below 8Pi; for no limit, leave it out`;
     return { fault: { path: ["quota", "maxBytes"], reason: "InvalidSpec", message } };
   }
-  const quota = dropAbsent({ maxBytes, maxOpsPerSecond, evictionPolicy: policy === "noeviction" ? undefined : policy });
+  const evictionPolicy = policy === "noeviction" ? undefined : policy;
+  const quota = dropAbsent({ maxBytes, maxOpsPerSecond, evictionPolicy, maxConnections });
   return Object.keys(quota).length === 0 ? {} : { quota };
 }

@@ -15,6 +15,7 @@ export const EVENT_REASONS = {
   MovesStarted: "Replicas started to move.",
   NodeBack: "A node returned. The message says how long the slots that it led were paused.",
   OptionsApplied: "All nodes use the current live options.",
+  PriorityChanged: "The managers accepted a new priority for a table. The message has the old and the new one.",
   QuotaChanged: "The managers accepted a new quota for a table. The message has the old and the new limits.",
   Renewing: "The operator is restarting a pod for a rolling update.",
   Restored: "The restore of a PikaTable has completed.",

@@ -6,6 +6,7 @@ import type { Condition } from "../../../kube/core/status-change.ts";
 import {
   describeLoginChange,
   describeMembership,
+  describePriorityChange,
   describeQuotaChange,
 } from "../../../manager/insight/core/table-changes.ts";
 import { BACKUP_HEALTHY, NAMED_BACKUPS_DISABLED } from "../../backup/core/backup-status.ts";
@@ -86,9 +87,11 @@ function newsOfNotices(before: Told | undefined, after: Told, notices: readonly 
 /** The events for a spec that the managers have just accepted in place of `before`. */
 export function newsOfSpec(before: RequestedSpec, after: RequestedSpec): News[] {
   const [quota, users] = [describeQuotaChange(before.quota, after.quota), describeLoginChange(before, after)];
+  const priority = describePriorityChange(before.priority, after.priority);
   const news = { type: "Normal", action: "Update" } as const;
   return [
     ...(quota === undefined ? [] : [{ ...news, reason: "QuotaChanged" as const, message: quota }]),
+    ...(priority === undefined ? [] : [{ ...news, reason: "PriorityChanged" as const, message: priority }]),
     ...(users === undefined ? [] : [{ ...news, reason: "UsersChanged" as const, message: users }]),
   ];
 }

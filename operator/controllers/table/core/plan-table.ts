@@ -3,13 +3,13 @@
 import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { minInSyncOf } from "../../../api/v1alpha1/cluster/failover.ts";
 import { findHeldBelow } from "../../../api/v1alpha1/cluster/held-level.ts";
-import { specInForce, valueAt, withValueAt } from "../../../api/v1alpha1/cluster/stored-spec.ts";
+import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { DEFAULT_CONSISTENT_REPLICAS } from "../../../api/v1alpha1/table/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
 import { tablePlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { canonicalJson } from "../../../kube/core/intent.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
-import { findFieldAbove } from "../../../manager/core/field-levels.ts";
+import { findFieldAbove, withStoredField } from "../../../manager/core/field-levels.ts";
 import { findRestoreFault, restoreMarkOf } from "../../backup/core/plan-restore.ts";
 import type { LeadingManager } from "../../core/cluster-observation.ts";
 import { isServing, SUSPENDED } from "../../core/conditions.ts";
@@ -100,7 +100,7 @@ function holdBack(
     if (!unfinished) return;
     fault ??= unfinished;
     for (const each of REPLICATION_FIELDS.includes(field) ? REPLICATION_FIELDS : [field])
-      spec = withValueAt(spec, [each], valueAt(stored, [each])) as DeclaredSpec;
+      spec = withStoredField(spec, stored, each);
   };
   hold(readTablePasswords(observation).fault, "passwordHashes");
   hold(findCapacityFault(observation), "replicas");

@@ -8,7 +8,7 @@ import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { nodeOf } from "../../core/together.ts";
 import { holdingsOf } from "../../moves/core/holdings.ts";
 import { countOf, type EventStep, type Tally } from "./event-log.ts";
-import { describeLoginChange, describeQuotaChange } from "./table-changes.ts";
+import { describeLoginChange, describePriorityChange, describeQuotaChange } from "./table-changes.ts";
 
 const BURST_MS = 10_000;
 /** A slot's copy may take minutes. */
@@ -78,6 +78,7 @@ function* accessSteps(before: TopologyTable, after: TopologyTable): Iterable<Eve
   });
   const changes = [
     ["Quota", "quota", describeQuotaChange(before.quota, after.quota)],
+    ["Quota", "thread share", describePriorityChange(before.priority, after.priority)],
     ["Users", "users", describeLoginChange(declaredOf(before), declaredOf(after))],
     ["Users", "ACL SETUSER users", describeLoginChange(dynamicOf(before), dynamicOf(after))],
   ] as const;

@@ -1,10 +1,11 @@
 /**
- * Describes changes of a table's quota, passwords and users, for the time line and for Kubernetes events. Pure.
+ * Describes changes of a table's quota, priority, passwords and users, for the time line and for Kubernetes events. Pure.
  * A description never contains a password, a hash or a user's rules.
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
+import type { TablePriority } from "../../../../node/meta/tables/table-priority.ts";
 import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";
 import type { TableUser } from "../../../../node/meta/tables/table-users.ts";
 
@@ -25,7 +26,16 @@ export function describeQuotaChange(before: TableQuota = {}, after: TableQuota =
     describeLimit("maxBytes", [before.maxBytes, after.maxBytes], formatSize),
     describeLimit("maxOpsPerSecond", [before.maxOpsPerSecond, after.maxOpsPerSecond], String),
     describeLimit("evictionPolicy", [policyOf(before), policyOf(after)], String),
+    describeLimit("maxConnections", [before.maxConnections, after.maxConnections], String),
   ]);
+}
+
+/** For example `priority changed from Normal to High`. Undefined if it is the same. */
+export function describePriorityChange(
+  before: TablePriority = "Normal",
+  after: TablePriority = "Normal",
+): string | undefined {
+  return describeLimit("priority", [before, after], String);
 }
 
 function describeLimit<T>(

@@ -219,7 +219,7 @@ function foundRecord(table: TopologyTable, found: Topology, { nowMs }: AdoptionI
 
 /** The mutable fields of the spec that a topology shows. */
 function specFieldsOf(table: TopologyTable) {
-  const { consistency, clientRouting, minInSyncReplicas, leaders, redisVersion, quota, orderedKeys } = table;
+  const { consistency, clientRouting, minInSyncReplicas, leaders, redisVersion, quota, priority, orderedKeys } = table;
   const declared = listDeclared(table.users).map(({ id: _id, ...user }) => user);
   const users = declared.length > 0 ? declared : undefined;
   const passwordHashes = [...table.passwordHashes];
@@ -230,6 +230,7 @@ function specFieldsOf(table: TopologyTable) {
     leaders,
     redisVersion,
     quota,
+    priority,
     orderedKeys,
     users,
     passwordHashes,

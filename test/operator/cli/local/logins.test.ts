@@ -36,6 +36,11 @@ test.each([
   ["app-reader-connection", "app-connection", /spec\.users\.0\.connectionSecret: is already used by a table/],
   ["cache-connection", "app-reader-connection", /spec\.connectionSecret: is already used by a user/],
   ["  nodes:", "  featureLevel: '2'\n  nodes:", /users: not supported.*quota.*redisVersion.*clientRouting.*level 3/s],
+  [
+    "  nodes:",
+    "  featureLevel: '3'\n  nodes:",
+    /^\S+ spec\.priority: not supported: .*level 4.*\n\S+ spec\.quota\.maxConnections: not supported: .*level 4.*$/,
+  ],
 ])("%s as %j is refused with its field", (right, wrong, message) => {
   expect(() => plan(EXAMPLE.replace(right, wrong))).toThrow(message);
 });

@@ -15,7 +15,7 @@ function convert(spec: object, values: Record<string, string> = {}) {
   });
 }
 
-test.each([{}, { users: [], quota: {}, redisVersion: "7.0" }, { quota: { evictionPolicy: "noeviction" } }])(
+test.each([{}, { users: [], quota: {}, redisVersion: "7.0", priority: "Normal" }, { quota: { evictionPolicy: "noeviction" } }])(
   "%j says nothing to the managers, so it needs no feature level",
   (spec) => expect(convert(spec)).toStrictEqual({ features: {}, faults: [], passwords: new Map() }),
 );
@@ -62,6 +62,8 @@ test.each([
   [{ quota: { maxBytes: "1Gi", evictionPolicy: "lru" } }, "quota.evictionPolicy"],
   [{ quota: { evictionPolicy: "allkeys-lru" } }, "quota.evictionPolicy"],
   [{ redisVersion: 7.4 }, "redisVersion"],
+  [{ quota: { maxConnections: 0 } }, "quota.maxConnections"],
+  [{ priority: "high" }, "priority"],
 ])("the schema refuses %j at %s", (spec, field) => {
   expect(parse(spec).error?.issues.map(({ path }) => path.join("."))).toEqual([field]);
 });

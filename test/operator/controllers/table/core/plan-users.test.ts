@@ -5,7 +5,7 @@ import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { decodeValues } from "../../../../../operator/api/v1alpha1/passwords.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { retry } from "../../../../../operator/controllers/core/task.ts";
-import { newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
+import { newsOfSpec, newsOfTable } from "../../../../../operator/controllers/status/core/news.ts";
 import { listBindings, planBinding } from "../../../../../operator/controllers/table/core/plan-binding.ts";
 import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
 import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
@@ -113,6 +113,29 @@ test.each([
     "NotSupported",
   );
   expect(plan(see(spec, { featureLevel: "1", acceptedLevel: 3 })).desired?.spec).toHaveProperty(field);
+});
+
+test.each<[string, object, object]>([
+  ["priority", { priority: "High" }, {}],
+  ["quota.maxConnections", { quota: { maxConnections: 5 } }, {}],
+  ["quota.maxConnections", { quota: { maxConnections: 5, maxOpsPerSecond: 9 } }, { quota: { maxOpsPerSecond: 9 } }],
+])("%s of %j waits for feature level 4, and the other fields do not", (field, spec, applied) => {
+  const known = store(see({}));
+  const waiting = plan(see(spec, { known }));
+  expect(waiting.unfinished).toMatchObject({
+    reason: "WaitingForFeatureLevel",
+    message: expect.stringContaining(`spec.${field} needs feature level 4`),
+  });
+  expect((waiting.desired ?? known).spec).toEqual({ ...known.spec, ...applied });
+  expect(plan(see(spec, { known, cluster: { featureLevel: "3" } })).unfinished?.reason).toBe("NotSupported");
+  expect(plan(see(spec, { known, featureLevel: "4" })).desired?.spec).toEqual({ ...known.spec, ...spec });
+});
+
+test("a change of the priority is an event", () => {
+  const { spec } = store(see({}));
+  expect(newsOfSpec({ ...spec, priority: "Low" }, spec)).toMatchObject([
+    { reason: "PriorityChanged", message: "priority changed from Low to Normal" },
+  ]);
 });
 
 test.each<[string, object, Secrets]>([

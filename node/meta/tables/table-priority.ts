@@ -1,0 +1,19 @@
+/** A table's priority, and the weight that it gives the table when tables compete for a node's thread. Pure. */
+
+/** The feature level that brought priorities. */
+export const PRIORITY_LEVEL = 4;
+
+export const TABLE_PRIORITIES = ["Low", "Normal", "High"] as const;
+export type TablePriority = (typeof TABLE_PRIORITIES)[number];
+
+/** Specs and topologies leave Normal out, so a table that names it needs no feature level. */
+export type StoredPriority = Exclude<TablePriority, "Normal">;
+
+export const DEFAULT_WEIGHT = 4;
+export const MAX_WEIGHT = 16;
+
+const WEIGHTS: Readonly<Record<TablePriority, number>> = { Low: 1, Normal: DEFAULT_WEIGHT, High: MAX_WEIGHT };
+
+export function weightOf(priority: TablePriority = "Normal"): number {
+  return WEIGHTS[priority];
+}

@@ -1,0 +1,91 @@
+/** `priority` and `quota.maxConnections`, from a request to the managers to a node's view of the table. */
+
+import { expect, test } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
+import { OperatingError } from "../../../../node/base/errors.ts";
+import { Tables } from "../../../../node/calls/tables.ts";
+import { type TableSpec, tableSpecSchema } from "../../../../node/meta/api/manager-api.ts";
+import { decodeTopology, encodeTopology } from "../../../../node/meta/topology/codec.ts";
+import { putOrDefer } from "../../../../operator/cli/local/deferred-fields.ts";
+import { type ClusterState, emptyState, findTable, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
+import { putTable } from "../../../../operator/manager/core/desired-state.ts";
+import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
+import { planState } from "../../../../operator/manager/core/plan.ts";
+import { rebuildFrom } from "../../../../operator/manager/recovery/core/rebuild.ts";
+import { clusterWith, planContext, tableSpec, withTable } from "../../../support/managers/cluster-states.ts";
+import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
+
+const clusterAt = (level: number) => withTable(withLevel(clusterWith([""]), level), "t");
+const specOf = (state: ClusterState) => present(findTable(state, "t"), "the table").spec;
+
+function put(state: ClusterState, spec: TableSpec) {
+  const request = { owner: "o", generation: 1, spec: tableSpecSchema.parse(spec) };
+  return putTable(state, { name: "t", request, nowMs: 0, hashSeed: "0".repeat(16) });
+}
+
+test("a node's view of a table follows each change of its priority and connection limit", () => {
+  const tables = new Tables();
+  let state = clusterAt(4);
+  const changes: Partial<TableSpec>[] = [{}, { priority: "High", quota: { maxConnections: 7 } }, { priority: "Low" }, {}];
+  const seen = changes.map((change) => {
+    const result = put(state, tableSpec(change));
+    state = result.ok ? result.state : expect.unreachable(result.fault.message);
+    const received = decodeTopology(encodeTopology(toTopology(state)));
+    tables.update(received.ok ? received.value : expect.unreachable(received.message));
+    return [tables.named("t")?.weight, tables.named("t")?.maxConnections];
+  });
+  expect(seen).toEqual([
+    [4, undefined],
+    [16, 7],
+    [1, undefined],
+    [4, undefined],
+  ]);
+});
+
+test.each<[string, Partial<TableSpec>]>([
+  ["priority", { priority: "Low", consistency: "Consistent" }],
+  ["quota.maxConnections", { quota: { maxBytes: 9, maxConnections: 1 } }],
+])("%s is not stored below level 4, whether or not a table is placed", (field, fields) => {
+  for (const state of [clusterAt(3), clusterAt(2), planState(clusterAt(2), planContext())]) {
+    const fault = { code: "NotSupported", path: `spec.${field}`, neededLevel: 4 };
+    expect(put(state, tableSpec(fields))).toMatchObject({ fault });
+  }
+});
+
+test.each([
+  [{ maxBytes: 9, maxConnections: 5 }, { quota: { maxBytes: 9 } }],
+  [{ maxConnections: 5 }, {}],
+])("at level 3, `pika up` applies the rest of a spec with the quota %j", async (quota, applied) => {
+  let state = clusterAt(3);
+  const wanted = tableSpec({ clientRouting: "Redirect", priority: "High", quota });
+  const deferred = await putOrDefer(wanted, specOf(state), async (spec) => {
+    const result = put(state, spec);
+    if (!result.ok) {
+      const { code, message, path = null, neededLevel = null } = result.fault;
+      throw new OperatingError(code, message, { data: { path, neededLevel } });
+    }
+    state = result.state;
+  });
+  expect(deferred).toEqual(["priority", "quota.maxConnections"].map((field) => ({ field, level: 4, rest: "applied" })));
+  expect(specOf(state)).toEqual(tableSpec({ clientRouting: "Redirect", ...applied }));
+});
+
+const FIELDS = { priority: "High", quota: { maxConnections: 7 } } as const;
+
+test("metadata that are rebuilt from the nodes have both fields", () => {
+  const topology = toTopology(withTable(clusterAt(4), "t", FIELDS));
+  const input = { nowMs: 0, isHeard: () => true, wasWished: () => false, positionOf: () => undefined };
+  expect(specOf(rebuildFrom(emptyState(topology.clusterId), topology, input))).toMatchObject(FIELDS);
+});
+
+test("both fields are events, and the next manager reads them from the store", async () => {
+  const cluster = await ScriptedBackup.start();
+  await cluster.play.session.change((state) => withLevel(state, 4));
+  await cluster.putTable("t", FIELDS);
+  await cluster.play.pass(1000);
+  const events = JSON.stringify(await cluster.play.get("/v1/events"));
+  expect(events).toContain("priority changed from Normal to High");
+  expect(events).toContain("maxConnections changed from unlimited to 7");
+  await cluster.play.elect();
+  expect([cluster.table().spec, cluster.sent()]).toMatchObject([FIELDS, FIELDS]);
+});
