@@ -155,6 +155,9 @@ export interface TableRow {
   readonly quotaShare: number | null;
   /** How alarming `quotaShare` is. A cache is meant to stay at its limit. */
   readonly quotaLevel: Severity;
+  /** Its share of the thread on the node where that is highest, from 0 to 1. null: not reported. */
+  readonly threadShare: number | null;
+  readonly priority: "Low" | "Normal" | "High";
   readonly movingSlots: number;
 }
 
@@ -234,9 +237,18 @@ export interface SlotMap {
   readonly lagEntries: readonly number[] | null;
 }
 
+/** A table's share of a node's thread. `name` is the table's or the node's, depending on the list. */
+export interface ThreadShareView {
+  readonly name: string;
+  /** From 0 to 1. null: not reported. */
+  readonly share: number | null;
+}
+
 export interface QuotaView {
   readonly maxBytes: number | null;
   readonly maxOpsPerSecond: number | null;
+  /** At each node. */
+  readonly maxConnections: number | null;
   readonly evictionPolicy: string;
   readonly usedBytes: number;
   readonly opsPerSecond: number | null;
@@ -344,6 +356,8 @@ export interface TableView extends Frame {
   readonly ranges: RangesView;
   readonly moves: MovesView | null;
   readonly quota: QuotaView | null;
+  /** By node, the highest first. */
+  readonly threadShares: readonly ThreadShareView[];
   /** In the order of their logins. */
   readonly users: readonly UserView[];
   /** Keys that reads look up, which tells a table without reads from one whose hit rate is not reported. */
@@ -392,6 +406,8 @@ export interface NodePageView extends Frame {
   readonly problems: readonly Problem[];
   /** The 100 tables of which it has most replicas. null: not reported. */
   readonly holdings: readonly HoldingView[] | null;
+  /** By table, the highest first. null: not reported. */
+  readonly threadShares: readonly ThreadShareView[] | null;
   /** Newest first. null: not reported. */
   readonly events: readonly EventView[] | null;
   /** null for a retired node. */

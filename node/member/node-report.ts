@@ -1,4 +1,4 @@
-/** What a node tells the managers of itself with each registration and heartbeat. */
+/** What a node reports to the managers with each registration and heartbeat. */
 
 import type { Clock } from "../base/clock.ts";
 import { measureAnonymousBytes, measureMemory } from "../base/process/process-memory.ts";
@@ -54,7 +54,7 @@ export interface ReportSources {
   readonly diskBytes: () => number;
   readonly memoryLimitBytes?: number;
   readonly storage?: () => EngineReport;
-  /** For how long the thread has worked since its start; absent where nobody measures that. */
+  /** How long the thread has worked since its start. Absent if that is not measured. */
   readonly busyMs?: () => number;
 }
 
@@ -142,18 +142,16 @@ export class NodeReporter implements NodeReport {
   }
 
   load(): NodeLoad {
-    const { plane, server, busyMs, clock } = this.#sources;
-    const rates = new Map<TableId, number>();
+    const { plane, server, clock } = this.#sources;
     const tables = new Map<TableId, { keys: number; bytes: number }>();
     const data = plane();
     if (data !== undefined) {
-      for (const { table, role, shard, replica } of data.replicas.all()) {
+      for (const { table, role, shard } of data.replicas.all()) {
         if (role !== "leader") continue;
         const known = tables.get(table) ?? { keys: 0, bytes: 0 };
         known.keys += shard.recordCount;
         known.bytes += shard.data.usedBytes ?? Math.max(0, shard.data.sizeBytes);
         tables.set(table, known);
-        rates.set(table, (rates.get(table) ?? 0) + this.#loads.rateOf(replica));
       }
     }
     const quotas = this.#sources.quotas?.()?.tables.map(({ status }) => status) ?? [];
@@ -176,9 +174,18 @@ export class NodeReporter implements NodeReport {
       clock: this.#sources.peering()?.replication.clocks.report,
       storage: this.#sources.storage?.(),
       tables: [...tables].map(([table, { keys, bytes }]) => [table, keys, bytes]),
-      thread: busyMs && this.#thread.report({ nowMs: clock.monotonicMs(), busyMs: busyMs() }, rates),
+      thread: this.#threadReport(),
       lostWrites: this.#lostWrites(data?.lostEntryCount ?? 0),
     };
+  }
+
+  #threadReport(): NodeLoad["thread"] {
+    const { plane, topology, busyMs, clock } = this.#sources;
+    if (busyMs === undefined) return undefined;
+    const account = plane()?.engine.account;
+    const tableMs = new Map<TableId, number>();
+    for (const table of topology?.()?.tables.keys() ?? []) tableMs.set(table, account?.tableMsOf(table) ?? 0);
+    return this.#thread.report({ nowMs: clock.monotonicMs(), busyMs: busyMs(), tableMs });
   }
 
   #slotsAhead(): SlotsAhead {

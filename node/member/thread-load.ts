@@ -1,20 +1,29 @@
-/** How busy the node's one thread is, and with which table: a table whose slots lead together cannot use a second node. */
+/** How busy the node's command thread is, and each table's share of its time. Pure. */
 
-import type { NodeLoad } from "../meta/api/manager-api.ts";
 import type { TableId } from "../meta/ids.ts";
+import type { ThreadReport } from "../meta/reports/thread-report.ts";
 
-/** The load is averaged over about this time, so that a burst is no news. */
+/** The load is averaged over about this time, so that a burst raises no warning. */
 const AVERAGE_MS = 60_000;
+/** The tables' shares are measured over one to two times this span. */
+const SHARE_SPAN_MS = 5000;
+
+/** The durations count from the node's start. */
+export interface ThreadSample {
+  readonly nowMs: number;
+  /** The time in which the thread was not waiting for work. */
+  readonly busyMs: number;
+  /** The time that each table was charged. */
+  readonly tableMs: ReadonlyMap<TableId, number>;
+}
 
 export class ThreadLoad {
   #share = 0;
-  #last: { readonly nowMs: number; readonly busyMs: number } | undefined;
+  #last: ThreadSample | undefined;
+  /** Shares are measured since `from`. `next` replaces it once that is a span old. */
+  #window: { readonly from: ThreadSample; readonly next: ThreadSample } | undefined;
 
-  /**
-   * @param sample.busyMs for how long the thread has not been waiting for work, since its start.
-   * @param rates commands a second in the slots that the node leads, by table.
-   */
-  report(sample: { readonly nowMs: number; readonly busyMs: number }, rates: Map<TableId, number>): NodeLoad["thread"] {
+  report(sample: ThreadSample): ThreadReport {
     const { nowMs, busyMs } = this.#last ?? sample;
     const elapsedMs = sample.nowMs - nowMs;
     this.#last = sample;
@@ -22,8 +31,25 @@ export class ThreadLoad {
       const share = Math.min(1, (sample.busyMs - busyMs) / elapsedMs);
       this.#share += (share - this.#share) * (1 - Math.exp(-elapsedMs / AVERAGE_MS));
     }
-    const total = rates.values().reduce((sum, rate) => sum + rate, 0);
-    const mainTable = rates.entries().find(([, rate]) => 2 * rate > total)?.[0];
-    return { busyPercent: Math.max(0, Math.round(100 * this.#share)), mainTable };
+    const tables = this.#measureShares(sample);
+    const total = tables?.reduce((sum, [, percent]) => sum + percent, 0) ?? 0;
+    const mainTable = tables?.find(([, percent]) => 2 * percent > total)?.[0];
+    return { busyPercent: Math.max(0, Math.round(100 * this.#share)), mainTable, tables };
+  }
+
+  #measureShares(sample: ThreadSample): ThreadReport["tables"] {
+    this.#window ??= { from: sample, next: sample };
+    const { next } = this.#window;
+    if (sample.nowMs - next.nowMs >= SHARE_SPAN_MS) this.#window = { from: next, next: sample };
+    const { from } = this.#window;
+    const spanMs = sample.nowMs - from.nowMs;
+    if (spanMs <= 0) return undefined;
+    const shares: [TableId, number][] = [];
+    for (const [table, totalMs] of sample.tableMs) {
+      const share = Math.min(1, (totalMs - (from.tableMs.get(table) ?? 0)) / spanMs);
+      const percent = Math.round(1000 * share) / 10;
+      if (percent > 0) shares.push([table, percent]);
+    }
+    return shares.sort((a, b) => b[1] - a[1]);
   }
 }

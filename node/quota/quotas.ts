@@ -9,6 +9,7 @@ import type { Service } from "../base/lifecycle.ts";
 import { Pace } from "../base/time/pace.ts";
 import type { Topic } from "../calls/bus.ts";
 import type { TableId } from "../meta/ids.ts";
+import { isMetered } from "../meta/tables/table-quota.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
 import { type QuotaMessage, quotaCodec } from "../wire/bus/quota.ts";
 import { LimitedTable } from "./limited-table.ts";
@@ -76,7 +77,7 @@ export class Quotas implements Service {
     const { calls, shards, clock } = this.#world;
     const limited = this.#stopped.signal.aborted
       ? []
-      : calls.tables.all().filter(({ quota }) => (quota?.maxBytes ?? quota?.maxOpsPerSecond) !== undefined);
+      : calls.tables.all().filter(({ quota }) => isMetered(quota));
     const wanted = new Set(limited);
     for (const table of this.tables.filter(({ view }) => !wanted.has(view))) {
       this.#tables.delete(table.view.id);

@@ -56,6 +56,7 @@ export class NodeFigures {
         commits: replication?.consensus.commitDurationsOf(id),
         led: this.census.tables.get(id),
         clientCount: clientCounts.get(id) ?? 0,
+        threadMs: plane.engine.account.tableMsOf(id),
       };
     }
   }

@@ -12,6 +12,11 @@ export function observeTables(metrics: Metrics, series: TableSeries): void {
     );
   observe("clients", "clients connected to this node; sum over nodes", (row) => row.clientCount);
   observe(
+    "thread_seconds_total",
+    "time of this node's command thread that the table's commands and background work took; max of the rate over nodes",
+    ({ threadMs }) => threadMs / 1000,
+  );
+  observe(
     "keyspace_hits_total",
     "keys that reads found, at the node that executed them; sum over nodes",
     ({ keyspace }) => keyspace.hits,

@@ -30,18 +30,22 @@ export interface TableSample {
   readonly commits: Durations | undefined;
   readonly led: LedSlots | undefined;
   readonly clientCount: number;
+  /** The time of the command thread that it was charged since the start. */
+  readonly threadMs: number;
 }
 
 class Counters {
   readonly commands = new CommandCounts();
   readonly keyspace = new KeyspaceCounts();
   commits: DurationHistogram | undefined;
+  threadMs = 0;
 
   addDifference(after: TableSample, before: Counters): void {
     this.commands.addDifference(after.commands, before.commands);
     this.keyspace.hits += after.keyspace.hits - before.keyspace.hits;
     this.keyspace.misses += after.keyspace.misses - before.keyspace.misses;
     this.keyspace.expiredKeys += after.keyspace.expiredKeys - before.keyspace.expiredKeys;
+    this.threadMs += after.threadMs - before.threadMs;
     if (after.commits === undefined) return;
     this.commits ??= new DurationHistogram();
     this.commits.addDifference(after.commits, before.commits ?? NO_DURATIONS);
@@ -50,6 +54,7 @@ class Counters {
   copyFrom(other: TableSample): void {
     this.commands.copyFrom(other.commands);
     Object.assign(this.keyspace, other.keyspace);
+    this.threadMs = other.threadMs;
     if (other.commits === undefined) return;
     this.commits = new DurationHistogram();
     this.commits.addDifference(other.commits, NO_DURATIONS);
@@ -136,15 +141,19 @@ export class TableSeries {
       led?.sizeBytes ?? 0,
       clientCount,
       Math.max(led?.lagMs ?? 0, led?.commitLagMs ?? 0),
+      sample.threadMs - table.seen.threadMs,
     ];
     return table;
   }
 }
 
-/** In the order of the measures: 100 commands, 10 errors and 100 ms of latency a second, 1 MiB, 100 clients, and a lag of 10 s. */
+/**
+ * In the order of the measures: 100 commands, 10 errors and 100 ms of latency a second, 1 MiB, 100 clients, a lag of 10 s, and
+ * a tenth of the thread.
+ */
 function leastTotalsOf(elapsedMs: number): readonly number[] {
   const seconds = Math.max(LEAST_ROUND_MS, elapsedMs) / 1000;
-  return [100 * seconds, 10 * seconds, 100 * seconds, 1024 * 1024, 100, 10_000];
+  return [100 * seconds, 10 * seconds, 100 * seconds, 1024 * 1024, 100, 10_000, 100 * seconds];
 }
 
 function nothingSeen(): Pick<KnownTable, "seen" | "seenTotals"> {

@@ -9,6 +9,7 @@ const FIGURES = {
   ops: (row) => row.opsPerSecond,
   errors: (row) => row.errorsPerSecond,
   p99: (row) => row.p99Ms,
+  thread: (row) => row.threadShare,
   keys: (row) => row.keys,
   bytes: (row) => row.bytes,
   quota: (row) => row.quotaShare,

@@ -10,6 +10,7 @@ import { Badge, Card, Empty, Fact } from "../parts/elements.tsx";
 import { HealthPanel } from "../parts/health.tsx";
 import { Limit } from "../parts/limit.tsx";
 import { usePages } from "../parts/pages.tsx";
+import { ThreadShares } from "../parts/thread-shares.tsx";
 import { NodeActions } from "./node-actions.tsx";
 
 const PAGE_SIZE = 10;
@@ -41,6 +42,7 @@ export function NodePage({ view }: { view: NodePageView }) {
         <Resources node={node} />
         <Details node={node} />
       </div>
+      <ThreadShares by="Table" shares={view.threadShares} />
       <Holdings node={node} holdings={view.holdings} />
       {events}
     </>

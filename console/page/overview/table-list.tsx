@@ -15,6 +15,7 @@ const COLUMNS: readonly { readonly key: SortKey; readonly title: string; readonl
   { key: "ops", title: "Ops/s", look: "number" },
   { key: "errors", title: "Errors/s", look: "number" },
   { key: "p99", title: "p99", look: "number" },
+  { key: "thread", title: "Thread", look: "number" },
   { key: "keys", title: "Keys", look: "number wide-only" },
   { key: "bytes", title: "Size", look: "number" },
   { key: "quota", title: "Quota", look: "number" },
@@ -84,6 +85,7 @@ function Row({ row }: { row: TableRow }) {
           </a>
           {!row.hasPassword && <NoPassword />}
           {row.mode !== "asynchronous" && <span class="chip">{row.mode}</span>}
+          {row.priority !== "Normal" && <span class="chip">{row.priority.toLowerCase()} priority</span>}
           {row.movingSlots > 0 && <span class="chip">{formatWhole(row.movingSlots)} moving</span>}
         </div>
       </th>
@@ -98,6 +100,9 @@ function Row({ row }: { row: TableRow }) {
       </td>
       <td class={quietIfZero(row.p99Ms)} data-label="p99">
         {formatLatency(row.p99Ms)}
+      </td>
+      <td class={quietIfZero(row.threadShare)} data-label="Thread">
+        {formatShare(row.threadShare)}
       </td>
       <td class={`${quietIfZero(row.keys)} wide-only`}>{formatCount(row.keys)}</td>
       <td class={quietIfZero(row.bytes)} data-label="Size">

@@ -11,6 +11,7 @@ import { Badge, Card, Empty, Fact, NoPassword } from "../parts/elements.tsx";
 import { HealthPanel } from "../parts/health.tsx";
 import { Limit } from "../parts/limit.tsx";
 import { Moves } from "../parts/moves.tsx";
+import { ThreadShares } from "../parts/thread-shares.tsx";
 import { HotKeys, LargeKeys, SlowCommands } from "./keys.tsx";
 import { Ranges } from "./ranges.tsx";
 import { openSlot, SlotMapCard } from "./slot-map.tsx";
@@ -57,6 +58,7 @@ export function TablePage({ view }: { view: TableView }) {
         <Quota table={table} quota={view.quota} />
         <Backup backup={view.backup} nowMs={view.nowMs} table={table.name} />
       </div>
+      <ThreadShares by="Node" shares={view.threadShares} note={`Priority ${table.priority}`} />
       <Users table={table} users={view.users} />
       <div class="columns">
         <HotKeys keys={view.hotKeys} />
@@ -122,7 +124,7 @@ function Quota({ table, quota }: { table: TableRow; quota: QuotaView | null }) {
       tools={<ManifestButton change={change} isSmall />}
     >
       {quota === null ? (
-        <Empty title="This table has no quota">It can use all the disk and time of its nodes.</Empty>
+        <Empty title="This table has no quota">It can use all the disk of its nodes, and all the time that other tables leave.</Empty>
       ) : (
         <div class="card-body">
           <Limit
@@ -145,6 +147,9 @@ function Quota({ table, quota }: { table: TableRow; quota: QuotaView | null }) {
             <Fact name="Eviction policy">{quota.evictionPolicy}</Fact>
             <Fact name="Evicted keys">
               {quota.evictedKeys === null ? NOT_REPORTED : formatWhole(quota.evictedKeys)}
+            </Fact>
+            <Fact name="Connections at each node">
+              {quota.maxConnections === null ? "No limit" : `At most ${formatWhole(quota.maxConnections)}`}
             </Fact>
           </dl>
         </div>

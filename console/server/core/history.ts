@@ -5,6 +5,7 @@
  */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
+import { isMetered } from "../../../node/meta/tables/table-quota.ts";
 import type { History } from "../../api/views.ts";
 import { EvictionMeter } from "./eviction-meter.ts";
 import { listNodeViews } from "./node-views.ts";
@@ -97,7 +98,7 @@ function listFigures(snapshot: Snapshot, evictions: ReadonlyMap<TableId, number>
     ]),
     ...tables.map(({ id, name, bytes, spec }): [Subject, Figures] => {
       const rates = ratesOf(name);
-      const evictionsPerSecond = spec.quota === undefined ? 0 : evictions.get(id);
+      const evictionsPerSecond = isMetered(spec.quota) ? evictions.get(id) : 0;
       const hitShare = rates?.lookupsPerSecond ? rates.hitsPerSecond / rates.lookupsPerSecond : null;
       return [id, { ...readRates(rates), diskBytes: bytes, clients: rates?.clients, hitShare, evictionsPerSecond }];
     }),

@@ -6,6 +6,7 @@ import { listNodeViews } from "./node-views.ts";
 import { UNKNOWN_HEALTH } from "./page-views.ts";
 import { diagnoseNode } from "./problems.ts";
 import type { Snapshot, Target } from "./snapshot.ts";
+import { listSharesByTable } from "./thread-views.ts";
 
 interface NodeDetails {
   readonly name: string;
@@ -24,13 +25,14 @@ export function viewNode(snapshot: Snapshot, details: NodeDetails, target: Targe
   const shown = { ...frame, name, node, events, history };
   if (node === null) {
     const health: Health = { level: "unknown", sentence: `${name} was retired, and is no longer part of the cluster.` };
-    return { ...shown, health, problems: [], holdings: [] };
+    return { ...shown, health, problems: [], holdings: [], threadShares: [] };
   }
   return {
     ...shown,
     ...diagnoseNode(snapshot, name, target),
     ...(frame.outage && { health: UNKNOWN_HEALTH }),
     holdings: holdings?.map(viewHolding) ?? null,
+    threadShares: listSharesByTable(snapshot, node),
   };
 }
 

@@ -21,6 +21,7 @@ import { viewRanges } from "./range-views.ts";
 import { mapSlots, mapTopology } from "./slot-map.ts";
 import type { Snapshot, Target } from "./snapshot.ts";
 import { describeQuota, describeTableRow, indexRates } from "./table-rows.ts";
+import { listSharesByNode } from "./thread-views.ts";
 import { viewUsers } from "./user-views.ts";
 import { compareNames } from "./wording.ts";
 
@@ -100,6 +101,7 @@ export function viewTable(snapshot: Snapshot, details: TableDetails, target: Tar
       target,
     ),
     quota: describeQuota(table),
+    threadShares: listSharesByNode(snapshot, nodes, table.id),
     users: viewUsers(table, details.users),
     lookupsPerSecond: rates?.lookupsPerSecond ?? null,
     backup: viewTableBackup(snapshot, table.name, target),

@@ -72,6 +72,8 @@ export function describeTableRow(table: TableReply, rates: Rates | undefined): T
     lagEntries: null,
     quotaShare,
     quotaLevel: judgeQuota(table, quotaShare ?? 0),
+    threadShare: table.thread === undefined ? null : table.thread.percent / 100,
+    priority: table.spec.priority ?? "Normal",
     movingSlots: table.slots.migrating ?? 0,
   };
 }
@@ -99,6 +101,7 @@ export function describeQuota({ spec, quota, bytes }: TableReply): QuotaView | n
   return {
     maxBytes: spec.quota.maxBytes ?? null,
     maxOpsPerSecond: spec.quota.maxOpsPerSecond ?? null,
+    maxConnections: spec.quota.maxConnections ?? null,
     evictionPolicy: spec.quota.evictionPolicy ?? "noeviction",
     usedBytes: bytes,
     opsPerSecond: quota?.opsPerSecond ?? null,

@@ -11,6 +11,7 @@ import { engineReportSchema } from "../reports/engine-report.ts";
 import { nodeBusySchema } from "../reports/node-busy.ts";
 import { orderedKeysReportSchema, orderedKeysStatusSchema } from "../reports/ordered-keys-report.ts";
 import { quotaReportSchema, quotaStatusSchema } from "../reports/quota-report.ts";
+import { threadReportSchema, threadShareSchema } from "../reports/thread-report.ts";
 import {
   anySlotCountSchema,
   clientRoutingSchema,
@@ -144,8 +145,7 @@ const nodeLoadSchema = z.object({
   quotas: z.array(quotaReportSchema).max(MAX_HEARTBEAT_TABLES).optional(),
   /** One for each table with ordered keys of which it has replicas; absent if there is none. */
   orderedKeys: z.array(orderedKeysReportSchema).max(MAX_HEARTBEAT_TABLES).optional(),
-  /** How busy its one thread was in the last minute, and the table that has more than half of its commands now. */
-  thread: z.object({ busyPercent: countSchema, mainTable: tableIdSchema.optional() }).optional(),
+  thread: threadReportSchema.optional(),
   /** Log entries that it has set aside since its start, and when it last did, ms since 1970. */
   lostWrites: z.object({ entries: countSchema, atMs: countSchema.max(LAST_DATE_MS) }).optional(),
 });
@@ -391,6 +391,8 @@ export const tableReplySchema = z.object({
   restore: restoreStatusSchema.optional(),
   /** Given if `spec` has a quota. `bytes` is what counts against `maxBytes`. It has no effect on `isReady`. */
   quota: quotaStatusSchema.optional(),
+  /** Absent if it is not known, as with nodes before 0.4.0. */
+  thread: threadShareSchema.optional(),
   /** Given if `spec` has `orderedKeys`: how far the index is built. It has no effect on `isReady`. */
   orderedKeys: orderedKeysStatusSchema.optional(),
   /** The ranges that are far larger or hotter than the others; absent: none. It has no effect on `isReady`. */

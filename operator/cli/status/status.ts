@@ -19,6 +19,7 @@ import { type CheckCode, checkSlots } from "./check.ts";
 import { printProblems, printRemarks } from "./findings-text.ts";
 import { printOrderedTables } from "./ordered-tables.ts";
 import { printQuotas, printUsers } from "./table-limits.ts";
+import { printThreadShares } from "./thread-shares.ts";
 
 export interface StatusSource {
   status(): Promise<StatusReply>;
@@ -54,6 +55,7 @@ export async function runStatus(source: StatusSource, options: StatusOptions, ou
     ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING", "CONSISTENCY"],
     tables.map(tableRow),
   );
+  printThreadShares(tables, output);
   printOrderedTables(tables, output);
   printQuotas(tables, output);
   printUsers(tables, output);

@@ -12,12 +12,12 @@ export function printQuotas(tables: readonly TableReply[], output: Output): void
   const rows = tables.filter(({ spec }) => spec.quota !== undefined).map(quotaRow);
   if (rows.length === 0) return;
   output.line();
-  output.table(["QUOTA", "STATE", "USED", "MAX BYTES", "POLICY", "EVICTED", "OPS/S", "MAX OPS/S"], rows);
+  output.table(["QUOTA", "STATE", "USED", "MAX BYTES", "POLICY", "EVICTED", "OPS/S", "MAX OPS/S", "MAX CONNECTIONS"], rows);
 }
 
 function quotaRow(table: TableReply): string[] {
   const { name, bytes, quota } = table;
-  const { maxBytes, maxOpsPerSecond, evictionPolicy = "noeviction" } = table.spec.quota ?? {};
+  const { maxBytes, maxOpsPerSecond, maxConnections, evictionPolicy = "noeviction" } = table.spec.quota ?? {};
   const share = maxBytes === undefined ? "" : ` (${Math.round((100 * bytes) / maxBytes)}%)`;
   return [
     name,
@@ -28,6 +28,7 @@ function quotaRow(table: TableReply): string[] {
     `${quota?.evictedKeys ?? 0}`,
     maxOpsPerSecond === undefined ? "-" : `${quota?.opsPerSecond ?? 0}`,
     `${maxOpsPerSecond ?? "-"}`,
+    `${maxConnections ?? "-"}`,
   ];
 }
 

@@ -22,6 +22,7 @@ import { describeMissing, quoteKey } from "./insight-text.ts";
 import { describeOrderedKeys } from "./ordered-tables.ts";
 import type { StatusOptions } from "./status.ts";
 import { printQuotas } from "./table-limits.ts";
+import { describeThreadShare, formatNodeShare } from "./thread-shares.ts";
 
 /** The limit for each list. The JSON has more. */
 const MAX_ROWS = 10;
@@ -73,7 +74,7 @@ export async function runTableStatus(
   }
   printProblems(findings, options.target, output);
   printHead({ table, backup, details }, output);
-  if (details) printSlots(details.slots, nodes, output);
+  if (details) printSlots(details.slots, { table, members: nodes }, output);
   printQuotas([table], output);
   if (backup) printArchive(backup, [], output);
   if (details) {
@@ -122,6 +123,7 @@ function printHead(
     output.line(`lag       ${describeLag(details.slots)}`);
     output.line(`traffic   ${describeTraffic(details.traffic)}`);
   }
+  output.line(`thread    ${describeThreadShare(table)}`);
   if (table.spec.quota === undefined) output.line("quota     none");
   if (!backup?.tables.length)
     output.line(`backup    ${backup?.health === "unknown" ? "not known yet" : "not archived"}`);
@@ -140,12 +142,17 @@ function describeTraffic({ commandsPerSecond, errorsPerSecond, clients, latencyM
   return `${commandsPerSecond} commands/s, ${errorsPerSecond} errors/s, ${formatCount(clients, "client")}${latency}`;
 }
 
-function printSlots({ nodes, moves }: SlotsReply, members: readonly NodeReply[], output: Output): void {
+function printSlots(
+  { nodes, moves }: SlotsReply,
+  { table, members }: { readonly table: TableReply; readonly members: readonly NodeReply[] },
+  output: Output,
+): void {
   if (nodes.length === 0) return;
   const states = new Map(members.map((node) => [node.name, nodeStateOf(node, members)]));
+  const shares = new Map(members.map((node) => [node.name, formatNodeShare(node, table)]));
   output.line();
   output.table(
-    ["NODE", "STATE", "LEADS", "FOLLOWS", "LEARNS", "OUT OF SYNC", "SIZE", "KEYS LED", "OPS/S"],
+    ["NODE", "STATE", "LEADS", "FOLLOWS", "LEARNS", "OUT OF SYNC", "SIZE", "KEYS LED", "OPS/S", "THREAD"],
     nodes.map((node) => [
       node.name,
       states.get(node.name) ?? "unknown",
@@ -153,6 +160,7 @@ function printSlots({ nodes, moves }: SlotsReply, members: readonly NodeReply[],
       formatBytes(node.bytes),
       `${node.keys ?? "-"}`,
       `${node.opsPerSecond}`,
+      shares.get(node.name) ?? "-",
     ]),
   );
   if (moves.length === 0) return;

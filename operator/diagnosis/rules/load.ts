@@ -70,7 +70,7 @@ export function findOverload(input: RuleInput): Finding[] {
       title: `${name} is overloaded${cause}`,
       text: `the thread of ${name} is busy most of the time${cause}`,
       remedy: table
-        ? "look at the table's hottest keys and slow commands, limit it with quota.maxOpsPerSecond, or add nodes"
+        ? "look at the table's hottest keys and slow commands, lower its priority, limit it with quota.maxOpsPerSecond, or add nodes"
         : "add nodes, or limit tables with quota.maxOpsPerSecond",
       nodes: [name],
       tables: table ? [table.name] : [],

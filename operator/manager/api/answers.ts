@@ -24,6 +24,7 @@ import { describeOrderedKeys } from "../tables/core/ordered-keys-status.ts";
 import { viewOrderedKeys } from "../tables/ordered-keys-view.ts";
 import { sumQuotas } from "../tables/quota-status.ts";
 import { NO_LOAD } from "../tables/table-load-book.ts";
+import { indexThreadShares } from "../tables/thread-shares.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { listBrokenLinks } from "./broken-links.ts";
 import { diagnoseSession, linkReportsOf } from "./cluster-diagnosis.ts";
@@ -52,11 +53,16 @@ function knownEpochs(session: LeaderSession): KnownEpochs {
 
 /** What the nodes have reported, summed for each table. */
 function sumReports({ session, state }: Question) {
-  return { loads: session.loads(), quotas: sumQuotas(session, state), indexes: viewOrderedKeys(session.heartbeats) };
+  return {
+    loads: session.loads(),
+    quotas: sumQuotas(session, state),
+    indexes: viewOrderedKeys(session.heartbeats),
+    threadShareOf: indexThreadShares(session, state),
+  };
 }
 
 function tableOf(question: Question, record: TableRecord, reports = sumReports(question)): TableFacts {
-  const { loads, quotas, indexes } = reports;
+  const { loads, quotas, indexes, threadShareOf } = reports;
   const { session, state } = question;
   const load = loads.get(record.table.id) ?? NO_LOAD;
   const knownEpochOf = knownEpochs(session);
@@ -64,6 +70,7 @@ function tableOf(question: Question, record: TableRecord, reports = sumReports(q
   const restore = session.backups.restoreOf(record);
   const unevenRanges = session.insight.ranges.of(record);
   const quota = quotas.get(record.table.id);
+  const thread = threadShareOf(record.table.id);
   const orderedKeys = describeOrderedKeys(state, record, indexes);
   const isSettling = session.settlingReason !== undefined;
   return {
@@ -71,6 +78,7 @@ function tableOf(question: Question, record: TableRecord, reports = sumReports(q
     ...(unevenRanges.length > 0 && { unevenRanges }),
     ...(restore && { restore }),
     ...(quota && { quota }),
+    ...(thread && { thread }),
     ...(orderedKeys && { orderedKeys }),
     ...settling(isSettling),
   };

@@ -64,6 +64,7 @@ function hitRate(labels: string, hits: string, misses: string): string {
 }
 
 const QUOTA_USE = maxBy(TABLE, `${table("used_bytes")} / ${table("quota_bytes")}`);
+const THREAD_SHARE = maxBy(TABLE, rate(table("thread_seconds_total")));
 const TABLE_P99 = quantile(0.99, TABLE, table("command_duration_seconds_bucket"));
 const COMMIT_P99 = quantile(0.99, TABLE, table("commit_duration_seconds_bucket"));
 
@@ -164,7 +165,7 @@ function tablesPanel(): Panel {
       [rateBy(TABLE, table("commands_total")), "Commands", "ops"],
       [TABLE_P99, "Latency, p99", "s"],
       [COMMIT_P99, "Commit, p99", "s"],
-      [rateBy(TABLE, table("command_duration_seconds_sum")), "Time in commands", "percentunit"],
+      [THREAD_SHARE, "Thread", "percentunit"],
       [maxBy(TABLE, table("replication_lag_seconds")), "Lag", "s"],
       [sumBy(TABLE, table("bytes")), "Size", "bytes"],
       [QUOTA_USE, "Quota", "percentunit"],
@@ -183,9 +184,9 @@ function tableSymptoms(names: Names): Panel[] {
       names.table,
     ]),
     chart(
-      ["Time in commands by table", "percentunit"],
-      "The ten highest. The total duration of commands per second. If all tables are slow, the one that rose first is the likely cause.",
-      [top(rateBy(TABLE, table("command_duration_seconds_sum"))), names.table],
+      ["Share of the thread by table", "percentunit"],
+      "The ten highest, each on the node where it is highest. If all tables of a node are slow, the highest one is the likely cause.",
+      [top(THREAD_SHARE), names.table],
     ),
     chart(["Commands by table", "ops"], "The ten highest, by kind.", [
       top(rateBy(`${TABLE}, kind`, table("commands_total"))),
@@ -210,6 +211,15 @@ function tableDetails(names: Names): Panel[] {
     chart(["Latency by table, median", "s"], "The ten highest.", [top(quantile(0.5, TABLE, buckets)), names.table]),
     chart(["Latency of these tables by node, p99", "s"], "By the node to which the client sent the command.", [
       top(quantile(0.99, POD, buckets)),
+      names.pod,
+    ]),
+    chart(
+      ["Time in commands by table", "percentunit"],
+      "The ten highest. The total duration of commands per second, including their waits.",
+      [top(rateBy(TABLE, table("command_duration_seconds_sum"))), names.table],
+    ),
+    chart(["Share of the thread of these tables by node", "percentunit"], "The ten highest.", [
+      top(rateBy(POD, table("thread_seconds_total"))),
       names.pod,
     ]),
     chart(["Keyspace hit rate", "percentunit"], "The ten lowest. The share of lookups that found their key.", [

@@ -117,6 +117,8 @@ const FULL: TableRow = {
   lagEntries: 8_888_888,
   quotaShare: 1,
   quotaLevel: "error",
+  threadShare: 1,
+  priority: "High",
   movingSlots: 1024,
 };
 const CACHE: TableRow = {
@@ -195,8 +197,12 @@ const table: TableView = {
   moves,
   quota: {
     ...{ maxBytes: 888 * GIB, maxOpsPerSecond: 888_000, evictionPolicy: "volatile-random", usedBytes: 888 * GIB },
-    ...{ opsPerSecond: 888_000, evictedKeys: 888e6, isFull: true, isThrottled: true },
+    ...{ opsPerSecond: 888_000, evictedKeys: 888e6, isFull: true, isThrottled: true, maxConnections: 888_000 },
   },
+  threadShares: [
+    { name: LONG_NODE, share: 1 },
+    { name: OLD.name, share: null },
+  ],
   users: [
     { login: `${LONG_TABLE}_${"r".repeat(63)}`, isDeclared: true, rules: RULES, isOpen: false },
     { login: `${LONG_TABLE}_worker`, isDeclared: false, rules: null, isOpen: true },
@@ -228,6 +234,7 @@ const node: NodePageView = {
   name: LONG_NODE,
   node: BUSY,
   holdings: [LONG_TABLE, "cache"].map((table) => ({ table, leads: 16_384, follows: 16_384, unreplicated: 16_384 })),
+  threadShares: [{ name: LONG_TABLE, share: 1 }],
   events: eventsOf(DAY_MS),
   history: historyOf(600),
 };

@@ -56,6 +56,34 @@ test("the views show a healthy cluster, and no secret", async () => {
   for (const secret of [PASSWORD_HASH, SECRET, "secretIds", "hashSeed"]) expect(all).not.toContain(secret);
 });
 
+test("a table's share of the thread is that on its busiest node, and unknown where an old node may have it", async () => {
+  const { client, managers, loads } = await start();
+  const { id } = await managers.table("orders");
+  const report = (name: string, ...percents: number[]) =>
+    loads.set(name, { thread: { busyPercent: 90, tables: percents.map((percent) => [id, percent]) } });
+  const expectShare = (share: object | undefined) =>
+    expect.poll(async () => (await managers.table("orders")).thread, { timeout: 10_000 }).toEqual(share);
+  report("n0");
+  await waitFor(async () => (await managers.node("n0")).load?.thread !== undefined);
+  await expectShare(undefined);
+
+  report("n0", 25);
+  report("n1", 50);
+  await expectShare({ percent: 50, node: "n1", isPartial: true });
+  const view = await client.until<TableView>(({ threadShares }) => threadShares[1]?.share === 0.25, "/api/tables/orders");
+  expect(view.threadShares).toEqual([
+    { name: "n1", share: 0.5 },
+    { name: "n0", share: 0.25 },
+    { name: "n2", share: null },
+  ]);
+  await client.until<Overview>(({ tables }) => tables[0]?.threadShare === 0.5, "/api/overview");
+  expect(await client.ask("/api/nodes/n1")).toMatchObject({ threadShares: [{ name: "orders", share: 0.5 }] });
+  expect(await client.ask("/api/nodes/n2")).toMatchObject({ threadShares: null });
+
+  for (const name of ["n0", "n1", "n2"]) report(name);
+  await expectShare({ percent: 0 });
+});
+
 test("a node's view has its slots, memory, events and findings, until it is retired", async () => {
   const { client, managers, loads, join } = await start();
   loads.set("n1", { memory: { usedBytes: 300, limitBytes: 1000 } });

@@ -70,6 +70,18 @@ test("a command counts where the client sent it, a hit where it ran, and a key a
   expect(await read("commit_duration_seconds_count")).toEqual([undefined, undefined, undefined]);
 });
 
+test("a table's time of the thread is what the node's account has charged it", async () => {
+  const { nodes, read, connect } = await start();
+  await connect(nodes.node(0)).eval("for i = 1, 20000 do redis.call('GET', KEYS[1]) end", 1, "a");
+  const { plane, server } = nodes.node(0);
+  const chargedSeconds = () => plane.engine.account.tableMsOf(server.tables.default.id) / 1000;
+  const before = chargedSeconds();
+  const [seconds] = await read("thread_seconds_total");
+  expect(before).toBeGreaterThan(0);
+  expect(seconds).toBeGreaterThanOrEqual(before);
+  expect(seconds).toBeLessThanOrEqual(chargedSeconds());
+});
+
 test("commands in EXEC and blocked commands count without a latency, and a script counts as one", async () => {
   const { nodes, read, connect } = await start();
   const redis = connect(nodes.node(0));

@@ -13,11 +13,13 @@ const NAMES = ["a", "b", "c", "d", "e"];
 
 function tableNamed(name: string) {
   const counters = { commands: new CommandCounts(), keyspace: new KeyspaceCounts(), commits: new DurationHistogram() };
-  return { name, ...counters, led: new LedSlots(), clientCount: 1 };
+  return { name, ...counters, led: new LedSlots(), clientCount: 1, threadMs: 0 };
 }
 
 /** Raises each number of `countersOf` by `count`. */
-function use({ commands, keyspace, commits }: ReturnType<typeof tableNamed>, count: number): void {
+function use(table: ReturnType<typeof tableNamed>, count: number): void {
+  const { commands, keyspace, commits } = table;
+  table.threadMs += count;
   for (let i = 0; i < count; i++) {
     commands.add(rowOfKind("write"), 0, 1);
     commands.addError("full");
@@ -28,7 +30,7 @@ function use({ commands, keyspace, commits }: ReturnType<typeof tableNamed>, cou
   keyspace.expiredKeys += count;
 }
 
-function countersOf({ commands, keyspace, commits }: TableRow): readonly number[] {
+function countersOf({ commands, keyspace, commits, threadMs }: TableRow): readonly number[] {
   const { hits, misses, expiredKeys } = keyspace;
   return [
     commands.commands(),
@@ -38,6 +40,7 @@ function countersOf({ commands, keyspace, commits }: TableRow): readonly number[
     misses,
     expiredKeys,
     commits?.sumMs ?? 0,
+    threadMs,
   ];
 }
 
@@ -81,7 +84,7 @@ test("whatever happens to loads, tables and the limit, no counter goes back and 
           const label = own.includes(name) ? name : OTHER_TABLES;
           shown.set(label, (shown.get(label) ?? 0) + count);
         }
-        for (const row of series.rows) expect(countersOf(row)).toEqual(new Array(7).fill(shown.get(row.name) ?? 0));
+        for (const row of series.rows) expect(countersOf(row)).toEqual(new Array(8).fill(shown.get(row.name) ?? 0));
         expect(series.rows.reduce((sum, { clientCount }) => sum + clientCount, 0)).toBe(tables.size);
       }
     }),
@@ -93,6 +96,7 @@ test.each<[string, (table: ReturnType<typeof tableNamed>) => unknown]>([
   ["commands", ({ commands }) => Array.from({ length: 500 }, () => commands.addUntimed(0))],
   ["errors", ({ commands }) => Array.from({ length: 50 }, () => commands.addError("unavailable"))],
   ["a slow command", ({ commands }) => commands.add(0, 0, 900)],
+  ["seconds of the thread", (table) => (table.threadMs = 5000)],
   ["bytes", ({ led }) => (led.sizeBytes = 1e9)],
   ["clients", (table) => (table.clientCount = 500)],
   ["replication lag", ({ led }) => (led.lagMs = 15_000)],

@@ -165,14 +165,33 @@ test("shows a table's mode, a change of it, and what to do about a lost majority
 
 test("shows quotas with their use, and users, only where a table has them", async () => {
   const users = [{ name: "reader", rules: `on ~\u001b[2J${"k".repeat(100)}` }];
-  const spec = { passwordHashes: [], users, quota: { maxBytes: 4e9, maxOpsPerSecond: 50 } } as never;
+  const spec = { passwordHashes: [], users, quota: { maxBytes: 4e9, maxOpsPerSecond: 50, maxConnections: 7 } } as never;
   const quota = { isFull: true, isThrottled: true, opsPerSecond: 49, evictedKeys: 0 };
   const lines = await print({}, {}, { spec, quota, bytes: 3.9e9, dynamicUsers: ["job"] });
-  expect(lines).toContainEqual(["t", "full,throttled", "3.6 GiB (98%)", "3.7 GiB", "noeviction", "0", "49", "50"]);
+  expect(lines).toContainEqual(["t", "full,throttled", "3.6 GiB (98%)", "3.7 GiB", "noeviction", "0", "49", "50", "7"]);
   expect(lines).toContainEqual(["t_reader", "spec", expect.stringMatching(/^on ~\\x1b\[2Jk+…$/)]);
   expect(lines).toContainEqual(["t_job", "ACL SETUSER", "see ACL GETUSER"]);
   expect(lines.join("\n")).toMatch(/^error: table t: .*OOM.*^warning: table t: .*delayed/ms);
   expect((await print({}, {}, {})).join("\n")).not.toMatch(/QUOTA|USER/);
+});
+
+test("shows the busiest tables' shares of the thread, and no figure that is not reported", async () => {
+  const source = sourceOf({}, {}, {});
+  const [base] = await source.tables();
+  const printAll = async (tables: readonly object[]) => {
+    const text = await printText({ ...source, tables: async () => tables.map((one) => ({ ...base, ...one }) as never) });
+    return /^THREAD.*?(?=\n\n|\n?$(?!\n))/ms.exec(text)?.[0].replaceAll(/ +/g, " ").split("\n");
+  };
+  const low = { name: "low", spec: { passwordHashes: [], priority: "Low" } };
+  expect(await printAll([low, { name: "loud", thread: { percent: 62, node: "n", isPartial: true } }])).toEqual([
+    "THREAD SHARE ON NODE PRIORITY",
+    "loud 62.0% n Normal",
+    "low - - Low",
+    "(some nodes report no shares)",
+  ]);
+  const many = Array.from({ length: 12 }, (_, i) => ({ name: `t${i}`, thread: { percent: i, node: "n" } }));
+  expect((await printAll(many))?.slice(-2)).toEqual(["t2 2.0% n Normal", "and 2 more tables"]);
+  expect(await printAll([{}])).toBeUndefined();
 });
 
 test("lists the tables with ordered keys, and how far their indexes are built", async () => {

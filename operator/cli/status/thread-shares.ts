@@ -1,0 +1,46 @@
+/** The parts of `pika status` about the tables' shares of the nodes' threads. */
+
+import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
+import { findThreadPercent } from "../../../node/meta/reports/thread-report.ts";
+import { formatCount, type Output } from "../output.ts";
+
+/** `pika status -o json` has all tables. */
+const MAX_ROWS = 10;
+
+/** Lists the busiest tables. Prints nothing if no table has a known share or a priority. */
+export function printThreadShares(tables: readonly TableReply[], output: Output): void {
+  if (tables.every(({ thread, spec }) => thread === undefined && spec.priority === undefined)) return;
+  const sorted = tables.toSorted((a, b) => (b.thread?.percent ?? -1) - (a.thread?.percent ?? -1));
+  output.line();
+  output.table(
+    ["THREAD", "SHARE", "ON NODE", "PRIORITY"],
+    sorted
+      .slice(0, MAX_ROWS)
+      .map(({ name, thread, spec }) => [name, formatPercent(thread?.percent), thread?.node ?? "-", priorityOf(spec)]),
+  );
+  if (sorted.length > MAX_ROWS) output.line(`and ${formatCount(sorted.length - MAX_ROWS, "more table")}`);
+  if (tables.some(({ thread }) => thread?.isPartial)) output.line(`(${PARTIAL})`);
+}
+
+/** For example `42.5% on demo-nodes-1, its busiest node; priority High`. */
+export function describeThreadShare({ thread, spec }: TableReply): string {
+  const priority = `priority ${priorityOf(spec)}`;
+  if (thread === undefined) return `not reported; ${priority}`;
+  const place = thread.node === undefined ? "on all nodes" : `on ${thread.node}, its busiest node`;
+  return `${formatPercent(thread.percent)} ${place}${thread.isPartial ? ` (${PARTIAL})` : ""}; ${priority}`;
+}
+
+/** A table's share on one node. The last report of a node that is down is no longer true. */
+export function formatNodeShare({ isAlive, load }: NodeReply, { id }: TableReply): string {
+  return formatPercent(isAlive ? findThreadPercent(load?.thread, id) : undefined);
+}
+
+const PARTIAL = "some nodes report no shares";
+
+function priorityOf({ priority }: TableReply["spec"]): string {
+  return priority ?? "Normal";
+}
+
+function formatPercent(percent: number | undefined): string {
+  return percent === undefined ? "-" : `${percent.toFixed(1)}%`;
+}
