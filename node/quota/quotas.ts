@@ -75,9 +75,7 @@ export class Quotas implements Service {
 
   #followTables(): void {
     const { calls, shards, clock } = this.#world;
-    const limited = this.#stopped.signal.aborted
-      ? []
-      : calls.tables.all().filter(({ quota }) => isMetered(quota));
+    const limited = this.#stopped.signal.aborted ? [] : calls.tables.all().filter(({ quota }) => isMetered(quota));
     const wanted = new Set(limited);
     for (const table of this.tables.filter(({ view }) => !wanted.has(view))) {
       this.#tables.delete(table.view.id);

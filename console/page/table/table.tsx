@@ -124,7 +124,9 @@ function Quota({ table, quota }: { table: TableRow; quota: QuotaView | null }) {
       tools={<ManifestButton change={change} isSmall />}
     >
       {quota === null ? (
-        <Empty title="This table has no quota">It can use all the disk of its nodes, and all the time that other tables leave.</Empty>
+        <Empty title="This table has no quota">
+          It can use all the disk of its nodes, and all the time that other tables leave.
+        </Empty>
       ) : (
         <div class="card-body">
           <Limit

@@ -19,6 +19,7 @@ import { nameOfTable, type PikaTable } from "../../api/v1alpha1/pika-table.ts";
 import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
 import { type KeyLayout, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
 import { clusterPlacementOf, tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
+import { listUnstorableFields } from "../../manager/core/field-levels.ts";
 import {
   type LocalBackup,
   type LocalRestore,
@@ -26,7 +27,6 @@ import {
   planBackup,
   planRestore,
 } from "../backup/backup-plan.ts";
-import { listUnstorableFields } from "../../manager/core/field-levels.ts";
 import { formatCount } from "../output.ts";
 import { type ClientCertificateFiles, planClientCertificates } from "./client-certificates.ts";
 import { DEFAULT_HOST } from "./host.ts";

@@ -12,7 +12,10 @@ export function printQuotas(tables: readonly TableReply[], output: Output): void
   const rows = tables.filter(({ spec }) => spec.quota !== undefined).map(quotaRow);
   if (rows.length === 0) return;
   output.line();
-  output.table(["QUOTA", "STATE", "USED", "MAX BYTES", "POLICY", "EVICTED", "OPS/S", "MAX OPS/S", "MAX CONNECTIONS"], rows);
+  output.table(
+    ["QUOTA", "STATE", "USED", "MAX BYTES", "POLICY", "EVICTED", "OPS/S", "MAX OPS/S", "MAX CONNECTIONS"],
+    rows,
+  );
 }
 
 function quotaRow(table: TableReply): string[] {

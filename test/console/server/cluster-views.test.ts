@@ -70,7 +70,10 @@ test("a table's share of the thread is that on its busiest node, and unknown whe
   report("n0", 25);
   report("n1", 50);
   await expectShare({ percent: 50, node: "n1", isPartial: true });
-  const view = await client.until<TableView>(({ threadShares }) => threadShares[1]?.share === 0.25, "/api/tables/orders");
+  const view = await client.until<TableView>(
+    ({ threadShares }) => threadShares[1]?.share === 0.25,
+    "/api/tables/orders",
+  );
   expect(view.threadShares).toEqual([
     { name: "n1", share: 0.5 },
     { name: "n0", share: 0.25 },

@@ -337,6 +337,18 @@ spec:
                         - volatile-lfu
                         - volatile-random
                         - volatile-ttl
+                    maxConnections:
+                      type: integer
+                      description: Maximum number of the table's client connections at each node. Further ones are refused. Needs feature level 4.
+                      minimum: 1
+                      maximum: 9007199254740991
+                priority:
+                  type: string
+                  description: "Weight of the table when tables compete for a node's thread: 1 for Low, 4 for Normal and 16 for High. It can be changed. Defaults to Normal. Low and High need feature level 4."
+                  enum:
+                    - Low
+                    - Normal
+                    - High
                 leaders:
                   type: string
                   description: Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader, and needs feature level 2. Defaults to Spread. It can be changed while the table is asynchronous.

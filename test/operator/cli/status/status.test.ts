@@ -179,7 +179,10 @@ test("shows the busiest tables' shares of the thread, and no figure that is not 
   const source = sourceOf({}, {}, {});
   const [base] = await source.tables();
   const printAll = async (tables: readonly object[]) => {
-    const text = await printText({ ...source, tables: async () => tables.map((one) => ({ ...base, ...one }) as never) });
+    const text = await printText({
+      ...source,
+      tables: async () => tables.map((one) => ({ ...base, ...one }) as never),
+    });
     return /^THREAD.*?(?=\n\n|\n?$(?!\n))/ms.exec(text)?.[0].replaceAll(/ +/g, " ").split("\n");
   };
   const low = { name: "low", spec: { passwordHashes: [], priority: "Low" } };

@@ -7,7 +7,12 @@ import { Tables } from "../../../../node/calls/tables.ts";
 import { type TableSpec, tableSpecSchema } from "../../../../node/meta/api/manager-api.ts";
 import { decodeTopology, encodeTopology } from "../../../../node/meta/topology/codec.ts";
 import { putOrDefer } from "../../../../operator/cli/local/deferred-fields.ts";
-import { type ClusterState, emptyState, findTable, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
+import {
+  type ClusterState,
+  emptyState,
+  findTable,
+  toTopology,
+} from "../../../../operator/manager/core/cluster-state.ts";
 import { putTable } from "../../../../operator/manager/core/desired-state.ts";
 import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
@@ -26,11 +31,16 @@ function put(state: ClusterState, spec: TableSpec) {
 test("a node's view of a table follows each change of its priority and connection limit", () => {
   const tables = new Tables();
   let state = clusterAt(4);
-  const changes: Partial<TableSpec>[] = [{}, { priority: "High", quota: { maxConnections: 7 } }, { priority: "Low" }, {}];
+  const changes: Partial<TableSpec>[] = [
+    {},
+    { priority: "High", quota: { maxConnections: 7 } },
+    { priority: "Low" },
+    {},
+  ];
   const seen = changes.map((change) => {
     const result = put(state, tableSpec(change));
     state = result.ok ? result.state : expect.unreachable(result.fault.message);
-    const received = decodeTopology(encodeTopology(toTopology(state)));
+    const received = decodeTopology(encodeTopology(toTopology(state, [])));
     tables.update(received.ok ? received.value : expect.unreachable(received.message));
     return [tables.named("t")?.weight, tables.named("t")?.maxConnections];
   });
@@ -73,7 +83,7 @@ test.each([
 const FIELDS = { priority: "High", quota: { maxConnections: 7 } } as const;
 
 test("metadata that are rebuilt from the nodes have both fields", () => {
-  const topology = toTopology(withTable(clusterAt(4), "t", FIELDS));
+  const topology = toTopology({ ...withTable(clusterAt(4), "t", FIELDS), epoch: 5 }, []);
   const input = { nowMs: 0, isHeard: () => true, wasWished: () => false, positionOf: () => undefined };
   expect(specOf(rebuildFrom(emptyState(topology.clusterId), topology, input))).toMatchObject(FIELDS);
 });

@@ -15,9 +15,12 @@ function convert(spec: object, values: Record<string, string> = {}) {
   });
 }
 
-test.each([{}, { users: [], quota: {}, redisVersion: "7.0", priority: "Normal" }, { quota: { evictionPolicy: "noeviction" } }])(
-  "%j says nothing to the managers, so it needs no feature level",
-  (spec) => expect(convert(spec)).toStrictEqual({ features: {}, faults: [], passwords: new Map() }),
+test.each([
+  {},
+  { users: [], quota: {}, redisVersion: "7.0", priority: "Normal" },
+  { quota: { evictionPolicy: "noeviction" } },
+])("%j says nothing to the managers, so it needs no feature level", (spec) =>
+  expect(convert(spec)).toStrictEqual({ features: {}, faults: [], passwords: new Map() }),
 );
 
 test("the managers' schema takes the result as it is, whatever the order of the users", () => {
