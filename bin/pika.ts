@@ -14,6 +14,7 @@ import { codeOf, messageOf, OperatingError } from "../node/base/errors.ts";
 import { installNameResolver } from "../node/base/network/lookup-hook.ts";
 import { type OptionTable, readOptions } from "../node/base/options.ts";
 import { measurePlace } from "../node/base/process/place.ts";
+import { escapeOutput } from "../node/base/text/escape-controls.ts";
 import { memoryBudget } from "../node/limits/memory.ts";
 import { openFileBudget } from "../node/limits/open-files.ts";
 import { nodeOptions } from "../node/options/node-options.ts";
@@ -255,7 +256,7 @@ export async function runProgram(signal: AbortSignal, environment: NodeJS.Proces
     const usageCode = exitCodeOf(error);
     if (usageCode !== undefined && !signal.aborted) process.exitCode = usageCode === 0 ? 0 : USAGE_ERROR;
     else {
-      if (codeOf(error) !== "Stopped") process.stderr.write(`pika: ${messageOf(error)}\n`);
+      if (codeOf(error) !== "Stopped") process.stderr.write(`pika: ${escapeOutput(messageOf(error))}\n`);
       process.exitCode = exitCodeOf(signal.reason) ?? process.exitCode ?? 1;
     }
   }

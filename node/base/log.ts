@@ -4,6 +4,7 @@
  */
 
 import pino from "pino";
+import { escapeOutput } from "./text/escape-controls.ts";
 
 export type LogFields = Readonly<Record<string, unknown>>;
 export type LogLevel = "debug" | "info" | "warn" | "error" | "silent";
@@ -35,6 +36,8 @@ export function createLogger(options: Readonly<LogSettings>): Logger {
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (label: string) => ({ level: label }) },
     serializers: { error: pino.stdSerializers.err },
+    // Fields hold clients' text, and JSON does not escape all control characters.
+    hooks: { streamWrite: escapeOutput },
   };
   const destination = pino.destination({ dest: 2, sync: true, maxLength: MAX_UNWRITTEN_BYTES });
   // Logs lie beside data: what a full disk refuses of them must not end what goes on without them.

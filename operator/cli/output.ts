@@ -1,9 +1,10 @@
 /**
  * What the command line says to people: lines, aligned tables, one status line that is written over.
  * On something that is no terminal there is no status line, only lines when something changed.
+ * No text that it is given reaches the terminal with a control character other than a line feed or a tab.
  */
 
-import { escapeControls } from "./terminal-text.ts";
+import { escapeControls, escapeOutput } from "../../node/base/text/escape-controls.ts";
 
 export interface Terminal {
   readonly isTty: boolean;
@@ -22,17 +23,18 @@ export class Output {
 
   line(text = ""): void {
     this.#clearStatus();
-    this.#terminal.write(`${text}\n`);
+    this.#terminal.write(`${escapeOutput(text)}\n`);
     this.#drawStatus();
   }
 
-  /** A line that holds other people's text. Its control characters are escaped. */
+  /** A line that holds other people's text. Its line breaks are escaped too. */
   plainLine(text: string): void {
     this.line(escapeControls(text));
   }
 
   /** Replaces the status line; without a terminal it becomes a line of its own, once for each new text. */
-  status(text: string): void {
+  status(raw: string): void {
+    const text = escapeOutput(raw);
     if (!this.#terminal.isTty) {
       if (text !== "" && text !== this.#lastLine) this.#terminal.write(`${text}\n`);
       this.#lastLine = text;

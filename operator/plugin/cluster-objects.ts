@@ -1,9 +1,9 @@
 /** The fields of Kubernetes objects that the plugin reads, and what they say about a pod or a cluster. Pure. */
 
+import { escapeControls } from "../../node/base/text/escape-controls.ts";
 import type { Finding } from "../../node/meta/api/findings-api.ts";
 import type { SecretKeyRef } from "../api/v1alpha1/passwords.ts";
 import type { DeclaredTable } from "../cli/prompt/table-login.ts";
-import { escapeControls } from "../cli/terminal-text.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
 import { COMPONENT_LABEL } from "../resources/child-names.ts";
 

@@ -1,6 +1,6 @@
 /** Reads one line of a log, and writes it for people. It knows our JSON and etcd's. Any other line stays as it is. Pure. */
 
-import { escapeControls } from "../terminal-text.ts";
+import { escapeControls } from "../../../node/base/text/escape-controls.ts";
 import type { LogLevel, RawLine } from "./log-source.ts";
 
 export interface LogLine {

@@ -1,6 +1,6 @@
 /** Writes replies as redis-cli does. The form for terminals holds no control character except the ends of lines. Pure. */
 
-import { escapeControls } from "../terminal-text.ts";
+import { escapeControls } from "../../../node/base/text/escape-controls.ts";
 import type { ShownReply } from "./reply-reader.ts";
 
 type Aggregate = Extract<ShownReply, { items: unknown }>;

@@ -9,9 +9,9 @@ import { addAbortSignal } from "node:stream";
 import { Argv } from "../../../node/base/argv.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { escapeControls } from "../../../node/base/text/escape-controls.ts";
 import { splitInline } from "../../../node/resp/inline.ts";
 import type { Stdio, TableAccess } from "../cluster-finder.ts";
-import { escapeControls } from "../terminal-text.ts";
 import { PromptSession } from "./prompt-session.ts";
 import { formatRawReply, formatReply } from "./reply-text.ts";
 

@@ -1,11 +1,11 @@
 /** Prints findings for `pika status`. It neither finds nor ranks them: operator/diagnosis does. */
 
+import { escapeControls } from "../../../node/base/text/escape-controls.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { type CommandTarget, renderCommands } from "../../diagnosis/commands.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { isRemark } from "../../diagnosis/remarks.ts";
 import type { Output } from "../output.ts";
-import { escapeControls } from "../terminal-text.ts";
 
 const LABELS: Readonly<Record<Finding["severity"], string>> = { error: "error", warning: "warning", info: "note" };
 

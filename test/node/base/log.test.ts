@@ -1,4 +1,4 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
@@ -25,6 +25,16 @@ test("the level is that of the settings at each line, for the logger and its chi
     settings.level = "silent"; child.error({}, "no");`);
   expect(lines.map(({ level, msg }) => `${level} ${msg}`)).toEqual(["info one", "debug two", "error three"]);
   expect(lines.map(({ part }) => part)).toEqual([undefined, "p", "p"]);
+});
+
+test("a line has no raw control character, and its JSON keeps the text", () => {
+  const url = join(import.meta.dirname, "../../../node/base/log.ts");
+  const text = "\x1b\n\x7f\x9b\u202e";
+  const code = `import { createLogger } from ${JSON.stringify(url)};
+    createLogger({ level: "info" }).info({ text: ${JSON.stringify(text)} }, "from a client");`;
+  const { stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", code], { encoding: "utf8" });
+  expect(stderr).toMatch(/^[ -~]+\n$/);
+  expect(JSON.parse(stderr)).toMatchObject({ text });
 });
 
 test("a full disk under the log ends nothing", () => {

@@ -26,6 +26,16 @@ describe("Output", () => {
     expect(text()).toBe("a\nb\n");
   });
 
+  test("no control character reaches the terminal, and JSON keeps its value", () => {
+    const { output, text } = setUp(false);
+    const hostile = "\x1b[2J\r\x07\x7f\x9b\u202e";
+    output.line(JSON.stringify({ hostile }, null, 2));
+    expect(JSON.parse(text())).toEqual({ hostile });
+    output.line(hostile);
+    output.status(hostile);
+    expect(text()).toMatch(/^[ -~\n]+$/);
+  });
+
   test("tables align their columns", () => {
     const { output, text } = setUp(false);
     output.table(["NAME", "N"], [["demo-nodes-0", "3"]]);
