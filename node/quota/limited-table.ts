@@ -2,6 +2,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import { type HashKey, hash32 } from "../base/bytes/hash.ts";
+import { formatBytes } from "../base/text/format-bytes.ts";
 import type { TableLimits, ThrottledClient } from "../calls/table-limits.ts";
 import type { TableView } from "../calls/tables.ts";
 import type { DataCommand } from "../commands/table/command.ts";
@@ -30,6 +31,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
   readonly counts = { opCount: 0, throttledMs: 0, evictedKeys: 0, refusedWrites: 0 };
   size: SizeLimit | undefined;
   throttle: Throttle | undefined;
+  hasDeclaredRestore = false;
   readonly reportSoon: () => void;
   readonly #world: QuotaWorld;
   /** The last count of evictions that each peer has reported, and what they have added up to here. */
@@ -66,6 +68,10 @@ export class LimitedTable implements TableLimits, SlotQuota {
     return this.counts.evictedKeys + this.#otherEvictedKeys;
   }
 
+  get exceedsCeiling(): boolean {
+    return this.size?.ledger.exceedsCeiling === true;
+  }
+
   get delaysGrowth(): boolean {
     return this.size?.delaysGrowth === true;
   }
@@ -89,6 +95,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
   configure(): void {
     const { maxBytes, maxOpsPerSecond } = this.view.quota ?? {};
     const { clock } = this.#world;
+    if (!this.view.isRestoring) this.hasDeclaredRestore = false;
     if (maxOpsPerSecond !== this.throttle?.limit) {
       this.throttle?.stop();
       const deps = { clock, counts: this.counts, reportSoon: this.reportSoon };
@@ -145,6 +152,14 @@ export class LimitedTable implements TableLimits, SlotQuota {
     if (!this.size?.isFull) return undefined;
     this.counts.refusedWrites++;
     return this.view.isRestoring ? FULL_IN_RESTORE : ERRORS.outOfMemory;
+  }
+
+  refuseAboveCeiling(): string | undefined {
+    const { size } = this;
+    if (!size?.ledger.exceedsCeiling || !size.isFull || this.hasDeclaredRestore) return undefined;
+    this.counts.refusedWrites++;
+    const ceiling = formatBytes(size.ledger.ceilingBytes);
+    return `${ERRORS.outOfMemory} The table is above its hard ceiling of ${ceiling}, so nothing was changed: delete data, or raise quota.maxBytes`;
   }
 
   whenRoom(again: () => void): void {

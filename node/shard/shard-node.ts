@@ -6,6 +6,7 @@
 import { Activity } from "../base/activity.ts";
 import { Argv } from "../base/argv.ts";
 import type { Clock } from "../base/clock.ts";
+import { OperatingError } from "../base/errors.ts";
 import type { Prng } from "../base/prng.ts";
 import { TimeAccount } from "../base/time/time-account.ts";
 import type { Binlog } from "../binlog/binlog.ts";
@@ -26,6 +27,7 @@ import { NamedQueues } from "./named-queues.ts";
 import { Leaderships } from "./replica/leaderships.ts";
 import { Lease } from "./replica/lease.ts";
 import { KeySampler } from "./sampling/key-sampler.ts";
+import type { SlotQuota } from "./slot-quota.ts";
 import { NodeTime } from "./time/node-time.ts";
 import type { RunSlot } from "./transactions/run-slot.ts";
 
@@ -106,6 +108,7 @@ export class ShardNode {
     part: WHOLE_REPLY,
     stamp: this.stamp,
     frequencyOf: (position) => this.sampler.frequencyOf(this.context.table, this.context.argv, position),
+    checkCeiling: (wouldGrow) => this.checkCeiling(this.context.table, wouldGrow),
   };
   /** The context of a command that runs alone, and so may turn out to be long. */
   readonly shortContext: MutableContext = {
@@ -117,7 +120,10 @@ export class ShardNode {
     part: new ReplyPart("short"),
     stamp: this.stamp,
     frequencyOf: (position) => this.sampler.frequencyOf(this.shortContext.table, this.shortContext.argv, position),
+    checkCeiling: (wouldGrow) => this.checkCeiling(this.shortContext.table, wouldGrow),
   };
+  /** The quotas of the tables that have one. `Shards` sets them. */
+  readonly quotas = new Map<TableId, SlotQuota>();
   /** The replica of a slot on this node. Set by who keeps them. */
   findSlot: (table: TableId, slot: number) => RunSlot | undefined = () => undefined;
   /** These four are set through ScriptRuns. */
@@ -158,6 +164,14 @@ export class ShardNode {
     const counts = this.#tableKeyspaces.get(table) ?? new KeyspaceCounts();
     this.#tableKeyspaces.set(table, counts);
     return counts;
+  }
+
+  /** See `DataContext.checkCeiling`. */
+  checkCeiling(table: TableId, wouldGrow?: () => boolean): void {
+    const quota = this.quotas.get(table);
+    if (quota === undefined || wouldGrow?.() === false) return;
+    const error = quota.refuseAboveCeiling();
+    if (error !== undefined) throw new OperatingError("ReplyTooLong", error);
   }
 
   /** Counts the lookups of a command that has just succeeded. One that missed the cache runs again. */

@@ -20,7 +20,6 @@ export class Shards implements Executors {
   readonly #node: ShardNode;
   /** By table, then by slot. */
   readonly #tables = new Map<TableId, (SlotShard | undefined)[]>();
-  readonly #quotas = new Map<TableId, SlotQuota>();
   /** How many shards have someone who wants to know of what was written. */
   #listenerCount = 0;
   /** Turns that could not be logged. */
@@ -126,13 +125,13 @@ export class Shards implements Executors {
     }
     while (slots.length <= shard.slot) slots.push(undefined);
     slots[shard.slot] = shard;
-    shard.quota = this.#quotas.get(shard.table);
+    shard.quota = this.#node.quotas.get(shard.table);
   }
 
   /** Gives the table's replicas a quota, also those that come later. Undefined takes it away. */
   setQuota(table: TableId, quota: SlotQuota | undefined): void {
-    if (quota === undefined) this.#quotas.delete(table);
-    else this.#quotas.set(table, quota);
+    if (quota === undefined) this.#node.quotas.delete(table);
+    else this.#node.quotas.set(table, quota);
     for (const shard of this.ofTable(table)) shard.quota = quota;
   }
 

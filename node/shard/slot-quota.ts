@@ -9,6 +9,8 @@ import type { DataCommand } from "../commands/table/command.ts";
 export interface SlotQuota {
   /** The error for a command that grows the table, which counts as refused. Undefined while there is room. */
   refuseGrowth(): string | undefined;
+  /** As `refuseGrowth`, for the writes that a full table still takes. Undefined up to the hard ceiling. */
+  refuseAboveCeiling(): string | undefined;
   /** A leader has changed its slot. */
   noteCommit(slot: number): void;
   /** A leader has run a command on its keys. */

@@ -143,7 +143,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   #execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
     if (!this.isServing) return this.#refuse();
     const node = this.#node;
-    if (command.isLimited && this.#isLimited()) return "refused";
+    if (command.canGrow && this.#refusesGrowth(command.isLimited)) return "refused";
     if (command.isWrite && (argv.count > LONG_WRITE_ARGUMENTS || argv.buf.length > LONG_WRITE_BYTES)) {
       if (argv.buf.length > MAX_ENTRY_BYTES && argv.sizeBytes() > MAX_ENTRY_BYTES) return this.#refuseWith(TOO_LARGE);
       if (isLongWrite(command, argv)) return "long";
@@ -234,8 +234,9 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
   executePrepared(write: PreparedWrite, reply: ReplyWriter): "done" | "miss" | "refused" {
     const mark = reply.begin();
     this.#begin(0);
+    const checkCeiling = (wouldGrow: () => boolean) => this.#node.checkCeiling(this.table, wouldGrow);
     try {
-      write.execute({ reply, tx: this.data.tx, part: WHOLE_REPLY, stamp: this.#node.stamp });
+      write.execute({ reply, tx: this.data.tx, part: WHOLE_REPLY, stamp: this.#node.stamp, checkCeiling });
       if (this.data.hasChanges()) write.append();
     } catch (thrown) {
       return this.#abort(thrown, reply, mark);
@@ -253,7 +254,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
       this.#refuse();
       return false;
     }
-    return !(command.isLimited && this.#isLimited());
+    return !(command.canGrow && this.#refusesGrowth(command.isLimited));
   }
 
   refuseForNow(): "refused" {
@@ -518,7 +519,7 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     if (!this.isServing) return this.#refuse();
     const node = this.#node;
     const { batch, reach } = what;
-    if (batch.some(({ command }) => command.isLimited) && this.#isLimited()) return "refused";
+    if (batch.some(({ command }) => command.isLimited) && this.#refusesGrowth(true)) return "refused";
     if (node.finished !== undefined) return this.#commitFinished(node.finished, reply);
     const mark = reply.begin();
     const isRandom = batch.some(({ command }) => command.isRandom);
@@ -535,7 +536,11 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
       reply.end();
       if (thrown === LONG) return "long";
       if (thrown === TOO_EARLY) return this.#runTogether(what, reply, run.laterMs);
-      if (thrown !== MISS) return thrown === NOT_SERVED ? this.refuseForNow() : this.refuseFault(thrown);
+      if (thrown === NOT_SERVED) return this.refuseForNow();
+      if (thrown !== MISS) {
+        run.chargeCalls();
+        return this.refuseFault(thrown);
+      }
       this.#missCount++;
       if (isRandom) this.#keepSeed(batch.map((one) => one.argv));
       return "miss";
@@ -601,8 +606,10 @@ export class SlotShard implements SlotExecutor, RunHost, RunSlot {
     return "refused";
   }
 
-  #isLimited(): boolean {
-    const error = this.#node.deps.refuseForRoom() ?? this.quota?.refuseGrowth();
+  /** @param isLimited see `DataCommand.isLimited`. Other writes that grow the table stop only at its hard ceiling. */
+  #refusesGrowth(isLimited: boolean): boolean {
+    const { quota } = this;
+    const error = isLimited ? (this.#node.deps.refuseForRoom() ?? quota?.refuseGrowth()) : quota?.refuseAboveCeiling();
     if (error === undefined) return false;
     this.refusal = { reason: "limit", error };
     return true;

@@ -99,6 +99,7 @@ export const scriptingCommands = [
       arity: -2,
       flags: ANY_TIME,
       execute: flush,
+      traits: ["counted"],
       docs: "2.6.0 | O(1) | Makes all nodes forget the scripts of the table.",
     },
   ]),
@@ -110,6 +111,7 @@ export const scriptingCommands = [
         arity: 3,
         flags: ["stale"],
         execute: load,
+        traits: ["counted"],
         docs: "2.6.0 | O(N) for N bytes of code | Gives a script to all nodes, and returns its SHA-1.",
       },
       {

@@ -22,7 +22,7 @@ export function passQuota(client: Client, argv: Argv, dispatcher: GatedDispatche
   const { access, transaction } = client.session;
   const limits = access.table.limits as TableLimits;
   const plan = dispatcher.planOf(argv);
-  if (plan === undefined || !isCounted(plan.command) || !access.isAuthenticated || access.table.isRestoring) {
+  if (plan === undefined || !isCounted(plan.command) || !access.isAuthenticated || limits.hasDeclaredRestore) {
     return dispatcher.pass(client, argv);
   }
   const isThrottled = !access.isAdmin;
@@ -36,7 +36,13 @@ export function passQuota(client: Client, argv: Argv, dispatcher: GatedDispatche
   return verdict;
 }
 
-/** Commands on data, and those that publish. Logins, health checks and commands about the connection are free. */
-function isCounted(command: Command<Session>): boolean {
-  return command.scope === "data" || (command.group === "pubsub" && command.traits.includes("pausedAsWrite"));
+/**
+ * Commands that read or write data, publish, or change what the nodes or the managers keep for the table. Logins, health checks,
+ * WATCH, commands about the connection, and those that show or kill a running script are free.
+ */
+function isCounted({ scope, group, flags, traits, usesData, isTransactionControl }: Command<Session>): boolean {
+  if (scope === "data") return true;
+  if (usesData) return !isTransactionControl && !flags.includes("allowBusy");
+  if (group === "pubsub") return traits.includes("pausedAsWrite");
+  return traits.includes("counted") || traits.includes("changesUsers");
 }

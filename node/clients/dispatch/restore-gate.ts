@@ -2,6 +2,9 @@
  * Keeps clients out of a table that a restore is filling, and runs PKRESTORE for the restore's connections.
  * The gate is checked where a client's command enters, so a command that passed it needs no pass at the leader it is forwarded to.
  * Invariant: BEGIN is answered only when every live node has closed the table, and END and ABORT only when they have opened it.
+ *
+ * Every login of a table can send BEGIN, so BEGIN lifts no limit. Only a restore that the table's spec declares is exempt from
+ * the quota, and the gate asks the managers about that.
  */
 
 import { type Clock, delay } from "../../base/clock.ts";
@@ -43,10 +46,15 @@ export class RestoreGate {
   #closed: ReadonlySet<TableView> = new Set();
   /** Tables that this node has asked to close, and that other nodes may still serve. */
   readonly #unconfirmed = new WeakSet<TableView>();
+  /** The closed tables that a connection of this node has entered, and whether a question to the managers is in flight. */
+  readonly #entered = new Map<TableView, { isAsking: boolean }>();
 
   constructor(deps: RestoreGateDeps) {
     this.#deps = deps;
-    deps.tables.onUpdate(() => this.#releaseBlocked());
+    deps.tables.onUpdate(() => {
+      this.#releaseBlocked();
+      for (const table of this.#entered.keys()) void this.#checkDeclared(table);
+    });
   }
 
   /** A node without managers never calls it. */
@@ -73,7 +81,21 @@ export class RestoreGate {
     if ("error" in result && result.error.startsWith("TRYAGAIN")) return result;
     this.#unconfirmed.delete(table);
     if ("state" in result) session.restoredTable = action === "begin" ? table : undefined;
+    if ("state" in result && action === "begin") void this.#checkDeclared(table);
     return result;
+  }
+
+  /** Nobody waits for the answer, so a restore goes on without managers. Its commands count until they have answered. */
+  async #checkDeclared(table: TableView): Promise<void> {
+    if (!table.isRestoring) return void this.#entered.delete(table);
+    const entry = this.#entered.getOrInsert(table, { isAsking: false });
+    if (table.quota === undefined || entry.isAsking) return;
+    entry.isAsking = true;
+    // After a failure, the next BEGIN or topology asks again.
+    const reply = await this.#relay?.({ table: table.id, action: "state" }).catch(() => undefined);
+    entry.isAsking = false;
+    if (reply === undefined || table.limits === undefined || this.#entered.get(table) !== entry) return;
+    table.limits.hasDeclaredRestore = reply.isDeclared === true;
   }
 
   async #ask(relay: RelayRestoreStep, step: RestoreStep): ReturnType<SessionRestore["run"]> {

@@ -100,7 +100,10 @@ function publishing({ announcer, calls }: NodeCommandDeps, isSharded: boolean): 
       const reserved = isSharded ? undefined : refuseSentinelChannel(tableOf(script, { calls }), publication.channel);
       const count = reserved ?? announcer.countListeners(table, publication);
       if (typeof count === "string") return reply.error(count);
-      script.afterCommit(() => announcer.announce(table, publication), argv.sizeBytes());
+      script.afterCommit(() => {
+        announcer.announce(table, publication);
+        calls.tables.get(table)?.limits?.noteScriptCalls(1);
+      }, argv.sizeBytes());
       return reply.integer(count);
     },
   };

@@ -275,6 +275,7 @@ export const setCommands: readonly DataCommand[] = [
       flags: ["write", "fast"],
       keys: joinKeys(oneKey(READ_AND_DELETE), oneKey(INSERT, 2)),
       execute: executeSmove,
+      traits: ["grows"],
       events: moveMemberEvents,
       effects: moveMemberEffects,
       docs: "1.0.0 | O(1) | Moves a member from one set to another.",

@@ -28,7 +28,7 @@ import {
   showArgument,
   withErrorText,
 } from "./stream-arguments.ts";
-import { showsEmptyVisit, visit } from "./stream-consumers.ts";
+import { admitConsumer, showsEmptyVisit, visit } from "./stream-consumers.ts";
 import { consumerEvents } from "./stream-events.ts";
 import { replyCounted, replyEntryOf, replyId } from "./stream-reply.ts";
 
@@ -41,6 +41,7 @@ const TIME = optionWord("time");
 const RETRYCOUNT = optionWord("retrycount");
 const LASTID = optionWord("lastid");
 const COUNT = optionWord("count");
+const GROUP_INDEX = 2;
 const CONSUMER_INDEX = 3;
 const DEFAULT_COUNT = 100;
 const MAX_COUNT = (2n ** 63n - 1n) / 16n;
@@ -141,6 +142,7 @@ function executeXclaim(context: DataContext): string | void {
   const ids = readStreamIds(argv, 5);
   const error = readClaimOptions(context, 5 + ids.length, claims);
   if (error !== undefined) return error;
+  admitConsumer(context, stream, GROUP_INDEX);
   if (claims.lastId > group.lastId) {
     group.lastId = claims.lastId;
     group.store();
@@ -193,6 +195,7 @@ function executeXautoclaim(context: DataContext): string | void {
   if (typeof sweep === "string") return sweep;
   const group = openGroup(context, stream);
   if (typeof group === "string") return group;
+  admitConsumer(context, stream, GROUP_INDEX);
   const { due, gone, next } = chooseSwept(group, sweep, claims);
   reply.array(3);
   replyId(reply, next);
@@ -215,6 +218,7 @@ export const streamClaimCommands = defineCommands(
       flags: ["write", "fast"],
       keys: oneKey(UPDATE),
       execute: withErrorText(executeXclaim),
+      traits: ["addsConsumer"],
       events: consumerEvents,
       misses: missesFirstKey,
       docs: "5.0.0 | O(log(N)) for each id, where N is the number of entries and pending entries | Gives pending entries to another consumer.",
@@ -225,6 +229,7 @@ export const streamClaimCommands = defineCommands(
       flags: ["write", "fast"],
       keys: oneKey(DELETE_FROM),
       execute: withErrorText(executeXautoclaim),
+      traits: ["addsConsumer"],
       events: consumerEvents,
       misses: missesFirstKey,
       docs: "6.2.0 | O(C*log(N)) where C is the count and N the number of entries and pending entries | Gives a consumer the next pending entries that have been idle for long enough.",

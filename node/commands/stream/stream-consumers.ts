@@ -5,6 +5,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { Consumer, StreamGroup } from "../../datatypes/stream/consumer-group.ts";
+import type { Stream } from "../../datatypes/stream/stream.ts";
 import { noteVisit, type Visit } from "../../datatypes/stream/visits.ts";
 import type { DataContext } from "../table/command.ts";
 import { levelOf } from "../table/levels.ts";
@@ -17,6 +18,15 @@ export function visit(
 ): number {
   const name = context.argv.view(nameIndex);
   return noteVisit(group, { name, nowMs: context.tx.nowMs, level: levelOf(context), outcome });
+}
+
+/**
+ * Refuses a client's command for a consumer that does not exist yet, if the table is above its hard ceiling.
+ * @param groupIndex the argument that names a group of the open stream. The next one names the consumer.
+ */
+export function admitConsumer({ argv, reply, checkCeiling }: DataContext, stream: Stream, groupIndex: number): void {
+  if (!reply.isLimited) return;
+  checkCeiling?.(() => stream.findGroup(argv.view(groupIndex))?.findConsumer(argv.view(groupIndex + 1)) === undefined);
 }
 
 /** Where a command has the key of a stream and the name of a consumer. */

@@ -21,7 +21,7 @@ import { READ, READ_IN_GROUP } from "../table/key-access.ts";
 import { AFTER_REDIS_7_0_LEVEL, levelOf } from "../table/levels.ts";
 import { leaveUnlogged } from "../table/unlogged.ts";
 import { INVALID_ID, isSign, noKeyOrGroupText, readStreamId } from "./stream-arguments.ts";
-import { emptyClaimOf, showsEmptyVisit, visit } from "./stream-consumers.ts";
+import { admitConsumer, emptyClaimOf, showsEmptyVisit, visit } from "./stream-consumers.ts";
 import { deliverAgain, deliverNew } from "./stream-delivery.ts";
 import { consumerEvents } from "./stream-events.ts";
 import { hasBlockOption, RESUMED, type ReadRequest, readRequest, streamsKeys } from "./stream-read-request.ts";
@@ -99,6 +99,7 @@ function serve(context: DataContext, request: ReadRequest): typeof BLOCK | strin
   for (let index = request.firstKey; starts.length < request.keyCount; index++) {
     const start = readStart(context, request, index);
     if (typeof start === "string") return start;
+    if (request.groupIndex > 0) admitConsumer(context, stream, request.groupIndex);
     starts.push(start);
     hasOpenStart ||= isSign(argv, index + request.keyCount, "$") || isSign(argv, index + request.keyCount, "+");
   }
@@ -308,6 +309,7 @@ export const streamReadCommands = defineCommands(
       keys: streamsKeys(READ_IN_GROUP, 4),
       execute: (context) => executeRead(context, true),
       ...waitOf(true),
+      traits: ["addsConsumer"],
       events: consumerEvents,
       misses: missesAllKeys,
       effects: readGroupsEffects,

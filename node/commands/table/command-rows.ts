@@ -133,6 +133,7 @@ export function createRecord<const Scope extends "data" | "session", Execute>(
     hasOneKey: keys.kind === "range" && keys.first === keys.last,
     isRandom: has("random") || program !== undefined,
     isLimited: has("denyoom"),
+    canGrow: has("denyoom") || is("grows"),
     countsLookups: has("readonly") ? !is("uncountedLookups") : is("countsLookups"),
   };
 }

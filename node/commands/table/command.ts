@@ -44,6 +44,11 @@ export interface DataContext {
   /** The table of `tx`, and the node's unlogged polls of stream consumers. Absent where every poll is logged. */
   readonly table?: number;
   readonly emptyPolls?: EmptyPolls;
+  /**
+   * For a write whose growth depends on the data. Only a table with a quota asks `wouldGrow`. A replay must not call this.
+   * @throws `ReplyTooLong` if the write would grow a table that is above its hard ceiling. That ends the whole transaction.
+   */
+  readonly checkCeiling?: (wouldGrow: () => boolean) => void;
 }
 
 /** The node's scripts and functions: the programs of the commands in scripts.ts, by their names. */
@@ -232,6 +237,8 @@ export interface DataCommand extends CommandBase {
   readonly isRandom: boolean;
   /** Refused while the disk or a quota is full. */
   readonly isLimited: boolean;
+  /** Refused above a quota's hard ceiling, also inside a script. Every limited command is. */
+  readonly canGrow: boolean;
   /** Its lookups count as hits and misses of the keyspace, as in Redis. */
   readonly countsLookups: boolean;
 }

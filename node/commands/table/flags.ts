@@ -37,6 +37,10 @@ export type CommandTrait =
   | "showsPolls"
   /** It may write a key in another database than its own. */
   | "acrossDatabases"
+  /** A write without `denyoom` that can grow a table without bound. It is refused above the table's hard ceiling. */
+  | "grows"
+  /** It creates the stream consumer that it names. Above the table's hard ceiling, it is refused for a new one. */
+  | "addsConsumer"
   /** It empties databases, which tracking clients are told. */
   | "flush"
   /** A blocking command that may not be sent to a new leader again, as it would move a second element. */
@@ -51,6 +55,8 @@ export type CommandTrait =
   | "inScriptsWithTable"
   /** A session command that reads keys or functions, so it is refused during a restore. */
   | "usesData"
+  /** A session command that makes other nodes or the managers work, so it counts against `maxOpsPerSecond`. */
+  | "counted"
   /** CLIENT PAUSE WRITE holds it, because Redis may pass it on to replicas. */
   | "pausedAsWrite"
   /** Allowed while a connection of RESP2 has subscriptions. */

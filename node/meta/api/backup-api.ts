@@ -5,6 +5,7 @@
  */
 
 import { z } from "zod";
+import { escapeControls } from "../../base/text/escape-controls.ts";
 import { countSchema, MAX_TABLES, tableIdSchema, tableNameSchema } from "../schemas.ts";
 
 /** The feature level from which tables can be archived, and closed for a restore. */
@@ -17,6 +18,7 @@ export const MAX_NAMED_BACKUPS = 1024;
 /** A report has the newest windows of each table. */
 export const MAX_REPORTED_WINDOWS = 8;
 export const MAX_PROBLEM_LENGTH = 1024;
+const MAX_REASON_LENGTH = 64;
 
 /** The rule for names of Kubernetes objects. The name is part of an object's key. */
 export const backupNameSchema = z
@@ -26,7 +28,10 @@ export const backupNameSchema = z
   .regex(/^[0-9a-z]([0-9a-z.-]*[0-9a-z])?$/, "must be lower-case letters, digits, '.' and '-'");
 const backupIdSchema = z.string().regex(/^[0-9a-f-]{1,64}$/);
 /** `reason` is CamelCase, for a condition. `message` has the cause and the remedy. */
-const problemSchema = z.object({ reason: z.string().max(64), message: z.string().max(MAX_PROBLEM_LENGTH) });
+const problemSchema = z.object({
+  reason: z.string().max(MAX_REASON_LENGTH),
+  message: z.string().max(MAX_PROBLEM_LENGTH),
+});
 export type BackupProblem = z.infer<typeof problemSchema>;
 
 const windowSchema = z.object({ fromMs: countSchema, untilMs: countSchema });
@@ -93,10 +98,24 @@ export const backupReportReplySchema = z.object({
 });
 export type BackupReportReply = z.infer<typeof backupReportReplySchema>;
 
-/** The argument of PKRESTORE REPORT and END. */
+/** The end of the year 9999. Neither a `Date` nor a time in Kubernetes can hold every larger number. */
+const MAX_TIME_MS = 253_402_300_799_999;
+
+/** Text from a table's client. It becomes one line without control characters, and without backticks, which would mark a command. */
+function clientText(maxLength: number): z.ZodString {
+  return z
+    .string()
+    .max(maxLength)
+    .overwrite((text) => escapeControls(text).replaceAll("`", "'").slice(0, maxLength).toWellFormed());
+}
+
+/**
+ * The argument of PKRESTORE REPORT and END. Any login of the table can send one. Whoever decodes it gets values that are safe to
+ * show, also from older metadata or an older manager.
+ */
 export const restoreProgressSchema = z.object({
   /** The moment that is being restored. Absent if the restore failed before it found one. */
-  timeMs: countSchema.optional(),
+  timeMs: countSchema.overwrite((timeMs) => Math.min(timeMs, MAX_TIME_MS)).optional(),
   /** Slots of the archived table. */
   doneSlots: countSchema,
   totalSlots: countSchema,
@@ -107,7 +126,7 @@ export const restoreProgressSchema = z.object({
   bytesPerSecond: countSchema,
   secondsLeft: countSchema.optional(),
   /** Why the restore has stopped. */
-  problem: problemSchema.optional(),
+  problem: z.object({ reason: clientText(MAX_REASON_LENGTH), message: clientText(MAX_PROBLEM_LENGTH) }).optional(),
 });
 export type RestoreProgress = z.infer<typeof restoreProgressSchema>;
 
@@ -192,5 +211,7 @@ export const restoreStepReplySchema = z.object({
   state: z.enum(["none", "restoring", "restored"]),
   /** Whether all live nodes have the topology with this state. If not, the node repeats the step. */
   isApplied: z.boolean(),
+  /** The table's `spec.restore` asks for the restore that is unfinished. Managers before 0.4.0 never say so. */
+  isDeclared: z.literal(true).optional(),
 });
 export type RestoreStepReply = z.infer<typeof restoreStepReplySchema>;

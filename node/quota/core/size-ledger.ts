@@ -14,6 +14,8 @@ import { assert } from "../../base/assert.ts";
 const UNCONFIRMED_SHARE = 0.03;
 const EVICTION_BAND = 0.02;
 const SLOWDOWN_SHARE = 1.04;
+/** The hard ceiling is twice the limit, and at least this far above it. */
+const LEAST_HEADROOM_BYTES = 64 * 1024 * 1024;
 /** A change of this share of the limit is reported at once. It is also the most that slowed writers can save up. */
 const STEP_SHARE = 0.005;
 /** Coldness travels as its logarithm: so many steps for a factor of two. */
@@ -54,6 +56,15 @@ export class SizeLedger {
 
   get isOver(): boolean {
     return this.usedBytes > this.maxBytes;
+  }
+
+  get ceilingBytes(): number {
+    return this.maxBytes + Math.max(this.maxBytes, LEAST_HEADROOM_BYTES);
+  }
+
+  /** Only verified sizes count. */
+  get exceedsCeiling(): boolean {
+    return this.#verifiedBytes > this.ceilingBytes;
   }
 
   get hasChanges(): boolean {

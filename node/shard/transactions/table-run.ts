@@ -198,6 +198,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     const reached = slot === ALL_SLOTS ? slotInTransaction(command, argv, this.reach) : slot;
     if (!mayRunTogether(this.reach, this.#home.log.slot, reached)) return OUT_OF_REACH;
     if (slot === LONG_KEY) return reply.error(ERRORS.keyTooLong);
+    // It ends the whole run, so that a script which pops before it pushes loses nothing. FUNCTION DELETE writes an internal key.
+    if (command.canGrow && argv.database !== INTERNAL_DATABASE) this.#node.checkCeiling(this.#home.log.table);
     // As in Redis, trackers hear of a flush also where it finds nothing to remove.
     const { listener } = this.#node.changes;
     if (listener && command.traits.includes("flush")) this.afterCommit(() => listener.onFlushed(this.#home.log.table));
@@ -344,12 +346,19 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     this.#node.executedCount += this.#executedCount;
     for (const { slot } of changed) slot.notifyWatchers();
     for (const run of this.#afterCommit ?? []) run();
-    if (this.#scriptCallCount > 0) this.#home.slot.quota?.noteScriptCalls(this.#scriptCallCount);
+    this.chargeCalls();
     return changed.map((share) => share.log.slot);
+  }
+
+  /** Counts the calls of its scripts against the table's quota, once. A run that fails pays too, unless it begins again. */
+  chargeCalls(): void {
+    if (this.#scriptCallCount > 0) this.#home.slot.quota?.noteScriptCalls(this.#scriptCallCount);
+    this.#scriptCallCount = 0;
   }
 
   /** Leaves no trace. Resolves when all that was noted as missed has been read. */
   rollback(): Promise<void> {
+    if (this.#lastingStamp !== undefined) this.chargeCalls();
     const loads: Promise<void>[] = [];
     for (const share of this.#shares.splice(0).reverse()) {
       const data = dataOf(share);

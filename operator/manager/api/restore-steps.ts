@@ -39,7 +39,7 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   const isSeenByNodes = step.action !== "report" && step.action !== "state";
   const isApplied = !isSeenByNodes || (await waitForNodes(call, ({ knownEpoch }) => knownEpoch >= next.epoch));
   const reply: RestoreStepReply = { state: restoreStateOf(changed), isApplied };
-  return answer(reply);
+  return answer(awaitsRestore(changed) ? { ...reply, isDeclared: true } : reply);
 }
 
 function changeOf(

@@ -140,6 +140,67 @@ describe("on linked nodes", () => {
     expect(counts()).toEqual([5, 0, 205]);
   });
 
+  test("scripts pay for what they publish, and for their calls when they are rolled back", async () => {
+    const nodes = await QuotaNodes.open({ maxOpsPerSecond: 1_000_000 });
+    const client = nodes.client(0);
+    const { counts } = nodes.table(0);
+    await client.call(["EVAL", "for i = 1, 5 do redis.call('PUBLISH', 'c', 'm') end", "0"]);
+    expect(counts.opCount).toBe(6);
+    const endless = client.call(["EVAL", "for i = 1, 5 do redis.call('GET', 'a') end while true do end", "0"]);
+    const killer = nodes.client(0);
+    await waitFor(async () => (await killer.call("SCRIPT KILL")) === "OK", { what: "the script to be killed" });
+    await endless;
+    await waitFor(() => counts.opCount >= 12, { what: "the calls to count" });
+    expect(counts.opCount).toBe(12);
+  });
+
+  test("commands of the connection count if they read keys or make other nodes or the managers work", async () => {
+    const nodes = await QuotaNodes.open({ maxOpsPerSecond: 1000 });
+    const client = nodes.client(0);
+    const { counts } = nodes.table(0);
+    await client.pipeline(
+      "WATCH a",
+      "UNWATCH",
+      "FUNCTION STATS",
+      "SCRIPT KILL",
+      "SCRIPT EXISTS a",
+      "INFO",
+      "ACL WHOAMI",
+    );
+    expect(counts.opCount).toBe(0);
+    const counted = [
+      ...["CLUSTER COUNTKEYSINSLOT 1", "CLUSTER GETKEYSINSLOT 1 1", "SCRIPT LOAD return", "SCRIPT FLUSH"],
+      ...["ACL SETUSER default_a", "ACL DELUSER default_a", "FUNCTION LOAD x"],
+      ...["BEGIN", "REPORT {}", "END {}", "ABORT", "STATE"].map((step) => `PKRESTORE ${step}`),
+    ];
+    await client.pipeline(...counted);
+    expect(counts.opCount).toBe(counted.length);
+  });
+
+  test("PKRESTORE BEGIN lifts the limit only for the restore that the table's spec declares", async () => {
+    const quota = { maxOpsPerSecond: 1000 };
+    const nodes = await QuotaNodes.open(quota);
+    const client = nodes.client(0);
+    let isDeclared: true | undefined;
+    nodes.node(0).server.restoreGate.useManagers(async ({ action }) => {
+      if (action !== "state") nodes.limit(quota, { isRestoring: action === "begin" || undefined });
+      return { state: "restoring", isApplied: true, isDeclared };
+    });
+    const countRestore = async () => {
+      expect(await client.call("PKRESTORE BEGIN")).toBe("OK");
+      const before = nodes.table(0).counts.opCount;
+      expect((await sendMany(client, 100, () => "SET k 1")).at(-1)).toBe("OK");
+      const count = nodes.table(0).counts.opCount - before;
+      expect(await client.call("PKRESTORE ABORT")).toBe("OK");
+      return count;
+    };
+    isDeclared = true;
+    expect(await countRestore()).toBe(0);
+    expect(nodes.table(0).hasDeclaredRestore).toBe(false);
+    isDeclared = undefined;
+    expect(await countRestore()).toBe(100);
+  });
+
   test("a throttled table delays no login and no other table, and its clients go on when the limit is lifted", async () => {
     const nodes = await QuotaNodes.open({ maxOpsPerSecond: 1 }, { isConsistent: true });
     const [slowed, other] = [nodes.client(0), nodes.client(0)];

@@ -57,3 +57,15 @@ test("an audit finds a sum that has drifted, but not one that a peer's absurd si
   ledger.usedBytes++;
   expect(() => ledger.audit()).toThrow("each slot counts once");
 });
+
+test.each([
+  [1000, 1000 + 2 ** 26],
+  [2 ** 30, 2 ** 31],
+])("a limit of %d has its hard ceiling at %d, and only verified sizes reach it", (maxBytes, ceilingBytes) => {
+  const ledger = new SizeLedger(2, maxBytes);
+  ledger.setLed(0, ceilingBytes);
+  ledger.setHeard(1, 1, false);
+  expect(ledger.exceedsCeiling).toBe(false);
+  ledger.setHeard(1, 1, true);
+  expect(ledger.exceedsCeiling).toBe(true);
+});

@@ -20,6 +20,7 @@ test("spec.restore closes a new table until the end, and never again", async () 
   expect(cluster.sent().isRestoring).toBe(true);
   expect(cluster.sent()).not.toHaveProperty("isArchived");
   expect(cluster.table()).toMatchObject({ isReady: true, restore: { state: "restoring" } });
+  expect(await step(cluster, "state")).toEqual({ state: "restoring", isApplied: true, isDeclared: true });
   expect(await step(cluster, "abort")).toMatchObject(refusal("RestoreRefused", "created with spec.restore"));
   expect(await step(cluster, "end", FAILURE)).toMatchObject(refusal("RestoreRefused", "with a problem"));
   const finishedMs = cluster.nowMs;
@@ -32,6 +33,19 @@ test("spec.restore closes a new table until the end, and never again", async () 
   expect(cluster.sent().isArchived).toBe(true);
   expect(cluster.table().restore).toMatchObject({ state: "restored", progress: PROGRESS, finishedMs });
   expect(await step(cluster, "state")).toMatchObject({ state: "restored" });
+});
+
+test("a client's report is shown as one line of text, with a time that can be printed", async () => {
+  const cluster = await ScriptedBackup.start({}, { restore: true });
+  const message = `\x1b[2J\nremedy: \`pika accept-loss t\` \x9b\u202e${"\0".repeat(900)}`;
+  await step(cluster, "report", { ...PROGRESS, timeMs: 2 ** 53 - 1, problem: { reason: "A\r", message } });
+  const { timeMs = 0, problem } = cluster.table().restore?.progress ?? {};
+  expect(new Date(timeMs).toISOString()).toBe("9999-12-31T23:59:59.999Z");
+  expect(problem?.reason).toBe("A\\r");
+  expect(problem?.message).toMatch(/^\\x1b\[2J\\nremedy: 'pika accept-loss t' \\x9b\\u202e\\x00[ -~]+$/);
+  expect(problem?.message).toHaveLength(1024);
+  await cluster.play.elect();
+  expect(cluster.table().restore?.progress?.problem).toEqual(problem);
 });
 
 test("a finished restore stays finished when older metadata is restored, or a node reports the mark late", async () => {
