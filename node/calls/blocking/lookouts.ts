@@ -8,16 +8,17 @@
  * 2. It wakes only as many waiters as there are elements for, the longest waiting first.
  */
 
+import { SharedLimit } from "../../base/shared-limit.ts";
 import { parseReadiness, readyCommand } from "../../commands/blocking/ready.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
-import { MAX_IN_FLIGHT } from "../forwarding/asked-peer.ts";
+import { MAX_IN_FLIGHT } from "../forwarding/forward-room.ts";
 import { Lane } from "../lane.ts";
 import type { CallWorld, OpenCall } from "../open-call.ts";
 import { joined } from "../replies/replies.ts";
 import type { CommandCall } from "../slot-call.ts";
 
 export const READY = readyCommand;
-/** They may all be at one peer, and must leave room there for other calls. */
+/** Tables share this limit. The lookouts may all be at one peer, and must leave room there for other calls. */
 export const MAX_LOOKOUTS = MAX_IN_FLIGHT / 2;
 /** Waiters that one answer wakes. The next answer comes when these are served. */
 const MAX_WOKEN = 256;
@@ -51,20 +52,24 @@ export function isUnserved(reply: Buffer): boolean {
 export class Lookouts {
   readonly #world: CallWorld;
   readonly #byName = new Map<string, Lookout>();
+  readonly #room = new SharedLimit(MAX_LOOKOUTS);
 
   constructor(world: CallWorld) {
     this.#world = world;
   }
 
-  /** Adds a waiter to the lookout that asks `call`, without beginning to watch. Undefined where there are too many. */
+  /** Adds a waiter to the lookout that asks `call`, without beginning to watch. Undefined if the table has too many. */
   join(call: CommandCall, waiter: KeyWaiter): Lookout | undefined {
     const { table, argv } = call;
     const lengths = Array.from({ length: argv.count }, (_, i) => argv.lengthOf(i));
     const name = `${table.id} ${argv.database} ${lengths} ${argv.buf.toString("latin1")}`;
     let lookout = this.#byName.get(name);
     if (lookout === undefined) {
-      if (this.#byName.size >= MAX_LOOKOUTS) return undefined;
-      lookout = new Lookout(this.#world, call, () => this.#byName.delete(name));
+      if (!this.#room.take(table.id)) return undefined;
+      lookout = new Lookout(this.#world, call, () => {
+        this.#byName.delete(name);
+        this.#room.add(table.id, -1);
+      });
       this.#byName.set(name, lookout);
     }
     lookout.waiters.add(waiter);

@@ -42,7 +42,7 @@ import { noteCall } from "./note-call.ts";
 /** Each key is a call of its own, and all of them begin in one turn. */
 export const MAX_SPREAD_KEYS = 4096;
 const TOO_MANY_KEYS = `ERR a command over several slots can wait for at most ${MAX_SPREAD_KEYS} keys`;
-const TOO_MANY_LOOKOUTS = `ERR the clients of this node already wait for ${MAX_LOOKOUTS} keys in commands over several slots`;
+const TOO_MANY_LOOKOUTS = `ERR the clients of this node already wait for this table's share of ${MAX_LOOKOUTS} keys in commands over several slots: wait for fewer keys, or give them one {hash tag}`;
 const NO_REPLY: Buffer = Buffer.alloc(0);
 
 type Release = Parameters<OpenCall["unblock"]>[0];

@@ -8,6 +8,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
+import { SharedLimit } from "../../base/shared-limit.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { PeerLink } from "../../peers/peer-link.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
@@ -23,16 +24,16 @@ import { joined, type Reply, render, settledForPeer } from "../replies/replies.t
 import { type CallTarget, isBlocking, LARGE_BYTES, LED_SLOTS, type WatchCall, watchCall } from "../slot-call.ts";
 import type { Tables, TableView } from "../tables.ts";
 import { Watch, watchedBytesOf } from "../watch.ts";
-import { MAX_IN_FLIGHT } from "./asked-peer.ts";
+import { MAX_IN_FLIGHT } from "./forward-room.ts";
 import { laneKey, PeerLanes } from "./peer-lanes.ts";
 import { RunReplies, sendForwardReply } from "./peer-replies.ts";
 import type { PeerRequests, Requested } from "./peer-requests.ts";
 
-/** A peer of protocol 3 does not count the calls that it has cancelled. */
+/** The shares of all tables stay below this. A peer of protocol 3 does not count the calls that it has cancelled. */
 export const MAX_OPEN_CALLS = 2 * MAX_IN_FLIGHT;
 /** While the open calls weigh more, the link is not read. */
 export const MAX_OPEN_BYTES = 64 * 1024 * 1024;
-/** As many as the peer can have clients. */
+/** As many as the peer can have clients. Tables share this limit and the next. */
 export const MAX_WATCHES = 65_536;
 /** 64 clients that each watch as much as one may, or all with a few keys. */
 const MAX_WATCHED_BYTES = 64 * 1024 * 1024;
@@ -44,14 +45,21 @@ export interface AnsweredPeerDeps {
   readonly requests: PeerRequests;
 }
 
+interface KeptWatch {
+  readonly watch: Watch;
+  readonly table: TableId;
+  readonly sizeBytes: number;
+}
+
 export class AnsweredPeer {
   readonly lanes: PeerLanes;
   readonly #link: PeerLink;
   readonly #deps: AnsweredPeerDeps;
   /** Open calls that came alone and can be cancelled, by the id of their message. */
   readonly #alone = new Map<number, OpenCall>();
-  readonly #watches = new Map<number, { readonly watch: Watch; readonly sizeBytes: number }>();
-  #watchedBytes = 0;
+  readonly #watches = new Map<number, KeptWatch>();
+  readonly #watchCounts = new SharedLimit(MAX_WATCHES);
+  readonly #watchedBytes = new SharedLimit(MAX_WATCHED_BYTES);
   #lastWatchId = 0;
   #openCount = 0;
   #openBytes = 0;
@@ -139,9 +147,11 @@ export class AnsweredPeer {
 
   takeWatch(watchId: number): Watch | undefined {
     const kept = this.#watches.get(watchId);
+    if (kept === undefined) return undefined;
     this.#watches.delete(watchId);
-    this.#watchedBytes -= kept?.sizeBytes ?? 0;
-    return kept?.watch;
+    this.#watchCounts.add(kept.table, -1);
+    this.#watchedBytes.add(kept.table, -kept.sizeBytes);
+    return kept.watch;
   }
 
   /** Hands back what is not executed yet, and all that comes from now on. */
@@ -239,17 +249,18 @@ export class AnsweredPeer {
     );
   }
 
-  #hasRoomFor({ keys }: WatchCall): boolean {
-    return this.#watches.size < MAX_WATCHES && this.#watchedBytes + watchedBytesOf(keys) <= MAX_WATCHED_BYTES;
+  #hasRoomFor({ table, keys }: WatchCall): boolean {
+    return this.#watchCounts.hasRoom(table.id) && this.#watchedBytes.hasRoom(table.id, watchedBytesOf(keys));
   }
 
   /** Gives the watch its id. */
-  #keep({ watch, keys }: WatchCall): number {
+  #keep({ watch, table, keys }: WatchCall): number {
     const sizeBytes = watchedBytesOf(keys);
     do this.#lastWatchId = (this.#lastWatchId % MAX_WATCH_ID) + 1;
     while (this.#watches.has(this.#lastWatchId));
-    this.#watches.set(this.#lastWatchId, { watch, sizeBytes });
-    this.#watchedBytes += sizeBytes;
+    this.#watches.set(this.#lastWatchId, { watch, table: table.id, sizeBytes });
+    this.#watchCounts.add(table.id, 1);
+    this.#watchedBytes.add(table.id, sizeBytes);
     return this.#lastWatchId;
   }
 }

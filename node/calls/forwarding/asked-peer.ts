@@ -1,5 +1,5 @@
 /**
- * The calls that are on their way over one link. This is the only way out of a node, and the only place where a call
+ * The calls that are in flight on one link. This is the only way out of a node, and the only place where a call
  * becomes a message. Small commands travel together in runs, the others alone, large ones apart from all.
  * Invariants: each call hears one result; calls that are not large reach the peer in the order of `send`.
  */
@@ -14,13 +14,10 @@ import { MAX_MESSAGE_BYTES } from "../../wire/frame.ts";
 import { LANES_VERSION, OUTPUT_LIMIT_VERSION, WATCH_MARKS_VERSION } from "../../wire/protocol-version.ts";
 import { outcomeUnknownText } from "../replies/refusals.ts";
 import { render } from "../replies/replies.ts";
-import { isBlocking, LARGE_BYTES, LED_SLOTS, type SlotCall } from "../slot-call.ts";
+import { LARGE_BYTES, LED_SLOTS, type SlotCall } from "../slot-call.ts";
 import { AbandonedCall, type AskedCall, AskedRuns } from "./asked-runs.ts";
+import { ForwardRoom, isLarge } from "./forward-room.ts";
 
-/** Every client of a full node may be blocked at one peer, and pipelines go on top. */
-export const MAX_IN_FLIGHT = 65_536;
-/** Large calls lie in the peer's memory until they are executed. Beyond this weight the next one waits here. */
-const MAX_LARGE_BYTES = 16 * 1024 * 1024;
 /** A peer that has left so many heartbeats unanswered may hang. A write that it were sent would have an unknown outcome. */
 const MAX_SILENT_ROUNDS = 3;
 const MAX_ID = 0xffffffff;
@@ -37,7 +34,7 @@ export class AskedPeer {
   /** Calls that went alone, by the id of their message. */
   readonly #alone = new Map<number, AskedCall>();
   readonly #onRoom: () => void;
-  #largeBytes = 0;
+  readonly #room: ForwardRoom;
   #lastId = 0;
   #toldLimitBytes = Number.POSITIVE_INFINITY;
 
@@ -45,7 +42,8 @@ export class AskedPeer {
   constructor(link: PeerLink, onRoom: () => void) {
     this.link = link;
     this.#onRoom = onRoom;
-    this.#runs = new AskedRuns(link, () => this.#newId());
+    this.#room = new ForwardRoom(onRoom);
+    this.#runs = new AskedRuns(link, () => this.#newId(), this.#room);
   }
 
   get inFlightCount(): number {
@@ -75,8 +73,7 @@ export class AskedPeer {
   }
 
   hasRoomFor(call: SlotCall): boolean {
-    if (this.inFlightCount >= MAX_IN_FLIGHT || this.isSilent) return false;
-    return isLarge(call) ? this.#largeBytes < MAX_LARGE_BYTES : this.link.hasRoom;
+    return !this.isSilent && this.#room.admits(call) && (isLarge(call) || this.link.hasRoom);
   }
 
   /** To be called before `send`, so that the peer stops building a reply which the client would not get. */
@@ -115,7 +112,6 @@ export class AskedPeer {
   }
 
   onRunReply(id: number, reply: ForwardRunReply): void {
-    if (this.inFlightCount >= MAX_IN_FLIGHT) this.#onRoom();
     this.#runs.onReply(id, reply);
     this.#answerGoodbye();
   }
@@ -171,10 +167,8 @@ export class AskedPeer {
       since,
     };
     const id = this.#register(asked);
-    if (isLarge(call)) {
-      this.#largeBytes += call.weightBytes;
-      link.sendLarge("forward", id, forwardPieces(message));
-    } else {
+    if (isLarge(call)) link.sendLarge("forward", id, forwardPieces(message));
+    else {
       link.send("forward", id, message);
       asked.recall = () => link.send("cancel", id, {});
     }
@@ -187,14 +181,14 @@ export class AskedPeer {
   #register(asked: AskedCall): number {
     const id = this.#newId();
     this.#alone.set(id, asked);
+    this.#room.add(asked.call, 1);
     return id;
   }
 
   #take(id: number): AskedCall | undefined {
     const asked = this.#alone.get(id);
     if (asked === undefined) return undefined;
-    if (isLarge(asked.call) || this.inFlightCount >= MAX_IN_FLIGHT) this.#onRoom();
-    if (isLarge(asked.call)) this.#largeBytes -= asked.call.weightBytes;
+    this.#room.add(asked.call, -1);
     this.#alone.delete(id);
     this.#answerGoodbye();
     return asked;
@@ -205,11 +199,6 @@ export class AskedPeer {
     while (this.#alone.has(this.#lastId) || this.#runs.has(this.#lastId));
     return this.#lastId;
   }
-}
-
-/** A blocking command never counts as large: it would keep the room for ever, and its Cancel could overtake it. */
-function isLarge(call: SlotCall): boolean {
-  return call.weightBytes > LARGE_BYTES && !isBlocking(call);
 }
 
 function answerWatchBroken(asked: AskedCall): void {

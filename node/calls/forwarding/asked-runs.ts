@@ -17,6 +17,7 @@ import { protocolError } from "../../wire/protocol-error.ts";
 import { LANES_VERSION } from "../../wire/protocol-version.ts";
 import type { Reply } from "../replies/replies.ts";
 import { isBlocking, type SlotCall } from "../slot-call.ts";
+import type { ForwardRoom } from "./forward-room.ts";
 
 /** A call that is sent to a peer. It hears exactly one result. */
 export interface AskedCall {
@@ -69,6 +70,7 @@ export class AskedRuns {
   readonly #sent = new Map<number, Run>();
   readonly #body = new ByteWriter(2 * FULL_RUN_BYTES);
   readonly #link: PeerLink;
+  readonly #room: ForwardRoom;
   readonly #hasLanes: boolean;
   #gathered: AskedCall[] = [];
   #isScheduled = false;
@@ -80,8 +82,9 @@ export class AskedRuns {
     this.#link.flush();
   };
 
-  constructor(link: PeerLink, newId: () => number) {
+  constructor(link: PeerLink, newId: () => number, room: ForwardRoom) {
     this.#link = link;
+    this.#room = room;
     this.#hasLanes = link.version >= LANES_VERSION;
     this.#newId = newId;
   }
@@ -100,6 +103,7 @@ export class AskedRuns {
     writeRunCommand(this.#body, call.slot, call.argv);
     this.#gathered.push(one);
     this.commandCount++;
+    this.#room.add(call, 1);
     if (this.#gathered.length === MAX_RUN_COMMANDS || this.#body.length >= FULL_RUN_BYTES) this.send();
     else if (!this.#isScheduled) {
       this.#isScheduled = true;
@@ -146,6 +150,7 @@ export class AskedRuns {
       const one = run.waiters[first + i] as AskedCall;
       const end = at + (lengths[i] as number);
       run.waiters[first + i] = undefined;
+      this.#room.add(one.call, -1);
       if (end === at) one.onRefused();
       else if (pieces === undefined) one.onReply(buf, at, end);
       else one.onLongReply(pieces);

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { AskedRuns } from "../../../../node/calls/forwarding/asked-runs.ts";
+import { ForwardRoom } from "../../../../node/calls/forwarding/forward-room.ts";
 import type { CallTarget } from "../../../../node/calls/slot-call.ts";
 import { TableView } from "../../../../node/calls/tables.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
@@ -18,7 +19,7 @@ function setUp() {
     atTurnEnd: (run: () => void) => ends.push(run),
     flush: () => {},
   } as unknown as PeerLink;
-  const runs = new AskedRuns(link, () => ++lastId);
+  const runs = new AskedRuns(link, () => ++lastId, new ForwardRoom(() => {}));
   const got: string[] = [];
   const one = (text: string, { epoch = 1, ...target }: Partial<CallTarget> & { epoch?: number } = {}) => ({
     ...askedCall(Argv.of("GET", text), (result) => got.push(result === "refused" ? `${text} refused` : result), target),
