@@ -15,10 +15,10 @@ const CONFIRM_EVERY_BYTES = 256 * 1024;
 /** With more unconfirmed bytes than this, senders that can wait do so. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
 /**
- * With more than this behind the message that has filled the window, messages are dropped. It is half of what a link
- * queues, so that forwards keep their room.
+ * With more than this behind the message that has filled the window, all messages are dropped. It is more than the shares of
+ * all tables' publications (clients/pubsub/remote-delivery.ts), and less than a link queues, so that forwards keep their room.
  */
-const MAX_UNCONFIRMED_BYTES = 32 * 1024 * 1024;
+const MAX_UNCONFIRMED_BYTES = 48 * 1024 * 1024;
 /** Counted for each message beside its payload: its frame, and the record of its question. */
 const MESSAGE_BYTES = 64;
 const MAX_ID = 2 ** 30 - 1;

@@ -10,6 +10,7 @@ import { createScript, type Script } from "../../scripts/script-cache.ts";
 import { type ScriptMessage, scriptMessageCodec } from "../../wire/bus/scripts.ts";
 import type { Bus, Topic } from "../bus.ts";
 import type { RunningScript, RunningScripts } from "./running-scripts.ts";
+import { SharingQueue } from "./sharing-queue.ts";
 
 const KINDS: readonly ScriptKind[] = ["eval", "function"];
 /** So many scripts are asked about in one message. */
@@ -29,6 +30,7 @@ export interface ScriptPeersDeps {
 export class ScriptPeers implements ScriptSharing, FunctionSharing {
   readonly #deps: ScriptPeersDeps;
   readonly #topic: Topic<ScriptMessage>;
+  readonly #sharing = new SharingQueue();
 
   constructor(deps: ScriptPeersDeps) {
     this.#deps = deps;
@@ -49,7 +51,10 @@ export class ScriptPeers implements ScriptSharing, FunctionSharing {
   }
 
   share(table: number, { body, isLoaded }: Script): Promise<unknown> {
-    return this.#ask("keep", table, { texts: [body], numbers: [isLoaded ? 1 : 0] });
+    const wasFlushed = this.#deps.evals().cache.watchFlushes(table);
+    return this.#sharing.add(table, body.length, () =>
+      wasFlushed() ? Promise.resolve() : this.#ask("keep", table, { texts: [body], numbers: [isLoaded ? 1 : 0] }),
+    );
   }
 
   async search(table: number, sha: string): Promise<void> {

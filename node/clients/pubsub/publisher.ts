@@ -4,7 +4,7 @@
  *
  * Invariants
  * 1. What one table publishes at this node reaches each listener in that order, at most once.
- * 2. A PUBLISH is not sent while a living node that it goes to is behind. So no number of clients makes the bus drop one.
+ * 2. A PUBLISH waits while its table has too much queued for a live node that it goes to. So no number of clients makes the bus drop one.
  */
 
 import type { Bus } from "../../calls/bus.ts";
@@ -94,14 +94,16 @@ export class Publisher {
   #publishNow(table: TableId, publication: Publication): Published | Promise<Published> {
     const audiences = this.#findAudiences(table, publication);
     if (audiences === undefined) return TOO_DEAR;
-    if (this.#remote.isBehind(audiences)) {
+    if (this.#remote.mustWait(table, audiences, publication)) {
       return new Promise((resolve) => {
-        const look = () =>
-          this.#remote.isBehind(audiences) ? this.#deps.bus.whenRoom(look) : resolve(this.publish(table, publication));
-        look();
+        const retry = () => {
+          if (this.#remote.mustWait(table, audiences, publication)) this.#deps.bus.whenRoom(retry);
+          else resolve(this.publish(table, publication));
+        };
+        retry();
       });
     }
-    this.#send(audiences, publication);
+    this.#send(table, audiences, publication);
     this.#local.flush();
     return countOf(audiences);
   }
@@ -126,15 +128,15 @@ export class Publisher {
     for (const publication of publications) {
       const audiences = this.#findAudiences(table, publication, space);
       if (audiences === undefined) this.#droppedCount++;
-      else this.#send(audiences, publication);
+      else this.#send(table, audiences, publication);
     }
   }
 
-  #send(audiences: readonly Audience[], publication: Publication): void {
+  #send(table: TableId, audiences: readonly Audience[], publication: Publication): void {
     if (audiences.length === 0) return;
     this.publishedCount++;
     for (const audience of audiences) this.#local.add(audience, publication);
-    this.#remote.send(audiences, publication);
+    this.#remote.send(table, audiences, publication);
   }
 
   #match(table: TableId, { channel, isSharded }: Publication): readonly Audience[] | undefined {

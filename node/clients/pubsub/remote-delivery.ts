@@ -1,9 +1,15 @@
-/** Sends messages to the nodes that have listeners for them: all of a turn in one frame, ahead of the turn's replies. */
+/**
+ * Sends messages to the nodes that have listeners for them: all of a turn in one frame, ahead of the turn's replies.
+ *
+ * Keyspace events and the messages of scripts cannot wait for a node that is behind. Each table may queue its share of them, and
+ * loses its own messages beyond that. Otherwise the bus would overflow, and drop the messages of all tables.
+ */
 
+import { SharedLimit } from "../../base/shared-limit.ts";
 import type { Bus, Topic } from "../../calls/bus.ts";
 import { NO_CLAIM } from "../../calls/replies/claims.ts";
 import type { Turn } from "../../calls/scheduling/turn.ts";
-import type { NodeId } from "../../meta/ids.ts";
+import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
 import { publicationsCodec, type SentPublication } from "../../wire/bus/pubsub.ts";
 import type { Audience } from "./audience.ts";
@@ -11,13 +17,21 @@ import type { Audience } from "./audience.ts";
 /** A frame that has reached this size leaves before the end of its turn. */
 const FRAME_BYTES = 256 * 1024;
 /** Counted for a publication beside its names and message. */
-const HEADER_BYTES = 8;
+const HEADER_BYTES = 16;
+/** What tables may send to a node that is behind, until it confirms. */
+const MAX_QUEUED_BYTES = 32 * 1024 * 1024;
+/** A table's PUBLISH waits only once it has queued so much itself, since others may keep the node behind for long. */
+const UNWAITED_BYTES = 256 * 1024;
+/** Counted for each frame beside its publications: its own header, and the question that follows it. */
+const FRAME_OVERHEAD_BYTES = 128;
 
 interface Frame {
   readonly publications: (SentPublication & { readonly patterns: string[] })[];
   sizeBytes: number;
   /** What the last of them was made from. */
   last: Publication | undefined;
+  /** What each table has added while the node was behind. */
+  queuedBytes?: Map<TableId, number>;
 }
 
 export class RemoteDelivery {
@@ -27,6 +41,7 @@ export class RemoteDelivery {
   readonly #turn: Turn;
   readonly #topic: Topic<readonly SentPublication[]>;
   readonly #frames = new Map<NodeId, Frame>();
+  readonly #queues = new Map<NodeId, SharedLimit>();
   #isDue = false;
 
   constructor(deps: { readonly bus: Bus; readonly turn: Turn }, take: (sent: readonly SentPublication[]) => void) {
@@ -35,21 +50,39 @@ export class RemoteDelivery {
     this.#topic = deps.bus.open("publications", publicationsCodec, { take: (_from, sent) => take(sent) });
   }
 
-  send(audiences: readonly Audience[], publication: Publication): void {
+  /** @param table has published it. The audiences may be those of its visitors. */
+  send(table: TableId, audiences: readonly Audience[], publication: Publication): void {
+    let refused: Set<NodeId> | undefined;
     for (const audience of audiences) {
       if (audience.remote === undefined) continue;
-      for (const node of audience.remote.keys()) this.#add(node, audience, publication);
+      for (const node of audience.remote.keys()) {
+        const isBehind = !this.#bus.hasRoom(node);
+        if (isBehind && this.#frames.get(node)?.last !== publication && !this.#mayQueue(node, table, publication)) {
+          refused = (refused ?? new Set<NodeId>()).add(node);
+          continue;
+        }
+        const frame = this.#frameOf(node);
+        const beforeBytes = frame.sizeBytes;
+        addTo(frame, audience, publication);
+        if (isBehind) this.#charge(node, table, frame.sizeBytes - beforeBytes);
+      }
     }
+    this.droppedCount += refused?.size ?? 0;
     for (const [node, frame] of this.#frames) {
       frame.last = undefined;
       if (frame.sizeBytes >= FRAME_BYTES) this.#sendFrame(node, frame);
     }
   }
 
-  /** Whether a node that has listeners in these audiences lives and is behind. */
-  isBehind(audiences: readonly Audience[]): boolean {
+  /** Whether a client's PUBLISH must wait for a node that has listeners in these audiences. If not, `send` drops nothing. */
+  mustWait(table: TableId, audiences: readonly Audience[], publication: Publication): boolean {
     for (const { remote } of audiences) {
-      if (remote !== undefined) for (const node of remote.keys()) if (!this.#bus.hasRoom(node)) return true;
+      if (remote === undefined) continue;
+      for (const node of remote.keys()) {
+        if (this.#bus.hasRoom(node)) continue;
+        const queuedBytes = this.#queueOf(node).heldBy(table) + sizeOf(publication);
+        if (queuedBytes > UNWAITED_BYTES || !this.#mayQueue(node, table, publication)) return true;
+      }
     }
     return false;
   }
@@ -61,7 +94,7 @@ export class RemoteDelivery {
     this.#bus.flush();
   };
 
-  #add(node: NodeId, { table, kind, name }: Audience, publication: Publication): void {
+  #frameOf(node: NodeId): Frame {
     let frame = this.#frames.get(node);
     if (frame === undefined) {
       frame = { publications: [], sizeBytes: 0, last: undefined };
@@ -69,19 +102,52 @@ export class RemoteDelivery {
       if (!this.#isDue) this.#turn.whenSafe(NO_CLAIM, this.flush);
       this.#isDue = true;
     }
-    if (frame.last !== publication) {
-      const { isSharded, channel, message } = publication;
-      frame.last = publication;
-      frame.publications.push({ table, isSharded, channel, message, patterns: [] });
-      frame.sizeBytes += HEADER_BYTES + channel.length + message.length;
-    }
-    if (kind !== "pattern") return;
-    frame.publications.at(-1)?.patterns.push(name);
-    frame.sizeBytes += name.length;
+    return frame;
   }
 
-  #sendFrame(node: NodeId, { publications }: Frame): void {
+  #queueOf(node: NodeId): SharedLimit {
+    return this.#queues.getOrInsertComputed(node, () => new SharedLimit(MAX_QUEUED_BYTES));
+  }
+
+  #mayQueue(node: NodeId, table: TableId, publication: Publication): boolean {
+    return this.#queueOf(node).hasRoom(table, sizeOf(publication));
+  }
+
+  #charge(node: NodeId, table: TableId, sizeBytes: number): void {
+    const frame = this.#frameOf(node);
+    frame.queuedBytes ??= new Map();
+    const before = frame.queuedBytes.get(table);
+    const chargedBytes = before === undefined ? sizeBytes + FRAME_OVERHEAD_BYTES : sizeBytes;
+    frame.queuedBytes.set(table, (before ?? 0) + chargedBytes);
+    this.#queueOf(node).add(table, chargedBytes);
+  }
+
+  #sendFrame(node: NodeId, { publications, queuedBytes }: Frame): void {
     this.#frames.delete(node);
     if (!this.#topic.tell(node, publications)) this.droppedCount += publications.length;
+    if (queuedBytes !== undefined) this.#releaseWhenConfirmed(node, queuedBytes);
   }
+
+  /** The answer to an empty message confirms all that was sent before it. */
+  #releaseWhenConfirmed(node: NodeId, queuedBytes: ReadonlyMap<TableId, number>): void {
+    void this.#topic.ask(node, []).then(() => {
+      for (const [table, sizeBytes] of queuedBytes) this.#queueOf(node).add(table, -sizeBytes);
+    });
+  }
+}
+
+function sizeOf({ channel, message }: Publication): number {
+  return HEADER_BYTES + channel.length + message.length;
+}
+
+function addTo(frame: Frame, { table, kind, name }: Audience, publication: Publication): void {
+  if (frame.last !== publication) {
+    const { isSharded, channel, message } = publication;
+    frame.last = publication;
+    frame.publications.push({ table, isSharded, channel, message, patterns: [] });
+    frame.sizeBytes += sizeOf(publication);
+  }
+  if (kind !== "pattern") return;
+  frame.publications.at(-1)?.patterns.push(name);
+  frame.sizeBytes += 1 + name.length;
 }

@@ -208,10 +208,13 @@ export class Subscriber implements SessionPubSub, Hearer {
     const { interests, limitBytes } = this.#deps;
     const { subscribedBytes = 0, remoteBytes = 0 } = interests.of(table.id) ?? {};
     const newBytes = names.reduce((sum, { length }) => sum + length + SUBSCRIPTION_BYTES, 0);
-    const visitBytes = wishes.length > 0 ? this.#session.visitor.sizeOf(wishes) : 0;
+    const { visitor } = this.#session;
+    const newVisitBytes = wishes.length > 0 ? visitor.sizeOf(wishes) : 0;
     const localBytes = subscribedBytes + newBytes;
-    const totalBytes = interests.sizeBytes + newBytes + visitBytes;
-    return refuseSubscriptions({ localBytes, tableBytes: localBytes + remoteBytes, totalBytes }, limitBytes);
+    const totalBytes = interests.sizeBytes + newBytes + newVisitBytes;
+    // A table's visits include those for tracking, which the total does not count.
+    const tableBytes = Math.min(totalBytes, localBytes + remoteBytes + visitor.usedBytesOf(table) + newVisitBytes);
+    return refuseSubscriptions({ localBytes, tableBytes, totalBytes }, limitBytes);
   }
 
   #leave(kind: SubscriptionKind, names = [...(this.#held[kind]?.keys() ?? [])]): Confirmation[] {

@@ -57,7 +57,12 @@ export class Visitor {
 
   /** Whether these wishes of one home may be added. */
   hasRoomFor(wishes: readonly Wish[]): boolean {
-    return wishes[0] === undefined || this.#usedBytes(wishes[0]) + this.sizeOf(wishes) <= MAX_VISIT_BYTES;
+    return wishes[0] === undefined || this.usedBytesOf(wishes[0].home) + this.sizeOf(wishes) <= MAX_VISIT_BYTES;
+  }
+
+  /** What the visits of all clients of a table are counted as at this node, in bytes. */
+  usedBytesOf(home: TableView): number {
+    return this.#all.usedBytes.get(home) ?? 0;
   }
 
   /** What the visits of these wishes would be counted as, in bytes. */
@@ -91,7 +96,7 @@ export class Visitor {
       const visits = this.#wishes.get(wish) as Map<TableView, () => void>;
       for (const table of tablesOf(wish)) {
         if (visits.has(table)) continue;
-        if (this.#usedBytes(wish) + wish.nameBytes + VISIT_BYTES > MAX_VISIT_BYTES) {
+        if (this.usedBytesOf(wish.home) + wish.nameBytes + VISIT_BYTES > MAX_VISIT_BYTES) {
           this.#session.receiver?.close(
             "its table's clients have too many subscriptions or tracking prefixes in other tables",
           );
@@ -131,11 +136,7 @@ export class Visitor {
     };
   }
 
-  #usedBytes({ home }: Wish): number {
-    return this.#all.usedBytes.get(home) ?? 0;
-  }
-
   #count(wish: Wish, change: 1 | -1): void {
-    this.#all.usedBytes.set(wish.home, this.#usedBytes(wish) + change * (wish.nameBytes + VISIT_BYTES));
+    this.#all.usedBytes.set(wish.home, this.usedBytesOf(wish.home) + change * (wish.nameBytes + VISIT_BYTES));
   }
 }

@@ -83,8 +83,8 @@ it("waits for a peer that answers heartbeats, and for a silent one until it is m
 
 it("holds a bounded amount for a peer that does not read, and greets it anew after the gap", () => {
   const { a, topic, heard, deliver } = link();
-  const sentCount = Array.from({ length: 50 }, () => topic.tell(B, MIB)).filter(Boolean).length;
-  expect([sentCount, a.hasRoom(B), topic.tell(B, Buffer.from("lost"))]).toEqual([34, false, false]);
+  const sentCount = Array.from({ length: 60 }, () => topic.tell(B, MIB)).filter(Boolean).length;
+  expect([sentCount, a.hasRoom(B), topic.tell(B, Buffer.from("lost"))]).toEqual([50, false, false]);
   a.whenRoom(() => heard.push("room"));
   deliver();
   expect(heard.slice(-4)).toEqual(["large", "room", "forget", "state"]);
@@ -93,7 +93,7 @@ it("holds a bounded amount for a peer that does not read, and greets it anew aft
 
 it("drops nothing behind one message that is larger than all that it holds otherwise", () => {
   const { topic, heard, deliver } = link();
-  topic.tell(B, Buffer.alloc(33 * MIB.length));
+  topic.tell(B, Buffer.alloc(49 * MIB.length));
   topic.tell(B, Buffer.from("next"));
   deliver();
   expect(heard).toEqual(["state", "large", "next"]);
