@@ -40,6 +40,8 @@ export class TableView {
   isRedirecting = false;
   /** It describes itself as one Redis without cluster support. */
   isStandalone = false;
+  /** Sentinel clients may listen in it: it is Standalone, or it is `default` beside a table that is. */
+  hasSentinelClients = false;
   /** It reports version 7.4, and uses the reply forms of that version. */
   isRedis74 = false;
   users: readonly TableUser[] = NO_USERS;
@@ -114,11 +116,13 @@ export class Tables {
       view.isRestoring = false;
       view.featureLevel = topology.featureLevel;
     }
+    const isAnyStandalone = topology.tables.values().some(({ clientRouting }) => clientRouting === "Standalone");
     for (const table of topology.tables.values()) {
       const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, layoutOf(table));
       view.passwordHashes = table.passwordHashes;
       view.isRedirecting = table.clientRouting === "Redirect" && view.ranges === undefined;
       view.isStandalone = table.clientRouting === "Standalone";
+      view.hasSentinelClients = view.isStandalone || (table.name === DEFAULT_TABLE && isAnyStandalone);
       view.hasOrderedKeys = table.orderedKeys === true;
       view.isRedis74 = table.redisVersion === "7.4";
       view.users = table.users ?? NO_USERS;

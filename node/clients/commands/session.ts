@@ -34,6 +34,7 @@ export interface SessionAccess {
     readonly slots: number;
     readonly ranges: TableView["ranges"];
     readonly isStandalone: boolean;
+    readonly hasSentinelClients: boolean;
     readonly isRedis74: boolean;
     readonly limits: TableView["limits"];
   };

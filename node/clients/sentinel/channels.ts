@@ -7,9 +7,12 @@ const RESERVED = [SWITCH_CHANNEL, "+reboot", "+sentinel"].map((name) => Buffer.f
 
 /**
  * The error for a PUBLISH on such a channel, or undefined. Clients send their password to the address in these messages,
- * so a user who may only publish must not be able to forge one.
+ * so neither a user who may only publish nor a client of another table may forge one.
  */
-export function refuseSentinelChannel(table: { readonly isStandalone: boolean }, channel: Buffer): string | undefined {
-  if (!table.isStandalone || !RESERVED.some((name) => name.equals(channel))) return undefined;
-  return `ERR the channel '${channel}' is reserved for Sentinel messages in a table with clientRouting: Standalone`;
+export function refuseSentinelChannel(
+  table: { readonly hasSentinelClients: boolean },
+  channel: Buffer,
+): string | undefined {
+  if (!table.hasSentinelClients || !RESERVED.some((name) => name.equals(channel))) return undefined;
+  return `ERR the channel '${channel}' is reserved for Sentinel messages in a table with clientRouting: Standalone, and in 'default' beside such a table`;
 }

@@ -53,7 +53,7 @@ export class Trackers {
       get state() {
         return bySession.get(session);
       },
-      findTarget: (id) => this.#tracking.redirects.find(session.access.table.id, id),
+      findTarget: (id) => this.#tracking.redirects.find(session.access, id),
       enable: (options, target) => this.#enable(session, options, target),
       disable: () => this.#disable(session),
     };

@@ -154,12 +154,19 @@ test("a node that is down is flagged, and a spread table leaves it without a fai
 
 test("no client can send Sentinel clients to an address of its choice", async () => {
   const { cluster } = await start();
-  const client = await cluster.owner(1);
   const reserved = { error: expect.stringContaining("reserved for Sentinel") };
-  for (const channel of ["+switch-master", "+reboot", "+sentinel"]) {
-    expect(await client.call(["PUBLISH", channel, "x"])).toEqual(reserved);
-    expect(await client.call(["EVAL", "return redis.pcall('PUBLISH', ARGV[1], 'x')", "0", channel])).toEqual(reserved);
+  // Sentinel connections without a login, and those of the administrator, listen in `default`.
+  for (const client of [await cluster.owner(1), await cluster.client(1)]) {
+    for (const channel of ["+switch-master", "+reboot", "+sentinel"]) {
+      expect(await client.call(["PUBLISH", channel, "x"])).toEqual(reserved);
+      expect(await client.call(["EVAL", "return redis.pcall('PUBLISH', ARGV[1], 'x')", "0", channel])).toEqual(
+        reserved,
+      );
+    }
   }
+  cluster.changeTable("open", { clientRouting: "Forward" });
+  expect(await (await cluster.client(1, "AUTH open any")).call("PUBLISH +switch-master x")).toBe(0);
+  cluster.changeTable("orders", { clientRouting: "Forward" });
   expect(await (await cluster.client(1)).call("PUBLISH +switch-master x")).toBe(0);
 });
 
