@@ -13,6 +13,9 @@ import { keptLimitBytes, MAX_SANDBOXES, refusal, requireScriptMemory } from "./l
 import type { Script } from "./script-cache.ts";
 import { withoutShebang } from "./shebang.ts";
 
+/** When memory is short, sandboxes that were not used for this long are dropped before the largest. */
+const IDLE_MS = 60_000;
+
 /** A sandbox with what was compiled in it. */
 export class Workplace {
   readonly sandbox: Sandbox;
@@ -21,7 +24,8 @@ export class Workplace {
   readonly libraries = new Map<string, RegisteredFunctions>();
   /** Whose libraries it keeps. */
   catalog: Catalog | undefined;
-  lastUse = 0;
+  /** Monotonic. */
+  lastUsedMs = 0;
   countedBytes = 0;
 
   constructor(kind: ScriptKind) {
@@ -67,7 +71,11 @@ export class Sandboxes {
   /** Whether a table's scripts see Redis 7.4. Set by who knows the tables. */
   isRedis74: (table: number) => boolean = () => false;
   readonly #places = { eval: new Map<number, Workplace>(), function: new Map<number, Workplace>() };
-  #useCount = 0;
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   usedBytes(kind: ScriptKind): number {
     return this.#places[kind].values().reduce((sum, { sandbox }) => sum + sandbox.usedBytes, 0);
@@ -76,7 +84,7 @@ export class Sandboxes {
   /** Works in the table's sandbox. @throws what `work` throws, and a refusal where the interpreter has failed. */
   use<Result>(table: number, kind: ScriptKind, work: (place: Workplace) => Result): Result {
     const place = this.#places[kind].get(table) ?? this.#add(table, kind, new Workplace(kind));
-    place.lastUse = ++this.#useCount;
+    place.lastUsedMs = this.#clock.monotonicMs();
     try {
       place.sandbox.useVersion(this.isRedis74(table));
       return work(place);
@@ -113,20 +121,24 @@ export class Sandboxes {
 
   #add(table: number, kind: ScriptKind, place: Workplace): Workplace {
     this.#places[kind].set(table, place);
-    place.lastUse = ++this.#useCount;
+    place.lastUsedMs = this.#clock.monotonicMs();
     this.#trim(place);
     return place;
   }
 
-  /** Drops a sandbox that is too large by itself, and then those that have gone unused longest. */
+  /** Keeps the smallest of the sandboxes in use, so that one table's large script does not push out those of the others. */
   #trim(grown: Workplace): void {
     grown.countedBytes = grown.sandbox.grownBytes;
     const all = Object.values(this.#places).flatMap((places) =>
       [...places].map(([table, place]) => ({ places, table, place })),
     );
-    let [count, roomBytes] = [0, keptLimitBytes()];
-    for (const { places, table, place } of all.sort((a, b) => b.place.lastUse - a.place.lastUse)) {
-      if (place.countedBytes > roomBytes || ++count > MAX_SANDBOXES) places.delete(table);
+    all.sort((a, b) => b.place.lastUsedMs - a.place.lastUsedMs);
+    for (const { places, table } of all.splice(MAX_SANDBOXES)) places.delete(table);
+    const isIdle = ({ lastUsedMs }: Workplace) => Number(grown.lastUsedMs - lastUsedMs >= IDLE_MS);
+    all.sort((a, b) => isIdle(a.place) - isIdle(b.place) || a.place.countedBytes - b.place.countedBytes);
+    let roomBytes = keptLimitBytes();
+    for (const { places, table, place } of all) {
+      if (place.countedBytes > roomBytes) places.delete(table);
       else roomBytes -= place.countedBytes;
     }
   }

@@ -2,6 +2,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
+import { SharedLimit } from "../base/shared-limit.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import { LONG } from "../commands/steps/reply-part.ts";
 import type { CommandRunner } from "../commands/table/command.ts";
@@ -15,13 +16,13 @@ import { loadingWorld, Sandboxes } from "./sandboxes.ts";
 import { type CommandDirectory, type Pacer, ScriptContext, type ScriptWatch } from "./script-context.ts";
 
 const LOG_METHODS = { debug: "debug", verbose: "debug", notice: "info", warning: "warn" } as const;
-/** Lines of `redis.log` beyond these are dropped. */
+/** Lines of `redis.log` beyond a table's share of these are dropped. */
 const MAX_LOG_LINES_A_SECOND = 100;
 /** Makes the seeds of the scripts of one transaction differ. */
 const SEED_STEP = 0x9e3779b9;
 
 export class ScriptRunner {
-  readonly sandboxes = new Sandboxes();
+  readonly sandboxes: Sandboxes;
   /** Present while an attended call is being tried again. */
   attendance: Attendance | undefined;
   /** The client server adds its commands. */
@@ -37,10 +38,11 @@ export class ScriptRunner {
   #lastRun: CommandRunner | undefined;
   #scriptCount = 0;
   #logSecond = 0;
-  #logLineCount = 0;
+  readonly #logLines = new SharedLimit(MAX_LOG_LINES_A_SECOND);
 
   constructor(clock: Clock, log: Logger) {
     const registry = new CommandRegistry<never>(dataCommands);
+    this.sandboxes = new Sandboxes(clock);
     this.#clock = clock;
     this.#log = log;
     this.directory = { resolve: (argv) => registry.resolve(argv), nodeCommands: new Map() };
@@ -128,10 +130,9 @@ export class ScriptRunner {
 
   #writeLog(table: number, level: ScriptLogLevel, text: string): void {
     const second = Math.floor(this.#clock.monotonicMs() / 1000);
-    if (second !== this.#logSecond) this.#logLineCount = 0;
+    if (second !== this.#logSecond) this.#logLines.clear();
     this.#logSecond = second;
-    if (++this.#logLineCount <= MAX_LOG_LINES_A_SECOND)
-      this.#log[LOG_METHODS[level]]({ table, text }, "message from a script (redis.log)");
+    if (this.#logLines.take(table)) this.#log[LOG_METHODS[level]]({ table, text }, "message from a script (redis.log)");
   }
 }
 

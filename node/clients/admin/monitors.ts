@@ -9,6 +9,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
+import { SharedLimit } from "../../base/shared-limit.ts";
 import type { Topic } from "../../calls/bus.ts";
 import type { Calls } from "../../calls/calls.ts";
 import { NO_TABLE, type TableView } from "../../calls/tables.ts";
@@ -21,7 +22,7 @@ import type { ClientSession } from "../state/session.ts";
 import type { ClientList } from "./client-list.ts";
 import { formatLine, quoteCommand } from "./monitor-line.ts";
 
-/** The lines that are made while commands run without a break. Those beyond it are counted as missed. */
+/** The lines that are made while commands run without a break. Lines beyond a table's share are counted as missed. */
 const MAX_BATCH_BYTES = 8 * 1024 * 1024;
 /** Counted for each line beside its command. */
 const LINE_BYTES = 64;
@@ -55,7 +56,7 @@ export class Monitors {
   /** This node is among them while it has monitors. */
   readonly #audiences = new Map<NodeId, Audience>();
   #batch: MonitorLine[] = [];
-  #batchBytes = 0;
+  readonly #batchBytes = new SharedLimit(MAX_BATCH_BYTES);
   #announced: Promise<unknown> = Promise.resolve();
   /** The wall clock has whole milliseconds. Lines take their microseconds from the monotonic one. */
   #wallOffsetMs = 0;
@@ -107,7 +108,7 @@ export class Monitors {
   add({ table, name }: CommandSource, argv: Argv, place = this.#batch.length): void {
     if (!this.isWatched(table)) return;
     const id = table?.id ?? NO_TABLE;
-    if (this.#batchBytes > MAX_BATCH_BYTES) {
+    if (!this.#batchBytes.hasRoom(id)) {
       this.noteMissed(table, 1);
       return;
     }
@@ -115,7 +116,7 @@ export class Monitors {
     const command = quoteCommand(argv);
     const micros = this.#batch[place]?.micros ?? this.#nowMicros();
     this.#batch.splice(place, 0, { table: id, micros, database: argv.database, source: name, command });
-    this.#batchBytes += command.length + LINE_BYTES;
+    this.#batchBytes.add(id, command.length + LINE_BYTES);
   }
 
   /** The monitors are told so with the next lines. */
@@ -154,7 +155,7 @@ export class Monitors {
     const { bus, routes, tables } = this.#deps.calls;
     const batch = this.#batch;
     this.#batch = [];
-    this.#batchBytes = 0;
+    this.#batchBytes.clear();
     for (const [node, audience] of this.#audiences) {
       const seen = batch.filter(({ table }) => sees(audience.interest, tables.get(table)));
       if (!bus.hasRoom(node)) {

@@ -8,6 +8,7 @@
 import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import { findDurationBucket } from "../../base/durations.ts";
+import { SharedLimit } from "../../base/shared-limit.ts";
 import { CommandCounts } from "../../calls/command-counts.ts";
 import { NO_TABLE } from "../../calls/tables.ts";
 import type { TableId } from "../../meta/ids.ts";
@@ -27,7 +28,7 @@ const RATE_WEIGHT = 0.25;
 
 /** The limit for an error's first word. Redis's are shorter. */
 const ERROR_NAME_BYTES = 32;
-/** Errors have some twenty names: more would be a mistake, and must not fill the memory. */
+/** The node's errors have some twenty names, but scripts can invent more. A name counts for the table that got it first. */
 const MAX_ERROR_NAMES = 128;
 
 /** Errors of commands that no slot has taken, wherever that was found out. */
@@ -81,6 +82,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   onError: (reply: Buffer, client: Client, plan: CommandPlan | undefined) => void = () => {};
   readonly #clock: Clock;
   readonly #slowLog: SlowLog;
+  readonly #errorNames = new SharedLimit(MAX_ERROR_NAMES);
   #batchMs: number | undefined;
   readonly #endBatch = () => {
     this.#batchMs = undefined;
@@ -138,9 +140,10 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.errorCount++;
     const name = /^[A-Z0-9_-]+/i.exec(text)?.[0] ?? "ERR";
     const count = this.errors.get(name);
-    if (count !== undefined || this.errors.size < MAX_ERROR_NAMES) this.errors.set(name, (count ?? 0) + 1);
+    const { table } = client.session.access;
+    if (count !== undefined || this.#errorNames.take(table.id)) this.errors.set(name, (count ?? 0) + 1);
     const reason = reasonOfError(name, text);
-    client.session.access.table.counts.addError(reason);
+    table.counts.addError(reason);
     this.totals.addError(reason);
     return name;
   }
@@ -228,6 +231,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.commandCount = 0;
     this.errorCount = 0;
     this.errors.clear();
+    this.#errorNames.clear();
     this.connectionCount = 0;
     this.rejectedConnections = 0;
     this.protocolErrors = 0;

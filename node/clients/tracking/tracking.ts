@@ -163,7 +163,8 @@ export class Tracking implements KeyListener {
     queueMicrotask(() => {
       this.#isLimitDue = false;
       for (let excess = this.#excessKeys(); excess > 0; excess = this.#excessKeys()) {
-        const largest = [...this.#tables.values()].reduce((a, b) => (b.sizeBytes > a.sizeBytes ? b : a));
+        const measure = excess === 1 && this.#isMemoryFull() ? "sizeBytes" : "keyCount";
+        const largest = [...this.#tables.values()].reduce((a, b) => (b[measure] > a[measure] ? b : a));
         largest.invalidateOldest(excess + Math.floor(largest.keyCount * EVICTED_SHARE));
       }
     });
@@ -292,7 +293,11 @@ export class Tracking implements KeyListener {
 
   #excessKeys(): number {
     const tooMany = this.maxKeys === 0 ? 0 : this.#sum((table) => table.keyCount) - this.maxKeys;
-    return Math.max(tooMany, this.#sum((table) => table.sizeBytes) > this.#deps.limitBytes ? 1 : 0);
+    return Math.max(tooMany, this.#isMemoryFull() ? 1 : 0);
+  }
+
+  #isMemoryFull(): boolean {
+    return this.#sum((table) => table.sizeBytes) > this.#deps.limitBytes;
   }
 
   #sum(count: (table: TrackedTable) => number): number {

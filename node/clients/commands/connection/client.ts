@@ -9,7 +9,7 @@ import type { ReplyWriter } from "../../../resp/reply.ts";
 import { answerHelp, summarize } from "../help-reply.ts";
 import type { ClientFilter, Session } from "../session.ts";
 import { ANY_TIME, defineSessionCommands } from "../session-rows.ts";
-import { INVALID_NAME, isClientName } from "./connection.ts";
+import { refuseClientName } from "./connection.ts";
 import { trackingCommands } from "./tracking.ts";
 
 const CLIENT_TYPES = ["normal", "master", "replica", "slave", "pubsub"];
@@ -98,8 +98,9 @@ function kill(session: Session, argv: Argv, reply: ReplyWriter): void {
 
 function setName(session: Session, argv: Argv, reply: ReplyWriter): void {
   const name = argv.buf.toString("utf8", argv.start(2), argv.end(2));
-  if (!isClientName(name)) {
-    reply.error(INVALID_NAME);
+  const refusal = refuseClientName(name);
+  if (refusal !== undefined) {
+    reply.error(refusal);
     return;
   }
   session.identity.name = name;
@@ -109,11 +110,12 @@ function setName(session: Session, argv: Argv, reply: ReplyWriter): void {
 function setInfo(session: Session, argv: Argv, reply: ReplyWriter): void {
   const value = argv.text(3);
   const what = argv.text(2).toLowerCase();
+  const refusal = refuseClientName(value, argv.text(2));
   if (what !== "lib-name" && what !== "lib-ver") reply.error(`ERR Unrecognized option '${argv.text(2)}'`);
-  else if (isClientName(value)) {
+  else if (refusal === undefined) {
     session.identity[what === "lib-name" ? "libraryName" : "libraryVersion"] = value;
     reply.ok();
-  } else reply.error(`ERR ${argv.text(2)} cannot contain spaces, newlines or special characters.`);
+  } else reply.error(refusal);
 }
 
 function wrongSyntax(argv: Argv): string {

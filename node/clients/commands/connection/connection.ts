@@ -76,7 +76,8 @@ function readHello(argv: Argv, protocol: Protocol): HelloOptions | string {
       i += 2;
     } else if (word === "SETNAME" && i + 1 < argv.count) {
       options.name = argv.buf.toString("utf8", argv.start(i + 1), argv.end(i + 1));
-      if (!isClientName(options.name)) return INVALID_NAME;
+      const refusal = refuseClientName(options.name);
+      if (refusal !== undefined) return refusal;
       i++;
     } else {
       return `ERR Syntax error in HELLO option '${argv.text(i).slice(0, 128)}'`;
@@ -124,11 +125,15 @@ function hello(session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.array(0);
 }
 
-export const INVALID_NAME = "ERR Client names cannot contain spaces, newlines or special characters.";
+/** Names do not count as client memory, so without a limit a few connections could fill the node's. */
+export const MAX_CLIENT_NAME_BYTES = 4096;
 
-/** Whether a text may name a client: printable ASCII without blanks. */
-export function isClientName(name: string): boolean {
-  return /^[!-~]*$/.test(name);
+/** The error for a name of a client or its library, unless it is printable ASCII without blanks. @param what begins the sentence. */
+export function refuseClientName(name: string, what = "Client names"): string | undefined {
+  if (!/^[!-~]*$/.test(name)) return `ERR ${what} cannot contain spaces, newlines or special characters.`;
+  return name.length > MAX_CLIENT_NAME_BYTES
+    ? `ERR ${what} cannot be longer than ${MAX_CLIENT_NAME_BYTES} bytes.`
+    : undefined;
 }
 
 function select(session: Session, argv: Argv, reply: ReplyWriter): void {
