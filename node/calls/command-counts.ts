@@ -1,5 +1,5 @@
 /**
- * What clients have sent to this node, for one table or for all: commands, their latency, and error replies.
+ * What clients have sent to this node, for one table or for all: commands, their latency, error replies and rejected connections.
  * clients/admin/statistics.ts adds to them. They only grow: CONFIG RESETSTAT does not touch them.
  * All numbers lie in one array, so that counting a command allocates nothing and looks nothing up.
  */
@@ -19,6 +19,7 @@ const SUM = DURATION_BUCKETS;
 const UNTIMED = SUM + 1;
 const ROW_CELLS = UNTIMED + 1;
 const ERRORS_ROW = COMMAND_KINDS.length * ROW_CELLS;
+const REJECTED_CONNECTIONS = ERRORS_ROW + ERROR_REASONS.length;
 
 /** What `add` takes for a kind. Find it once, and not for each command. */
 export function rowOfKind(kind: CommandKind): number {
@@ -26,7 +27,7 @@ export function rowOfKind(kind: CommandKind): number {
 }
 
 export class CommandCounts {
-  readonly #cells = new Float64Array(ERRORS_ROW + ERROR_REASONS.length);
+  readonly #cells = new Float64Array(REJECTED_CONNECTIONS + 1);
 
   /** @param bucket `findDurationBucket(elapsedMs)`. */
   add(row: number, bucket: number, elapsedMs: number): void {
@@ -41,6 +42,15 @@ export class CommandCounts {
 
   addError(reason: ErrorReason): void {
     (this.#cells[ERRORS_ROW + ERROR_REASONS.indexOf(reason)] as number)++;
+  }
+
+  addRejectedConnection(): void {
+    (this.#cells[REJECTED_CONNECTIONS] as number)++;
+  }
+
+  /** Connections beyond `quota.maxConnections`. */
+  get rejectedConnections(): number {
+    return this.#cells[REJECTED_CONNECTIONS] as number;
   }
 
   /** Without a kind: all commands. */

@@ -36,12 +36,14 @@ import { ClientTls, type ClientTlsOptions } from "./connection/client-tls.ts";
 import { Uploads } from "./connection/input.ts";
 import { KEEP_ALIVE_MS, Listener, type ListenerSettings, SURPLUS_SOCKETS } from "./connection/listener.ts";
 import { LocalSockets } from "./connection/local-sockets.ts";
+import { memoryOwnerOf } from "./connection/memory-use.ts";
 import {
   DEFAULT_OUTPUT_LIMITS,
   DEFAULT_PUBSUB_LIMITS,
   limitSubscribers,
   type OutputLimits,
 } from "./connection/output-limits.ts";
+import { TableConnections } from "./connection/table-connections.ts";
 import { Dispatcher } from "./dispatch/dispatcher.ts";
 import { ErrorHints } from "./dispatch/error-hints.ts";
 import { Observers } from "./dispatch/observers.ts";
@@ -115,6 +117,8 @@ export class ClientServer implements Service {
   readonly statistics: Statistics;
   readonly slowLog: SlowLog;
   readonly clients: ClientList;
+  readonly tableConnections: TableConnections;
+  readonly memory: ClientMemory;
   readonly config: Config;
   readonly scripting: Calls["scripting"];
   readonly tables: Calls["tables"];
@@ -156,7 +160,13 @@ export class ClientServer implements Service {
     this.pubsub = new PubSub(deps, { dataDirectory: options.dataDirectory, limitBytes: clientBytes / 2 });
     this.#switches = new MasterSwitches({ clock, calls, clients: this.clients, interests: this.pubsub.interests });
     const settings = settingsOf(options, this.statistics, slowLog);
-    const memory = new ClientMemory(clientBytes, turn.atEnd);
+    this.tableConnections = new TableConnections({ clock, statistics });
+    const memory = new ClientMemory(clientBytes, {
+      atTurnEnd: turn.atEnd,
+      hasSeveralTables: () => calls.tables.all().length > 1,
+      isContended: () => this.tableConnections.tableCount > 1,
+    });
+    this.memory = memory;
     // The replies of a turn lie in memory twice for a moment.
     turn.limitTo(memory.limitBytes / 8);
     const facts = { ...options, portOf: () => this.port, memory, limitBytes, log };
@@ -178,17 +188,15 @@ export class ClientServer implements Service {
       log,
       statistics,
       memory,
-      outputLimits: ({ isSubscribed, isMonitor, lane }: ClientSession) => {
-        const limits = settings.outputLimits[isSubscribed ? "pubsub" : "normal"];
-        // Nothing slows down those whose commands a monitor or a tracker is told of, either.
-        return isSubscribed || isMonitor || lane.origin !== undefined ? limitSubscribers(limits, memory) : limits;
-      },
+      outputLimits: (session: ClientSession) => outputLimitsOf(session, settings, memory),
     };
     this.#sockets = this.#createSockets(options, deps);
     this.#listener = new Listener(options, {
       clock,
       log,
       clients,
+      tableConnections: this.tableConnections,
+      maxSockets: options.openFiles?.clients ?? Number.POSITIVE_INFINITY,
       statistics,
       services,
       settings: settings.listener,
@@ -226,6 +234,7 @@ export class ClientServer implements Service {
     const plans = () => dispatcher.plans.values();
     const resetStatistics = () => {
       this.clients.aclLog.resetStatistics();
+      this.memory.evictedCount = 0;
       node.resetStatistics();
     };
     const { ioThreads = 0 } = options;
@@ -236,6 +245,7 @@ export class ClientServer implements Service {
       calls,
       host: options.host,
       clients: this.clients,
+      countConnections: (table) => this.tableConnections.countOf(table),
       statistics,
       pubsub: () => this.pubsub.describe(),
       scripts: () => describeScripts(calls.scripting),
@@ -246,7 +256,9 @@ export class ClientServer implements Service {
       cacheBytes: options.cacheBytes,
       extra: (section) => ({
         ...this.observers.infoLines(section),
-        ...(section === "stats" ? this.clients.aclLog.describe() : {}),
+        ...(section === "stats"
+          ? { ...this.clients.aclLog.describe(), evicted_clients: this.memory.evictedCount }
+          : {}),
         ...(section === "server" ? { io_threads_active: Math.min(1, ioThreads), io_threads: ioThreads } : {}),
         ...node.infoLines(section),
       }),
@@ -320,6 +332,14 @@ export class ClientServer implements Service {
 }
 
 const NO_MEMORY_LIMIT = { clientBytes: Number.POSITIVE_INFINITY, limitBytes: Number.POSITIVE_INFINITY };
+
+function outputLimitsOf(session: ClientSession, settings: ServerSettings, memory: ClientMemory): OutputLimits {
+  const { isSubscribed, isMonitor, lane, access } = session;
+  const limits = settings.outputLimits[isSubscribed ? "pubsub" : "normal"];
+  // Monitors and trackers are like subscribers: nothing slows down the clients that cause their output.
+  if (!memory.isFull || !(isSubscribed || isMonitor || lane.origin !== undefined)) return limits;
+  return limitSubscribers(limits, memory.isThrottled(memory.shareOf(memoryOwnerOf(access))));
+}
 
 function settingsOf(options: ClientServerOptions, statistics: Statistics, slowLog: SlowLog): ServerSettings {
   const listener: ListenerSettings = {

@@ -40,12 +40,7 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observe("pubsub_delivered_total", "messages given to subscribers of this node", () => publisher().deliveredCount);
   observe("pubsub_dropped_total", "messages dropped because of a limit", () => publisher().droppedCount);
   observeScripts(observe, server);
-  observe("connections_total", "connections accepted or rejected", () => statistics.connectionCount);
-  observe(
-    "connections_rejected_total",
-    "connections beyond maxClients, or without the TLS that is required",
-    () => statistics.rejectedConnections,
-  );
+  observeConnections(observe, server);
   observe("clients_plain", "connected clients that use no TLS", () => server.tlsCounts.plainClients);
   observe("tls_failures_total", "clients' handshakes that failed", () => server.tlsCounts.failedHandshakes);
   observe("tls_refusals_total", "changes in --tls-dir that were refused", () => server.tls.refusalCount);
@@ -94,6 +89,22 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
     observeConsensus(observe, figures);
   }
   observeTables(metrics, figures.series);
+}
+
+function observeConnections(observe: Observe, server: ObservedNode["server"]): void {
+  const { statistics } = server;
+  observe("connections_total", "connections accepted or rejected", () => statistics.connectionCount);
+  observe(
+    "connections_rejected_total",
+    "connections beyond maxClients or quota.maxConnections, or without the TLS that is required",
+    () => statistics.rejectedConnections,
+  );
+  observe(
+    "connections_displaced_total",
+    "connections closed at maxClients to make room for a login",
+    () => server.tableConnections.displacedCount,
+  );
+  observe("clients_evicted_total", "clients closed to free their memory", () => server.memory.evictedCount);
 }
 
 function observePeering(observe: Observe, peering: Peering, figures: NodeFigures): void {

@@ -12,6 +12,11 @@ export function observeTables(metrics: Metrics, series: TableSeries): void {
     );
   observe("clients", "clients connected to this node; sum over nodes", (row) => row.clientCount);
   observe(
+    "connections_rejected_total",
+    "connections beyond the table's quota.maxConnections; sum over nodes",
+    ({ commands }) => commands.rejectedConnections,
+  );
+  observe(
     "thread_seconds_total",
     "time of this node's command thread that the table's commands and background work took; max of the rate over nodes",
     ({ threadMs }) => threadMs / 1000,

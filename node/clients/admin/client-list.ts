@@ -8,7 +8,6 @@
 import { randomInt } from "node:crypto";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
-import { ADMIN_USER } from "../../calls/tables.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { AclLog, type RefusedLogin } from "../auth/acl-log.ts";
 import type { Client } from "../client.ts";
@@ -48,15 +47,9 @@ export class ClientList {
     return this.aclLog.counts.auth;
   }
 
-  /** Somebody gave a wrong administrator's password before being a client. */
-  noteWrongAdmin(address: string): void {
-    this.aclLog.noteLogin({
-      target: "admin",
-      userName: ADMIN_USER,
-      command: "auth",
-      client: `addr=${address}`,
-      address,
-    });
+  /** A connection beyond `maxclients` gave a wrong password before it became a client. */
+  noteRefusedAtDoor(attempt: RefusedLogin, address: string): void {
+    this.aclLog.noteLogin({ ...attempt, client: `addr=${address}`, address });
   }
 
   noteRefusedLogin(id: number, attempt: RefusedLogin): void {

@@ -15,7 +15,7 @@ import type { ClientList } from "./client-list.ts";
 import { FIELDS_SINCE_72, INFO_FIELDS } from "./info-fields.ts";
 import { keepFollowersOfTable } from "./info-replication.ts";
 import { countWatchedKeys } from "./info-watches.ts";
-import { quotaLines } from "./quota-info.ts";
+import { connectionLines, quotaLines } from "./quota-info.ts";
 import type { Saves } from "./saves.ts";
 import type { Statistics } from "./statistics.ts";
 
@@ -29,6 +29,7 @@ export interface InfoSources {
   /** The address that the node listens on. */
   readonly host: string;
   readonly clients: ClientList;
+  readonly countConnections: (table: TableView) => number;
   readonly statistics: Statistics;
   readonly pubsub: () => InfoLines;
   readonly scripts: () => Readonly<Record<string, number>>;
@@ -116,6 +117,7 @@ export class InfoText {
       ...(table.isRedis74 && this.#linesSince72(section)),
       ...this.#sources.extra(section),
       ...quotaLines(table.limits, section, human),
+      ...(section === "clients" && connectionLines(table, this.#sources.countConnections(table))),
     };
     const lines = table.isRedis74
       ? all

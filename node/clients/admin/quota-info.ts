@@ -1,7 +1,8 @@
-/** What INFO and CONFIG say about a table's `quota.maxBytes`, in the fields in which Redis reports `maxmemory`. */
+/** What INFO and CONFIG say about a table's quota. `maxBytes` is shown in the fields in which Redis reports `maxmemory`. */
 
 import type { Logger } from "../../base/log.ts";
 import type { TableLimits } from "../../calls/table-limits.ts";
+import type { TableView } from "../../calls/tables.ts";
 import type { Parameter } from "./config.ts";
 
 /**
@@ -23,6 +24,16 @@ export function quotaLines(
     maxmemory: maxBytes,
     maxmemory_human: human(maxBytes),
     maxmemory_policy: policy,
+  };
+}
+
+/** The fields that INFO clients adds for a table with `quota.maxConnections`. They are about this node. */
+export function connectionLines(table: TableView, connectionCount: number): Readonly<Record<string, number>> {
+  if (table.maxConnections === undefined) return {};
+  return {
+    table_connected_clients: connectionCount,
+    table_max_connections: table.maxConnections,
+    table_rejected_connections: table.counts.rejectedConnections,
   };
 }
 

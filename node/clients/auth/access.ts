@@ -15,8 +15,10 @@ import { readDatabase } from "../../commands/keys/databases.ts";
 import type { Command } from "../../commands/table/command.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
-import type { Session, SessionAccess } from "../commands/session.ts";
+import type { Login } from "../commands/connection/connection.ts";
+import type { LoginCommand, Session, SessionAccess } from "../commands/session.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
+import type { RefusedLogin } from "./acl-log.ts";
 import { UserLogin } from "./user-login.ts";
 
 /** Whether an error of AUTH says that name or password are wrong. */
@@ -24,7 +26,31 @@ export function isRefusal(error: string): boolean {
   return error === ERRORS.wrongPassword;
 }
 
+/** In place of a name in the records of a login whose password is the name of a user. */
+const SWAPPED = "(the password in place of the name)";
+
+/** What may be recorded about a login with a wrong name or password. */
+export function describeRefusedLogin(tables: Tables, command: LoginCommand, { user, password }: Login): RefusedLogin {
+  const name = user ?? DEFAULT_TABLE;
+  const target = tables.findUser(name);
+  // A client that mixed the two up gave its password as the name, which must not be recorded.
+  const isSwapped = target === "unknown" && tables.findUser(password.toString()) !== "unknown";
+  return { target, userName: isSwapped ? SWAPPED : name, command };
+}
+
+/** A connection's place among the connections of a table (connection/table-connections.ts). */
+export interface TableSeat {
+  /** The table that the connection counts for. */
+  readonly table: TableView | undefined;
+  /** Returns the error if the table takes no more connections. The connection then closes after its reply. */
+  moveTo(table: TableView | undefined): string | undefined;
+}
+
+const UNCOUNTED: TableSeat = { table: undefined, moveTo: () => undefined };
+
 export class Access implements SessionAccess {
+  /** Set for a client's connection. The session of a script counts for no table. */
+  seat = UNCOUNTED;
   table: TableView;
   database = 0;
   userName = DEFAULT_TABLE;
@@ -71,9 +97,14 @@ export class Access implements SessionAccess {
     return this.#hasBegun && !this.isAdmin && this.isAuthenticated ? this.table : undefined;
   }
 
-  /** To be called with each command that the connection was allowed. */
-  noteCommand({ traits }: Command<Session>): void {
-    if (!this.#hasBegun && !traits.includes("introduction")) this.#hasBegun = true;
+  /** To be called with each command that the connection was allowed. Returns the error if its table takes no more connections. */
+  noteCommand(command: Command<Session>): string | undefined {
+    if (this.#hasBegun && (this.seat.table === this.table || this.isAdmin)) return undefined;
+    if (command.traits.includes("introduction")) return undefined;
+    this.#hasBegun = true;
+    // A connection that only passes through `default` must not be refused for that table's limit.
+    if (command.name === "select" || this.isAdmin || !this.isAuthenticated) return undefined;
+    return this.seat.moveTo(this.table);
   }
 
   /** Whether the connection may see, hold up and close the clients of a table, or those that are nobody's yet. */
@@ -135,7 +166,7 @@ export class Access implements SessionAccess {
       // A user's hold on its table must not outlast its rules.
       if (this.user !== undefined) this.#leaveAll();
       this.userName = ADMIN_USER;
-      return undefined;
+      return this.seat.moveTo(undefined);
     }
     const found = user === undefined ? undefined : this.#tables.findLogin(user);
     if (found !== undefined) {
@@ -143,17 +174,16 @@ export class Access implements SessionAccess {
       const { isOn, isNoPass } = login.permissions.rules;
       const isRight = matchesAny(found.user.passwordHashes, password);
       if (!isOn || !(isRight || isNoPass)) return ERRORS.wrongPassword;
-      this.#logIn(found.table, login);
-      return undefined;
+      return this.#logIn(found.table, login);
     }
     const table = this.#tables.named(user ?? DEFAULT_TABLE);
     if (user === undefined && table?.isOpen === true) return ERRORS.noPasswordSet;
     // Compared for tables that do not exist, too: the time of the answer tells nobody which ones do.
     const isRight = matchesAny(table?.passwordHashes ?? [], password);
     if (table === undefined || !(table.isOpen || isRight)) return ERRORS.wrongPassword;
-    this.#logIn(table, undefined);
-    if (isRight) this.#proven = table;
-    return undefined;
+    const refusal = this.#logIn(table, undefined);
+    if (isRight && refusal === undefined) this.#proven = table;
+    return refusal;
   }
 
   select(word: string): string | undefined {
@@ -192,20 +222,26 @@ export class Access implements SessionAccess {
 
   /** As after connecting. */
   reset(): void {
+    const wasAdmin = this.isAdmin;
     this.#leaveAll();
     this.#hasBegun = false;
     this.database = 0;
     this.userName = DEFAULT_TABLE;
     this.table = this.#tables.default;
     this.#enterOpen();
+    if (wasAdmin) this.seat.moveTo(undefined);
   }
 
-  #logIn(table: TableView, user: UserLogin | undefined): void {
+  /** Returns the error if the table takes no more connections. */
+  #logIn(table: TableView, user: UserLogin | undefined): string | undefined {
+    const refusal = this.seat.moveTo(table);
+    if (refusal !== undefined) return refusal;
     this.#leaveAll();
     this.user = user;
     this.userName = user?.login ?? table.name;
     this.#hasBegun = true;
     this.#enter(table);
+    return undefined;
   }
 
   #leaveAll(): void {
@@ -218,8 +254,11 @@ export class Access implements SessionAccess {
   #selectTable(name: string): string | undefined {
     const table = this.#tables.named(name);
     if (table === undefined) return `ERR no such table '${name.slice(0, 64)}'`;
-    if (this.#mayEnter(table)) this.#enter(table);
-    else if (this.isAdmin) {
+    if (this.#mayEnter(table)) {
+      const refusal = this.isAdmin ? undefined : this.seat.moveTo(table);
+      if (refusal !== undefined) return refusal;
+      this.#enter(table);
+    } else if (this.isAdmin) {
       // By its rights, which end when it logs in as somebody else.
       this.table = table;
       this.#isInside = false;

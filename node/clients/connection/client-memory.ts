@@ -1,76 +1,106 @@
 /**
- * The memory of all clients together: what they sent and was not executed yet, what they were answered and have not taken, what they
- * queue in transactions. Beyond the limit those who hold something are not read and not served on until there is room; those who
- * hold nothing go on. Clients are closed only where `maxmemory-clients` says so, the largest first, as in Redis 7.
+ * The memory of all clients: input that was not executed yet, replies that were not sent, and commands queued in transactions.
+ * Any table may use all of it. Once it is full, the tables that hold more than their share are throttled, and the others go on.
  *
- * Invariant: of those who wait for room one is read on all the same, else several commands that are half there would wait for each
- * other for ever. Where it sends nothing for a while the next one is.
+ * Invariants
+ * 1. Of all throttled connections, one is still read. Otherwise commands that have half arrived would wait for each other for ever.
+ * 2. Throttled tables take turns at that, for a second at most. Within a table, a connection that stays silent is replaced.
+ * 3. Only connections of a table that is above its share are closed: for `maxmemory-clients`, or when the process is short of
+ *    memory that other tables need.
  */
 
-const ADMISSION_MS = 50;
+import type { TableId } from "../../meta/ids.ts";
+import { replyLimit } from "../../resp/limits.ts";
+import { type MemoryHolder, MemoryShare } from "./memory-share.ts";
+import { chooseVictims, StallWatch } from "./memory-victims.ts";
 
-/** A connection, as far as its memory is concerned. */
-export interface MemoryHolder {
-  readonly heldBytes: number;
-  /** CLIENT NO-EVICT. */
-  readonly isNoEvict: boolean;
-  /** There is room, or it is its turn. */
-  onRoom(): void;
-  close(why: string): void;
-}
-
-/** How long the one that is read on may send nothing. To be multiplied by the calls of `tick`: seconds. */
+/** How long the connection that is read may stay silent, in calls of `tick`. */
 const PATIENCE_TICKS = 3;
+/** The part of the limit that is divided into shares. Shares come on top of what a table took while it was alone. */
+const SHARED_PART = 1 / 2;
+
+/** Whom a connection's memory is charged to. */
+export type MemoryOwner = TableId | "admin" | "anonymous";
+
+export interface ClientMemoryDeps {
+  /** Calls back when no client is being served. */
+  readonly atTurnEnd: (run: () => void) => void;
+  /** Whether the cluster has more than one table. */
+  readonly hasSeveralTables: () => boolean;
+  /** Whether more than one table has connections to this node. */
+  readonly isContended: () => boolean;
+}
 
 export class ClientMemory {
   usedBytes = 0;
-  /** Beyond it clients wait. */
+  /** Above it, clients are throttled. */
   readonly limitBytes: number;
   evictedCount = 0;
-  /** The largest reply to one command, of late: what the next one may need. */
-  largestReplyBytes = 0;
   /** The size of large replies since a command last found room. Replies that were sent take memory until they are collected. */
   uncheckedBytes = 0;
+  readonly #deps: ClientMemoryDeps;
   readonly #holders = new Set<MemoryHolder>();
-  readonly #waiting = new Set<MemoryHolder>();
-  /** The one that is read on, and what it held at the last tick. */
-  #favourite: MemoryHolder | undefined;
-  #favouriteBytes = 0;
-  #silentTicks = 0;
-  /** Beyond it clients are closed; 0: never. */
+  readonly #shares = new Map<MemoryOwner, MemoryShare>();
+  /** The number of shares that hold anything. */
+  #holdingCount = 0;
+  /** The shares that have waiting connections, in the order of their turns. */
+  readonly #queue = new Set<MemoryShare>();
+  /** The throttled share whose favourite is read. */
+  #reading: MemoryShare | undefined;
+  readonly #stalls = new StallWatch();
+  /** A table within its share has waited for memory since the last tick. */
+  #isStarving = false;
+  /** Above it, clients are closed; 0: never. */
   #evictionBytes = 0;
   #isEvicting = false;
-  #admittedMs = Number.NEGATIVE_INFINITY;
-  #admittedCount = 0;
-  readonly #atTurnEnd: (run: () => void) => void;
 
-  /** @param atTurnEnd calls back when no client is being served. */
-  constructor(limitBytes: number, atTurnEnd: (run: () => void) => void) {
+  constructor(limitBytes: number, deps: ClientMemoryDeps) {
     this.limitBytes = limitBytes;
-    this.#atTurnEnd = atTurnEnd;
+    this.#deps = deps;
   }
 
   get isFull(): boolean {
     return this.usedBytes > this.limitBytes;
   }
 
-  /**
-   * Commands that were admitted a moment ago, this one included: what they need (records that are read, replies) cannot be measured yet.
-   */
-  countAdmitted(nowMs: number): number {
-    if (nowMs - this.#admittedMs > ADMISSION_MS) {
-      this.#admittedMs = nowMs;
-      this.#admittedCount = 0;
+  /** What each table may hold although the memory is full. */
+  get #shareBytes(): number {
+    return (SHARED_PART * this.limitBytes) / this.#holdingCount;
+  }
+
+  shareOf(owner: MemoryOwner): MemoryShare {
+    let share = this.#shares.get(owner);
+    if (share === undefined) {
+      share = new MemoryShare();
+      this.#shares.set(owner, share);
     }
-    return ++this.#admittedCount;
+    return share;
+  }
+
+  isThrottled(share: MemoryShare): boolean {
+    return this.isFull && share.usedBytes > this.#shareBytes;
+  }
+
+  /** The memory of the process that a command of this share must leave free for other tables. */
+  headroomFor(share: MemoryShare): number {
+    return this.isThrottled(share) && this.#deps.isContended() ? SHARED_PART * this.limitBytes : 0;
+  }
+
+  /** A command has waited long for memory of the process. */
+  noteStarving(share: MemoryShare): void {
+    if (this.isFull && !this.isThrottled(share)) this.#isStarving = true;
   }
 
   /** What a client holds has changed. */
   note(holder: MemoryHolder, changeBytes: number): void {
+    const { share } = holder;
+    if (share.usedBytes === 0) this.#holdingCount++;
+    share.usedBytes += changeBytes;
+    if (share.usedBytes === 0) this.#holdingCount--;
     this.usedBytes += changeBytes;
     if (holder.heldBytes > 0) this.#holders.add(holder);
     else this.#leave(holder);
-    if (changeBytes < 0 && this.#waiting.size > 0) this.#serveWaiting();
+    if (changeBytes < 0 && (this.#reading !== undefined || this.#queue.size > 0)) this.#serveWaiting();
     this.#evictLater();
   }
 
@@ -82,59 +112,90 @@ export class ClientMemory {
 
   /** Whether the client has to wait: then `onRoom` is called later. */
   mustWait(holder: MemoryHolder): boolean {
-    if (!this.isFull) return false;
-    this.#favourite ??= holder;
-    if (this.#favourite === holder) return false;
-    this.#waiting.add(holder);
+    const { share } = holder;
+    if (!this.isThrottled(share)) return false;
+    share.favourite ??= holder;
+    this.#reading ??= share;
+    if (share.favourite === holder && this.#reading === share) return false;
+    share.waiting.add(holder);
+    this.#queue.add(share);
     return true;
   }
 
-  /** To be called once a second. */
+  /** To be called once a second, while no client is being served. */
   tick(): void {
-    this.largestReplyBytes /= 2;
-    const favourite = this.#favourite;
-    if (favourite === undefined) return;
-    const hasMoved = favourite.heldBytes !== this.#favouriteBytes;
-    this.#favouriteBytes = favourite.heldBytes;
-    this.#silentTicks = hasMoved ? 0 : this.#silentTicks + 1;
-    if (this.#silentTicks < PATIENCE_TICKS) return;
-    this.#favourite = undefined;
-    this.#silentTicks = 0;
+    for (const share of this.#shares.values()) share.largestReplyBytes /= 2;
+    this.#reclaim();
+    const share = this.#reading;
+    if (share !== undefined) {
+      if (share.countSilentTicks() >= PATIENCE_TICKS) share.favourite = undefined;
+      if (this.#queue.delete(share)) this.#queue.add(share);
+      if (this.#queue.size > 0) this.#reading = undefined;
+    }
     this.#serveWaiting();
+  }
+
+  /** Throttling frees nothing that a stalled client holds. So such clients are closed before other tables run out of memory. */
+  #reclaim(): void {
+    const isStarving = this.#isStarving;
+    this.#isStarving = false;
+    const stalled = this.#stalls.findStalled(this.isFull && this.#deps.hasSeveralTables() ? this.#holders : []);
+    const excessBytes = this.usedBytes - this.limitBytes;
+    const victims = chooseVictims(isStarving ? this.#holders : stalled, { excessBytes, shareBytes: this.#shareBytes });
+    // A message counts for each subscriber but is stored once, so the process is measured too.
+    if (victims.length === 0 || replyLimit.hasRoom(this.limitBytes)) return;
+    this.#close(victims, "evicted: the node is short of memory, and its table's clients hold more than their share");
   }
 
   #evictLater(): void {
     if (this.#evictionBytes === 0 || this.usedBytes <= this.#evictionBytes || this.#isEvicting) return;
     this.#isEvicting = true;
-    this.#atTurnEnd(() => {
-      this.#evict();
+    this.#deps.atTurnEnd(() => {
+      if (this.#evictionBytes > 0) this.#evict();
       this.#isEvicting = false;
     });
   }
 
   #evict(): void {
-    const largestFirst = [...this.#holders]
-      .filter(({ isNoEvict }) => !isNoEvict)
-      .sort((a, b) => b.heldBytes - a.heldBytes);
-    for (const holder of largestFirst) {
-      if (this.usedBytes <= this.#evictionBytes) return;
-      this.evictedCount++;
-      holder.close("evicted: client buffers exceed maxmemory-clients");
-    }
+    const victims = chooseVictims(
+      this.#holders.values().filter(({ isNoEvict }) => !isNoEvict),
+      { excessBytes: this.usedBytes - this.#evictionBytes, shareBytes: this.#evictionBytes / this.#holdingCount },
+    );
+    this.#close(victims, "evicted: client buffers exceed maxmemory-clients");
+  }
+
+  #close(victims: readonly MemoryHolder[], why: string): void {
+    this.evictedCount += victims.length;
+    for (const holder of victims) holder.close(why);
   }
 
   #leave(holder: MemoryHolder): void {
+    const { share } = holder;
     this.#holders.delete(holder);
-    this.#waiting.delete(holder);
-    if (this.#favourite === holder) this.#favourite = undefined;
+    if (share.waiting.delete(holder) && share.waiting.size === 0) this.#queue.delete(share);
+    if (share.favourite === holder) share.favourite = undefined;
   }
 
   #serveWaiting(): void {
-    for (const holder of [...this.#waiting]) {
-      if (this.isFull && this.#favourite !== undefined) return;
-      this.#waiting.delete(holder);
-      if (this.isFull) this.#favourite = holder;
-      holder.onRoom();
-    }
+    for (const share of this.#queue) if (!this.isThrottled(share)) this.#release(share);
+    if (this.#reading !== undefined && !this.isThrottled(this.#reading)) this.#release(this.#reading);
+    if (this.#reading?.favourite !== undefined) return;
+    const [next] = this.#queue;
+    this.#reading = next;
+    if (next === undefined) return;
+    const holder = next.favourite ?? (next.waiting.values().next().value as MemoryHolder);
+    next.favourite = holder;
+    next.waiting.delete(holder);
+    this.#queue.delete(next);
+    if (next.waiting.size > 0) this.#queue.add(next);
+    holder.onRoom();
+  }
+
+  #release(share: MemoryShare): void {
+    const holders = [...share.waiting];
+    share.waiting.clear();
+    share.favourite = undefined;
+    this.#queue.delete(share);
+    for (const holder of holders) holder.onRoom();
   }
 }

@@ -1,7 +1,8 @@
 /**
- * The client port: accepts connections up to the highest number, beyond it those of administrators, and once a second
- * closes those that are idle or do not read. Stopping lets what is on its way be answered, for a bounded time.
- * While TLS is on, connections pass its gate first, so that even a refusal is said in the way that the client speaks.
+ * The client port. It accepts connections up to `maxclients`. Beyond that, it admits administrators, and tables for which
+ * another connection is closed. Once a second it closes the connections that are idle or do not read.
+ * When it stops, commands in flight are answered for a bounded time.
+ * While TLS is on, connections pass its gate first, so that even a refusal reaches the client in its own protocol.
  */
 
 import { createServer, type Server, type Socket } from "node:net";
@@ -11,15 +12,17 @@ import type { Service } from "../../base/lifecycle.ts";
 import type { Logger } from "../../base/log.ts";
 import { hostPort } from "../../base/network/host-port.ts";
 import { errorReply } from "../../calls/replies/refusals.ts";
+import type { TableView } from "../../calls/tables.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Statistics } from "../admin/statistics.ts";
 import { ClientSession, type SessionServices } from "../state/session.ts";
-import { ADMIN_CONNECTIONS, AdminDoor, MAX_WAITING } from "./admin-door.ts";
 import type { ClientSocket, SocketHost } from "./client-socket.ts";
 import type { ClientTls } from "./client-tls.ts";
 import { Connection, type ConnectionDeps } from "./connection.ts";
 import { ExternalPort } from "./external-port.ts";
+import { ADMIN_CONNECTIONS, LoginDoor, MAX_WAITING } from "./login-door.ts";
 import { isLoopback, PROTECTED_HINT, PROTECTED_TEXT } from "./protected-mode.ts";
+import { type TableConnections, TOO_MANY_CLIENTS } from "./table-connections.ts";
 import { MAX_SURPLUS, TlsGate } from "./tls-gate.ts";
 
 /** How long connections may finish what they wait for when the node stops. */
@@ -31,7 +34,9 @@ const SWEEP_MS = 1_000;
 const REFUSED_MS = 1_000;
 /** Clients that are told so at once; more are closed without a word, since each of them is an open file. */
 const MAX_REFUSED = 16;
-/** The most sockets beyond `maxclients`. */
+/** Where open files are left, this part of `maxclients` may also wait for a handshake, and as many for a login. */
+const SPARE_PART = 1 / 20;
+/** The most sockets beyond the open files of clients. */
 export const SURPLUS_SOCKETS = MAX_REFUSED + MAX_WAITING + ADMIN_CONNECTIONS;
 /** Connections that the system keeps while we do not accept: Redis's tcp-backlog. */
 const BACKLOG = 511;
@@ -55,6 +60,9 @@ export interface ListenerDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly clients: ClientList;
+  readonly tableConnections: TableConnections;
+  /** The open files that clients may take. */
+  readonly maxSockets: number;
   readonly statistics: Statistics;
   readonly services: SessionServices;
   readonly connection: Omit<ConnectionDeps, "onClosed">;
@@ -74,7 +82,7 @@ export class Listener implements Service {
   readonly #connections = new Set<Connection>();
   /** The connections that use TLS. */
   readonly #secure = new Set<Connection>();
-  readonly #adminDoor: AdminDoor;
+  readonly #door: LoginDoor;
   readonly #gate: TlsGate;
   #timer: Timer | undefined;
   #onEmpty: (() => void) | undefined;
@@ -84,11 +92,20 @@ export class Listener implements Service {
     this.#address = address;
     this.#deps = deps;
     const { clock, clients, services, tls, log, sockets } = deps;
-    const onWrongPassword = (address: string) => clients.noteWrongAdmin(address);
-    this.#adminDoor = new AdminDoor({ clock, tables: services.tables, onWrongPassword });
+    const spareCount = () => {
+      const { maxClients } = deps.settings;
+      return Math.floor(Math.min(SPARE_PART * maxClients, (deps.maxSockets - maxClients) / 2));
+    };
+    this.#door = new LoginDoor({
+      clock,
+      tables: services.tables,
+      spareCount,
+      onWrongPassword: (attempt, address) => clients.noteRefusedAtDoor(attempt, address),
+    });
     this.#gate = new TlsGate({
       clock,
       sockets,
+      spareCount,
       onPassed: (socket, hasPlace, fault) => this.#admit(socket, hasPlace, fault),
     });
     tls.onRequired = () => this.#drainPlain();
@@ -139,7 +156,7 @@ export class Listener implements Service {
     this.#server.close();
     this.#external.stop();
     this.#gate.close();
-    this.#adminDoor.close();
+    this.#door.close();
     if (this.#connections.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onEmpty = resolve;
@@ -178,15 +195,38 @@ export class Listener implements Service {
       this.#refuse(socket, PROTECTED_TEXT);
       return;
     }
-    const hasRoom = () => this.#takenCount < settings.maxClients + ADMIN_CONNECTIONS;
     if (this.#lacksTls(socket)) this.#refuse(socket, TLS_REQUIRED_TEXT);
     else if (certificateFault !== undefined) this.#refuse(socket, `ERR ${certificateFault}`);
     else if (hasPlace || this.#takenCount < settings.maxClients) this.#open(socket);
-    else if (!hasRoom()) this.#refuse(socket);
+    else if (this.#isOneOpenTable && !(services.tables.hasAdmin && this.#hasRoomForAdmin)) this.#refuse(socket);
     else {
-      const admit = () => (hasRoom() && !this.#lacksTls(socket) ? this.#open(socket) : this.#refuse(socket));
-      this.#adminDoor.ask(socket, { admit, refuse: () => this.#refuse(socket) });
+      const admit = (owner: TableView | "admin") => {
+        const refusal = this.#lacksTls(socket) ? TLS_REQUIRED_TEXT : this.#findPlace(owner);
+        if (refusal === undefined) this.#open(socket);
+        else this.#refuse(socket, refusal);
+      };
+      this.#door.ask(socket, { admit, refuse: () => this.#refuse(socket) });
     }
+  }
+
+  /** Then every connection belongs to `default` from its start, so none is closed for another. */
+  get #isOneOpenTable(): boolean {
+    const { tables } = this.#deps.services;
+    return tables.default.isOpen && tables.all().every((table) => table === tables.default);
+  }
+
+  get #hasRoomForAdmin(): boolean {
+    return this.#takenCount < this.#deps.settings.maxClients + ADMIN_CONNECTIONS;
+  }
+
+  /** For a connection that came to a full node. Returns the error if it gets no place. */
+  #findPlace(owner: TableView | "admin"): string | undefined {
+    const { settings, tableConnections } = this.#deps;
+    if (owner === "admin") return this.#hasRoomForAdmin ? undefined : TOO_MANY_CLIENTS;
+    const refusal = tableConnections.refuseOverQuota(owner);
+    if (refusal !== undefined || this.#takenCount < settings.maxClients) return refusal;
+    const hasPlace = !this.#isOneOpenTable && tableConnections.makeRoomFor(owner, settings.maxClients, this.#gate);
+    return hasPlace ? undefined : TOO_MANY_CLIENTS;
   }
 
   #lacksTls(socket: ClientSocket): boolean {
@@ -224,11 +264,12 @@ export class Listener implements Service {
     this.#connections.add(connection);
     if (socket.encrypted) this.#secure.add(connection);
     clients.add(connection);
+    this.#deps.tableConnections.add(connection);
     connection.open();
   }
 
   /** Tells the client, and lets go of the socket whatever it does: one that is not read would never end. */
-  #refuse(socket: ClientSocket, text = "ERR max number of clients reached"): void {
+  #refuse(socket: ClientSocket, text = TOO_MANY_CLIENTS): void {
     this.#deps.statistics.rejectedConnections++;
     socket.on("error", () => socket.destroy());
     // Connections that wait for their handshake without a place share these open files.
@@ -251,6 +292,7 @@ export class Listener implements Service {
     this.#connections.delete(connection);
     this.#secure.delete(connection);
     this.#deps.clients.remove(connection);
+    this.#deps.tableConnections.remove(connection);
     if (this.#connections.size === 0) this.#onEmpty?.();
   };
 

@@ -33,9 +33,12 @@ const SHORT_PUBSUB_LIMITS: OutputLimits = { hardBytes: 64 * 1024, softBytes: 0, 
 /** What the node must have free for subscribers to keep their limits. */
 const PUBSUB_ROOM_BYTES = 8 * 1024 * 1024;
 
-/** The limits of subscribers now. A message is counted for each of them and lies in memory once, so the room is measured too. */
-export function limitSubscribers(limits: OutputLimits, clients: { readonly isFull: boolean }): OutputLimits {
-  return clients.isFull && !replyLimit.hasRoom(PUBSUB_ROOM_BYTES) ? SHORT_PUBSUB_LIMITS : limits;
+/**
+ * The limits of a subscriber now. A message counts for each subscriber but is stored once, so the room is measured too.
+ * @param isThrottled whether the subscriber's table holds more than its share of a full client memory.
+ */
+export function limitSubscribers(limits: OutputLimits, isThrottled: boolean): OutputLimits {
+  return isThrottled && !replyLimit.hasRoom(PUBSUB_ROOM_BYTES) ? SHORT_PUBSUB_LIMITS : limits;
 }
 
 /** With more unsent output than this a connection's commands wait: a slow reader slows itself down only. */

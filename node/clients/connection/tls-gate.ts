@@ -9,12 +9,14 @@ import type { ClientSocket, Screening, SocketHost } from "./client-socket.ts";
 
 /** From the accept to the end of the handshake. Thousands of clients that connect at once take some seconds. */
 export const GATE_MS = 10_000;
-/** Connections beyond `maxclients`, which may be the administrator's. The longest waiting makes room for a new one. */
+/** Connections beyond `maxclients`, which may still get a place by their login. The longest waiting makes room for a new one. */
 export const MAX_SURPLUS = 8;
 
 export interface TlsGateDeps {
   readonly clock: Clock;
   readonly sockets: SocketHost;
+  /** How many connections may wait in addition to MAX_SURPLUS. */
+  readonly spareCount: () => number;
   /** Nothing has been read from the socket yet. `hasPlace` is what it entered with. */
   readonly onPassed: (socket: ClientSocket, hasPlace: boolean, certificateFault: string | undefined) => void;
 }
@@ -22,11 +24,13 @@ export interface TlsGateDeps {
 interface Guest {
   readonly screening: Screening;
   readonly timer: Timer;
+  readonly enteredMs: number;
 }
 
 export class TlsGate {
   readonly #deps: TlsGateDeps;
-  readonly #guests = new Set<Guest>();
+  /** Both sets have the oldest first. */
+  readonly #placed = new Set<Guest>();
   readonly #surplus = new Set<Guest>();
 
   constructor(deps: TlsGateDeps) {
@@ -35,13 +39,24 @@ export class TlsGate {
 
   /** Connections here that hold one of the places of `maxclients`. */
   get placeCount(): number {
-    return this.#guests.size - this.#surplus.size;
+    return this.#placed.size;
+  }
+
+  /** When the oldest of them came, in monotonic ms. Infinity if there is none. */
+  get oldestPlaceMs(): number {
+    const [oldest] = this.#placed;
+    return oldest?.enteredMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  dropOldestPlace(): void {
+    const [oldest] = this.#placed;
+    if (oldest !== undefined) this.#drop(oldest);
   }
 
   enter(accepted: Socket, hasPlace: boolean): void {
-    const { clock, sockets, onPassed } = this.#deps;
+    const { clock, sockets, onPassed, spareCount } = this.#deps;
     const [oldest] = this.#surplus;
-    if (!hasPlace && oldest !== undefined && this.#surplus.size >= MAX_SURPLUS) this.#drop(oldest);
+    if (!hasPlace && oldest !== undefined && this.#surplus.size >= MAX_SURPLUS + spareCount()) this.#drop(oldest);
     const screening = sockets.screen(accepted, {
       onPassed: (socket, certificateFault) => {
         this.#leave(guest);
@@ -51,13 +66,12 @@ export class TlsGate {
     });
     // The sockets are read first, in case this process was stalled.
     const timer = clock.after(GATE_MS, () => setImmediate(() => screening.expire()));
-    const guest: Guest = { screening, timer };
-    this.#guests.add(guest);
-    if (!hasPlace) this.#surplus.add(guest);
+    const guest: Guest = { screening, timer, enteredMs: clock.monotonicMs() };
+    (hasPlace ? this.#placed : this.#surplus).add(guest);
   }
 
   close(): void {
-    for (const guest of [...this.#guests]) this.#drop(guest);
+    for (const guest of [...this.#placed, ...this.#surplus]) this.#drop(guest);
   }
 
   #drop(guest: Guest): void {
@@ -67,7 +81,7 @@ export class TlsGate {
 
   #leave(guest: Guest): void {
     guest.timer.cancel();
-    this.#guests.delete(guest);
+    this.#placed.delete(guest);
     this.#surplus.delete(guest);
   }
 }

@@ -128,7 +128,8 @@ export class Dispatcher {
       const error = refusalOfStranger(session.access, plan);
       if (error !== undefined) return this.#refuseAny(client, argv, error);
     }
-    session.access.noteCommand(found);
+    const tooMany = session.access.noteCommand(found);
+    if (tooMany !== undefined) return this.#refuseAny(client, argv, tooMany);
     const { user } = session.access;
     if (user !== undefined) {
       const error = this.#deps.users.refusalOf(client, user, { command: found, argv });

@@ -5,10 +5,10 @@
  */
 
 import type { Lane } from "../../calls/lane.ts";
-import { DEFAULT_TABLE, type Tables, type TableView } from "../../calls/tables.ts";
+import type { Tables, TableView } from "../../calls/tables.ts";
 import { type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../../resp/limits.ts";
 import type { Protocol } from "../../resp/reply.ts";
-import { Access, isRefusal } from "../auth/access.ts";
+import { Access, describeRefusedLogin, isRefusal } from "../auth/access.ts";
 import type { RefusedLogin } from "../auth/acl-log.ts";
 import type { SessionAcl } from "../commands/acl/acl-port.ts";
 import type { SessionMonitor, SessionTracking } from "../commands/connection/tracking-port.ts";
@@ -31,9 +31,6 @@ import type { Subscriber } from "../pubsub/subscriber.ts";
 import { Transaction } from "./transactions.ts";
 import { Visitor, type Visitors } from "./visits.ts";
 import { WrittenSlots } from "./written-slots.ts";
-
-/** In place of a name in the records of a login whose password is the name of a user. */
-const SWAPPED = "(the password in place of the name)";
 
 /** What is the same for all connections, or made for each by a function of the session. */
 export interface SessionServices {
@@ -209,12 +206,8 @@ export class ClientSession implements Session {
     if (this.access.userName !== userName && this.access.user !== undefined) this.#monitor?.end();
     if (error === undefined) this.#visitor?.follow();
     if (error === undefined || !isRefusal(error)) return error;
-    const { tables } = this.#services;
-    const name = user ?? DEFAULT_TABLE;
-    const target = tables.findUser(name);
-    // Who mixed the two up gave the password as the name: that must not be written down.
-    const isSwapped = target === "unknown" && tables.findUser(password.toString()) !== "unknown";
-    this.#services.noteRefusedLogin(this.id, { target, userName: isSwapped ? SWAPPED : name, command });
+    const attempt = describeRefusedLogin(this.#services.tables, command, { user, password });
+    this.#services.noteRefusedLogin(this.id, attempt);
     return error;
   }
 

@@ -1,7 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { ClientMemory, type MemoryHolder } from "../../../../node/clients/connection/client-memory.ts";
+import { ClientMemory } from "../../../../node/clients/connection/client-memory.ts";
+import type { MemoryHolder, MemoryShare } from "../../../../node/clients/connection/memory-share.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
 import { replyLimit } from "../../../../node/resp/limits.ts";
-import { Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
+import { Harness, type HarnessOptions, type RawClient } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
@@ -11,9 +13,12 @@ class Holder implements MemoryHolder {
   isNoEvict = false;
   roomCount = 0;
   isClosed = false;
+  progressMark = 0;
+  readonly share: MemoryShare;
   readonly #memory: ClientMemory;
 
-  constructor(memory: ClientMemory) {
+  constructor(memory: ClientMemory, table = 1) {
+    this.share = memory.shareOf(tableId(table));
     this.#memory = memory;
   }
 
@@ -33,9 +38,21 @@ class Holder implements MemoryHolder {
   }
 }
 
+const createMemory = (hasSeveralTables = true) =>
+  new ClientMemory(1000, {
+    atTurnEnd: (run) => run(),
+    hasSeveralTables: () => hasSeveralTables,
+    isContended: () => hasSeveralTables,
+  });
+
+const { hasRoom } = replyLimit;
+afterEach(() => {
+  replyLimit.hasRoom = hasRoom;
+});
+
 describe("the memory of clients", () => {
   const setUp = (count: number) => {
-    const memory = new ClientMemory(1000, (run) => run());
+    const memory = createMemory(false);
     return { memory, holders: Array.from({ length: count }, () => new Holder(memory)) };
   };
 
@@ -77,11 +94,101 @@ describe("the memory of clients", () => {
   });
 });
 
+describe("the shares of tables", () => {
+  /** Each row is a table, with what its connections hold. */
+  const setUp = (rows: readonly (readonly number[])[], memory = createMemory()) => {
+    const holders = rows.flatMap((row, table) =>
+      row.map((heldBytes) => {
+        const holder = new Holder(memory, table + 1);
+        holder.hold(heldBytes);
+        return holder;
+      }),
+    );
+    const tick = (count: number) => {
+      for (let i = 0; i < count; i++) memory.tick();
+    };
+    return { memory, holders, tick, closed: () => holders.flatMap(({ isClosed }, i) => (isClosed ? [i] : [])) };
+  };
+
+  it("throttles only the table above its share", () => {
+    const { memory, holders } = setUp([
+      [600, 600],
+      [100, 100],
+    ]);
+    expect(holders.map((holder) => memory.mustWait(holder))).toEqual([false, true, false, false]);
+    expect(holders.map(({ share }) => memory.headroomFor(share))).toEqual([500, 500, 0, 0]);
+  });
+
+  it("lets throttled tables take turns, however many connections wait", () => {
+    const { memory, holders, tick } = setUp([new Array(40).fill(50), [400]]);
+    const [first, other] = [holders[0], holders[40]] as [Holder, Holder];
+    expect(holders.filter((holder) => !memory.mustWait(holder))).toEqual([first]);
+    tick(1);
+    expect([other.roomCount, memory.mustWait(other), memory.mustWait(first)]).toEqual([1, false, true]);
+    other.hold(0);
+    expect([first.roomCount, memory.mustWait(first)]).toEqual([1, false]);
+  });
+
+  it("reads a table again when it is back within its share", () => {
+    const { memory, holders } = setUp([[2000], [200, 200]]);
+    const [, a, b] = holders as [Holder, Holder, Holder];
+    expect(holders.map((holder) => memory.mustWait(holder))).toEqual([false, true, true]);
+    a.hold(0);
+    expect(b.roomCount).toBe(1);
+  });
+
+  it("maxmemory-clients closes clients of the table that holds the most, not the largest client", () => {
+    const { memory, closed } = setUp([[200, 210, 200, 200], [300]]);
+    memory.setEviction(1000);
+    expect(closed()).toEqual([1]);
+  });
+
+  it("CLIENT NO-EVICT does not turn maxmemory-clients against another table", () => {
+    const { memory, holders, closed } = setUp([[2000], [300]]);
+    (holders[0] as Holder).isNoEvict = true;
+    memory.setEviction(1000);
+    expect(closed()).toEqual([]);
+  });
+
+  it("closes stalled clients only when the process is short of memory", () => {
+    const { holders, tick, closed } = setUp([[MIB, MIB], [100]]);
+    const moving = holders[1] as Holder;
+    const move = () => {
+      for (let i = 0; i < 5; i++, moving.progressMark++) tick(1);
+    };
+    move();
+    expect(closed()).toEqual([]);
+    replyLimit.hasRoom = () => false;
+    move();
+    expect(closed()).toEqual([0]);
+  });
+
+  it("closes no stalled client of the only table", () => {
+    const { tick, closed } = setUp([[MIB, MIB]], createMemory(false));
+    replyLimit.hasRoom = () => false;
+    tick(10);
+    expect(closed()).toEqual([]);
+  });
+
+  it("closes moving clients too for a table within its share that finds no memory", () => {
+    const { memory, holders, tick, closed } = setUp([[700, 600], [100]]);
+    replyLimit.hasRoom = () => false;
+    memory.noteStarving((holders[0] as Holder).share);
+    tick(1);
+    expect(closed()).toEqual([]);
+    memory.noteStarving((holders[2] as Holder).share);
+    tick(1);
+    expect(closed()).toEqual([0]);
+  });
+});
+
 describe("over sockets", () => {
   const command = (...words: readonly (string | number)[]) =>
     `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(String(word))}\r\n${word}\r\n`).join("")}`;
   let harness: Harness | undefined;
   afterEach(async () => {
+    // A node does not notice that a client has left while it does not read it, and would wait for it.
+    for (const { server } of harness?.nodes ?? []) for (const client of [...server.clients.all()]) client.close();
     await harness?.stop();
   });
   const start = async (server: NonNullable<HarnessOptions["server"]>) => {
@@ -103,15 +210,58 @@ describe("over sockets", () => {
     for (const client of clients) await client.expect("+OK\r\n", 20_000);
   });
 
+  describe("beside a table that fills the memory", () => {
+    const value = "x".repeat(MIB);
+    const kinds: Record<string, (client: RawClient) => void> = {
+      "stalled uploads": (client) => client.send(command("SET", "k", value).slice(0, 700_000)),
+      "queued commands": (client) => client.send(command("MULTI") + command("SET", "k", value)),
+      "blocked clients": (client) => client.send(command("BLPOP", "none", 0) + command("SET", "k", value)),
+      "unread replies": (client) => {
+        client.socket.pause();
+        client.send(command("GET", "big").repeat(16));
+      },
+    };
+    /** With two nodes, the clients use the one that forwards. */
+    const fill = async (kind: string, nodeCount: number) => {
+      const tables = ["noisy", "quiet"].map((name) => ({ name, slots: 1, password: name }));
+      const memory = { clientBytes: 2 * MIB, limitBytes: 100 * MIB };
+      const own = await new Harness({ tables, nodeCount, server: { memory } }).start();
+      harness = own;
+      const logIn = async (table: string) => {
+        const client = await own.raw(nodeCount - 1);
+        await client.send(command("AUTH", table, table)).expect("+OK\r\n");
+        return client;
+      };
+      await (await logIn("noisy")).send(command("SET", "big", value)).expect("+OK\r\n");
+      for (let i = 0; i < 8; i++) kinds[kind]?.(await logIn("noisy"));
+      const { server } = own.nodes[nodeCount - 1] as Harness["nodes"][number];
+      await waitFor(() => server.memory.isFull);
+      return { server, quiet: await logIn("quiet") };
+    };
+    const cases = Object.keys(kinds).flatMap((kind) => [1, 2].map((nodeCount) => [kind, nodeCount] as const));
+
+    it.each(cases)("with %s, another table is served without room (%i nodes)", async (kind, nodeCount) => {
+      const { quiet } = await fill(kind, nodeCount);
+      replyLimit.hasRoom = () => false;
+      const small = "y".repeat(100_000);
+      quiet.send(command("SET", "a", small) + command("STRLEN", "a"));
+      await quiet.expect("+OK\r\n:100000\r\n");
+    });
+
+    it("another table's large command gets its memory back", async () => {
+      const { server, quiet } = await fill("queued commands", 1);
+      replyLimit.hasRoom = () => server.memory.evictedCount > 0;
+      await quiet.send(command("SET", "a", value + value)).expect("+OK\r\n", 10_000);
+      quiet.send(command("INFO", "stats"));
+      await waitFor(() => /evicted_clients:[1-9]/.test(quiet.received));
+    });
+  });
+
   describe("room is looked for", () => {
-    const { hasRoom } = replyLimit;
     let lookCount = 0;
     beforeEach(() => {
       lookCount = 0;
       replyLimit.hasRoom = () => ++lookCount > 0;
-    });
-    afterEach(() => {
-      replyLimit.hasRoom = hasRoom;
     });
 
     it("not for small commands, however much they are answered together", async () => {

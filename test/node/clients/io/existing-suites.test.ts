@@ -12,7 +12,8 @@ afterAll(() => {
 
 describe.each([
   ["connections", () => import("../connection/connection.test.ts")],
-  ["the administrator's door", () => import("../connection/admin-door.test.ts")],
+  ["logins to a full node", () => import("../connection/login-door.test.ts")],
+  ["connections by table", () => import("../connection/table-connections.test.ts")],
   ["client memory", () => import("../connection/client-memory.test.ts")],
   ["TLS", () => import("../connection/client-tls.test.ts")],
   ["limits", () => import("../client-limits.test.ts")],

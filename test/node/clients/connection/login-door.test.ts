@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from "vitest";
 import type { LogFields } from "../../../../node/base/log.ts";
 import { silentLogger } from "../../../../node/base/log.ts";
-import { ADMIN_CONNECTIONS, MAX_WAITING } from "../../../../node/clients/connection/admin-door.ts";
+import { ADMIN_CONNECTIONS, MAX_WAITING } from "../../../../node/clients/connection/login-door.ts";
 import { command, Harness, type RawClient } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 

@@ -1,0 +1,125 @@
+/**
+ * Finds out whom a connection beyond `maxclients` is for, so that a full node can still admit the administrator and the tables
+ * that have few connections. Its first command decides: a login, SELECT of a table without a password, or any other command,
+ * which is for the table `default`. Only a few connections wait at once, and the longest waiting makes room for a new one.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
+import { socketAddress } from "../../base/network/host-port.ts";
+import type { Tables, TableView } from "../../calls/tables.ts";
+import { Decoder } from "../../resp/decoder.ts";
+import { UNAUTHENTICATED_LIMITS } from "../../resp/limits.ts";
+import { Access, describeRefusedLogin, isRefusal } from "../auth/access.ts";
+import type { RefusedLogin } from "../auth/acl-log.ts";
+import { readLogin } from "../commands/connection/connection.ts";
+import type { ClientSocket } from "./client-socket.ts";
+import { LOGIN_MS } from "./table-connections.ts";
+
+/** Connections of administrators beyond `maxclients`. */
+export const ADMIN_CONNECTIONS = 16;
+/** Connections beyond it that have not said yet who they are. */
+export const MAX_WAITING = 16;
+/** What they may send meanwhile. */
+const MAX_BYTES = 16 * 1024;
+
+export interface LoginDoorDeps {
+  readonly clock: Clock;
+  readonly tables: Tables;
+  /** How many connections may wait in addition to MAX_WAITING. */
+  readonly spareCount: () => number;
+  readonly onWrongPassword: (attempt: RefusedLogin, address: string) => void;
+}
+
+/** What becomes of a connection that does not leave: one of these is called, once. */
+interface Outcome {
+  /** All that was read is still to be read from the socket: the login, too. */
+  readonly admit: (owner: TableView | "admin") => void;
+  readonly refuse: () => void;
+}
+
+interface Guest {
+  readonly refuse: () => void;
+}
+
+export class LoginDoor {
+  readonly #deps: LoginDoorDeps;
+  /** The longest waiting first. */
+  readonly #waiting = new Set<Guest>();
+
+  constructor(deps: LoginDoorDeps) {
+    this.#deps = deps;
+  }
+
+  /** Waits for the first command of a connection beyond the limit. */
+  ask(socket: ClientSocket, { admit, refuse }: Outcome): void {
+    const decoder = new Decoder(UNAUTHENTICATED_LIMITS);
+    const chunks: Buffer[] = [];
+    const leave = this.#wait(socket, refuse, (chunk) => {
+      chunks.push(chunk);
+      decoder.feed(chunk);
+      const got = decoder.next();
+      if (got === "more" && decoder.heldBytes < MAX_BYTES) return;
+      leave();
+      // A first command that is too long to wait for is no login.
+      const owner = got === "command" ? this.#identify(decoder.argv, socket) : ownerOf(new Access(this.#deps.tables));
+      if (owner === undefined) refuse();
+      else {
+        socket.pause();
+        socket.unshift(Buffer.concat(chunks));
+        admit(owner);
+        socket.resume();
+      }
+    });
+  }
+
+  /** Refuses those that wait. */
+  close(): void {
+    for (const { refuse } of [...this.#waiting]) refuse();
+  }
+
+  /** Hands on what arrives until the function that it gives back is called, or refuses the connection. */
+  #wait(socket: ClientSocket, refuse: () => void, onData: (chunk: Buffer) => void): () => void {
+    let timer: Timer | undefined;
+    const leave = () => {
+      timer?.cancel();
+      this.#waiting.delete(guest);
+      socket.off("data", onData).off("end", giveUp).off("close", giveUp).off("error", giveUp);
+    };
+    const giveUp = () => {
+      leave();
+      // A client that has left needs no answer.
+      if (!socket.destroyed) refuse();
+    };
+    const guest: Guest = { refuse: giveUp };
+    const [oldest] = this.#waiting;
+    if (this.#waiting.size >= MAX_WAITING + this.#deps.spareCount()) oldest?.refuse();
+    this.#waiting.add(guest);
+    timer = this.#deps.clock.after(LOGIN_MS, giveUp);
+    socket.on("data", onData).on("end", giveUp).on("close", giveUp).on("error", giveUp);
+    return leave;
+  }
+
+  /** Tries the command's login without any effect on the connection. */
+  #identify(argv: Argv, socket: ClientSocket): TableView | "admin" | undefined {
+    const { tables, onWrongPassword } = this.#deps;
+    const access = new Access(tables);
+    const name = argv.text(0).toLowerCase();
+    if (name === "select" && argv.count === 2) {
+      // As in the dispatcher, SELECT needs a login unless `default` is open or does not exist.
+      const isAllowed = access.isAuthenticated || !access.table.exists;
+      return isAllowed && access.select(argv.text(1)) === undefined ? ownerOf(access) : undefined;
+    }
+    const login = readLogin(argv);
+    const error = login && access.authenticate(login.user, login.password);
+    if (login === undefined || error === undefined || !isRefusal(error)) return ownerOf(access);
+    const attempt = describeRefusedLogin(tables, name === "auth" ? "auth" : "hello", login);
+    onWrongPassword(attempt, socketAddress(socket.remoteAddress, socket.remotePort));
+    return undefined;
+  }
+}
+
+function ownerOf(access: Access): TableView | "admin" | undefined {
+  if (access.isAdmin) return "admin";
+  return access.isAuthenticated ? access.table : undefined;
+}

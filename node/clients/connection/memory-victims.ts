@@ -1,0 +1,56 @@
+/** Chooses the connections that are closed to free client memory. */
+
+import type { MemoryHolder } from "./memory-share.ts";
+
+/** A connection is stalled after so many ticks without progress. */
+const STALLED_TICKS = 2;
+/** Closing a stalled connection that holds less is not worth it. */
+const MIN_STALLED_BYTES = 16 * 1024;
+
+/**
+ * Takes the largest candidate of the table that holds the most, again and again, until they free `excessBytes`.
+ * A table that holds at most `shareBytes` loses none, even if the excess then remains.
+ */
+export function chooseVictims(
+  candidates: Iterable<MemoryHolder>,
+  { excessBytes, shareBytes }: { readonly excessBytes: number; readonly shareBytes: number },
+): MemoryHolder[] {
+  const ranked: { readonly holder: MemoryHolder; readonly tableBytes: number }[] = [];
+  for (const [share, holders] of Map.groupBy(candidates, (holder) => holder.share)) {
+    let tableBytes = share.usedBytes;
+    for (const holder of holders.sort((a, b) => b.heldBytes - a.heldBytes)) {
+      if (tableBytes <= shareBytes) break;
+      ranked.push({ holder, tableBytes });
+      tableBytes -= holder.heldBytes;
+    }
+  }
+  const victims: MemoryHolder[] = [];
+  let freedBytes = 0;
+  for (const { holder } of ranked.sort((a, b) => b.tableBytes - a.tableBytes)) {
+    if (freedBytes >= excessBytes) break;
+    victims.push(holder);
+    freedBytes += holder.heldBytes;
+  }
+  return victims;
+}
+
+/** Finds the connections that hold memory and neither send nor read. */
+export class StallWatch {
+  #seen = new Map<MemoryHolder, { readonly mark: number; readonly ticks: number }>();
+
+  /** To be called once a tick. A connection that the node itself has stopped reading is not stalled. */
+  findStalled(holders: Iterable<MemoryHolder>): MemoryHolder[] {
+    const before = this.#seen;
+    const stalled: MemoryHolder[] = [];
+    this.#seen = new Map();
+    for (const holder of holders) {
+      if (holder.heldBytes <= MIN_STALLED_BYTES || holder.share.waiting.has(holder)) continue;
+      const mark = holder.progressMark;
+      const last = before.get(holder);
+      const ticks = last?.mark === mark ? last.ticks + 1 : 0;
+      this.#seen.set(holder, { mark, ticks });
+      if (ticks >= STALLED_TICKS) stalled.push(holder);
+    }
+    return stalled;
+  }
+}

@@ -1,0 +1,151 @@
+/**
+ * Counts a node's connections by table. It enforces `quota.maxConnections`, and chooses the connection that is closed when a
+ * table logs in to a full node.
+ *
+ * Invariants
+ * 1. A connection counts for the table that it entered last, also after RESET. Before its first table it is anonymous.
+ *    The administrator's connections count for no table, and are never closed here.
+ * 2. A table's connection is closed only for a table that is below its guarantee and then still has no more connections.
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import type { TableView } from "../../calls/tables.ts";
+import type { Statistics } from "../admin/statistics.ts";
+import type { TableSeat } from "../auth/access.ts";
+import type { Client } from "../client.ts";
+import type { TlsGate } from "./tls-gate.ts";
+
+export const TOO_MANY_CLIENTS = "ERR max number of clients reached";
+/** How long a connection to a full node may take to log in. */
+export const LOGIN_MS = 2_000;
+/** A table can have this part of `maxclients` on a full node. It is small, because other tables lose connections for it. */
+const GUARANTEED_PART = 1 / 10;
+const MIN_GUARANTEED = 8;
+
+export interface TableConnectionsDeps {
+  readonly clock: Clock;
+  readonly statistics: Pick<Statistics, "rejectedConnections">;
+}
+
+/** The connections that hold a place while they are screened for TLS. They are anonymous too. */
+type Screened = Pick<TlsGate, "placeCount" | "oldestPlaceMs" | "dropOldestPlace">;
+
+class Seat implements TableSeat {
+  table: TableView | undefined = undefined;
+  readonly client: Client;
+  readonly moveTo: TableSeat["moveTo"];
+
+  constructor(client: Client, move: (seat: Seat, table: TableView | undefined) => string | undefined) {
+    this.client = client;
+    this.moveTo = (table) => move(this, table);
+  }
+}
+
+export class TableConnections {
+  /** Connections that were closed to make room for a login. */
+  displacedCount = 0;
+  readonly #deps: TableConnectionsDeps;
+  readonly #seats = new Map<Client, Seat>();
+  /** The oldest first. */
+  readonly #anonymous = new Set<Seat>();
+  /** Only tables that have connections. */
+  readonly #byTable = new Map<TableView, Set<Seat>>();
+
+  constructor(deps: TableConnectionsDeps) {
+    this.#deps = deps;
+  }
+
+  /** The number of tables that have connections. */
+  get tableCount(): number {
+    return this.#byTable.size;
+  }
+
+  countOf(table: TableView): number {
+    return this.#byTable.get(table)?.size ?? 0;
+  }
+
+  add(client: Client): void {
+    const seat = new Seat(client, this.#move);
+    this.#seats.set(client, seat);
+    this.#anonymous.add(seat);
+    client.session.access.seat = seat;
+  }
+
+  remove(client: Client): void {
+    const seat = this.#seats.get(client);
+    if (seat !== undefined) this.#leave(seat);
+    this.#seats.delete(client);
+  }
+
+  /** The error for one more connection of a table that has reached its `quota.maxConnections`. The refusal is counted. */
+  refuseOverQuota(table: TableView): string | undefined {
+    const { maxConnections, name } = table;
+    if (maxConnections === undefined || this.countOf(table) < maxConnections) return undefined;
+    table.counts.addRejectedConnection();
+    return `${TOO_MANY_CLIENTS} for table '${name}': its quota.maxConnections allows ${maxConnections} at each node`;
+  }
+
+  /** Closes one connection so that `table` can have its place on a full node. False if the table has no right to one. */
+  makeRoomFor(table: TableView, maxClients: number, screened: Screened): boolean {
+    const [oldest] = this.#anonymous;
+    const connectedMs = oldest?.client.connectedMs ?? Number.POSITIVE_INFINITY;
+    const isOverdue = this.#deps.clock.monotonicMs() - Math.min(connectedMs, screened.oldestPlaceMs) > LOGIN_MS;
+    const count = this.countOf(table);
+    if (!isOverdue && count >= Math.max(MIN_GUARANTEED, GUARANTEED_PART * maxClients)) return false;
+    const anonymousCount = this.#anonymous.size + screened.placeCount;
+    const largest = this.#findLargest();
+    if (isOverdue || (anonymousCount > 0 && anonymousCount >= largest.size)) {
+      if (screened.oldestPlaceMs < connectedMs) screened.dropOldestPlace();
+      else oldest?.client.close("the node has reached maxclients, and this connection has not logged in");
+    } else if (largest.size > count + 1) {
+      findMostIdle(largest).close("the node has reached maxclients, and its table has the most connections");
+    } else return false;
+    this.displacedCount++;
+    return true;
+  }
+
+  #findLargest(): ReadonlySet<Seat> {
+    return this.#byTable.values().reduce((most, seats) => (seats.size > most.size ? seats : most), new Set<Seat>());
+  }
+
+  readonly #move = (seat: Seat, table: TableView | undefined): string | undefined => {
+    if ((table !== undefined && table === seat.table) || !this.#seats.has(seat.client)) return undefined;
+    const refusal = table && this.refuseOverQuota(table);
+    if (refusal !== undefined) {
+      this.#deps.statistics.rejectedConnections++;
+      // The commands that the client has sent behind its login must not run in the table that it is still in.
+      seat.client.session.closeAfterReply();
+      return refusal;
+    }
+    this.#leave(seat);
+    seat.table = table;
+    if (table !== undefined) this.#byTable.set(table, (this.#byTable.get(table) ?? new Set<Seat>()).add(seat));
+    else if (!seat.client.session.access.isAdmin) this.#anonymous.add(seat);
+    return undefined;
+  };
+
+  #leave(seat: Seat): void {
+    this.#anonymous.delete(seat);
+    if (seat.table === undefined) return;
+    const seats = this.#byTable.get(seat.table);
+    seats?.delete(seat);
+    if (seats?.size === 0) this.#byTable.delete(seat.table);
+  }
+}
+
+/** Prefers a connection that loses nothing when it is closed, and among equals the one that has been idle longest. */
+function findMostIdle(seats: ReadonlySet<Seat>): Client {
+  return seats
+    .values()
+    .map(({ client }) => client)
+    .reduce((best, client) => {
+      const order = Number(isInUse(client)) - Number(isInUse(best)) || client.lastActiveMs - best.lastActiveMs;
+      return order < 0 ? client : best;
+    });
+}
+
+function isInUse({ queue, session, bufferUse }: Client): boolean {
+  const { transaction } = session;
+  if (session.isSubscribed || session.isMonitor || transaction.isOpen || transaction.isWatching) return true;
+  return !queue.isEmpty || bufferUse.inputBytes + bufferUse.outputBytes > 0;
+}

@@ -1,0 +1,203 @@
+/** `quota.maxConnections`, and who gets a connection on a node that has reached `maxclients`. */
+
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { connect } from "node:tls";
+import { afterEach, describe, expect, it } from "vitest";
+import type { ClientServer } from "../../../../node/clients/client-server.ts";
+import { LOGIN_MS } from "../../../../node/clients/connection/table-connections.ts";
+import { GATE_MS } from "../../../../node/clients/connection/tls-gate.ts";
+import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
+import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { CertificateDirectory } from "../../../support/network/certificate-directory.ts";
+import { TestAuthority } from "../../../support/network/certificates.ts";
+import { command, Harness, type HarnessOptions, RawClient } from "../../../support/nodes/server-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const OK = "+OK\r\n";
+const FULL = "-ERR max number of clients reached\r\n";
+const overQuota = (table: string, limit: number) =>
+  `-ERR max number of clients reached for table '${table}': its quota.maxConnections allows ${limit} at each node\r\n`;
+const TABLES = [
+  { name: "default", slots: 1 },
+  { name: "open", slots: 1 },
+  { name: "a", slots: 1, password: "a" },
+  { name: "b", slots: 1, password: "b" },
+];
+
+const cleanups: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
+});
+
+async function start(options: HarnessOptions = {}) {
+  const clock = new VirtualClock(Date.now());
+  const harness = await new Harness({ tables: TABLES, adminPassword: "admin", clock, ...options }).start();
+  cleanups.push(async () => {
+    const stopped = harness.stop();
+    clock.advance(GATE_MS);
+    await stopped;
+  });
+  const server = harness.nodes[0]?.server as ClientServer;
+  const change = (name: string, fields: Partial<TopologyTable>) => {
+    const tables = [...harness.topology.value.tables].map(
+      ([id, table]) => [id, table.name === name ? { ...table, ...fields } : table] as const,
+    );
+    harness.topology.replace({ tables: new Map(tables) });
+  };
+  const ask = async (sent: string, reply: string) => {
+    const client = await harness.raw();
+    await client.send(sent).expect(reply);
+    return client;
+  };
+  const logIn = (name: string, reply = OK) => ask(command("AUTH", name, name), reply);
+  const logInMany = async (name: string, count: number) => {
+    const clients: RawClient[] = [];
+    for (let i = 0; i < count; i++) {
+      clients.push(await logIn(name));
+      clock.advance(1);
+    }
+    return clients;
+  };
+  const limit = (name: string, maxConnections: number) => change(name, { quota: { maxConnections } });
+  return { harness, server, clock, change, limit, ask, logIn, logInMany };
+}
+
+const ping = (client: RawClient) => client.send(command("PING")).expect("+PONG\r\n");
+
+describe("quota.maxConnections", () => {
+  it.each([
+    ["AUTH", "a", command("AUTH", "a", "a"), ""],
+    ["HELLO", "a", command("HELLO", 3, "AUTH", "a", "a"), ""],
+    ["a user's login", "a", command("AUTH", "a_app", "secret"), ""],
+    ["SELECT", "open", command("SELECT", "open"), ""],
+    ["SELECT from another table", "open", command("AUTH", "b", "b") + command("SELECT", "open"), OK],
+    ["a command without a login", "default", command("GET", "k"), ""],
+    ["SELECT 0", "default", command("SELECT", 0), ""],
+    ["RESET", "default", `${command("AUTH", "b", "b")}RESET\r\nGET k\r\n`, `${OK}+RESET\r\n`],
+    ["the administrator's next login", "a", command("AUTH", "admin", "admin") + command("AUTH", "a", "a"), OK],
+  ])("refuses one more connection by %s, and runs nothing behind it", async (_how, table, sent, before) => {
+    const { server, change, limit, ask, logIn } = await start();
+    const passwordHashes = [createHash("sha256").update("secret").digest("hex")];
+    change("a", { users: [{ name: "app", passwordHashes, rules: "on ~* +@all" }] });
+    limit(table, 1);
+    const first = await logIn(table);
+    const refused = await ask(sent + command("SET", "k", 1), before + overQuota(table, 1));
+    await refused.closed();
+    expect(refused.received).toBe("");
+    expect([server.tables.named(table)?.counts.rejectedConnections, server.clients.refusedLoginCount]).toEqual([1, 0]);
+    first.socket.destroy();
+    await waitFor(() => server.clients.count === 0);
+    await logIn(table);
+  });
+
+  it("does not count connections that pass through `default`, or the administrator", async () => {
+    const { limit, ask, logIn } = await start();
+    limit("default", 1);
+    await logIn("default");
+    const introduction = command("CLIENT", "SETNAME", "app");
+    await ping(await ask(introduction + command("SELECT", "open"), OK + OK));
+    await ping(await ask(introduction + command("AUTH", "a", "a"), OK + OK));
+    await ping(await ask(command("AUTH", "admin", "admin") + command("SELECT", "default"), OK + OK));
+  });
+
+  it("frees the place of a connection that goes to another table, or becomes the administrator's", async () => {
+    const { limit, logIn } = await start();
+    limit("a", 1);
+    for (const next of ["b", "admin"]) await (await logIn("a")).send(command("AUTH", next, next)).expect(OK);
+    await logIn("a");
+  });
+
+  it("keeps connections above a lowered limit, also through RESET, and shows them in INFO", async () => {
+    const { limit, logIn, logInMany } = await start();
+    const [first] = (await logInMany("a", 3)) as [RawClient];
+    limit("a", 2);
+    await logIn("a", overQuota("a", 2));
+    await first.send(`RESET\r\n${command("AUTH", "a", "a")}SELECT 1\r\n`).expect(`+RESET\r\n${OK}${OK}`);
+    first.send(command("INFO", "clients"));
+    const lines = "table_connected_clients:3\r\ntable_max_connections:2\r\ntable_rejected_connections:1\r\n";
+    await waitFor(() => first.received.includes(lines));
+    limit("a", 4);
+    await logIn("a");
+  });
+
+  it("tells a wrong password nothing about the limit", async () => {
+    const { limit, ask, logIn } = await start();
+    limit("a", 1);
+    await logIn("a");
+    await ask(command("AUTH", "a", "wrong"), "-WRONGPASS");
+  });
+});
+
+describe("on a full node", () => {
+  const MAX_CLIENTS = 20;
+  const startFull = (options: HarnessOptions = {}) =>
+    start({ ...options, server: { maxClients: MAX_CLIENTS, ...options.server } });
+
+  it("a table that is alone has all connections, and another gets its guarantee from the most idle", async () => {
+    const { server, logIn, logInMany } = await startFull();
+    const [subscriber, ...others] = (await logInMany("a", MAX_CLIENTS)) as [RawClient, ...RawClient[]];
+    await subscriber.send(command("SUBSCRIBE", "news")).expect("*3");
+    await logIn("a", FULL);
+    await logInMany("b", 8);
+    await logIn("b", FULL);
+    await logIn("a", FULL);
+    await Promise.all(others.slice(0, 8).map((client) => client.closed()));
+    await Promise.all(others.slice(8).map(ping));
+    expect([server.clients.count, server.tableConnections.displacedCount]).toEqual([MAX_CLIENTS, 8]);
+  });
+
+  it.each([
+    ["HELLO", command("HELLO", 3, "AUTH", "b", "b"), "%7"],
+    ["SELECT", command("SELECT", "open"), OK],
+    ["a command for `default`", command("GET", "k"), "$-1\r\n"],
+    ["a long command for `default`", command("SET", "k", "x".repeat(100_000)), OK],
+  ])("another table gets in by %s", async (_how, sent, reply) => {
+    const { ask, logInMany } = await startFull();
+    await logInMany("a", MAX_CLIENTS);
+    await ask(sent, reply);
+  });
+
+  it("no connection is closed for a wrong password, or for a table at its quota", async () => {
+    const { server, limit, ask, logIn, logInMany } = await startFull();
+    limit("b", 1);
+    await logIn("b");
+    await logInMany("a", MAX_CLIENTS - 1);
+    await ask(command("AUTH", "b", "wrong"), FULL);
+    await ask(command("SELECT", "b"), FULL);
+    await logIn("b", overQuota("b", 1));
+    expect([server.tableConnections.displacedCount, server.clients.refusedLoginCount]).toEqual([0, 1]);
+  });
+
+  it("tables with about as many connections take none from each other", async () => {
+    const { logIn, logInMany } = await startFull({ server: { maxClients: 5 } });
+    await logInMany("a", 3);
+    await logInMany("b", 2);
+    await logIn("b", FULL);
+  });
+
+  it.each(["disabled", "preferred"] as const)("silent connections keep no table out (TLS %s)", async (tlsMode) => {
+    const authority = await TestAuthority.create("authority");
+    const directory = new CertificateDirectory({ ca: "", ...(await authority.issue("node")) });
+    cleanups.push(() => directory.remove());
+    const tls = { tlsMode, tlsDir: directory.path };
+    const { harness, server, clock } = await startFull({ tables: TABLES.slice(2, 3), server: { tls } });
+    const logIn = async (reply: string) => {
+      if (tlsMode === "disabled") return (await harness.raw()).send(command("AUTH", "a", "a")).expect(reply);
+      const socket = connect({ host: "127.0.0.1", port: harness.port, ca: authority.ca });
+      cleanups.push(() => socket.destroy());
+      await once(socket, "secureConnect");
+      return new RawClient(socket).send(command("AUTH", "a", "a")).expect(reply);
+    };
+    const silent: RawClient[] = [];
+    for (let i = 0; i < MAX_CLIENTS; i++) silent.push(await harness.raw());
+    await waitFor(() => server.statistics.connectionCount === MAX_CLIENTS);
+    for (let i = 0; i < 8; i++) await logIn(OK);
+    // Beyond the guarantee, the others first get their time to log in.
+    await logIn(FULL);
+    clock.advance(LOGIN_MS + 1);
+    for (let i = 8; i < MAX_CLIENTS; i++) await logIn(OK);
+    await Promise.all(silent.map((client) => client.closed()));
+    await logIn(FULL);
+  });
+});
