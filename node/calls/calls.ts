@@ -10,6 +10,7 @@ import { Prng } from "../base/prng.ts";
 import { TimeAccount } from "../base/time/time-account.ts";
 import { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
+import { DEFAULT_WEIGHT } from "../meta/tables/table-priority.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { Announcer } from "../shard/changes/announcer.ts";
 import type { KeyChanges } from "../shard/changes/key-changes.ts";
@@ -87,7 +88,7 @@ export class Calls implements Service {
     executors.endTurnsBy?.(() => turn.schedule());
     const { account = new TimeAccount(clock) } = executors;
     account.useForeground(turn);
-    const backlog = new Backlog(turn, account);
+    const backlog = new Backlog(turn, account, clock);
     const blocked = new BlockedCalls(clock, executors);
     const scripting = new Scripting({
       ...{ clock, log, executors, account, backlog, routes, bus: this.bus, tables: this.tables },
@@ -193,7 +194,11 @@ export class Calls implements Service {
 
   /** The turn's entries reach the followers' sockets before any reply leaves, so a killed process loses next to nothing. */
   #append(): string | undefined {
-    const error = this.#deps.executors.endTurn();
+    const { clock, executors } = this.#deps;
+    const { isContended } = this.account.shares;
+    const fromMs = isContended ? clock.monotonicMs() : 0;
+    const error = executors.endTurn();
+    if (isContended) this.backlog.noteAppend(clock.monotonicMs() - fromMs);
     this.answerer.flush();
     return error;
   }
@@ -203,6 +208,7 @@ export class Calls implements Service {
     if (topology === undefined) return;
     this.tables.update(topology);
     this.account.keepTables((table) => topology.tables.has(table as TableId));
+    for (const { id, weight } of this.tables.all()) this.account.shares.of(id).weight = weight / DEFAULT_WEIGHT;
     const deposed = this.routes.table === undefined ? undefined : findDeposed(this.routes.topology, topology);
     this.asker.apply(topology.leases, this.routes.update(topology));
     if (deposed !== undefined) this.asker.giveUpOn(deposed);

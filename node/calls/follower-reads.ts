@@ -48,7 +48,7 @@ export class FollowerReads {
     if (executor === undefined || !this.#isFresh(table, slot)) return undefined;
     // WAIT counts the writes that a follower has logged, also before it has executed them.
     if (session.hasWaited && !this.freshness?.hasExecutedAll(table.id, slot)) return undefined;
-    if (!command.isQuick && !backlog.admits(false)) {
+    if (!command.isQuick && !backlog.admits(table.id, false)) {
       session.missCount = missCount;
       backlog.add(() => reader.wake(), table.id);
       return "retry";
@@ -56,7 +56,7 @@ export class FollowerReads {
     const fromMs = command.isQuick ? 0 : clock.monotonicMs();
     reply.isRedis74 = table.isRedis74;
     const outcome = this.#executors.readAsFollower?.(table.id, slot, { command, argv, reply });
-    if (!command.isQuick) backlog.spend(clock.monotonicMs() - fromMs);
+    if (!command.isQuick) backlog.spend(table.id, clock.monotonicMs() - fromMs);
     if (outcome !== "miss") return outcome === "done" ? "done" : undefined;
     session.missCount = missCount + 1;
     void executor.loaded().then(() => reader.wake());

@@ -261,6 +261,15 @@ export class Lane implements CallLane, Pace {
   }
 
   #beginWaiting(): void {
+    const { clock, backlog } = this.world;
+    const table = this.#head?.call.table;
+    const fromMs = clock.monotonicMs();
+    this.#attemptWaiting();
+    if (table !== undefined) backlog.shares.chargeCommands(backlog.shares.of(table.id), fromMs, clock.monotonicMs());
+    this.caller.onProgress?.();
+  }
+
+  #attemptWaiting(): void {
     for (
       let open = this.#head;
       open !== undefined && this.#waitingCount > 0 && !this.#isSuspended;
@@ -273,7 +282,6 @@ export class Lane implements CallLane, Pace {
       else open.attempt();
       if (open.state === "waiting") break;
     }
-    this.caller.onProgress?.();
   }
 
   #mayBegin(call: SlotCall): boolean {

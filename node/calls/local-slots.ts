@@ -36,13 +36,15 @@ const HEAVY_BYTES = 64 * 1024;
  * serve the slot. `turnFull`, `backlog`: others have used up this turn. `delayed`: the database is behind.
  * `fewFollowers`: the slot has fewer than its table wants for a write. `held`: a long script or EXEC has the table.
  * `locked`: a command in steps has one of its keys. `overflow`: its reply exceeds the output limit of its client.
- * `overQuota`: see `waitsForRoom`. With a `need`, a script or an EXEC has interrupted itself.
+ * `overShare`: its table has had its share of the thread. `overQuota`: see `waitsForRoom`.
+ * With a `need`, a script or an EXEC has interrupted itself.
  */
 export type Attempt =
   | Exclude<Outcome, "refused">
   | "elsewhere"
   | "turnFull"
   | "backlog"
+  | "overShare"
   | "delayed"
   | "overQuota"
   | "fewFollowers"
@@ -56,6 +58,8 @@ export type Attempt =
 export interface Pace {
   /** False for the parts of a call, which has waited for its turn as a whole. */
   readonly takesTurns: boolean;
+  /** False for the calls of peers. Their small commands wait for their table's share here, as a client's do in its connection. */
+  readonly mayForward?: boolean;
   /** Absent where its writes are not delayed while the database is behind. */
   readonly throttle?: WriteThrottle | undefined;
   readonly origin?: CallOrigin | undefined;
@@ -106,6 +110,7 @@ export class LocalSlots {
     if (delayMs > 0 && throttle?.holds(delayMs, deps.turn.number, call.weightBytes <= LIGHT_BYTES)) return "delayed";
     if (call.table.limits !== undefined && throttle && waitsForRoom(call, call.table.limits)) return "overQuota";
     const isLight = call.kind === "command" && call.command.isQuick && call.weightBytes <= LIGHT_BYTES;
+    if (isLight && pace.mayForward === false && deps.backlog.mustWait(call.table.id)) return "overShare";
     const outerLimitBytes = this.outputLimitBytes;
     this.origin = pace.origin;
     reply.isRedis74 = call.table.isRedis74;
@@ -142,10 +147,10 @@ export class LocalSlots {
 
   #runTimed(call: SlotCall, executor: SlotExecutor | undefined, reply: ReplyWriter): Attempt {
     const { backlog, clock } = this.#deps;
-    if (!backlog.admits(call.weightBytes > HEAVY_BYTES)) return "backlog";
+    if (!backlog.admits(call.table.id, call.weightBytes > HEAVY_BYTES)) return "backlog";
     const fromMs = clock.monotonicMs();
     const attempt = this.#run(call, executor, reply);
-    backlog.spend(clock.monotonicMs() - fromMs);
+    backlog.spend(call.table.id, clock.monotonicMs() - fromMs);
     return attempt;
   }
 

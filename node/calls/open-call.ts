@@ -327,6 +327,8 @@ export class OpenCall implements AskedCall {
     else if (attempt === "long") this.#runLong(this.call as CommandCall);
     else if (attempt === "fewFollowers") this.#awaitFollowers();
     else if (attempt === "backlog") world.backlog.add(lane.suspend(), this.call.table.id);
+    else if (attempt === "overShare")
+      world.backlog.addSmall(lane.suspend(), world.backlog.shares.of(this.call.table.id));
     else if (attempt === "held") world.scripting.holds.wait(this.call.table.id, lane.suspend());
     else if (attempt === "locked") void Promise.resolve(world.local.findLock(this.call)?.released).then(lane.suspend());
     else if (attempt === "overQuota") this.call.table.limits?.whenRoom(lane.suspend());

@@ -115,21 +115,48 @@ export class Sandbox {
 
   /** Runs the code of a library. Gives the functions that it has registered, or the error. */
   load(source: string, world: ScriptWorld): RegisteredFunctions | string {
-    const lua = this.#lua;
     const functions: RegisteredFunctions = new Map();
-    const error = this.#within(world, () => {
-      const syntaxError = this.#pushChunk(source);
-      if (syntaxError !== undefined) return `Error compiling function: ${syntaxError}`;
-      lua.api.lua_pushvalue(this.#main, FUNCTION_GLOBALS);
-      lua.api.lua_xmove(this.#main, lua.state, 1);
-      lua.api.lua_setfenv(lua.state, RESULT);
-      this.#setLoading(functions);
-      const status = lua.call(0);
-      this.#setLoading(undefined);
-      return status === 0 ? undefined : `Error registering functions: ${this.#errorText()}`;
-    });
+    const error = this.#within(world, () => this.#beginLoad(source, functions) ?? this.#endLoad(this.#lua.call(0)));
     if (error !== undefined) this.release(functions);
     return error ?? functions;
+  }
+
+  /** As `load`, for a world that may pause the code. Nothing else may use the sandbox until it has ended. */
+  async loadPausable(source: string, world: ScriptWorld): Promise<RegisteredFunctions | string> {
+    const lua = this.#lua;
+    const functions: RegisteredFunctions = new Map();
+    let error: string | undefined;
+    this.#enter(world);
+    try {
+      error = lua.asHost(() => this.#beginLoad(source, functions));
+      if (error === undefined) {
+        const status = await lua.callPausable(0);
+        error = lua.asHost(() => this.#endLoad(status));
+      }
+    } catch (thrown) {
+      lua.isBroken = true;
+      throw thrown;
+    }
+    this.#leave();
+    if (error !== undefined) this.release(functions);
+    return error ?? functions;
+  }
+
+  /** Pushes a library's code, or gives its syntax error. */
+  #beginLoad(source: string, functions: RegisteredFunctions): string | undefined {
+    const lua = this.#lua;
+    const syntaxError = this.#pushChunk(source);
+    if (syntaxError !== undefined) return `Error compiling function: ${syntaxError}`;
+    lua.api.lua_pushvalue(this.#main, FUNCTION_GLOBALS);
+    lua.api.lua_xmove(this.#main, lua.state, 1);
+    lua.api.lua_setfenv(lua.state, RESULT);
+    this.#setLoading(functions);
+    return undefined;
+  }
+
+  #endLoad(status: number): string | undefined {
+    this.#setLoading(undefined);
+    return status === 0 ? undefined : `Error registering functions: ${this.#errorText()}`;
   }
 
   release(functions: RegisteredFunctions): void {

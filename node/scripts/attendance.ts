@@ -4,6 +4,7 @@
  */
 
 import type { Argv } from "../base/argv.ts";
+import type { RegisteredFunctions } from "../lua/registration.ts";
 import type { ScriptKind } from "../lua/sandbox.ts";
 import type { Workplace } from "./sandboxes.ts";
 
@@ -20,7 +21,7 @@ export interface PreparedScript {
 }
 
 export type ScriptNeed =
-  /** Something from other nodes. It resolves with an error text where that cannot be had. */
+  /** Something from other nodes, or a library's functions. It resolves with an error text where that cannot be had. */
   | { readonly ready: Promise<string | undefined | void> }
   /** To run in slices. It names the script where one has asked for that, and not an EXEC or a scan. */
   | { readonly long: PreparedScript | undefined };
@@ -29,6 +30,8 @@ export type ScriptNeed =
 export class Attendance {
   /** Scripts that the other nodes were asked for. */
   readonly searched = new Set<string>();
+  /** What the code of each library has registered, or its error, by its SHA-1 (sliced-loads.ts). */
+  readonly loads = new Map<string, RegisteredFunctions | string>();
   /** The call runs in slices, so each of its scripts is handed over to be run that way. */
   isSliced = false;
   /** The reply waits for these. */

@@ -21,8 +21,8 @@ import type { Workplace } from "./sandboxes.ts";
 import { asProgram, checkFlags, readKeyCount } from "./script-checks.ts";
 import type { ScriptRunner } from "./script-runner.ts";
 import { readLibraryName } from "./shebang.ts";
+import { LOAD_TIMEOUT, type SlicedLoads } from "./sliced-loads.ts";
 
-const LOAD_TIMEOUT = "ERR Error registering functions: ERR FUNCTION LOAD timeout";
 /** A library that was accepted once must load on a slower or busier node, too. */
 const RELOAD_MS = 2 * LOAD_MS;
 /** FUNCTION runs in slot 0, which a transaction of another slot cannot reach. */
@@ -41,14 +41,23 @@ type Change = (
   argv: Argv,
 ) => { readonly before: Catalog; readonly after: Catalog; readonly answer?: string } | string;
 
+interface FunctionCommandsDeps {
+  readonly runner: ScriptRunner;
+  readonly copies: FunctionCopies;
+  readonly peers: FunctionSharing;
+  readonly loads: SlicedLoads;
+}
+
 export class FunctionCommands {
   readonly store = new FunctionStore();
   readonly #runner: ScriptRunner;
   readonly #copies: FunctionCopies;
   readonly #peers: FunctionSharing;
+  readonly #loads: SlicedLoads;
 
-  constructor(runner: ScriptRunner, copies: FunctionCopies, peers: FunctionSharing) {
+  constructor({ runner, copies, peers, loads }: FunctionCommandsDeps) {
     this.#runner = runner;
+    this.#loads = loads;
     this.#copies = copies;
     this.#peers = peers;
   }
@@ -93,7 +102,9 @@ export class FunctionCommands {
       taken: argv.count > 3 ? EMPTY_CATALOG : before,
       world: this.#worldOfLoads(run),
     };
-    const library = this.#loadLibrary(argv.text(argv.count - 1), loading);
+    const code = argv.text(argv.count - 1);
+    this.#prepare([code], loading);
+    const library = this.#loadLibrary(code, loading);
     if (typeof library === "string") return library;
     const after = before.with([library]);
     return typeof after === "string" ? after : { before, after, answer: library.name };
@@ -123,6 +134,7 @@ export class FunctionCommands {
     const codes = readFunctionDump(argv.view(2));
     if (typeof codes === "string") return codes;
     const before = policy === "flush" ? EMPTY_CATALOG : this.#read(run);
+    this.#prepare(codes, { table: run.table, taken: EMPTY_CATALOG });
     const world = this.#worldOfLoads(run);
     let restored: Catalog | string = EMPTY_CATALOG;
     for (const code of codes) {
@@ -161,19 +173,24 @@ export class FunctionCommands {
     });
   }
 
+  #prepare(codes: readonly string[], { table, taken }: { table: number; taken: Catalog }): void {
+    this.#loads.prepare(table, () =>
+      codes.map((code) => readLibrary(code, taken)).filter((library) => typeof library !== "string"),
+    );
+  }
+
   /** @param loading.taken has the names that the library must not have. */
   #loadLibrary(
     code: string,
     { table, taken, world }: { table: number; taken: Catalog; world: ScriptWorld },
   ): Library | string {
-    if (code.length > MAX_SOURCE_BYTES) return `ERR Library is longer than ${MAX_SOURCE_BYTES} bytes`;
-    const header = readLibraryName(code);
-    if (typeof header === "string") return header;
-    if (taken.libraries.has(header.name)) return `ERR Library '${header.name}' already exists`;
-    const library = createLibrary(header.name, code, []);
-    const functions = this.#runner.sandboxes.use(table, "function", (place) => place.load(library, world));
+    const library = readLibrary(code, taken);
+    if (typeof library === "string") return library;
+    const { attendance, sandboxes } = this.#runner;
+    const functions =
+      attendance?.loads.get(library.sha) ?? sandboxes.use(table, "function", (place) => place.load(library, world));
     if (typeof functions === "string") return functions;
-    return functions.size === 0 ? "ERR No functions registered" : createLibrary(header.name, code, functions.values());
+    return functions.size === 0 ? "ERR No functions registered" : createLibrary(library.name, code, functions.values());
   }
 
   #worldOfLoads({ table }: CommandRunner): ScriptWorld {
@@ -201,4 +218,13 @@ export class FunctionCommands {
       this.#runner.interrupt({ ready: Promise.resolve(run.table).then((table) => this.#copies.refresh(table)) })
     );
   }
+}
+
+/** The library without its functions, or the error. */
+function readLibrary(code: string, taken: Catalog): Library | string {
+  if (code.length > MAX_SOURCE_BYTES) return `ERR Library is longer than ${MAX_SOURCE_BYTES} bytes`;
+  const header = readLibraryName(code);
+  if (typeof header === "string") return header;
+  if (taken.libraries.has(header.name)) return `ERR Library '${header.name}' already exists`;
+  return createLibrary(header.name, code, []);
 }

@@ -8,7 +8,7 @@ import type { ScriptWorld } from "../lua/redis-library.ts";
 import type { RegisteredFunctions } from "../lua/registration.ts";
 import { Sandbox, type ScriptKind } from "../lua/sandbox.ts";
 import { webAssembly } from "../lua/web-assembly.ts";
-import type { Catalog } from "./catalog.ts";
+import type { Catalog, Library } from "./catalog.ts";
 import { keptLimitBytes, MAX_SANDBOXES, refusal, requireScriptMemory } from "./limits.ts";
 import type { Script } from "./script-cache.ts";
 import { withoutShebang } from "./shebang.ts";
@@ -44,7 +44,15 @@ export class Workplace {
 
   /** Runs a library's code, also if it has run here before. */
   load({ code, sha }: { code: string; sha: string }, world: ScriptWorld): RegisteredFunctions | string {
-    const functions = this.sandbox.load(withoutShebang(code), world);
+    return this.#keep(sha, this.sandbox.load(withoutShebang(code), world));
+  }
+
+  /** As `load`, for a world that may pause the code. */
+  async loadPausable({ code, sha }: Library, world: ScriptWorld): Promise<RegisteredFunctions | string> {
+    return this.#keep(sha, await this.sandbox.loadPausable(withoutShebang(code), world));
+  }
+
+  #keep(sha: string, functions: RegisteredFunctions | string): RegisteredFunctions | string {
     if (typeof functions === "string") return `ERR ${functions}`;
     this.#release(sha);
     this.libraries.set(sha, functions);

@@ -85,6 +85,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
   readonly run: CommandRunner;
   readonly caller: ScriptCaller | undefined;
   hasWritten = false;
+  pauseCount = 0;
   readonly log: ScriptWorld["log"];
   readonly requireMemory = requireScriptMemory;
   readonly #parts: ContextParts;
@@ -125,6 +126,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
   async pause(): Promise<void> {
     if (this.#awaited !== undefined) this.#laterReply = await this.#awaited;
     this.#awaited = undefined;
+    this.pauseCount++;
     await this.#parts.pacer.pause();
   }
 

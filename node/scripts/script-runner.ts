@@ -20,6 +20,9 @@ const LOG_METHODS = { debug: "debug", verbose: "debug", notice: "info", warning:
 const MAX_LOG_LINES_A_SECOND = 100;
 /** Makes the seeds of the scripts of one transaction differ. */
 const SEED_STEP = 0x9e3779b9;
+/** While tables compete, a script that pauses no more often than this would also have ended in one piece. */
+const QUICK_PAUSES = 3;
+const MAX_SLOW_SCRIPTS = 1024;
 
 export class ScriptRunner {
   readonly sandboxes: Sandboxes;
@@ -29,8 +32,12 @@ export class ScriptRunner {
   directory: CommandDirectory;
   /** Says whether tracking or MONITOR follow a script. `origin` is whose call it is, where that is not the running one. */
   watch: ((table: number, script: PreparedScript, origin: object | undefined) => ScriptWatch | undefined) | undefined;
+  /** Shortens a script's time in one piece while other tables want the thread. */
+  stepLimitMs = (): number => Number.POSITIVE_INFINITY;
   /** Scripts that were begun again to run in slices. */
   longCount = 0;
+  /** Scripts whose last run in slices needed more than QUICK_PAUSES. */
+  readonly #slowScripts = new Set<string>();
   readonly #permissions = new PermissionsCache();
   readonly #clock: Clock;
   readonly #log: Logger;
@@ -71,6 +78,9 @@ export class ScriptRunner {
 
   run(run: CommandRunner, script: PreparedScript, reply: ReplyWriter): void {
     if (this.attendance?.isSliced) this.interrupt({ long: script });
+    // Interrupting a script costs its sandbox, so one that was slow last time is not tried in one piece.
+    const isSlow = this.#slowScripts.size > 0 && this.#slowScripts.has(keyOf(run.table, script));
+    if (isSlow && this.stepLimitMs() < SHORT_RUN_MS) this.interrupt({ long: script });
     const seed = this.#nextSeed(run);
     this.sandboxes.use(run.table, script.kind, (place) => {
       const reference = script.enter(place);
@@ -92,6 +102,7 @@ export class ScriptRunner {
       const reference = script.enter(place);
       if (typeof reference === "string") reply.error(reference);
       else await place.sandbox.runPausable(invocationOf(script, reference, seed), context, reply);
+      this.#notePauses(keyOf(context.table, script), context.pauseCount);
     });
   }
 
@@ -111,11 +122,17 @@ export class ScriptRunner {
     });
   }
 
+  #notePauses(key: string, pauseCount: number): void {
+    if (this.#slowScripts.size >= MAX_SLOW_SCRIPTS) this.#slowScripts.clear();
+    if (pauseCount > QUICK_PAUSES) this.#slowScripts.add(key);
+    else this.#slowScripts.delete(key);
+  }
+
   #shortPacer(script: PreparedScript): Pacer {
     let deadlineMs: number | undefined;
     const wantsPause = () => {
       const nowMs = this.#clock.monotonicMs();
-      deadlineMs ??= nowMs + SHORT_RUN_MS;
+      deadlineMs ??= nowMs + Math.min(SHORT_RUN_MS, this.stepLimitMs());
       if (nowMs < deadlineMs) return false;
       return this.interrupt({ long: script });
     };
@@ -134,6 +151,10 @@ export class ScriptRunner {
     this.#logSecond = second;
     if (this.#logLines.take(table)) this.#log[LOG_METHODS[level]]({ table, text }, "message from a script (redis.log)");
   }
+}
+
+function keyOf(table: number, { name }: PreparedScript): string {
+  return `${table} ${name}`;
 }
 
 function seedAt({ seed }: CommandRunner, position: number): number {

@@ -40,6 +40,7 @@ import { benchFamilies } from "./node/families.ts";
 import { benchLargerThanCache } from "./node/larger-than-cache.ts";
 import { benchManyClients } from "./node/many-clients.ts";
 import { benchMemory } from "./node/memory.ts";
+import { benchNeighbours } from "./node/neighbours.ts";
 import { benchRestart } from "./node/restart.ts";
 import { benchScripts } from "./node/scripts.ts";
 import { benchSlowReads } from "./node/slow-reads.ts";
@@ -73,6 +74,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   pubsub: ["PUBLISH to 100 subscribers on three nodes", benchPubSub],
   scripts: ["Scripts", benchScripts],
   "many-clients": ["Many clients", benchManyClients],
+  neighbours: ["One table beside another", benchNeighbours],
   collections: ["Large collections", benchCollections],
   "large-values": ["Small commands beside large values", ({ rounds }) => benchLargeValues({ rounds })],
   "larger-than-cache": ["Random writes over ten times the cache", benchLargerThanCache],

@@ -1,6 +1,7 @@
 /**
  * The account of the command thread's time, from which all background work of a node takes its slices (see pace.ts).
- * A tick is one iteration of the event loop, so it has one poll of the sockets.
+ * A tick is one iteration of the event loop, so it has one poll of the sockets. Work for a table is also charged to that
+ * table's share (table-shares.ts).
  *
  * Invariants
  * 1. No slice begins or continues once the tick has spent `TICK_MS`. Work checks between its steps, so a tick overruns by
@@ -16,6 +17,7 @@ import { assert, present } from "../assert.ts";
 import type { Clock, Timer } from "../clock.ts";
 import { Rests } from "../rests.ts";
 import { chooseNext, Share } from "./fair-share.ts";
+import { TableShares } from "./table-shares.ts";
 import { type Priority, WORK_KINDS, type WorkKind } from "./work-kinds.ts";
 
 export const TICK_MS = 5;
@@ -70,6 +72,7 @@ class PriorityQueue {
 export class TimeAccount {
   /** The throttling pauses between the steps of long commands, on leaders and followers. */
   readonly rests: Rests;
+  readonly shares = new TableShares();
   readonly #clock: Clock;
   readonly #priorities: Readonly<Record<Priority, PriorityQueue>> = {
     high: new PriorityQueue(HIGH_WEIGHT),
@@ -77,7 +80,6 @@ export class TimeAccount {
   };
   readonly #queues = Object.values(this.#priorities);
   readonly #kinds = {} as Record<WorkKind, KindQueue>;
-  readonly #tableMs = new Map<number, number>();
   #foreground: Foreground | undefined;
 
   #tick = 0;
@@ -119,14 +121,14 @@ export class TimeAccount {
     return this.#kinds[kind].totalMs;
   }
 
-  /** What a table was charged since the start. */
+  /** What a table was charged since the start, for its commands, its sockets and its background work. */
   tableMsOf(table: number): number {
-    return this.#tableMs.get(table) ?? 0;
+    return this.shares.totalMsOf(table);
   }
 
   /** Forgets the totals of tables that no longer exist. */
   keepTables(exists: (table: number) => boolean): void {
-    for (const table of this.#tableMs.keys()) if (!exists(table)) this.#tableMs.delete(table);
+    this.shares.keepTables(exists);
   }
 
   /** Undefined when the node serves no more clients. That ends a pause, whose timer would not keep the process alive. */
@@ -218,13 +220,25 @@ export class TimeAccount {
     this.#chargedUntilMs = nowMs;
     this.#allowanceMs -= allowedMs;
     this.#spentMs += elapsedMs - allowedMs;
-    if (this.#scheduledMs !== undefined) this.#scheduledMs += elapsedMs;
+    // While tables compete, the backlog has commands that would otherwise have run outside, and earned replay its allowance.
+    const isOutside = kind === "command" && this.shares.isContended;
+    if (this.#scheduledMs !== undefined && !isOutside) this.#scheduledMs += elapsedMs;
     work.usedMs += elapsedMs;
     priority.share.charge(elapsedMs - allowedMs);
     this.#kinds[kind].share.charge(elapsedMs - allowedMs);
     this.#kinds[kind].totalMs += elapsedMs;
-    if (table !== undefined) this.#tableMs.set(table, this.tableMsOf(table) + elapsedMs);
+    if (table !== undefined) this.#chargeTable(table, kind, nowMs - elapsedMs);
     if (priority === this.#priorities.low) this.#limitLow(nowMs, elapsedMs);
+  }
+
+  #chargeTable(table: number, kind: WorkKind, fromMs: number): void {
+    const { shares } = this;
+    const share = shares.of(table);
+    const nowMs = this.#chargedUntilMs;
+    if (kind === "command" || kind === "script") shares.chargeCommands(share, fromMs, nowMs);
+    else shares.chargeIndirect(share, fromMs, nowMs);
+    // A table that is only replicated here competes for the thread as well.
+    if (kind === "replay") shares.noteActive(share, nowMs);
   }
 
   #limitLow(nowMs: number, elapsedMs: number): void {

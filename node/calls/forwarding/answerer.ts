@@ -1,5 +1,6 @@
 /** The answering side of forwarding: the links that peers dialled, each with the calls that came over it. */
 
+import type { TableId } from "../../meta/ids.ts";
 import type { PeerLink, PeerLinkEvents } from "../../peers/peer-link.ts";
 import type { Forward } from "../../wire/forwarding/forward.ts";
 import type { ForwardRun } from "../../wire/forwarding/forward-run.ts";
@@ -24,8 +25,10 @@ export class Answerer implements PeerLinkEvents {
   }
 
   readonly handlers = {
-    forward: (link: PeerLink, id: number, message: Forward) => this.#peers.get(link)?.onForward(id, message),
-    forwardRun: (link: PeerLink, id: number, message: ForwardRun) => this.#peers.get(link)?.onRun(id, message),
+    forward: (link: PeerLink, id: number, message: Forward) =>
+      this.#forTable(message.table, () => this.#peers.get(link)?.onForward(id, message)),
+    forwardRun: (link: PeerLink, id: number, message: ForwardRun) =>
+      this.#forTable(message.table, () => this.#peers.get(link)?.onRun(id, message)),
     cancel: (link: PeerLink, id: number) => this.#peers.get(link)?.onCancel(id),
     watch: (link: PeerLink, id: number, message: Watch) => this.#peers.get(link)?.onWatch(id, message),
     laneWatch: (link: PeerLink, id: number, message: LaneWatch) => this.#peers.get(link)?.onLaneWatch(id, message),
@@ -74,6 +77,13 @@ export class Answerer implements PeerLinkEvents {
 
   onDrain(link: PeerLink): void {
     this.#peers.get(link)?.lanes.goOn();
+  }
+
+  /** A table that this node does not know is not charged: its commands are refused. */
+  #forTable(table: number, run: () => void): void {
+    const { tables, world } = this.#deps;
+    if (tables.get(table as TableId) === undefined) run();
+    else world.backlog.forPeer(table, run);
   }
 
   #sayGoodbye(link: PeerLink, peer: AnsweredPeer): void {

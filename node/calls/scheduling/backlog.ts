@@ -1,46 +1,119 @@
 /**
- * The queue of heavy commands. They wait here in the order of their arrival and run in slices of the node's time account,
- * so a small command waits for one slice and not for forty large commands.
- * Invariant: each slice does at least one job. The callers bound the jobs: a lane, a connection and a long run have at most
- * one here.
+ * Where commands wait for the thread: heavy ones, so that a small command waits for one slice and not for forty large
+ * commands, and those of a table that has had its share while other tables compete. Jobs run in slices of the node's time
+ * account, and the table with the least lead goes first (base/time/table-shares.ts).
+ *
+ * Invariants
+ * 1. While a table is alone, its small commands never wait here, and each slice does at least one job.
+ * 2. Jobs are held back only for a table that is behind theirs and is sending commands. That time counts against their
+ *    table's lead, so the wait is bounded.
+ * 3. The callers bound the jobs: a lane, a connection, a script and a long run have at most one here.
  */
 
+import { assert, present } from "../../base/assert.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
 import { Pace } from "../../base/time/pace.ts";
+import { NEWCOMERS, type TableShare, type TableShares } from "../../base/time/table-shares.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
 import { WORK_KINDS } from "../../base/time/work-kinds.ts";
-import type { TableId } from "../../meta/ids.ts";
+import { type JobQueue, TableJobs } from "./table-jobs.ts";
 import type { Turn } from "./turn.ts";
 
 /** What heavy commands, or one connection's pipeline, may take of a turn before they come here. */
 export const SLICE_MS = WORK_KINDS.command.sliceMs;
 /** What commands of unknown cost may take of a turn together before the next ones come here. */
 const DIRECT_MS = 8;
+/** While tables compete: what one of normal weight may take of a turn, and the lead that it may have, before it comes here. */
+const TABLE_TURN_MS = 0.5;
+const DIRECT_LEAD_MS = 1;
+/** While tables compete: a slice, and a slice while a table that is behind has just been active. */
+const CONTENDED_SLICE_MS = 1;
+const YIELDING_SLICE_MS = 0.25;
+/** A table waits for the next command of one that is behind for this part of its lead. */
+const PATIENCE = 1 / 4;
+/** A timer cannot wait less, so a shorter wait polls the sockets instead. */
+const TIMER_MS = 1;
+/** How much of a turn's log write goes into the average. */
+const APPEND_SMOOTHING = 1 / 8;
+const NO_LIMIT = Number.POSITIVE_INFINITY;
+/** What `admitSmall` returns when the commands must wait. */
+export const MUST_WAIT = -1;
 
 export class Backlog {
+  readonly shares: TableShares;
   readonly #turn: Turn;
+  readonly #clock: Clock;
   readonly #pace: Pace;
-  readonly #jobs: { readonly table: TableId | undefined; readonly run: () => void }[] = [];
+  readonly #tables = new WeakMap<TableShare, TableJobs>();
+  readonly #waiting: TableJobs[] = [];
+  #jobCount = 0;
   /** What commands have taken outside a slice, and the number of their turn. */
   #directMs = 0;
   #directTurn = -1;
   /** What the running slice has left for commands. Undefined outside a slice. */
   #sliceLeftMs: number | undefined;
+  #sliceEndMs = 0;
+  #running: JobQueue | undefined;
+  #isSliceTaken = false;
   #isScheduled = false;
+  /** When the last slice ended, and the table for which it held back the jobs. */
+  #lastSliceMs = 0;
+  #heldFor: TableShare | undefined;
+  #holdTimer: Timer | undefined;
+  #appendMs = 0;
+  /** Set within `forPeer`. */
+  #peerEndMs: number | undefined;
 
-  constructor(turn: Turn, account: TimeAccount) {
+  constructor(turn: Turn, account: TimeAccount, clock: Clock) {
+    this.shares = account.shares;
     this.#turn = turn;
+    this.#clock = clock;
     this.#pace = new Pace(account, "command");
   }
 
-  /** Whether a command that may take long can run now. One that is known to be heavy does not pass those that wait. */
-  admits(isHeavy: boolean): boolean {
+  /**
+   * Until when the table's small commands may run from now on, monotonic ms, or MUST_WAIT: then call `addSmall`.
+   * All commands before `nowMs` must have been charged.
+   */
+  admitSmall(share: TableShare, nowMs: number): number {
+    if (!this.shares.isContended) return NO_LIMIT;
+    if (this.#waiting.length === 0) this.shares.passTime(nowMs, 1);
+    return this.#endMsOf(share, nowMs);
+  }
+
+  /** Calls `run`, which takes a peer's commands for the table, and charges the table. The commands ask `mustWait`. */
+  forPeer(table: number, run: () => void): void {
+    const share = this.shares.of(table);
+    const fromMs = this.#clock.monotonicMs();
+    this.#peerEndMs = this.admitSmall(share, fromMs);
+    try {
+      run();
+    } finally {
+      this.#peerEndMs = undefined;
+    }
+    this.shares.chargeInput(share, fromMs, this.#clock.monotonicMs());
+  }
+
+  /** Whether the table has had its share for now. */
+  mustWait(table: number): boolean {
+    if (!this.shares.isContended) return false;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#peerEndMs !== undefined) return nowMs > this.#peerEndMs;
+    return this.#endMsOf(this.shares.of(table), nowMs) === MUST_WAIT;
+  }
+
+  /** Whether a command that may take long can run now. One that is known to be heavy does not pass those of its table that wait. */
+  admits(table: number, isHeavy: boolean): boolean {
+    const { small, heavy, isSlow } = this.#jobsOf(this.shares.of(table));
+    if (this.#running === small && (isHeavy || isSlow)) return false;
     if (this.#sliceLeftMs !== undefined) return this.#sliceLeftMs >= 0;
     const spentMs = this.#directTurn === this.#turn.number ? this.#directMs : 0;
-    return isHeavy ? spentMs < SLICE_MS && this.#jobs.length === 0 : spentMs < DIRECT_MS;
+    return (isHeavy ? spentMs < SLICE_MS && heavy.jobs.length === 0 : spentMs < DIRECT_MS) && !this.mustWait(table);
   }
 
   /** A command that was admitted has taken so long. */
-  spend(elapsedMs: number): void {
+  spend(table: number, elapsedMs: number): void {
+    if (this.shares.isContended) this.#jobsOf(this.shares.of(table)).isSlow = elapsedMs > CONTENDED_SLICE_MS;
     if (this.#sliceLeftMs !== undefined) {
       this.#sliceLeftMs -= elapsedMs;
       return;
@@ -51,28 +124,147 @@ export class Backlog {
     this.#turn.schedule();
   }
 
-  /** @param table is charged for the job. */
-  add(run: () => void, table: TableId | undefined): void {
-    this.#jobs.push({ table, run });
+  /** The log write of a turn has taken so long. */
+  noteAppend(elapsedMs: number): void {
+    this.#appendMs += (Math.min(elapsedMs, SLICE_MS) - this.#appendMs) * APPEND_SMOOTHING;
+  }
+
+  /** Adds a heavy job. @param table is charged for it. */
+  add(run: () => void, table: number | undefined): void {
+    const jobs = this.#jobsOf(this.shares.of(table ?? NEWCOMERS));
+    this.#enqueue(jobs, jobs.heavy, run);
+  }
+
+  /** Adds small commands that wait only for their table's share. */
+  addSmall(run: () => void, share: TableShare): void {
+    const jobs = this.#jobsOf(share);
+    this.#enqueue(jobs, jobs.small, run);
+  }
+
+  /** Gives the caller the rest of a slice as a job of the table. Resolves with the end of that slice, monotonic ms. */
+  nextSlice(table: number): Promise<number> {
+    return new Promise((resolve) => {
+      this.add(() => {
+        this.#isSliceTaken = true;
+        resolve(this.#sliceEndMs);
+      }, table);
+    });
+  }
+
+  #endMsOf(share: TableShare, nowMs: number): number {
+    const table = this.#jobsOf(share);
+    if (this.#running === table.small || this.#running === table.heavy) return this.#sliceEndMs;
+    if (table.small.jobs.length > 0) return MUST_WAIT;
+    if (share.turnNumber !== this.#turn.number) share.turnMs = 0;
+    share.turnNumber = this.#turn.number;
+    const leftMs = this.#worthATurn(TABLE_TURN_MS * share.weight) - share.turnMs;
+    if (leftMs <= 0 || this.shares.leadMsOf(share) > DIRECT_LEAD_MS) return MUST_WAIT;
+    if (this.#waiting.length === 0) this.shares.serve(share);
+    return nowMs + leftMs;
+  }
+
+  #jobsOf(share: TableShare): TableJobs {
+    return this.#tables.getOrInsertComputed(share, createJobs);
+  }
+
+  /** Where each turn ends with a sync, short turns would spend most of the thread on that. */
+  #worthATurn(wantedMs: number): number {
+    return Math.max(wantedMs, Math.min(SLICE_MS, 2 * this.#appendMs));
+  }
+
+  #enqueue(table: TableJobs, queue: JobQueue, run: () => void): void {
+    queue.jobs.push({ number: this.#jobCount++, run });
+    if (table.share.waitingCount++ > 0) return;
+    this.#waiting.push(table);
     this.#schedule();
   }
 
-  #schedule(): void {
+  readonly #schedule = (): void => {
+    this.#holdTimer?.cancel();
+    this.#holdTimer = undefined;
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#pace.onNextSlice(this.#runSlice);
-  }
+  };
 
   readonly #runSlice = (): void => {
-    const pace = this.#pace;
-    this.#sliceLeftMs = pace.leftMs;
+    const beginMs = this.#clock.monotonicMs();
+    this.shares.passTime(beginMs, this.#heldFor?.weight ?? NO_LIMIT);
+    this.#heldFor = undefined;
+    this.#isSliceTaken = false;
+    this.#sliceLeftMs = this.#pace.leftMs;
+    this.#sliceEndMs = beginMs + this.#sliceLeftMs;
+    let nowMs = beginMs;
     do {
-      const job = this.#jobs.shift();
-      pace.chargeTo(job?.table);
-      job?.run();
-    } while (this.#jobs.length > 0 && !pace.isOver() && !this.#turn.isHalfFull);
+      const table = this.#chooseTable();
+      if (this.shares.isContended && !this.#mayGoOn(table.share, beginMs)) break;
+      nowMs = this.#runJob(table, nowMs);
+    } while (this.#waiting.length > 0 && nowMs < this.#sliceEndMs && !this.#isSliceTaken && !this.#turn.isHalfFull);
     this.#sliceLeftMs = undefined;
-    this.#isScheduled = false;
-    if (this.#jobs.length > 0) this.#schedule();
+    queueMicrotask(this.#awaitPromises);
   };
+
+  /** The promises that the last job has resolved are part of it. */
+  readonly #awaitPromises = (): void => process.nextTick(this.#endSlice);
+
+  readonly #endSlice = (): void => {
+    this.#pace.chargeTo(undefined);
+    this.#lastSliceMs = this.#clock.monotonicMs();
+    this.#isScheduled = false;
+    if (this.#waiting.length === 0) return;
+    const patienceMs = this.#heldFor === undefined ? 0 : PATIENCE * this.shares.leadMsOf(this.#chooseTable().share);
+    if (patienceMs > 2 * TIMER_MS) this.#holdTimer = this.#clock.after(TIMER_MS, this.#schedule);
+    else this.#schedule();
+  };
+
+  /** Of two tables with the same lead, the one that has waited longer goes first. */
+  #chooseTable(): TableJobs {
+    let next = present(this.#waiting[0], "a table that waits");
+    for (const table of this.#waiting) {
+      const aheadMs = this.shares.leadMsOf(table.share) - this.shares.leadMsOf(next.share);
+      if (aheadMs < 0 || (aheadMs === 0 && table.oldestNumber < next.oldestNumber)) next = table;
+    }
+    return next;
+  }
+
+  /**
+   * A client that waits for its replies has nothing in the backlog, however busy it is. It gets its share because the jobs of
+   * a table that is ahead wait until a poll of the sockets brings nothing from it, and because their slices are short.
+   */
+  #mayGoOn(share: TableShare, beginMs: number): boolean {
+    const rival = this.shares.findRival(share);
+    const silentMs = rival === undefined ? NO_LIMIT : beginMs - rival.activeMs;
+    const sinceSliceMs = beginMs - this.#lastSliceMs;
+    // A clock that stands still would never end the wait.
+    if (sinceSliceMs > 0 && silentMs < Math.max(sinceSliceMs, PATIENCE * this.shares.leadMsOf(share))) {
+      this.#heldFor = rival;
+      return false;
+    }
+    const sliceMs = this.#worthATurn(silentMs < CONTENDED_SLICE_MS ? YIELDING_SLICE_MS : CONTENDED_SLICE_MS);
+    this.#sliceEndMs = Math.min(this.#sliceEndMs, beginMs + sliceMs);
+    return true;
+  }
+
+  /** Returns the time of its end. */
+  #runJob(table: TableJobs, fromMs: number): number {
+    const { share } = table;
+    const queue = table.chooseQueue();
+    const { run } = present(queue.jobs.shift(), "the first job of a queue");
+    assert(share.waitingCount > 0, "a table's jobs are counted");
+    if (--share.waitingCount === 0) this.#waiting.splice(this.#waiting.indexOf(table), 1);
+    this.shares.serve(share);
+    this.#pace.chargeTo(share.id);
+    this.#running = queue;
+    run();
+    this.#running = undefined;
+    const nowMs = this.#clock.monotonicMs();
+    this.shares.chargeCommands(share, fromMs, nowMs);
+    // A job that has taken the slice uses it after this.
+    queue.share.charge((this.#isSliceTaken ? Math.max(nowMs, this.#sliceEndMs) : nowMs) - fromMs);
+    return nowMs;
+  }
+}
+
+function createJobs(share: TableShare): TableJobs {
+  return new TableJobs(share);
 }

@@ -17,6 +17,7 @@ import { FunctionCopies } from "../../scripts/function-copies.ts";
 import { readFunctionList } from "../../scripts/function-list.ts";
 import { readReplyValue } from "../../scripts/reply-values.ts";
 import { ScriptRunner } from "../../scripts/script-runner.ts";
+import { SlicedLoads } from "../../scripts/sliced-loads.ts";
 import type { Bus } from "../bus.ts";
 import { failureText, noTableText } from "../replies/refusals.ts";
 import type { Routes } from "../routes.ts";
@@ -59,13 +60,20 @@ export class Scripting {
     const runs = () => present(executors.scriptRuns, "slots that run scripts");
     const runner = new ScriptRunner(clock, log);
     runner.sandboxes.isRedis74 = (table) => deps.tables.get(table as TableId)?.isRedis74 === true;
+    runner.stepLimitMs = () => deps.account.shares.stepLimitMs;
     const running = new RunningScripts(clock, routes);
     const holds = new TableHolds(deps, running, runs);
     const copies = new FunctionCopies(clock, (table) => this.fetchCatalog(table as TableId));
     const kill = (table: TableId, kind: ScriptKind) => holds.find(table)?.script?.kill(kind);
     const peers = new ScriptPeers({ clock, bus, running, copies, evals: () => evals, kill });
     const evals: EvalCommands = new EvalCommands(runner, peers);
-    const functions = new FunctionCommands(runner, copies, peers);
+    const loads = new SlicedLoads({
+      clock,
+      runner,
+      isContended: () => deps.account.shares.isContended,
+      nextSlice: (table) => deps.backlog.nextSlice(table),
+    });
+    const functions = new FunctionCommands({ runner, copies, peers, loads });
     this.#deps = deps;
     this.runner = runner;
     this.running = running;

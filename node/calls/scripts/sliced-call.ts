@@ -12,6 +12,7 @@ import type { Attendance, PreparedScript, ScriptNeed } from "../../scripts/atten
 import type { ScriptRunner } from "../../scripts/script-runner.ts";
 import type { BatchStep, Executors } from "../../shard/executor.ts";
 import type { CallOrigin } from "../call-origin.ts";
+import type { Backlog } from "../scheduling/backlog.ts";
 import type { SlotCall } from "../slot-call.ts";
 import { LongScript, type Slices } from "./long-script.ts";
 import type { Hold } from "./table-holds.ts";
@@ -21,6 +22,7 @@ const firstStarts = new WeakMap<SlotCall, Map<number, number>>();
 
 export interface SlicedCallDeps {
   readonly clock: Clock;
+  readonly backlog: Backlog;
   readonly runner: ScriptRunner;
   readonly executors: Pick<Executors, "activity">;
   readonly limitMs: () => number;
@@ -78,12 +80,16 @@ export class SlicedCall implements Slices {
   }
 
   async pause(): Promise<void> {
-    const { clock, check, executors } = this.#deps;
+    const { clock, backlog, check, executors } = this.#deps;
     executors.activity?.leave();
-    await this.#hold.table.run.loaded();
-    await this.#hold.pace.nextSlice();
+    const { call, table, pace } = this.#hold;
+    await table.run.loaded();
+    if (backlog.shares.isContended) this.endMs = await backlog.nextSlice(call.table.id);
+    else {
+      await pace.nextSlice();
+      this.endMs = clock.monotonicMs() + pace.leftMs;
+    }
     check();
-    this.endMs = clock.monotonicMs() + this.#hold.pace.leftMs;
     this.#showActivity();
   }
 

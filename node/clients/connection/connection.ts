@@ -6,6 +6,7 @@
  * 3. A client that does not read its replies is not read either, whether they come from here or from peers; beyond the
  *    output limits it is closed. Nor does it run on while more than a little waits behind a reply that is not known yet.
  * 4. It has a share of each turn, in time and in bytes of replies. The rest of its pipeline waits in the backlog.
+ * 5. While tables compete, its commands also wait there whenever its table has had its share. They stay in the decoder.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -34,6 +35,7 @@ import { Input, type Uploads } from "./input.ts";
 import { MemoryUse, type MemoryUser } from "./memory-use.ts";
 import { Output } from "./output.ts";
 import { HIGH_WATER_BYTES, OutputGuard, type OutputLimits, replyCutoffBytes } from "./output-limits.ts";
+import { TableTime } from "./table-time.ts";
 
 /** Output of one connection in one turn, after which it waits for the next: others get their share. */
 const TURN_OUTPUT_BYTES = 1024 * 1024;
@@ -44,6 +46,16 @@ const ORPHAN_BYTES = 64 * 1024;
 const ORPHAN_MS = 5_000;
 /** A command that took longer may have read the disk on this thread. */
 const SLOW_COMMAND_MS = 0.025;
+
+type State =
+  | "ready"
+  | "untilEmpty"
+  | "untilWoken"
+  | "untilTurnEnd"
+  | "untilShare"
+  | "untilDrained"
+  | "closing"
+  | "closed";
 
 export interface ConnectionDeps {
   readonly dispatcher: Dispatcher;
@@ -77,6 +89,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   readonly #command: CommandRun;
   readonly #input: Input;
   readonly #output: Output;
+  readonly #time: TableTime;
   /** What its commands have taken of this turn. */
   #turnMs = 0;
   /** Commands whose keys were read ahead and that are not over, the current one included. */
@@ -87,7 +100,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   #ownPushes: Buffer[] | undefined;
   /** Whether the decoder's command is to be dispatched again. */
   #isDeferred = false;
-  #state: "ready" | "untilEmpty" | "untilWoken" | "untilTurnEnd" | "untilDrained" | "closing" | "closed" = "ready";
+  #state: State = "ready";
   #hasEnded = false;
   #isDraining = false;
   /** Set once the socket is closed while commands are left: it ends them in any case. */
@@ -98,7 +111,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     this.session = session;
     this.#deps = deps;
     this.#input = new Input(socket, deps.uploads, () => this.#isInputFull());
-    this.#output = new Output(socket, deps.statistics, () => this.#onDrain());
+    this.#time = new TableTime(session, deps, () => {
+      if (this.#state === "untilShare") this.#resume();
+    });
+    this.#output = new Output(socket, { statistics: deps.statistics, time: this.#time }, () => this.#onDrain());
     session.lane.caller = this;
     session.receiver = this;
     this.#memory = new MemoryUse(this, deps);
@@ -165,7 +181,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   /** Closes what is idle or over its limits. To be called about once a second. */
   sweep(nowMs: number, idleMs: number): void {
     const awaitsReply = this.blocking?.isBlocked || (!this.queue.isEmpty && this.#output.unsentBytes === 0);
-    const isWaiting = awaitsReply || this.session.isSubscribed || this.session.isMonitor;
+    const isWaiting =
+      awaitsReply || this.#state === "untilShare" || this.session.isSubscribed || this.session.isMonitor;
     const isIdle = idleMs > 0 && !isWaiting && nowMs - this.lastActiveMs > idleMs;
     if (isIdle) this.close("idle for longer than the parameter timeout allows");
     else this.#checkOutput();
@@ -255,7 +272,9 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     const hadShare = this.#isOverTime || output.turnBytes > TURN_OUTPUT_BYTES;
     this.#turnMs = 0;
     if (lapse !== undefined) this.queue.putBack(output.takeHeld(reply, lapse));
+    const fromMs = this.#deps.clock.monotonicMs();
     const revokedCount = output.write(reply, error);
+    this.#time.chargeWrite(fromMs);
     if (error !== undefined) this.onRevoked(error, revokedCount);
     if (this.queue.hasUnlogged) this.queue.settle(error, lapse);
     if (!this.#checkOutput()) return;
@@ -265,9 +284,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     if (this.#state === "closing") {
       if (this.queue.isEmpty && !this.#isInTurn) this.#finish();
     } else if (output.unsentBytes > HIGH_WATER_BYTES || (this.#deps.memory.isFull && output.isDraining)) {
-      if (this.#state === "ready" || this.#state === "untilTurnEnd") this.#state = "untilDrained";
+      const state = this.#state;
+      if (state === "ready" || state === "untilTurnEnd" || state === "untilShare") this.#state = "untilDrained";
     } else if (this.#state === "untilTurnEnd") {
-      if (hadShare && this.#decoder.bufferedBytes > 0) {
+      if (hadShare && this.#decoder.bufferedBytes > 0 && !this.#deps.backlog.shares.isContended) {
         this.#state = "untilWoken";
         this.#deps.backlog.add(() => this.wake(), this.session.access.table.id);
       } else this.#resume();
@@ -283,7 +303,9 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   }
 
   get #isOverTime(): boolean {
-    return this.#turnMs > SLICE_MS && this.#decoder.bufferedBytes > UNBROKEN_INPUT_BYTES;
+    const lateMs = this.lastActiveMs - this.#time.endMs;
+    if (lateMs <= 0 && this.#turnMs <= SLICE_MS) return false;
+    return this.#decoder.bufferedBytes > (lateMs > SLICE_MS ? 0 : UNBROKEN_INPUT_BYTES);
   }
 
   #resume(): void {
@@ -306,7 +328,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
       this.#memory.note();
       this.#input.adjust();
     }
-    this.#input.noteRead(chunk.length);
+    this.#input.noteRead(chunk.length, this.#time.shareId);
     noteChunk(chunk);
   }
 
@@ -319,14 +341,22 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
       this.#joinTurn();
       return;
     }
+    const decoder = this.#decoder;
+    const time = this.#time;
+    this.lastActiveMs = clock.monotonicMs();
+    if (!time.begin(this.lastActiveMs) && (this.#isDeferred || decoder.bufferedBytes > 0)) {
+      this.#state = "untilShare";
+      time.wait();
+      return;
+    }
     turn.isWriting = true;
     this.#isRunning = true;
     const { reply } = turn;
-    const decoder = this.#decoder;
-    const { lane } = this.session;
+    const { lane, access } = this.session;
+    let { table } = access;
+    let isTimed = false;
     let start = reply.length;
     let count = 0;
-    this.lastActiveMs = clock.monotonicMs();
     while (this.#state === "ready") {
       const got = this.#next();
       if (got === "error") count += this.#fail(decoder.error);
@@ -337,8 +367,11 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
       lane.claim = NO_CLAIM;
       const verdict = this.#command.dispatch(decoder.argv, mark);
       reply.end();
+      isTimed = verdict === "done";
       if (verdict === "done") {
         this.#count(mark);
+        if (access.table !== table) time.switchTable(this.lastActiveMs);
+        table = access.table;
         if (this.session.replyMode !== "on") this.#mute(mark, isSkipped);
         else if (lane.claim === NO_CLAIM && !this.#command.mayUseData) {
           this.#output.addRange(start, mark, count);
@@ -370,6 +403,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
       }
     }
     this.#isRunning = false;
+    time.end(isTimed ? this.lastActiveMs : clock.monotonicMs());
     if (this.#state === "ready" && this.#hasEnded) this.#state = "closing";
     this.#output.addRange(start, reply.length, count);
     if (this.#output.turnBytes > 0 || this.queue.hasUnlogged || this.#state !== "ready") this.#joinTurn();

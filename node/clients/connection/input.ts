@@ -9,14 +9,12 @@ const FULL_READ_BYTES = 32 * 1024;
 const FULL_TLS_READ_BYTES = 8 * 1024;
 /** What such reads of all clients may bring in a turn. The event loop would read 2 MiB from each socket. */
 const TURN_UPLOAD_BYTES = 256 * 1024;
-/** Clients that are read on in one turn after they had to wait. Each gets at least two reads of 64 KiB. */
-const RESUMED_A_TURN = 1;
 
 /** The large reads of all clients of a node. */
 export class Uploads {
   readonly #turn: Turn;
-  /** At most one for each client, in the order in which they were stopped. */
-  readonly #waiting: (() => void)[] = [];
+  /** At most one for each client, by table. The tables take turns, and a table's clients go in the order of their arrival. */
+  readonly #waiting = new Map<number, (() => void)[]>();
   #turnBytes = 0;
   #isInTurn = false;
 
@@ -31,15 +29,26 @@ export class Uploads {
     return this.#turnBytes <= TURN_UPLOAD_BYTES;
   }
 
-  wait(resume: () => void): void {
-    this.#waiting.push(resume);
+  wait(table: number, resume: () => void): void {
+    this.#waiting.getOrInsertComputed(table, () => []).push(resume);
   }
 
   onTurnEnd(): void {
     this.#isInTurn = false;
     this.#turnBytes = 0;
-    for (const resume of this.#waiting.splice(0, RESUMED_A_TURN)) resume();
-    if (this.#waiting.length > 0) this.#joinTurn();
+    this.#resumeNext();
+    if (this.#waiting.size > 0) this.#joinTurn();
+  }
+
+  /** One client is read on in each turn. It gets at least two reads of 64 KiB. */
+  #resumeNext(): void {
+    const [first] = this.#waiting;
+    if (first === undefined) return;
+    const [table, clients] = first;
+    const resume = clients.shift();
+    this.#waiting.delete(table);
+    if (clients.length > 0) this.#waiting.set(table, clients);
+    resume?.();
   }
 
   #joinTurn(): void {
@@ -68,11 +77,11 @@ export class Input {
     else if (this.#socket.isPaused()) this.#socket.resume();
   }
 
-  noteRead(sizeBytes: number): void {
+  noteRead(sizeBytes: number, table: number): void {
     if (sizeBytes < this.#fullReadBytes || this.#uploads.admits(sizeBytes) || this.#isWaiting) return;
     this.#isWaiting = true;
     this.#socket.pause();
-    this.#uploads.wait(() => {
+    this.#uploads.wait(table, () => {
       this.#isWaiting = false;
       this.adjust();
     });

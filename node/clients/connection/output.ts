@@ -13,6 +13,7 @@ import { sizeOfPieces } from "../../wire/pieces.ts";
 import type { Statistics } from "../admin/statistics.ts";
 import { type ClientSocket, SHORT_WRITE_BYTES, writeShort } from "./client-socket.ts";
 import { PushJoiner } from "./push-joiner.ts";
+import type { TableTime } from "./table-time.ts";
 
 /** What the socket is given of a long reply at once. */
 const PART_BYTES = 1024 * 1024;
@@ -25,12 +26,18 @@ const LINGER_MS = 250;
 
 const joiner = new PushJoiner();
 
+interface OutputDeps {
+  readonly statistics: Statistics;
+  readonly time: Pick<TableTime, "deferWrite">;
+}
+
 export class Output {
   /** The size of what was added in this turn. */
   turnBytes = 0;
   readonly #socket: ClientSocket;
   readonly #statistics: Statistics;
   readonly #onDrained: () => void;
+  readonly #time: Pick<TableTime, "deferWrite">;
   /** Start, end and count of replies of each range. A count of 0: these are in the log already, or need not be. */
   readonly #ranges: number[] = [];
   /** How much of that array is of this turn. It is used again, since most turns have one range. */
@@ -47,9 +54,10 @@ export class Output {
   #isDiscarding = false;
 
   /** @param onDrained is called when output that had to wait is with the system. */
-  constructor(socket: ClientSocket, statistics: Statistics, onDrained: () => void) {
+  constructor(socket: ClientSocket, deps: OutputDeps, onDrained: () => void) {
     this.#socket = socket;
-    this.#statistics = statistics;
+    this.#statistics = deps.statistics;
+    this.#time = deps.time;
     this.#onDrained = onDrained;
     socket.on("drain", () => {
       if (!this.#isWritingPart) onDrained();
@@ -237,7 +245,7 @@ export class Output {
       const piece = this.#queued.shift() as Buffer;
       this.#queuedBytes -= piece.length;
       isLast = this.#queued.length === 0 || this.#queuedBytes <= leftBytes;
-      socket.write(piece, isLast ? () => setImmediate(() => this.#writePart()) : undefined);
+      socket.write(piece, isLast ? () => this.#time.deferWrite(() => this.#writePart()) : undefined);
     }
     socket.uncork();
   }

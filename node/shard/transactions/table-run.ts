@@ -153,7 +153,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
    */
   executeAll({ batch, mayBlock }: RunRequest, reply: ReplyWriter): "done" | "block" {
     const { deps } = this.#node;
-    const endMs = batch.length > 1 ? deps.clock.monotonicMs() + SHORT_BATCH_MS : 0;
+    const limitMs = Math.min(SHORT_BATCH_MS, this.#node.account.shares.stepLimitMs);
+    const endMs = batch.length > 1 ? deps.clock.monotonicMs() + limitMs : 0;
     for (let index = 0; index < batch.length; index++) {
       const { command } = batch[index] as BatchStep;
       if (this.#executeAt(batch, index, reply) === BLOCK) {

@@ -85,7 +85,9 @@ test.each(Array.from({ length: 40 }, (_, i) => i + 1))(
 
     // The test's ticks are offset from the account's, so n of them overlap n + 1.
     const tickMs = TICK_MS + longestStepMs;
-    const allowanceMs = Math.min(REPLAY_ALLOWANCE.mostMs, REPLAY_ALLOWANCE.factor * longestCommandMs);
+    // The workers' tables compete, so the backlog's slices count as commands.
+    const commandMs = longestCommandMs + (workers.some(({ kind }) => kind === "command") ? tickMs : 0);
+    const allowanceMs = Math.min(REPLAY_ALLOWANCE.mostMs, REPLAY_ALLOWANCE.factor * commandMs);
     for (const count of [1, 10]) {
       const windows = ticks.map((_, at) => ticks.slice(at, at + count).flat());
       const most = (isCounted: (worker: Worker) => boolean) =>
