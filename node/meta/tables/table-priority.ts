@@ -10,9 +10,8 @@ export type TablePriority = (typeof TABLE_PRIORITIES)[number];
 export type StoredPriority = Exclude<TablePriority, "Normal">;
 
 export const DEFAULT_WEIGHT = 4;
-export const MAX_WEIGHT = 16;
 
-const WEIGHTS: Readonly<Record<TablePriority, number>> = { Low: 1, Normal: DEFAULT_WEIGHT, High: MAX_WEIGHT };
+const WEIGHTS: Readonly<Record<TablePriority, number>> = { Low: 1, Normal: DEFAULT_WEIGHT, High: 16 };
 
 export function weightOf(priority: TablePriority = "Normal"): number {
   return WEIGHTS[priority];
