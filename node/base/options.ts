@@ -6,6 +6,7 @@
 
 import { OperatingError } from "./errors.ts";
 import { bareHost } from "./network/host-port.ts";
+import { parseSize, suggestSize } from "./text/sizes.ts";
 
 interface OptionBase {
   readonly help: string;
@@ -19,13 +20,13 @@ export type OptionSpec = OptionBase &
     | { readonly kind: "text"; readonly default: string; readonly pattern?: RegExp; readonly isHost?: boolean }
     | { readonly kind: "choice"; readonly default: string; readonly choices: readonly string[] }
     | { readonly kind: "count"; readonly default: number; readonly min: number; readonly max: number }
-    /** Bytes: a whole number, or with a suffix Ki Mi Gi Ti (binary) or k M G T (decimal). */
+    /** A size such as `1000`, `256Mi` or `1.5G` (text/sizes.ts). */
     | {
         readonly kind: "bytes";
         readonly default: number;
         readonly min: number;
         readonly max: number;
-        /** The default is the most: the process gets 0 where nobody chose, and finds out what its place allows. */
+        /** The default is an upper bound: if the option is unset, the process gets 0 and measures what it can use. */
         readonly isMeasured?: boolean;
       }
     | { readonly kind: "flag"; readonly default: boolean }
@@ -62,26 +63,6 @@ export function flagName(option: string): string {
 /** `cacheBytes` → `PIKA_CACHE_BYTES`. */
 export function environmentName(option: string): string {
   return `PIKA_${flagName(option).replaceAll("-", "_").toUpperCase()}`;
-}
-
-const SUFFIXES: Readonly<Record<string, number>> = {
-  "": 1,
-  k: 1e3,
-  M: 1e6,
-  G: 1e9,
-  T: 1e12,
-  Ki: 2 ** 10,
-  Mi: 2 ** 20,
-  Gi: 2 ** 30,
-  Ti: 2 ** 40,
-};
-
-/** Parses bytes (`256Mi`, `1000`); undefined where the text is not an amount. */
-function parseBytes(text: string): number | undefined {
-  const match = /^(\d{1,15})(k|M|G|T|Ki|Mi|Gi|Ti)?$/.exec(text);
-  if (!match) return undefined;
-  const value = Number(match[1]) * (SUFFIXES[match[2] ?? ""] ?? 1);
-  return Number.isSafeInteger(value) ? value : undefined;
 }
 
 /** One layer of settings: option name → text, number or flag, and how to name its entries in an error. */
@@ -152,10 +133,13 @@ function readValue(spec: OptionSpec, value: unknown, where: string): unknown {
 
 function readNumber(spec: OptionSpec & { kind: "count" | "bytes" }, value: unknown, where: string): number {
   const text = String(value);
-  const parsed = spec.kind === "bytes" ? parseBytes(text) : /^-?\d{1,15}$/.test(text) ? Number(text) : undefined;
+  const parsed = spec.kind === "bytes" ? parseSize(text) : /^-?\d{1,15}$/.test(text) ? Number(text) : undefined;
   if (parsed !== undefined && parsed >= spec.min && parsed <= spec.max) return parsed;
   const what = spec.kind === "bytes" ? "an amount of bytes such as 64Mi" : "a whole number";
-  throw invalid(where, `is ${show(value)}; allowed is ${what} from ${spec.min} to ${spec.max}`);
+  const lacksUnit = /^\d+$/.test(text) && Number(text) < spec.min;
+  const advice = spec.kind === "bytes" && (parsed === undefined || lacksUnit) ? suggestSize(text) : undefined;
+  const allowed = `allowed is ${what} from ${spec.min} to ${spec.max}`;
+  throw invalid(where, `is ${show(value)}; ${allowed}${advice === undefined ? "" : `; ${advice}`}`);
 }
 
 function show(value: unknown): string {

@@ -12,13 +12,17 @@
 
 import { z } from "zod";
 import { assert } from "../../node/base/assert.ts";
+import { dropAbsent } from "../../node/base/plain-data.ts";
 
 /** A node of a structural schema: `type`, `properties`, `x-kubernetes-…` and so on, ready to be written as YAML. */
 export type StructuralSchema = { readonly [key: string]: unknown };
 
 type JsonNode = Record<string, unknown>;
 
-/** What is carried over as it is. */
+/** A string can carry this too, if one of its rules refuses integers with a better message than the type would. */
+const INT_OR_STRING = "x-kubernetes-int-or-string";
+
+/** The keywords that are copied unchanged. */
 const CARRIED = [
   "type",
   "format",
@@ -60,7 +64,7 @@ function convert(node: JsonNode, path: string): StructuralSchema {
       return { ...out, items: convert(node.items as JsonNode, `${path}[]`) };
     case "string":
       assert("maxLength" in node || "enum" in node || "format" in node, `a string has a maximum: ${path}`);
-      return out;
+      return node[INT_OR_STRING] ? { ...dropAbsent({ ...out, type: undefined }), [INT_OR_STRING]: true } : out;
     case "integer":
     case "boolean":
       return out;
@@ -96,7 +100,7 @@ function convertChoice(node: JsonNode, choices: readonly JsonNode[], path: strin
     return { ...common, type: values.every(Number.isInteger) ? "integer" : "string", enum: values };
   }
   if (types.size === 2 && types.has("integer") && types.has("string")) {
-    return { ...common, "x-kubernetes-int-or-string": true };
+    return { ...common, [INT_OR_STRING]: true };
   }
   const [text] = choices.filter((choice) => choice.maxLength !== undefined);
   assert(types.size === 1 && types.has("string") && text !== undefined, `a choice that a CRD can express: ${path}`);

@@ -36,6 +36,7 @@ import {
   runsAtLeast,
 } from "./cluster-blueprint.ts";
 import { STATEFUL_SETS } from "./kinds.ts";
+import { nanosOf } from "../kube/core/quantity.ts";
 import { quotaSizeOf } from "./pod-inputs.ts";
 import {
   asArguments,
@@ -347,13 +348,9 @@ function quotaBytes(size: string): number {
   return Math.min(Math.floor(toBytes(size) * QUOTA_SHARE), MAX_QUOTA_BYTES);
 }
 
-const STEPS = ["", "k", "m", "g", "t", "p"];
-
-/** Bytes of a quantity as the schema allows it, and as volumes have it: a whole number with a suffix. */
+/** The bytes of a quantity in a spec or in a volume's status; 0 if the text is not a quantity. */
 export function toBytes(size: string): number {
-  const [, digits = "0", suffix = ""] = /^(\d+)(\w*)$/.exec(size) ?? [];
-  const base = suffix.endsWith("i") ? 1024 : 1000;
-  return Number(digits) * base ** STEPS.indexOf(suffix.slice(0, 1).toLowerCase());
+  return Number((nanosOf(size) ?? 0n) / 1_000_000_000n);
 }
 
 interface SetParts {

@@ -5,6 +5,7 @@
  */
 
 import { z } from "zod";
+import { parseSize, SIZE_PATTERN, suggestSize, toWholeSize } from "../../../node/base/text/sizes.ts";
 
 /** A rule in CEL that the API server checks (Kubernetes, "Validation rules"); `oldSelf` makes it a transition rule. */
 export interface ValidationRule {
@@ -53,17 +54,33 @@ export const RESOURCE_NAME_RULE: ValidationRule = {
     "metadata.name must be at most 40 lower-case letters, digits and '-', starting with a letter (RFC 1035), because the names of child objects are derived from it",
 };
 
-/** A Kubernetes quantity of bytes: `10Gi`, `500M`, `1024`. */
+const SIZE_FAULT = "must be an amount such as 10Gi or 1.5Gi";
+
+function describeSizeFault({ input }: { readonly input?: unknown }): string {
+  const advice = suggestSize(String(input));
+  return advice === undefined ? SIZE_FAULT : `${SIZE_FAULT}: ${advice}`;
+}
+
+const SIZE_RULE: ValidationRule = {
+  rule: `type(self) == string && self.matches(r'${SIZE_PATTERN.source}')`,
+  message: `${SIZE_FAULT}: write a number with the unit Ki, Mi, Gi or Ti (powers of 1024) or k, M, G or T (powers of 1000), such as 20Gi for 20GB and 500Mi for 500m`,
+};
+
+/**
+ * A Kubernetes quantity of bytes: `10Gi`, `1.5Gi`, `500M`, `"1024"`. Parsing removes the fraction (`1536Mi`), so child objects
+ * never have one. The CRD's type admits an integer only so that its rule can ask for a unit: the API server's own message
+ * asks for a string, and a 20 in quotes means 20 bytes.
+ */
 export const quantity = z
-  .string()
-  .max(20)
-  .regex(/^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$/, "must be an amount such as 10Gi");
+  .string({ error: describeSizeFault })
+  .max(20, { error: "may have at most 20 characters" })
+  .regex(SIZE_PATTERN, { error: describeSizeFault })
+  .overwrite(toWholeSize)
+  .meta({ "x-kubernetes-int-or-string": true, ...withRules([SIZE_RULE]) });
 
 /** @param text matches `quantity`. */
 export function bytesOfQuantity(text: string): number {
-  const [, digits, unit = "", binary] = /^(\d+)([kKMGTP])?(i)?$/.exec(text) ?? [];
-  const power = unit === "" ? 0 : "KMGTP".indexOf(unit.toUpperCase()) + 1;
-  return Number(digits) * (binary ? 1024 : 1000) ** power;
+  return parseSize(text) ?? Number.NaN;
 }
 
 export const secretKeyRef = z.strictObject({

@@ -48,6 +48,9 @@ describe("readOptions", () => {
     [{ maxClients: 0 }, "--max-clients is 0; allowed is a whole number from 1 to 100"],
     [{ maxClients: "1.5" }, '--max-clients is "1.5"; allowed is a whole number from 1 to 100'],
     [{ cacheBytes: "8" }, '--cache-bytes is "8"; allowed is an amount of bytes'],
+    [{ cacheBytes: "8" }, "write a unit, such as 8Mi or 8Gi"],
+    [{ cacheBytes: "20GB" }, "write 20Gi"],
+    [{ cacheBytes: "500m" }, "write 500Mi"],
     [{ verbose: "yes" }, '--verbose is "yes"; allowed are true and false'],
     [{ name: "A b" }, '--name is "A b"; allowed is a text like'],
     [{ colour: "red" }, "--colour is not an option; valid options are cacheBytes"],
@@ -82,9 +85,10 @@ describe("an amount of bytes", () => {
     ["12k", 12_000],
     ["3Gi", 3 * 2 ** 30],
     ["1T", 1e12],
+    ["1.5Gi", 1.5 * 2 ** 30],
   ])("%s is %s", (text, size) => expect(readOptions(bytes, [layer({ size: text })]).size).toBe(size));
 
-  test.each(["", "-1", "1.5Gi", "1KB", "999999999999999Ti"])("%j is none", (text) => {
+  test.each(["", "-1", "1.5", "1KB", "999999999999999Ti"])("%j is none", (text) => {
     expect(() => readOptions(bytes, [layer({ size: text })])).toThrow("an amount of bytes");
   });
 });

@@ -6,11 +6,12 @@
  */
 
 import { messageOf } from "../../../../node/base/errors.ts";
-import { flagName, type OptionTable, readOptions } from "../../../../node/base/options.ts";
+import { flagName, type OptionSpec, type OptionTable, readOptions } from "../../../../node/base/options.ts";
+import { toWholeSize } from "../../../../node/base/text/sizes.ts";
 
 export type NodeConfig = Readonly<Record<string, string | number>>;
 
-/** Options of a node that whoever starts it gives it. */
+/** The options that the operator or `pika up` sets. */
 const OWN_OPTIONS: ReadonlySet<string> = new Set([
   "host",
   "port",
@@ -37,7 +38,7 @@ const OWN_OPTIONS: ReadonlySet<string> = new Set([
   "protectedMode",
 ]);
 
-/** With which version an option came that not all have. Nodes of earlier ones, which clusters keep, do not start with its flag. */
+/** The version that introduced an option. Nodes of earlier versions do not start with its flag. */
 const ADDED_IN: Readonly<Record<string, string>> = {
   memoryBytes: "0.2.0",
   busyReplyMs: "0.2.0",
@@ -80,7 +81,7 @@ export function liveConfigOf(config: NodeConfig, table: OptionTable): Readonly<R
   return Object.fromEntries(
     sorted(config)
       .filter(([name]) => table[name]?.isLive === true)
-      .map(([name, value]) => [name, String(value)]),
+      .map(([name, value]) => [name, formatValue(value, table[name])]),
   );
 }
 
@@ -89,8 +90,13 @@ export function startFlagsOf(config: NodeConfig, table: OptionTable): Readonly<R
   return Object.fromEntries(
     sorted(config)
       .filter(([name]) => table[name]?.isLive !== true)
-      .map(([name, value]) => [flagName(name), String(value)]),
+      .map(([name, value]) => [flagName(name), formatValue(value, table[name])]),
   );
+}
+
+/** Nodes before 0.4.0 refuse a size with a fraction. */
+function formatValue(value: string | number, spec: OptionSpec | undefined): string {
+  return spec?.kind === "bytes" ? toWholeSize(String(value)) : String(value);
 }
 
 function sorted(config: NodeConfig): [string, string | number][] {

@@ -42,3 +42,10 @@ test.each([
   if (expected === undefined) expect(fault).toBeUndefined();
   else expect(fault).toContain(expected);
 });
+
+test("nodes get sizes without fractions, which those of 0.3.0 would refuse", () => {
+  const config = { cacheBytes: "1.5Gi", memoryBytes: "4096Mi", followerLogBytes: "0.5G" };
+  expect(findConfigFault(config, nodeOptions)).toBeUndefined();
+  expect(startFlagsOf(config, nodeOptions)).toEqual({ "cache-bytes": "1536Mi", "memory-bytes": "4096Mi" });
+  expect(liveConfigOf(config, nodeOptions)).toEqual({ followerLogBytes: "500M" });
+});
