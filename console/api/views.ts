@@ -459,5 +459,7 @@ export type ManifestChange =
 export interface Manifest {
   /** Where the YAML goes, and how it takes effect. */
   readonly advice: string;
+  /** What the change deletes, if anything. */
+  readonly warning?: string;
   readonly yaml: string;
 }

@@ -14,6 +14,7 @@ import { findSlotsAhead, findWrongClocks } from "./rules/clocks.ts";
 import { findMemberCount, findStoreFault, findUnapplied, findUnappliedPasswords } from "./rules/control-plane.ts";
 import { findDamage, findDiskFaults } from "./rules/disks.ts";
 import { findEngineBlockers, findOlderEngine } from "./rules/engines.ts";
+import { findHeldQuotas } from "./rules/evictions.ts";
 import { findCrowding, findOverload, findUnevenRanges } from "./rules/load.ts";
 import { findChosenStates, findOutages } from "./rules/nodes.ts";
 import { findColocations, findMoveBlockers, findUnevenNodes } from "./rules/placement.ts";
@@ -29,6 +30,7 @@ export const SHARED_RULES: readonly Rule[] = [
   findDamage,
   findWrongClocks,
   findQuotas,
+  findHeldQuotas,
   findRestores,
   findModeChanges,
   findFragility,

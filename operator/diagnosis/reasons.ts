@@ -246,6 +246,14 @@ const ROWS = {
     manual: "operations/troubleshoot.md#pikatablethrottled",
     meaning: "Commands are delayed to keep them within `quota.maxOpsPerSecond`.",
   },
+  EvictionNotConfirmed: {
+    severity: "warning",
+    about: "table",
+    condition: "FieldsRefused",
+    manual: "operations/quotas.md#confirm-a-large-eviction",
+    meaning:
+      "A change of `quota` would evict more than half of the table, or the table's size is not known. It waits for the annotation `pika.io/confirm-eviction`.",
+  },
   DiskNearlyFull: {
     severity: "warning",
     about: "table",

@@ -57,6 +57,7 @@ import { Rebuilder } from "./recovery/rebuilder.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
 import type { StoreMembers } from "./store/store-members.ts";
+import { HeldQuotaBook } from "./tables/held-quota-book.ts";
 import { TableLoadBook } from "./tables/table-load-book.ts";
 import { UserPace } from "./tables/user-pace.ts";
 import { VerifyRelay } from "./tables/verify-relay.ts";
@@ -128,6 +129,7 @@ export class LeaderSession {
   readonly insight: Insight;
   readonly verifyRelay: VerifyRelay;
   readonly backups: BackupBook;
+  readonly heldQuotas: HeldQuotaBook;
   /** What is observed, as the status shows it. */
   readonly shown: HandOverGrace;
   readonly clock: Clock;
@@ -148,6 +150,7 @@ export class LeaderSession {
     this.options = options;
     this.verifyRelay = new VerifyRelay(deps.clock);
     this.backups = new BackupBook(deps.clock);
+    this.heldQuotas = new HeldQuotaBook(deps.clock);
     this.#deps = deps;
     this.feed = new TopologyFeed(deps.clock);
     this.clock = deps.clock;
@@ -155,6 +158,10 @@ export class LeaderSession {
       ...deps,
       token: options.token,
       mayBeAlive: (node) => this.mayBeAlive(node),
+      quotasOf: (node) => {
+        const load = this.heartbeats.of(node)?.load;
+        return load && (load.quotas ?? []);
+      },
       backupOf: (state) => this.backups.status(state),
       loadsOf: (table) => (this.settlingReason === undefined ? this.mover.latestLoadsOf(table) : undefined),
     });
@@ -402,7 +409,10 @@ export class LeaderSession {
   async putTable(name: string, request: PutTableRequest): Promise<ApiReply> {
     this.found.noteWish(name);
     const input = { name, request, nowMs: this.#deps.clock.wallMs(), hashSeed: this.#deps.randomHex(8) };
-    return await this.#putDesired((state) => putTable(this.#level.raiseFor(state, request.spec), input));
+    const reply = await this.#putDesired((state) => putTable(this.#level.raiseFor(state, request.spec), input));
+    const id = reply.status === 200 ? findTable(this.#loaded, name)?.table.id : undefined;
+    if (id !== undefined) this.heldQuotas.record(id, request.heldQuota);
+    return reply;
   }
 
   async deleteTable(name: string, request: DeleteTableRequest): Promise<ApiReply> {

@@ -6,6 +6,7 @@
 
 import { engineFlagsOf } from "../api/v1alpha1/cluster/storage-engines.ts";
 import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
+import { nanosOf } from "../kube/core/quantity.ts";
 import { etcdEndpoints, etcdReplicas, managerUrls, metadataPrefix } from "./addresses.ts";
 import { etcdClientName, etcdPeerName } from "./certificates.ts";
 import {
@@ -36,7 +37,6 @@ import {
   runsAtLeast,
 } from "./cluster-blueprint.ts";
 import { STATEFUL_SETS } from "./kinds.ts";
-import { nanosOf } from "../kube/core/quantity.ts";
 import { quotaSizeOf } from "./pod-inputs.ts";
 import {
   asArguments,

@@ -154,6 +154,21 @@ test("a full table refuses what grows it, and a cache evicts", async () => {
   expect((await cluster.status()).stdout).toMatch(/^app +full .*^cache +ok .*allkeys-lru.*^app_job +ACL SETUSER/ms);
 });
 
+test("a limit that would empty the cache waits for its annotation", async () => {
+  const slip = manifest.replace(/maxBytes: 1Mi(?=\n +evictionPolicy)/, "maxBytes: 0.25Mi");
+  expect(await cluster.apply(cluster.write("slip.yaml", slip), ["--wait"])).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/table cache: .* would evict about 7\d % .*confirm-eviction: "256Ki"/),
+  });
+  expect((await describeTable("cache")).spec.quota?.maxBytes).toBe(MAX_BYTES);
+  expect((await cluster.status()).stdout).toContain("confirm-eviction");
+  const confirmed = slip.replace("  name: cache\n", "$&  annotations: {pika.io/confirm-eviction: 0.25Mi}\n");
+  expect(await cluster.apply(cluster.write("slip.yaml", confirmed))).toMatchObject({ code: 0 });
+  await expect.poll(async () => (await describeTable("cache")).bytes, POLL).toBeLessThan(0.3 * MAX_BYTES);
+  expect((await describeTable("cache")).quota?.evictionStartMs).toBeDefined();
+  await applyEdit((text) => text);
+});
+
 test("all of it holds through a failover, and changed rules reach open connections", async () => {
   const client = cluster.connect();
   const { nodes, tables, assignments } = await client.topology().finally(() => client.close());

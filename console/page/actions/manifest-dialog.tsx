@@ -17,9 +17,9 @@ const FIELDS: Readonly<Record<ManifestChange["kind"], readonly FieldRow[]>> = {
   nodes: [{ name: "count", label: "Nodes", isNumber: true }],
   replicas: [{ name: "replicas", label: "Replicas of each slot", isNumber: true }],
   quota: [
-    { name: "maxBytes", label: "Maximum size", hint: "such as 20Gi" },
+    { name: "maxBytes", label: "Maximum size", hint: "such as 20Gi or 1.5Gi" },
     { name: "maxOpsPerSecond", label: "Commands per second", hint: "no limit", isNumber: true },
-    { name: "evictionPolicy", label: "Eviction policy", hint: "noeviction" },
+    { name: "evictionPolicy", label: "Eviction policy", hint: "noeviction; others delete keys" },
   ],
 };
 
@@ -55,6 +55,11 @@ export function ManifestDialog({ change }: { change: ManifestChange }) {
       )}
       {reply && !reply.refusal && (
         <>
+          {reply.value.warning && (
+            <Notice level="warning">
+              <Prose text={reply.value.warning} />
+            </Notice>
+          )}
           <Snippet label="YAML" text={reply.value.yaml} />
           <p class="muted">
             <Prose text={reply.value.advice} />

@@ -1,5 +1,6 @@
 /** The view of one table. */
 
+import { formatSize } from "../../../node/base/text/sizes.ts";
 import type { QuotaView, SlotMap, TableRow, TableView } from "../../api/views.ts";
 import { ManifestButton } from "../actions/buttons.tsx";
 import { countOf, formatBytes, formatCount, formatRate, formatWhole, NOT_REPORTED } from "../core/format.ts";
@@ -99,18 +100,16 @@ function Replication({ table, map }: { table: TableRow; map: SlotMap | null }) {
   );
 }
 
-/** The shortest quantity of a manifest that is exactly these bytes. */
-function quantityOf(bytes: number): string {
-  const units = ["", "Ki", "Mi", "Gi", "Ti"];
-  const power = units.findLastIndex((_, index) => bytes % 1024 ** index === 0);
-  return `${bytes / 1024 ** power}${units[power]}`;
+function describePolicy(policy: string): string {
+  if (policy === "noeviction") return policy;
+  return `${policy}: deletes ${policy.startsWith("volatile-") ? "keys with an expiry" : "keys"} at the size limit`;
 }
 
 function Quota({ table, quota }: { table: TableRow; quota: QuotaView | null }) {
   const change = {
     kind: "quota",
     table: table.name,
-    maxBytes: quota === null ? "10Gi" : quota.maxBytes === null ? undefined : quantityOf(quota.maxBytes),
+    maxBytes: quota === null ? "10Gi" : quota.maxBytes === null ? undefined : formatSize(quota.maxBytes),
     maxOpsPerSecond: quota?.maxOpsPerSecond ?? undefined,
     evictionPolicy: quota?.maxBytes ? quota.evictionPolicy : undefined,
   } as const;
@@ -146,7 +145,7 @@ function Quota({ table, quota }: { table: TableRow; quota: QuotaView | null }) {
             withoutLimit="no limit"
           />
           <dl class="facts">
-            <Fact name="Eviction policy">{quota.evictionPolicy}</Fact>
+            <Fact name="Eviction policy">{describePolicy(quota.evictionPolicy)}</Fact>
             <Fact name="Evicted keys">
               {quota.evictedKeys === null ? NOT_REPORTED : formatWhole(quota.evictedKeys)}
             </Fact>

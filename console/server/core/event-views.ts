@@ -25,6 +25,7 @@ const LANES: Readonly<Record<EventKind, EventView["kind"]>> = {
   NodeRetired: "node",
   Table: "table",
   Quota: "table",
+  Eviction: "table",
   Users: "table",
   RangeTooLarge: "table",
   RangeTooHot: "table",

@@ -4,11 +4,14 @@ import { stringify } from "yaml";
 import type { ZodType } from "zod";
 import { decodeWith } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { formatSize } from "../../../node/base/text/sizes.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
-import { API_VERSION } from "../../../operator/api/v1alpha1/fields.ts";
+import { API_VERSION, bytesOfQuantity } from "../../../operator/api/v1alpha1/fields.ts";
 import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
-import { tableSpec } from "../../../operator/api/v1alpha1/pika-table.ts";
+import { type PikaTable, tableSpec } from "../../../operator/api/v1alpha1/pika-table.ts";
 import { TWO_REPLICAS_FAULT } from "../../../operator/api/v1alpha1/table/consistency.ts";
+import { CONFIRM_EVICTION, findQuotaHold } from "../../../operator/api/v1alpha1/table/eviction-guard.ts";
 import type { Manifest, ManifestChange } from "../../api/views.ts";
 import type { Target } from "./snapshot.ts";
 
@@ -47,8 +50,24 @@ export function writeTableChange(
   const { kind: _kind, table: _table, ...given } = change;
   if (Object.keys(given).length === 0)
     throw new OperatingError("BadRequest", "give at least one of maxBytes, maxOpsPerSecond and evictionPolicy");
-  check(tableSpec, { ...present, quota: { maxBytes: quota?.maxBytes?.toString(), ...given } });
-  return writePart({ kind: "PikaTable", resource, spec: { quota: given } }, target);
+  const merged = { maxBytes: quota?.maxBytes?.toString(), evictionPolicy: quota?.evictionPolicy, ...given };
+  const checked = check(tableSpec, { ...present, quota: merged }).quota;
+  // The checked size has no fraction, which the CRDs of 0.3.0 would refuse.
+  const spec = { quota: { ...given, ...(given.maxBytes !== undefined && { maxBytes: checked?.maxBytes }) } };
+  const warning = warnOfEviction(checked, table);
+  return { ...writePart({ kind: "PikaTable", resource, spec }, target), ...(warning !== undefined && { warning }) };
+}
+
+/** The YAML never has the confirmation, because a mistake would then confirm itself. */
+function warnOfEviction(quota: PikaTable["spec"]["quota"], table: TableReply): string | undefined {
+  const { evictionPolicy = "noeviction" } = quota ?? {};
+  if (quota?.maxBytes === undefined || evictionPolicy === "noeviction") return undefined;
+  const maxBytes = bytesOfQuantity(quota.maxBytes);
+  const keys = evictionPolicy.startsWith("volatile-") ? "keys that have an expiry" : "keys";
+  const effect = `With ${evictionPolicy}, the table deletes ${keys} while it is above ${formatBytes(maxBytes)}. It has ${formatBytes(table.bytes)} now.`;
+  if (!findQuotaHold({ wanted: { maxBytes, evictionPolicy }, table, nodes: [], confirmation: undefined }))
+    return effect;
+  return `${effect} This change could delete more than half of it, so it waits until you add the annotation \`${CONFIRM_EVICTION}: "${formatSize(maxBytes)}"\`.`;
 }
 
 /** The rules that span several fields. */
@@ -85,7 +104,8 @@ function toYaml({ kind, resource: { name, namespace }, spec }: Resource): string
   return stringify({ apiVersion: API_VERSION, kind, metadata: { name, namespace }, spec }, { version: "1.1" });
 }
 
-function check(schema: ZodType, spec: object): void {
+function check<T>(schema: ZodType<T>, spec: object): T {
   const decoded = decodeWith(schema, spec);
   if (!decoded.ok) throw new OperatingError("BadRequest", `spec.${decoded.path}: ${decoded.message}`);
+  return decoded.value;
 }

@@ -198,6 +198,7 @@ export type EventKind =
   | "ManagerElected"
   | "Table"
   | "Quota"
+  | "Eviction"
   | "Users"
   | "Backup"
   | "BackupGap"

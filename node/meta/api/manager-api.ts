@@ -10,7 +10,7 @@ import { diskReportSchema } from "../reports/disk-report.ts";
 import { engineReportSchema } from "../reports/engine-report.ts";
 import { nodeBusySchema } from "../reports/node-busy.ts";
 import { orderedKeysReportSchema, orderedKeysStatusSchema } from "../reports/ordered-keys-report.ts";
-import { quotaReportSchema, quotaStatusSchema } from "../reports/quota-report.ts";
+import { heldQuotaSchema, quotaReportSchema, quotaStatusSchema } from "../reports/quota-report.ts";
 import { threadReportSchema, threadShareSchema } from "../reports/thread-report.ts";
 import {
   anySlotCountSchema,
@@ -335,7 +335,12 @@ const requestedSpecSchema = tableSpecSchema
     path: ["slots"],
   });
 
-export const putTableRequestSchema = z.object({ ...intentSchema, spec: requestedSpecSchema });
+export const putTableRequestSchema = z.object({
+  ...intentSchema,
+  spec: requestedSpecSchema,
+  /** Not applied and not stored. The manager shows it for a minute, or until the table's next PUT. */
+  heldQuota: heldQuotaSchema.optional(),
+});
 export type PutTableRequest = z.infer<typeof putTableRequestSchema>;
 export type RequestedSpec = PutTableRequest["spec"];
 /** A request whose spec is in the stored form, so that it can be compared with what the managers have. */
@@ -393,6 +398,8 @@ export const tableReplySchema = z.object({
   quota: quotaStatusSchema.optional(),
   /** Absent if it is not known, as with nodes before 0.4.0. */
   thread: threadShareSchema.optional(),
+  /** As in the last PUT. It has no effect on `isReady`. */
+  heldQuota: heldQuotaSchema.optional(),
   /** Given if `spec` has `orderedKeys`: how far the index is built. It has no effect on `isReady`. */
   orderedKeys: orderedKeysStatusSchema.optional(),
   /** The ranges that are far larger or hotter than the others; absent: none. It has no effect on `isReady`. */

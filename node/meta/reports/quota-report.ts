@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { countSchema, tableIdSchema } from "../schemas.ts";
+import { EVICTION_POLICIES } from "../tables/table-quota.ts";
 
 const quotaStateShape = {
   /** Writes that grow the table are refused with OOM. A cache that can evict is not full. */
@@ -17,5 +18,14 @@ export const quotaReportSchema = z.object({ table: tableIdSchema, ...quotaStateS
 export type QuotaReport = z.infer<typeof quotaReportSchema>;
 
 /** The quota's state on all live nodes. `evictedKeys` is their sum, so it falls when a node restarts. */
-export const quotaStatusSchema = z.object({ ...quotaStateShape, evictedKeys: countSchema });
+export const quotaStatusSchema = z.object({
+  ...quotaStateShape,
+  evictedKeys: countSchema,
+  /** When this manager saw the current evictions start, ms since 1970. Absent after an hour without any, and before 0.4.0. */
+  evictionStartMs: countSchema.optional(),
+});
 export type QuotaStatus = z.infer<typeof quotaStatusSchema>;
+
+/** A limit and a policy that a table's owner withholds until a person confirms them. */
+export const heldQuotaSchema = z.object({ maxBytes: z.int().min(1), evictionPolicy: z.enum(EVICTION_POLICIES) });
+export type HeldQuota = z.infer<typeof heldQuotaSchema>;

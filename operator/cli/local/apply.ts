@@ -57,6 +57,9 @@ export async function runApply(
   for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
   for (const line of describeReady(plan, state, applied.deferred)) deps.output.line(line);
   for (const line of describeBackups(plan, state, applied.restoring)) deps.output.line(line);
+  const { heldQuotas = [] } = applied;
+  if (options.waits && heldQuotas.length > 0) throw new OperatingError("NotApplied", heldQuotas.join("\n"));
+  for (const note of heldQuotas) deps.output.line(`note: ${note}`);
 }
 
 function refuseScaleInAtLevelOne(plan: LocalPlan, record: ClusterRecord): void {

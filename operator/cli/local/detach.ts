@@ -67,6 +67,7 @@ export async function startDetached(options: UpOptions, deps: DetachDeps): Promi
       deps.output.status("");
       for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
       for (const line of describeReady(plan, state, record.deferred)) deps.output.line(line);
+      for (const note of record.heldQuotas ?? []) deps.output.line(`note: ${note}`);
       for (const line of describeBackups(plan, state, record.restoring)) deps.output.line(line);
       deps.output.line(
         `runs in the background (process ${pid}, log ${logFile}); stop it with ${state.commandFor("down")}`,

@@ -22,25 +22,34 @@ import type { MoveSummary, MovesReply } from "../../../node/meta/api/moves-api.t
 import { minInSyncOf } from "../../api/v1alpha1/cluster/failover.ts";
 import { ENGINE_FIELD, LEVEL_OF_ENGINE } from "../../api/v1alpha1/cluster/storage-engines.ts";
 import { keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
+import { findQuotaHold, type SizedTable } from "../../api/v1alpha1/table/eviction-guard.ts";
 import { tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { findEngineBlockers } from "../../diagnosis/rules/engines.ts";
 import { describeMoves, isAtRest, MOVES_POLL_MS, Standstill } from "../steps/move-wait.ts";
 import { type DeferredField, putOrDefer, withoutDeferredTables } from "./deferred-fields.ts";
 import { isConverting, LocalEngines, needsRestart } from "./engines.ts";
+import { applyHold, type QuotaHolds } from "./held-quotas.ts";
 import type { LocalNode, LocalPlan, LocalTable } from "./plan.ts";
 import { findMembers, type ScalingDeps, shrink, steerDrains } from "./scaling.ts";
 import type { ClusterRecord } from "./state-directory.ts";
 import type { ProcessSpec, Supervisor } from "./supervisor.ts";
+
+type KnownTable = SizedTable &
+  Pick<TableReply, "name" | "owner" | "generation" | "isTogether" | "presentConsistency" | "heldQuota">;
+
+/** The parts of a plan that are not applied. */
+interface Waiting {
+  readonly deferred: readonly DeferredField[];
+  readonly holds: QuotaHolds;
+}
 
 /** What is asked of the manager; the API's client fits. */
 export type ManagerPort = ScalingDeps["manager"] & {
   moves(): Promise<Pick<MovesReply, "count">>;
   cluster(): Promise<Pick<ClusterReply, "generation"> & Partial<Pick<ClusterReply, "spec">>>;
   putCluster(request: PutClusterRequest): Promise<unknown>;
-  tables(): Promise<
-    readonly Pick<TableReply, "name" | "owner" | "generation" | "spec" | "isTogether" | "presentConsistency">[]
-  >;
+  tables(): Promise<readonly KnownTable[]>;
   putTable(name: string, request: PutTableRequest): Promise<unknown>;
 };
 
@@ -191,7 +200,7 @@ export class LocalCluster {
   }
 
   /**
-   * Makes the plan true, except for the `deferred` fields, which need a higher feature level.
+   * Makes the plan true, except for the `deferred` fields, which need a higher feature level, and the quotas in `holds`.
    * `generation` grows with each plan, from 1 in each life of the supervising process.
    * @throws OperatingError `NotReady` with what is missing, after 60 s without progress while the metadata store answers, or
    *   after `longestApplyMs` while nothing is copied or converted; the manager's own error when it refuses the plan; the signal's reason when it aborts.
@@ -201,12 +210,12 @@ export class LocalCluster {
     readonly generation: number;
     readonly onProgress: (progress: Progress) => void;
     readonly signal: AbortSignal;
-  }): Promise<StatusReply & { readonly deferred: readonly DeferredField[] }> {
+  }): Promise<StatusReply & Waiting> {
     const { plan, onProgress, signal } = options;
     const longestMs = longestApplyMs(plan.tables.length);
     const patience = new Patience(this.#deps.clock, { signal, onProgress, longestMs });
     await this.#startProcesses(plan);
-    const owner = `local/${plan.cluster}`;
+    const owner = ownerOf(plan);
     patience.tell(STARTING);
     const stored = await this.#untilAccepted(patience, () => this.#deps.manager.cluster());
     this.#former ??= stored.generation;
@@ -226,16 +235,51 @@ export class LocalCluster {
     );
     await this.#untilAccepted(patience, () => steerDrains(plan, this.#deps));
     await this.#changeZones(patience, plan);
-    deferred.push(...(await this.#putTables(patience, { tables: plan.tables, owner, generation })));
+    const first = await this.#putTables(patience, { tables: plan.tables, owner, generation });
+    deferred.push(...first.deferred);
     const tableCount = withoutDeferredTables(plan, deferred).tables.length;
     let status = await this.#untilReady(patience, plan, tableCount);
+    // The sizes of tables are known only now if the cluster has just started.
+    const tables = plan.tables.filter(({ name }) => first.holds.has(name));
+    const { holds } = tables.length > 0 ? await this.#putTables(patience, { tables, owner, generation }) : first;
     if (await this.#awaitModeChanges(patience, plan)) status = await this.#untilReady(patience, plan, tableCount);
     status = (await this.#changeClientChecks(patience, plan)) ?? status;
     const level = plan.engine && LEVEL_OF_ENGINE[plan.engine];
     if (level !== undefined && status.featureLevel < level) {
-      return { ...status, deferred: [...deferred, { field: ENGINE_FIELD, level, rest: "applied" }] };
+      return { ...status, holds, deferred: [...deferred, { field: ENGINE_FIELD, level, rest: "applied" }] };
     }
-    return { ...((await this.#convertNodes(patience, plan)) ?? status), deferred };
+    return { ...((await this.#convertNodes(patience, plan)) ?? status), deferred, holds };
+  }
+
+  /**
+   * Judges the quotas of an applied plan again, and repeats to the manager which of them wait, so that it keeps showing them.
+   * @throws the manager's error, also if a newer plan was applied meanwhile.
+   */
+  async renewHolds(plan: LocalPlan, planGeneration: number): Promise<QuotaHolds> {
+    const { manager } = this.#deps;
+    const { known, holds } = await this.#readTables(plan.tables);
+    const intent = { owner: ownerOf(plan), generation: (this.#former ?? 0) + planGeneration };
+    for (const [name, { held }] of holds) {
+      const table = known.get(name);
+      // Generation 0 marks a spec from restored metadata, which only `pika apply` may declare again.
+      if (table?.generation) await manager.putTable(name, { ...intent, spec: table.spec, heldQuota: held });
+    }
+    return holds;
+  }
+
+  /** What the manager has of each table, and the quotas of `tables` that must wait. */
+  async #readTables(
+    tables: readonly LocalTable[],
+  ): Promise<{ readonly known: ReadonlyMap<string, KnownTable>; readonly holds: QuotaHolds }> {
+    const { manager } = this.#deps;
+    const nodes = tables.some(({ features }) => features?.quota?.evictionPolicy) ? await manager.nodes() : [];
+    const known = new Map((await manager.tables()).map((table) => [table.name, table]));
+    const holds = tables.flatMap(({ name, features, confirmation }) => {
+      const table = known.get(name);
+      const hold = table && findQuotaHold({ wanted: features?.quota, table, nodes, confirmation });
+      return hold ? [[name, hold] as const] : [];
+    });
+    return { known, holds: new Map(holds) };
   }
 
   /** Also abandons a conversion that the plan no longer wants. The node then starts with the engine that it had. */
@@ -400,24 +444,26 @@ export class LocalCluster {
       owner,
       generation,
     }: { readonly tables: readonly LocalTable[]; readonly owner: string; readonly generation: number },
-  ): Promise<DeferredField[]> {
-    const known = await this.#untilAccepted(patience, () => this.#deps.manager.tables());
-    const before = new Map(known.map((table) => [table.name, table]));
+  ): Promise<Waiting> {
+    const { known: before, holds } = await this.#untilAccepted(patience, () => this.#readTables(tables));
     const changed = tables
-      .map((table) => ({ name: table.name, spec: this.#specOf(table) }))
-      .filter(({ name, spec }) => {
+      .map((table) => ({ name: table.name, ...applyHold(this.#specOf(table), holds.get(table.name)) }))
+      .filter(({ name, spec, heldQuota }) => {
         const has = before.get(name);
         // A restore sets the generation to 0, and the table's moves wait until it is declared again.
-        return has?.owner !== owner || has.generation === 0 || !isDeepStrictEqual(has.spec, spec);
+        if (has?.owner !== owner || has.generation === 0) return true;
+        return !isDeepStrictEqual([has.spec, has.heldQuota], [spec, heldQuota]);
       });
     const deferred: DeferredField[] = [];
     const atOnce = changed.length > FEW_TABLES ? TABLES_AT_ONCE : 1;
     for (let done = 0; done < changed.length; done += atOnce) {
       patience.signal.throwIfAborted();
       patience.tell(`table ${done + 1} of ${changed.length}: ${changed[done]?.name}`);
-      const puts = changed.slice(done, done + atOnce).map(async ({ name, spec: wanted }) => {
+      const puts = changed.slice(done, done + atOnce).map(async ({ name, spec: wanted, ...report }) => {
         const fields = await putOrDefer(wanted, before.get(name)?.spec, (spec) =>
-          this.#untilAccepted(patience, () => this.#deps.manager.putTable(name, { owner, generation, spec })),
+          this.#untilAccepted(patience, () =>
+            this.#deps.manager.putTable(name, { owner, generation, spec, ...report }),
+          ),
         );
         return fields.map((field) => ({ ...field, table: name }));
       });
@@ -425,7 +471,7 @@ export class LocalCluster {
       patience.count(done + 1);
     }
     patience.begin();
-    return deferred;
+    return { deferred, holds };
   }
 
   #specOf(table: LocalTable): TableSpec {
@@ -496,6 +542,10 @@ export class LocalCluster {
       await patience.wait(missing, cause, pauseMs);
     }
   }
+}
+
+function ownerOf({ cluster }: LocalPlan): string {
+  return `local/${cluster}`;
 }
 
 function checksClients({ clientCertificates }: LocalPlan): boolean {

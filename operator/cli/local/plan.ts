@@ -18,6 +18,7 @@ import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../../api/v1alpha1/pika-table.ts";
 import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
 import { type KeyLayout, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
+import { readConfirmation } from "../../api/v1alpha1/table/eviction-guard.ts";
 import { clusterPlacementOf, tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
 import { listUnstorableFields } from "../../manager/core/field-levels.ts";
 import {
@@ -29,6 +30,7 @@ import {
 } from "../backup/backup-plan.ts";
 import { formatCount } from "../output.ts";
 import { type ClientCertificateFiles, planClientCertificates } from "./client-certificates.ts";
+import { listQuotaDoubts } from "./held-quotas.ts";
 import { DEFAULT_HOST } from "./host.ts";
 import {
   findSharedBindings,
@@ -60,6 +62,8 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly connectionSecret?: string;
   readonly connectionSecretOmitsSsl?: true;
   readonly restore?: LocalRestore;
+  /** The annotation that confirms an eviction. */
+  readonly confirmation?: string;
 }
 
 export interface LocalPlan {
@@ -141,6 +145,7 @@ export function planLocalCluster(manifest: Manifest, options: LocalPlanOptions):
     ...plan.notices,
     ...ignored,
     ...listPasswordDoubts(manifest, cluster.object),
+    ...manifest.tables.flatMap(({ object }) => listQuotaDoubts(object)),
     ...(notice ? [notice] : []),
   ];
   const secure = tls && { tls, liveConfig: { ...plan.liveConfig, tlsMode: tls.mode } };
@@ -308,6 +313,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   const { restore, problems: ofRestore } = planRestore(located, cluster, manifest);
   problems.push(...ofFeatures, ...refuseHeld(located, cluster, features), ...ofRestore);
   if (problems.length > 0 || typeof passwords === "string") return { ok: false, problems };
+  const confirmation = readConfirmation(located.object.metadata);
   return {
     ok: true,
     table: {
@@ -323,6 +329,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       ...minInSyncOf(spec),
       ...placed,
       ...(restore && { restore }),
+      ...(confirmation !== undefined && { confirmation }),
     },
   };
 }

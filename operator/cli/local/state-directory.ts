@@ -60,6 +60,8 @@ const clusterRecord = z.object({
       }),
     )
     .optional(),
+  /** One line for each table whose new quota waits for a confirmation. */
+  heldQuotas: z.array(z.string()).optional(),
   /** The names of the PikaBackups in the manifests. */
   heldBackups: z.array(z.string()).optional(),
   /** The tables that were closed for a restore when the cluster became ready. */

@@ -16,6 +16,7 @@ import { formatProblem, type Manifest, type ManifestFile, readManifest } from ".
 import { type BackupManagerPort, describeBackups, LocalBackups } from "../backup/local-backups.ts";
 import type { Output } from "../output.ts";
 import { type DeferredField, describeDeferred, withoutDeferredTables } from "./deferred-fields.ts";
+import { describeHolds, type QuotaHolds } from "./held-quotas.ts";
 import { DEFAULT_HOST } from "./host.ts";
 import { describeProgress, LocalCluster, type ManagerPort, type Progress, STORE_DEADLINE_MS } from "./local-cluster.ts";
 import type { LocalLogin } from "./logins.ts";
@@ -141,6 +142,7 @@ class UpRun {
   readonly #http: HttpClient;
   #moves: ClusterRecord["moves"];
   #deferred: readonly DeferredField[] = [];
+  #holds: QuotaHolds = new Map();
   /** How each process ended last, by its name. */
   readonly #exits = new Map<string, { readonly name: string; readonly how: string; readonly at: string }>();
   #progressToldMs = 0;
@@ -241,6 +243,7 @@ class UpRun {
     const wish = { plan: this.#plan, generation: this.#generation, signal };
     this.#moves = undefined;
     this.#deferred = [];
+    this.#holds = new Map();
     this.#setPhase("starting", "");
     this.#applied = this.#applied.then(() => this.#apply(wish));
   }
@@ -270,6 +273,7 @@ class UpRun {
       });
       signal.throwIfAborted();
       this.#deferred = status.deferred;
+      this.#holds = status.holds;
       // The managers of a new cluster get its id at their next start.
       this.#clusterId = status.clusterId;
       this.#supervisor.ensure(this.#specify(plan).filter(({ args }) => args[0] === "manager"));
@@ -278,6 +282,7 @@ class UpRun {
       output.status("");
       for (const note of status.notes) output.line(`note: ${note}`);
       for (const line of describeReady(plan, this.#state, status.deferred)) output.line(line);
+      for (const note of describeHolds(status.holds)) output.line(`note: ${note}`);
       for (const line of describeBackups(plan, this.#state, this.#restoring)) output.line(line);
       noteMoves({ text: "applying" });
       let { notes } = await this.#cluster.settle(plan, noteMoves, signal);
@@ -336,12 +341,24 @@ class UpRun {
       this.#deps.output.status(`${describeProgress(status)}${backup}${wait}`);
       // A new leading manager prunes nothing until it has the list. A refusal is in the status of the backup.
       if (status.backup) await this.#backups.hold(this.#plan).catch(() => undefined);
+      if (await this.#hasReleasedHold()) {
+        this.#deps.output.line("a quota that waited would now evict at most half of its table: applying it");
+        this.#beginApply();
+      }
       if (!this.#deferred.some(({ level }) => level <= status.featureLevel)) return;
       this.#deps.output.line(`the feature level is now ${status.featureLevel}: applying the fields that waited for it`);
       this.#beginApply();
     } catch (error) {
       this.#deps.output.status(`manager: ${messageOf(error)} (nodes keep serving clients)`);
     }
+  }
+
+  async #hasReleasedHold(): Promise<boolean> {
+    const holds = this.#holds;
+    if (holds.size === 0) return false;
+    const current = await this.#cluster.renewHolds(this.#plan, this.#generation);
+    // Newer manifests may have come meanwhile.
+    return holds === this.#holds && holds.keys().some((name) => !current.has(name));
   }
 
   /** What becomes of older manifests is no news any more once newer ones came, though they were refused. */
@@ -387,6 +404,7 @@ class UpRun {
       isConverting: this.#isConverting || undefined,
       moves: this.#moves,
       deferred: [...this.#deferred],
+      heldQuotas: describeHolds(this.#holds),
       heldBackups: plan.backup?.held.map(({ name }) => name),
       restoring: [...this.#restoring],
       failures: this.#backups.failures,

@@ -101,10 +101,18 @@ export class TableReconciler implements Reconciler {
     const plan = await keepRestore(observation, bound, { ...call, omitsUserIds: this.#deps.omitsUserIds });
     await this.#holdFinalizer(observation, plan, signal);
     const { unfinished, tooSoonMs } = await this.#sayAndTell(observation, plan, signal);
+    await this.#reportHeldQuota(observation, plan, signal);
     const due = [tooSoonMs, deadlineLeftMs(tableProgressOf(observation, { ...plan, unfinished }))];
     const restMs = this.#deps.looks.restMs(askerOf(live, spec).cluster);
     const againMs = unfinished?.kind === "Retry" ? unfinished.afterMs : restMs;
     return { requeueAfterMs: Math.min(againMs, ...due.filter((afterMs) => afterMs !== undefined)) };
+  }
+
+  /** Lets `kubectl pika status` and the console show the wait. A failure is ignored, since each reconcile repeats the report. */
+  async #reportHeldQuota(observation: TableObservation, plan: TablePlan, signal: AbortSignal): Promise<void> {
+    const report = plan.users?.heldQuota?.report;
+    if (report === undefined || plan.desired !== undefined || !this.#deps.runtime.isLeading) return;
+    await this.#tell((port) => port.putTable(tableNameOf(observation.live), report), observation, signal);
   }
 
   /**

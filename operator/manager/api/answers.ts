@@ -71,14 +71,17 @@ function tableOf(question: Question, record: TableRecord, reports = sumReports(q
   const unevenRanges = session.insight.ranges.of(record);
   const quota = quotas.get(record.table.id);
   const thread = threadShareOf(record.table.id);
+  const evictionStartMs = session.insight.evictions.startOf(record.table.id);
+  const heldQuota = session.heldQuotas.of(record.table.id);
   const orderedKeys = describeOrderedKeys(state, record, indexes);
   const isSettling = session.settlingReason !== undefined;
   return {
     ...described,
     ...(unevenRanges.length > 0 && { unevenRanges }),
     ...(restore && { restore }),
-    ...(quota && { quota }),
     ...(thread && { thread }),
+    ...(quota && { quota: { ...quota, ...(evictionStartMs !== undefined && { evictionStartMs }) } }),
+    ...(heldQuota && { heldQuota }),
     ...(orderedKeys && { orderedKeys }),
     ...settling(isSettling),
   };

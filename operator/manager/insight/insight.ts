@@ -7,6 +7,7 @@ import type { ClusterState } from "../core/cluster-state.ts";
 import type { FailoverView } from "../failover/core/failover.ts";
 import { BackupWatch } from "./backup-watch.ts";
 import { BusyWatch, type BusyWatchDeps } from "./busy-watch.ts";
+import { EvictionWatch, type EvictionWatchDeps } from "./eviction-watch.ts";
 import { NodeWatch } from "./node-watch.ts";
 import { QuestionRelay } from "./question-relay.ts";
 import { type LoadsOf, RangeWatch } from "./range-watch.ts";
@@ -15,7 +16,7 @@ import { Timeline, type TimelineDeps } from "./timeline.ts";
 /** The backup's status takes a walk over all tables. */
 const BACKUP_WATCH_MS = 5000;
 
-export interface InsightDeps extends TimelineDeps, BusyWatchDeps {
+export interface InsightDeps extends TimelineDeps, BusyWatchDeps, EvictionWatchDeps {
   readonly mayBeAlive: (node: NodeId) => boolean;
   readonly backupOf: (state: ClusterState) => BackupStatus | undefined;
   readonly loadsOf: LoadsOf;
@@ -27,6 +28,7 @@ export class Insight {
   readonly busy: BusyWatch;
   readonly nodes: NodeWatch;
   readonly ranges: RangeWatch;
+  readonly evictions: EvictionWatch;
   /** The findings of the last status, for the hysteresis of the next diagnosis. */
   lastFindings: readonly PreviousFinding[] = [];
   readonly #deps: InsightDeps;
@@ -40,6 +42,7 @@ export class Insight {
     this.busy = new BusyWatch(deps);
     this.nodes = new NodeWatch(this.timeline, this.busy, deps.mayBeAlive);
     this.ranges = new RangeWatch(this.timeline, deps.loadsOf);
+    this.evictions = new EvictionWatch(this.timeline, deps);
     this.#backup = new BackupWatch(this.timeline);
   }
 
@@ -47,6 +50,7 @@ export class Insight {
   watch(state: ClusterState, view: FailoverView): void {
     this.nodes.watch(state, view);
     this.ranges.watch(state, view);
+    this.evictions.watch(state);
     if (view.nowMs - this.#backupWatchedMs >= BACKUP_WATCH_MS) {
       this.#backupWatchedMs = view.nowMs;
       this.#backup.watch(this.#deps.backupOf(state));

@@ -152,6 +152,38 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     expect((await readSecret(place, "demo-admin"))?.["password-previous"]).toBe(password);
   }, 240_000);
 
+  test("a quota that would evict most of a table waits for its annotation, and the eviction is an event", async () => {
+    const place = await ground.place();
+    await place.operator({ release: RELEASE });
+    place.kubelet.load = (topology) => {
+      const tables = [...(topology?.tables.values() ?? [])];
+      const state = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 7 };
+      return {
+        tables: tables.map(({ id }) => [id, 1000, 2 ** 32]),
+        quotas: tables.flatMap(({ id, quota }) => (quota?.maxBytes ? [{ table: id, ...state }] : [])),
+      };
+    };
+    const quotaOf = () => [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0]?.quota;
+    await place.apply([
+      ours("PikaCluster", "demo", { ...SMALL, nodes: { replicas: 1, storage: { size: "1.5Gi" } } }),
+      ours("PikaTable", "orders", { clusterRef: { name: "demo" }, slots: 1 }),
+    ]);
+    await place.ready("pikatables", "orders");
+    const quota = { maxBytes: "1.5Gi", evictionPolicy: "allkeys-lru", maxOpsPerSecond: 9 };
+    await place.edit("pikatables", "orders", { spec: { quota } });
+    await place.until("pikatables", "orders", { type: "Ready", status: "False", reason: "EvictionNotConfirmed" });
+    await becomes(quotaOf, { maxOpsPerSecond: 9 });
+    await place.edit("pikatables", "orders", { metadata: { annotations: { "pika.io/confirm-eviction": "1.5Gi" } } });
+    await becomes(quotaOf, { ...quota, maxBytes: 1.5 * 2 ** 30 });
+    await becomes(
+      async () =>
+        JSON.stringify(await place.list("v1", "events"))
+          .match(/(?<="reason":")Eviction\w+/g)
+          ?.toSorted(),
+      ["EvictionNotConfirmed", "EvictionStarted"],
+    );
+  }, 240_000);
+
   test("mistakes in the cluster's spec delay neither a revocation nor the cluster's other changes", async () => {
     const place = await ground.place();
     await place.operator({ release: RELEASE });

@@ -32,7 +32,7 @@ function listConditions(): [string, ConditionRow][] {
     return [[condition, { on, meaning: "Present while one of its reasons holds.", isOfFindings: true, reasons: {} }]];
   });
   return [...new Map([...Object.entries(CONDITIONS), ...ofRows])].map(([type, row]) => {
-    const prefix = row.isOfFindings || type === "EngineRecommended" ? "" : "False. ";
+    const prefix = row.isOfFindings || type === "EngineRecommended" || type === "FieldsRefused" ? "" : "False. ";
     // BackupHealthy has the archiver's codes instead.
     const found = reasonsOfFindings(
       (route, reason) =>

@@ -102,7 +102,7 @@ function whereOf(command: Command<Session>): string {
 function optionsText(): string {
   return `# Options
 ${NOTE} A flag overrides an environment variable, which overrides the default.
-Sizes in bytes can have a suffix: Ki, Mi, Gi, Ti, k, M, G or T. A *live* option can be changed without a restart.
+Sizes in bytes can have a suffix: Ki, Mi, Gi, Ti, k, M, G or T, and then a fraction, as in 1.5Gi. A *live* option can be changed without a restart.
 
 In a manifest, set a node option under \`spec.nodes.config\` by its name in camelCase: \`--cache-bytes\` is \`cacheBytes\`.
 

@@ -6,6 +6,7 @@ import { GENERATED_NOTE, prose, table } from "./markdown.ts";
 interface Schema {
   readonly type?: string;
   readonly format?: string;
+  readonly pattern?: string;
   readonly description?: string;
   readonly default?: unknown;
   readonly enum?: readonly unknown[];
@@ -99,7 +100,8 @@ function typeOf({ path, schema }: Pick<Field, "path" | "schema">): string {
   if (schema.items) return `list of ${typeOf({ path: "", schema: schema.items })}`;
   if (schema.additionalProperties) return `map of ${typeOf({ path: "", schema: schema.additionalProperties })}`;
   if (schema.format === "date-time") return "time";
-  const { type = "integer or string", minimum, maximum } = schema;
+  // A size admits an integer only to refuse it with a better message.
+  const { type = schema.pattern === undefined ? "integer or string" : "string", minimum, maximum } = schema;
   const isBounded = minimum !== undefined && maximum !== undefined && maximum < 2 ** 31 - 1;
   return isBounded ? `${type}, ${minimum} to ${maximum}` : type;
 }

@@ -197,11 +197,14 @@ spec:
                       description: The volume of each node.
                       properties:
                         size:
-                          type: string
                           description: Size of each node's volume. It can only grow.
                           maxLength: 20
-                          pattern: ^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
+                          pattern: ^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$
+                          x-kubernetes-validations:
+                            - rule: type(self) == string && self.matches(r'^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$')
+                              message: "must be an amount such as 10Gi or 1.5Gi: write a number with the unit Ki, Mi, Gi or Ti (powers of 1024) or k, M, G or T (powers of 1000), such as 20Gi for 20GB and 500Mi for 500m"
                           default: 10Gi
+                          x-kubernetes-int-or-string: true
                         storageClassName:
                           type: string
                           description: StorageClass of the volumes. Defaults to the default StorageClass of Kubernetes.
@@ -544,11 +547,14 @@ spec:
                           description: The volume of each member.
                           properties:
                             size:
-                              type: string
                               description: Size of each member's volume.
                               maxLength: 20
-                              pattern: ^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
+                              pattern: ^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$
+                              x-kubernetes-validations:
+                                - rule: type(self) == string && self.matches(r'^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$')
+                                  message: "must be an amount such as 10Gi or 1.5Gi: write a number with the unit Ki, Mi, Gi or Ti (powers of 1024) or k, M, G or T (powers of 1000), such as 20Gi for 20GB and 500Mi for 500m"
                               default: 2Gi
+                              x-kubernetes-int-or-string: true
                             storageClassName:
                               type: string
                               description: StorageClass of the volumes. Defaults to the default StorageClass of Kubernetes.

@@ -316,10 +316,13 @@ spec:
                       message: spec.quota.evictionPolicy needs quota.maxBytes, the size at which keys are evicted
                   properties:
                     maxBytes:
-                      type: string
                       description: Maximum size of the keys and values of one replica, uncompressed. If unset, there is no limit.
                       maxLength: 20
-                      pattern: ^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
+                      pattern: ^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$
+                      x-kubernetes-validations:
+                        - rule: type(self) == string && self.matches(r'^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$')
+                          message: "must be an amount such as 10Gi or 1.5Gi: write a number with the unit Ki, Mi, Gi or Ti (powers of 1024) or k, M, G or T (powers of 1000), such as 20Gi for 20GB and 500Mi for 500m"
+                      x-kubernetes-int-or-string: true
                     maxOpsPerSecond:
                       type: integer
                       description: Maximum number of commands per second at all nodes together. Further commands are delayed.
@@ -484,10 +487,13 @@ spec:
                         - size
                       properties:
                         size:
-                          type: string
                           description: Size of the volume.
                           maxLength: 20
-                          pattern: ^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$
+                          pattern: ^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$
+                          x-kubernetes-validations:
+                            - rule: type(self) == string && self.matches(r'^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$')
+                              message: "must be an amount such as 10Gi or 1.5Gi: write a number with the unit Ki, Mi, Gi or Ti (powers of 1024) or k, M, G or T (powers of 1000), such as 20Gi for 20GB and 500Mi for 500m"
+                          x-kubernetes-int-or-string: true
                         storageClassName:
                           type: string
                           description: StorageClass of the volume. Defaults to the default StorageClass of Kubernetes.
@@ -662,6 +668,11 @@ spec:
                       type: string
                       description: size and quota.maxBytes for people, such as 1.2GiB/20GiB.
                       maxLength: 40
+                    evictionStartTime:
+                      type: string
+                      format: date-time
+                      description: When the table last started to evict keys.
+                      pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
                 restore:
                   type: object
                   description: Progress of spec.restore, from the creation of the table on.

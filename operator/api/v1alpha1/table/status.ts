@@ -71,6 +71,7 @@ export const tableStatus = z
           .optional()
           .describe("bytes as a percentage of quota.maxBytes. It is as coarse as bytes, and can exceed 100."),
         summary: z.string().max(40).optional().describe("size and quota.maxBytes for people, such as 1.2GiB/20GiB."),
+        evictionStartTime: dateTime.optional().describe("When the table last started to evict keys."),
       })
       .optional()
       .describe("Use of the quota. Present while quota.maxBytes is in force."),

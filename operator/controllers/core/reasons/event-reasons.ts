@@ -7,6 +7,8 @@ export const EVENT_REASONS = {
   CredentialsApplied: "All nodes use the current passwords.",
   DiskSpaceRecovered: "No node is short of disk space any more.",
   Draining: "A scale-in started to move the replicas off a node.",
+  EvictionStarted:
+    "A table started to evict keys. It is sent again after an hour without evictions, under a stricter quota, or when another manager leads.",
   FeatureLevelRaised: "The feature level rose. It cannot be lowered.",
   Healed: "An object that was `Stalled` is ready.",
   IndexRemoved: "`orderedKeys` was switched off. The nodes delete the index in the background.",

@@ -26,6 +26,8 @@ export const READY_REASONS = {
   EtcdUnavailable: "Too few etcd members are ready, or the managers cannot use etcd.",
   EvictionBlocked:
     "A webhook, or a PodDisruptionBudget other than the cluster's own, refuses the eviction of the next pod of a rolling update.",
+  EvictionNotConfirmed:
+    "A change of `quota` would evict more than half of the table, or the table's size is not known. It waits for the annotation `pika.io/confirm-eviction`.",
   Failed: "An unexpected error occurred. The operator retries.",
   FieldConflict: "An object that the operator needs to create already exists and has another owner.",
   Forbidden: "The operator lacks an RBAC permission, or a quota or policy refused a write.",

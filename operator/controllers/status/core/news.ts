@@ -49,6 +49,9 @@ const BEGINS: Readonly<Partial<Record<ConditionType, News["type"]>>> = {
 };
 
 interface ToldTable extends Told {
+  readonly quota?:
+    | { readonly summary?: string | undefined; readonly evictionStartTime?: string | undefined }
+    | undefined;
   readonly dynamicUsers?: readonly string[] | undefined;
   readonly restore?: { readonly time?: string | undefined; readonly completionTime?: string | undefined } | undefined;
 }
@@ -61,6 +64,7 @@ export function newsOfTable(before: ToldTable | undefined, after: ToldTable, not
     ...newsOfRestore(before, after),
     ...newsOfIndex(before, after),
     ...newsOfDynamicUsers(before, after),
+    ...newsOfEviction(before, after),
   ];
   // A refused field had its event before Ready named it.
   return withProgress(
@@ -100,6 +104,13 @@ function newsOfDynamicUsers(before: ToldTable | undefined, after: ToldTable): Ne
   const change = describeMembership(before?.dynamicUsers ?? [], after.dynamicUsers ?? []);
   if (change === undefined) return [];
   return [{ type: "Normal", reason: "UsersChanged", action: "Update", message: `ACL SETUSER users: ${change}` }];
+}
+
+function newsOfEviction(before: ToldTable | undefined, { quota }: ToldTable): News[] {
+  const time = quota?.evictionStartTime;
+  if (time === undefined || time === before?.quota?.evictionStartTime) return [];
+  const message = `the table started to evict keys at ${time}, to stay within quota.maxBytes (${quota?.summary})`;
+  return [{ type: "Normal", reason: "EvictionStarted", action: "Evict", message }];
 }
 
 function newsOfRestore(before: ToldTable | undefined, after: ToldTable): News[] {

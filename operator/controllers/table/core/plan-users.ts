@@ -3,7 +3,7 @@
  * Invariant: nothing that is wrong elsewhere in the spec delays a change of a user or a password, because that change may be a revocation.
  */
 
-import { isSameData } from "../../../../node/base/plain-data.ts";
+import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
 import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { decodeValues, type Passwords, readPasswords } from "../../../api/v1alpha1/passwords.ts";
 import {
@@ -14,6 +14,7 @@ import {
 } from "../../../api/v1alpha1/table/features.ts";
 import { canonicalJson } from "../../../kube/core/intent.ts";
 import { fail, type Unfinished, waitFor } from "../../core/task.ts";
+import { type HeldQuotaPlan, planHeldQuota } from "./held-quota.ts";
 import type { TableObservation } from "./table-observation.ts";
 
 export interface UsersPlan {
@@ -22,7 +23,9 @@ export interface UsersPlan {
   readonly faults: readonly (Unfinished & { readonly field: string })[];
   /** A new table is not created without the limit that its spec asks for. */
   readonly quotaFault: Unfinished | undefined;
-  /** By name, of the users whose current passwords the managers have. */
+  /** A change of the quota that waits for a confirmation. `features` and `faults` reflect it. */
+  readonly heldQuota: HeldQuotaPlan | undefined;
+  /** The passwords of each user whose current passwords the managers have, by name. */
   readonly storedPasswords: ReadonlyMap<string, Passwords>;
   /** The hashes of the table's own passwords. Undefined while its Secret cannot be used. */
   readonly passwordHashes: string[] | undefined;
@@ -60,11 +63,16 @@ export function planUsers(
   const own = readTablePasswords(observation);
   const passwordHashes = own.fault ? undefined : own.passwords.map((password) => hashPassword(password));
   const isStored = isOwn(observation, known) && isSameData(known.spec.passwordHashes, passwordHashes);
+  const heldQuota = planHeldQuota(observation, known, features.quota);
   return {
     passwordHashes,
     storedTablePasswords: isStored ? own.passwords : undefined,
-    features,
-    faults: faults.map((fault) => ({ ...judgeFault(fault, observation), field: fault.path.join(".") })),
+    features: heldQuota ? dropAbsent({ ...features, quota: heldQuota.quota }) : features,
+    faults: [
+      ...faults.map((fault) => ({ ...judgeFault(fault, observation), field: fault.path.join(".") })),
+      ...(heldQuota ? [{ ...heldQuota.fault, field: "quota" }] : []),
+    ],
+    heldQuota,
     quotaFault: quotaFault && judgeFault(quotaFault, observation),
     storedPasswords: new Map(stored),
   };

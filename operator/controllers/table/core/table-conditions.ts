@@ -36,16 +36,32 @@ export function reportUsers({ live, spec }: TableObservation, { users }: TablePl
 
 /** @param bytes as the status reports them, so this changes no more often than they do. */
 export function quotaPartOf(
-  { live, manager }: TableObservation,
+  { live, manager, nowMs }: TableObservation,
   known: TableReply | undefined,
   bytes: number | undefined,
 ): Pick<TableStatus, "quota"> {
   if (manager.kind === "Away") return live.status?.quota ? { quota: live.status.quota } : {};
   const maxBytes = known?.spec.quota?.maxBytes;
-  if (maxBytes === undefined || bytes === undefined) return {};
+  if (known === undefined || maxBytes === undefined || bytes === undefined) return {};
+  const evictionStartTime = findEvictionStart(known, live.status?.quota?.evictionStartTime, nowMs);
   return {
-    quota: { usedPercent: Math.round((100 * bytes) / maxBytes), summary: `${sizeText(bytes)}/${sizeText(maxBytes)}` },
+    quota: {
+      usedPercent: Math.round((100 * bytes) / maxBytes),
+      summary: `${sizeText(bytes)}/${sizeText(maxBytes)}`,
+      ...(evictionStartTime !== undefined && { evictionStartTime }),
+    },
   };
+}
+
+function findEvictionStart(
+  { quota, findings }: TableReply,
+  previous: string | undefined,
+  nowMs: number,
+): string | undefined {
+  // Managers before 0.4.0, which have no findings, report only a count. So only the first start is known.
+  const isFirstAtOlder = findings === undefined && previous === undefined && (quota?.evictedKeys ?? 0) > 0;
+  const startMs = isFirstAtOlder ? nowMs : quota?.evictionStartMs;
+  return startMs === undefined ? previous : `${new Date(startMs).toISOString().slice(0, 19)}Z`;
 }
 
 /** The last names stay while the managers do not report the table. */

@@ -51,3 +51,20 @@ test("what the resource would refuse is refused here", () => {
   expect(() => change({ ...quota, evictionPolicy: "allkeys-lru" })).toThrow("maxBytes");
   expect(() => change(quota)).toThrow("at least one");
 });
+
+test("a quota with a policy says that it deletes keys, and never confirms itself", () => {
+  const table = tableReply(1, {
+    bytes: 2 ** 32,
+    spec: tableSpec({ quota: { maxBytes: 2 ** 33, evictionPolicy: "allkeys-lru" } }),
+  });
+  const write = (quota: object) =>
+    writeTableChange({ kind: "quota", table: "t1", ...quota }, { table, resource: { name: "t1" } }, LOCAL);
+  expect(write({ maxBytes: "3Gi" }).warning).toBe(
+    "With allkeys-lru, the table deletes keys while it is above 3 GiB. It has 4 GiB now.",
+  );
+  const { yaml, warning } = write({ maxBytes: "1.5Gi" });
+  expect(warning).toContain('`pika.io/confirm-eviction: "1536Mi"`');
+  expect([parse(yaml).metadata, parse(yaml).spec]).toEqual([{ name: "t1" }, { quota: { maxBytes: "1536Mi" } }]);
+  expect(write({ maxBytes: "20", evictionPolicy: "noeviction" }).warning).toBeUndefined();
+  expect(() => write({ maxBytes: "20GB" })).toThrow("write 20Gi");
+});

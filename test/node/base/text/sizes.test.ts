@@ -19,7 +19,13 @@ test("a fraction has Kubernetes' value, and a whole form that 0.3.0 accepts", ()
 });
 
 test("a size without a fraction keeps its spelling", () => {
-  expect(["1024Mi", "020", "1.5Gi", "2.5G", "x.y"].map(toWholeSize)).toEqual(["1024Mi", "020", "1536Mi", "2500M", "x.y"]);
+  expect(["1024Mi", "020", "1.5Gi", "2.5G", "x.y"].map(toWholeSize)).toEqual([
+    "1024Mi",
+    "020",
+    "1536Mi",
+    "2500M",
+    "x.y",
+  ]);
   expect([0, 20, 2 ** 30, 1e9].map(formatSize)).toEqual(["0", "20", "1Gi", "1G"]);
 });
 

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
 import type { StatusReply } from "../../../../node/meta/api/manager-api.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
 import { LocalCluster, type ManagerPort } from "../../../../operator/cli/local/local-cluster.ts";
 import type { LocalPlan, LocalTable } from "../../../../operator/cli/local/plan.ts";
 import { Supervisor } from "../../../../operator/cli/local/supervisor.ts";
@@ -23,6 +24,8 @@ const plan: LocalPlan = {
   adminPassword: "",
   notices: [],
 };
+
+const SIZE = { id: tableId(1), bytes: 0, slots: { total: 4, withLeader: 4, underReplicated: 0, lost: 0 } };
 
 const statusOf = (isReady: boolean): StatusReply =>
   ({
@@ -211,17 +214,43 @@ describe("LocalCluster", () => {
 
   test("is not done while a table changes its mode", async () => {
     const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
-    const table = { name: "orders", owner: "local/demo", generation: 1, spec: { ...spec, passwordHashes: [] } };
+    const table = {
+      ...SIZE,
+      name: "orders",
+      owner: "local/demo",
+      generation: 1,
+      spec: { ...spec, passwordHashes: [] },
+    };
     const { applied, clock } = setUp({
       tables: async () => [{ ...table, presentConsistency: "Consistent" }],
     });
     await expect(run(clock, applied)).rejects.toThrow("table orders is changing to Asynchronous");
   });
 
+  test.each([
+    [40, [undefined, 20], []],
+    [41, [undefined, undefined], ["orders"]],
+  ])("judges a new quota again once a starting cluster reports %i bytes", async (bytes, limits, waiting) => {
+    const features = { quota: { maxBytes: 20, evictionPolicy: "allkeys-lru" } } as const;
+    const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
+    const table = { ...SIZE, name: "orders", owner: "", generation: 1, spec: { ...spec, passwordHashes: [] } };
+    const sent: (number | undefined)[] = [];
+    const { applied, clock } = setUp(
+      {
+        tables: async () => [sent.length === 0 ? { ...table, isSettling: true } : { ...table, bytes }],
+        putTable: async (_, request) => sent.push(request.spec.quota?.maxBytes),
+      },
+      new VirtualClock(),
+      plan.tables.map((each) => ({ ...each, features })),
+    );
+    const { holds } = await run(clock, applied);
+    expect([sent, [...holds.keys()]]).toEqual([limits, waiting]);
+  });
+
   test("tells the manager only of tables that it has otherwise", async () => {
     const ways = { consistency: "Asynchronous", clientRouting: "Forward" } as const;
     const spec = { ...ways, slots: 4, replicas: 1, passwordHashes: ["hash of pw"] };
-    const has = { name: "orders", owner: "local/demo", generation: 1, spec };
+    const has = { ...SIZE, name: "orders", owner: "local/demo", generation: 1, spec };
     const putsWith = async (known: typeof has) => {
       const { applied, calls, clock } = setUp({ tables: async () => [known] });
       await run(clock, applied);

@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
+import type { TableDeclaration } from "../../../../node/meta/api/manager-api.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
 import { nodeOptions } from "../../../../node/options/node-options.ts";
 import type { BackupManagerPort } from "../../../../operator/cli/backup/local-backups.ts";
 import { listLocalFindings } from "../../../../operator/cli/local/findings.ts";
@@ -16,7 +18,7 @@ import { findTable } from "../../../../operator/manager/core/cluster-state.ts";
 import { putTable } from "../../../../operator/manager/core/desired-state.ts";
 import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
-import { clusterWith, planContext, withTable } from "../../../support/managers/cluster-states.ts";
+import { clusterWith, planContext, tableSpec, withTable } from "../../../support/managers/cluster-states.ts";
 import { findPortBase } from "../../../support/processes/local-cluster.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
@@ -31,6 +33,8 @@ beforeEach(() => {
   dataDir = mkdtempSync(join(tmpdir(), "up-"));
 });
 afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
+
+const SIZE = { id: tableId(1), bytes: 0, slots: { total: 4, withLeader: 4, underReplicated: 0, lost: 0 } };
 
 interface Launched {
   readonly name: string;
@@ -123,7 +127,7 @@ test("over data of feature level 1 it serves, says what waits, and applies that 
     `\n---\n{apiVersion: pika.io/v1alpha1, kind: PikaTable, metadata: {name: ${name}}, ` +
     "spec: {clusterRef: {name: demo}, slots: 4, leaders: Together, clientRouting: Redirect}}";
   const { lines, stopping, ended, state } = await start(MANIFEST + table("old") + table("new"), {
-    tables: async () => [...stored.tables.values()].map((record) => ({ ...record, name: record.table.name })),
+    tables: async () => [...stored.tables.values()].map((record) => ({ ...record, ...SIZE, name: record.table.name })),
     putTable: async (name, request) => {
       const input = { name, request: { ...request, adopt: stored.clusterId }, nowMs: 0, hashSeed: "0".repeat(16) };
       const result = putTable(stored, input);
@@ -160,6 +164,26 @@ test("over data of feature level 1 it serves, says what waits, and applies that 
   stored = withLevel(stored, 2);
   await waitFor(() => specs().every((spec) => spec?.leaders === "Together") && state.readRecord()?.phase === "ready");
   expect(listLocalFindings(state)).toEqual([]);
+  stopping.abort();
+  await ended;
+});
+
+test("a quota that would empty a table waits with notes, and is applied once the table is small", async () => {
+  const manifest =
+    `${MANIFEST}\n---\n{apiVersion: pika.io/v1alpha1, kind: PikaTable, ` +
+    "metadata: {name: t, annotations: {pika.io/confirm-eviction: 20Mi}}, " +
+    "spec: {clusterRef: {name: demo}, quota: {maxBytes: '20', evictionPolicy: allkeys-lru}}}";
+  let table = { ...SIZE, name: "t", owner: "", generation: 1, spec: tableSpec(), bytes: 2 ** 20 };
+  const { lines, stopping, ended, state } = await start(manifest, {
+    tables: async () => [table],
+    putTable: async (_, request) => (table = { ...table, ...(request as TableDeclaration) }),
+    status: async () => ({ isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 1 } }) as never,
+  });
+  expect(table.spec.quota).toBeUndefined();
+  expect(lines.join("")).toMatch(/means 20 bytes.*confirms nothing.*would evict about 99 % of the table's 1 MiB/s);
+  table = { ...table, bytes: 0 };
+  await waitFor(() => table.spec.quota?.maxBytes === 20 && state.readRecord()?.phase === "ready");
+  expect(state.readRecord()?.heldQuotas).toEqual([]);
   stopping.abort();
   await ended;
 });

@@ -309,3 +309,53 @@ test("the Secrets of the table and of its users leave out the key ssl on request
     [false, false],
   ]);
 });
+
+const CACHE = { maxBytes: "1Gi", evictionPolicy: "allkeys-lru" };
+const SLIP = { ...SPEC, users: [user("ann")], quota: { ...CACHE, maxBytes: "20", maxOpsPerSecond: 9 } };
+
+test.each(["uid", "a former owner"])("a quota that would empty a table of %s waits, and other edits apply", (owner) => {
+  const before = store(see({ ...SPEC, quota: CACHE }), { bytes: 2 ** 29, owner });
+  const { desired } = plan(see(SLIP, { known: before }));
+  expect(desired?.spec.quota).toEqual({ maxBytes: 2 ** 30, evictionPolicy: "allkeys-lru", maxOpsPerSecond: 9 });
+  expect(usersOf(desired)).toHaveLength(1);
+
+  const waiting = see(SLIP, { known: { ...before, ...desired } });
+  const message =
+    "spec.quota: maxBytes 20 (bytes) with allkeys-lru is not applied, because it would evict about 99 % of the table's 512 MiB: " +
+    'correct spec.quota, or set the annotation pika.io/confirm-eviction: "20" on the PikaTable to delete these keys';
+  const why = { reason: "EvictionNotConfirmed", message };
+  expect([conditionOf(waiting, "Ready"), conditionOf(waiting, "FieldsRefused")]).toMatchObject([why, why]);
+  expect(newsBetween(see({ ...SPEC, quota: CACHE }, { known: before }), waiting)).toMatchObject([
+    { type: "Warning", ...why },
+  ]);
+  expect(plan(waiting)).toMatchObject({
+    desired: undefined,
+    users: { heldQuota: { report: { spec: desired?.spec, heldQuota: { maxBytes: 20 } } } },
+  });
+
+  const annotate = (size: string) => {
+    const metadata = { ...waiting.live.metadata, annotations: { "pika.io/confirm-eviction": size } };
+    return plan({ ...waiting, live: { ...waiting.live, metadata } }).desired?.spec.quota?.maxBytes;
+  };
+  expect([annotate("1Gi"), annotate("20")]).toEqual([undefined, 20]);
+});
+
+test("the start of evictions is one event, also with managers that report only a count", () => {
+  const seen = (over: object, findings?: []) => {
+    const quota = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0, ...over };
+    return see({ quota: CACHE }, { known: store(see({ quota: CACHE }), { bytes: 2 ** 30, quota, findings }) });
+  };
+  const countEvents = (steps: readonly TableObservation[]) => {
+    let status = statusOf(seen({}));
+    return steps.map((step, index) => {
+      const before = status;
+      status = statusOf({ ...step, live: { ...step.live, status }, nowMs: NOW_MS + 60_000 * index });
+      return newsOfTable(before, status).filter(({ reason }) => reason === "EvictionStarted").length;
+    });
+  };
+  const starts = [undefined, 1000, 1000, undefined, 9000];
+  expect(countEvents(starts.map((evictionStartMs) => seen({ evictedKeys: 5, evictionStartMs }, [])))).toEqual([
+    0, 1, 0, 0, 1,
+  ]);
+  expect(countEvents([0, 5, 9].map((evictedKeys) => seen({ evictedKeys })))).toEqual([0, 1, 0]);
+});

@@ -1,0 +1,83 @@
+/**
+ * Decides whether a change of a table's quota waits for a confirmation, for the operator and for `pika up` (decision 56). Pure.
+ * Invariants: a quota that evicts no more than the one in force never waits. A table of unknown size counts as a large one.
+ */
+
+import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import { parseSize } from "../../../../node/base/text/sizes.ts";
+import type { NodeReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
+import type { HeldQuota } from "../../../../node/meta/reports/quota-report.ts";
+import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";
+
+export const CONFIRM_EVICTION = "pika.io/confirm-eviction";
+
+export type SizedTable = Pick<TableReply, "id" | "spec" | "bytes" | "slots" | "isSettling">;
+
+export interface QuotaChange {
+  readonly wanted: TableQuota | undefined;
+  /** The table as the managers have it, whoever owns it. */
+  readonly table: SizedTable;
+  readonly nodes: readonly Pick<NodeReply, "isAlive" | "leads" | "load">[];
+  /** The value of the annotation. */
+  readonly confirmation: string | undefined;
+}
+
+export interface QuotaHold {
+  readonly held: HeldQuota;
+  /** The quota to apply meanwhile: the wanted one, with the `maxBytes` and the policy that are in force. */
+  readonly quota: TableQuota | undefined;
+  /** The table has at least this size. */
+  readonly bytes: number;
+}
+
+/** Undefined if the wanted quota may be applied. */
+export function findQuotaHold({ wanted, table, nodes, confirmation }: QuotaChange): QuotaHold | undefined {
+  const { maxBytes, evictionPolicy } = wanted ?? {};
+  const stored = table.spec.quota;
+  if (maxBytes === undefined || evictionPolicy === undefined || !evictsMore(stored, wanted)) return undefined;
+  if (parseSize(confirmation ?? "") === maxBytes) return undefined;
+  const { bytes, isComplete } = measureTable(table, nodes);
+  if (isComplete && !evictsMost(bytes, maxBytes)) return undefined;
+  const quota = dropAbsent({ ...wanted, maxBytes: stored?.maxBytes, evictionPolicy: stored?.evictionPolicy });
+  return { held: { maxBytes, evictionPolicy }, quota: Object.keys(quota).length > 0 ? quota : undefined, bytes };
+}
+
+/** Whether `after` can evict a key that `before` keeps. */
+export function evictsMore(before: TableQuota | undefined, after: TableQuota | undefined): boolean {
+  const limitOf = (quota: TableQuota | undefined): number => quota?.maxBytes ?? Number.POSITIVE_INFINITY;
+  return reachOf(after) > reachOf(before) || (reachOf(after) > 0 && limitOf(after) < limitOf(before));
+}
+
+/** Whether more than half of a table of this size is above the limit. */
+export function evictsMost(bytes: number, maxBytes: number): boolean {
+  return bytes > 2 * maxBytes;
+}
+
+/** The annotation's value. Local manifests can have a number there. */
+export function readConfirmation({
+  annotations,
+}: {
+  readonly name?: string | undefined;
+  readonly annotations?: unknown;
+}): string | undefined {
+  const value = (annotations as Readonly<Record<string, unknown>> | null | undefined)?.[CONFIRM_EVICTION];
+  return value === undefined ? undefined : String(value);
+}
+
+/** 0: no key can be evicted. 1: keys with an expiry. 2: all keys. */
+function reachOf({ evictionPolicy = "noeviction" }: TableQuota = {}): number {
+  if (evictionPolicy === "noeviction") return 0;
+  return evictionPolicy.startsWith("volatile-") ? 1 : 2;
+}
+
+/** The two replies can be from different moments, so the larger figure counts. */
+function measureTable(
+  { id, bytes, slots, isSettling }: SizedTable,
+  nodes: QuotaChange["nodes"],
+): { readonly bytes: number; readonly isComplete: boolean } {
+  const reports = nodes.flatMap(({ isAlive, load }) => (isAlive ? (load?.tables ?? []) : []));
+  const reportedBytes = reports.reduce((sum, [table, , size]) => sum + (table === id ? size : 0), 0);
+  const hasSilentLeader = nodes.some(({ leads, load }) => leads > 0 && load === null);
+  const isComplete = !isSettling && slots.withLeader === slots.total && !hasSilentLeader;
+  return { bytes: Math.max(bytes, reportedBytes), isComplete };
+}

@@ -1,0 +1,46 @@
+/** The changes of quotas in a local cluster's manifests that wait for a confirmation. Pure. */
+
+import { dropAbsent } from "../../../node/base/plain-data.ts";
+import { parseSize } from "../../../node/base/text/sizes.ts";
+import type { PutTableRequest, TableSpec } from "../../../node/meta/api/manager-api.ts";
+import { nameOfTable, type PikaTable } from "../../api/v1alpha1/pika-table.ts";
+import { CONFIRM_EVICTION, type QuotaHold, readConfirmation } from "../../api/v1alpha1/table/eviction-guard.ts";
+import { describeFinding } from "../../diagnosis/finding.ts";
+import { explainHeldQuota } from "../../diagnosis/rules/evictions.ts";
+
+/** By the name of the table. */
+export type QuotaHolds = ReadonlyMap<string, QuotaHold>;
+
+/** A limit below this without a unit has probably lost its unit. */
+const MIN_PLAUSIBLE_BYTES = 100_000;
+
+/** What the managers are sent for a table. */
+export function applyHold(
+  spec: TableSpec,
+  hold: QuotaHold | undefined,
+): Pick<PutTableRequest, "heldQuota"> & { spec: TableSpec } {
+  if (hold === undefined) return { spec };
+  return { spec: dropAbsent({ ...spec, quota: hold.quota }) as TableSpec, heldQuota: hold.held };
+}
+
+export function describeHolds(holds: QuotaHolds): string[] {
+  return [...holds].map(
+    ([name, { held, bytes }]) => `table ${name}: ${describeFinding(explainHeldQuota(held, bytes))}`,
+  );
+}
+
+/** Notes about a valid quota that may not be what its author meant. */
+export function listQuotaDoubts(table: PikaTable): string[] {
+  const { maxBytes = "" } = table.spec.quota ?? {};
+  const confirmation = readConfirmation(table.metadata);
+  const notes: string[] = [];
+  if (/^\d+$/.test(maxBytes) && Number(maxBytes) < MIN_PLAUSIBLE_BYTES)
+    notes.push(
+      `spec.quota.maxBytes has no unit, so it means ${maxBytes} bytes; write ${maxBytes}Mi or ${maxBytes}Gi for more`,
+    );
+  if (confirmation !== undefined && (parseSize(confirmation) ?? -1) !== parseSize(maxBytes))
+    notes.push(
+      `the annotation ${CONFIRM_EVICTION} differs from spec.quota.maxBytes and confirms nothing; correct or remove it`,
+    );
+  return notes.map((note) => `table ${nameOfTable(table)}: ${note}`);
+}

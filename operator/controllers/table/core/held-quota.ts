@@ -1,0 +1,41 @@
+/** A change of a PikaTable's quota that waits for a confirmation: what its status and the managers are told. Pure. */
+
+import type { PutTableRequest, TableReply } from "../../../../node/meta/api/manager-api.ts";
+import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";
+import {
+  evictsMost,
+  findQuotaHold,
+  type QuotaHold,
+  readConfirmation,
+} from "../../../api/v1alpha1/table/eviction-guard.ts";
+import { describeFinding } from "../../../diagnosis/finding.ts";
+import { explainHeldQuota } from "../../../diagnosis/rules/evictions.ts";
+import { type Unfinished, waitFor } from "../../core/task.ts";
+import type { TableObservation } from "./table-observation.ts";
+
+export interface HeldQuotaPlan extends QuotaHold {
+  readonly fault: Unfinished;
+  /** Changes nothing, but lets the managers show the wait. Undefined until they have the rest of the spec. */
+  readonly report: PutTableRequest | undefined;
+}
+
+export function planHeldQuota(
+  { live, manager }: TableObservation,
+  table: TableReply | undefined,
+  wanted: TableQuota | undefined,
+): HeldQuotaPlan | undefined {
+  if (table === undefined || manager.kind === "Away") return undefined;
+  const hold = findQuotaHold({ wanted, table, nodes: manager.nodes, confirmation: readConfirmation(live.metadata) });
+  if (hold === undefined) return undefined;
+  // The status has a rounded size. With the exact one, every write to the table would change the message.
+  const { bytes: roundedBytes = 0 } = live.status ?? {};
+  const canRound = [roundedBytes, hold.bytes].every((bytes) => evictsMost(bytes, hold.held.maxBytes));
+  const message = describeFinding(explainHeldQuota(hold.held, canRound ? roundedBytes : hold.bytes));
+  const { owner, generation, spec } = table;
+  const isCurrent = owner === live.metadata.uid && generation === live.metadata.generation;
+  return {
+    ...hold,
+    fault: waitFor("EvictionNotConfirmed", `spec.quota: ${message}`),
+    report: isCurrent ? { owner, generation, spec, heldQuota: hold.held } : undefined,
+  };
+}

@@ -1,0 +1,32 @@
+/**
+ * The quotas that the owners of tables withhold until a person confirms them. In memory only, and only shown to people.
+ * An owner repeats its report every few seconds, so a report expires if its PikaTable or its `pika up` is gone.
+ */
+
+import type { Clock } from "../../../node/base/clock.ts";
+import type { TableId } from "../../../node/meta/ids.ts";
+import type { HeldQuota } from "../../../node/meta/reports/quota-report.ts";
+
+const VALID_MS = 60_000;
+
+export class HeldQuotaBook {
+  readonly #clock: Clock;
+  readonly #reports = new Map<TableId, { readonly held: HeldQuota; readonly untilMs: number }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Takes each accepted PUT of a table. */
+  record(table: TableId, held: HeldQuota | undefined): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [id, { untilMs }] of this.#reports) if (untilMs <= nowMs) this.#reports.delete(id);
+    if (held === undefined) this.#reports.delete(table);
+    else this.#reports.set(table, { held, untilMs: nowMs + VALID_MS });
+  }
+
+  of(table: TableId): HeldQuota | undefined {
+    const report = this.#reports.get(table);
+    return report !== undefined && this.#clock.monotonicMs() < report.untilMs ? report.held : undefined;
+  }
+}
