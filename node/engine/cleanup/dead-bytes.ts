@@ -16,6 +16,11 @@ const FULL_PAGE_BYTES = PAGE_KEY_BYTES + LEAF_MAX_BYTES;
 const PAGE_SLACK_BYTES = 256;
 /** Trees beyond these count as live until they are collected. */
 const MAX_TREES = 65_536;
+/**
+ * A flush discounts at most this share of a slot whose other databases have keys. The estimate goes by the number of keys,
+ * so flushing many small ones again and again would otherwise hide large values of any size.
+ */
+const MAX_FLUSHED_SHARE = 7 / 8;
 /** In a tree's descriptor. */
 const KIND_OFFSET = 7;
 
@@ -63,7 +68,10 @@ export class DeadBytes {
 
   /** A database has got a new key space. */
   noteFlushed(slot: Counts): void {
-    this.#abandonedMeanBytes = Math.max(0, this.#recordBytes(slot)) / Math.max(1, slot.keyCount);
+    const { abandonedCount, keyCount } = slot;
+    const mayHideKeys = abandonedCount < keyCount;
+    const divisor = Math.max(1, keyCount, mayHideKeys ? abandonedCount / MAX_FLUSHED_SHARE : 0);
+    this.#abandonedMeanBytes = Math.max(0, this.#recordBytes(slot)) / divisor;
   }
 
   noteDropped(tree: TreeId, sizeBytes: number): void {

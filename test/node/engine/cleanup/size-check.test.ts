@@ -103,3 +103,17 @@ test.each([
     expect(space.usedBytes).toBe(keptBytes);
   },
 );
+
+test("flushing many small keys does not hide the large values of another database", async () => {
+  const commands = new EngineCommands(await EngineHarness.open({ engine }), dataCommands);
+  await commands.call("SET", "kept", "v".repeat(300_000));
+  const { space } = commands.harness;
+  const keptBytes = space.sizeBytes;
+  space.deadBytes = new DeadBytes();
+  commands.database = 1;
+  for (let i = 0; i < 100; i++) await commands.call("SET", i, "v");
+  await commands.call("FLUSHDB");
+  expect(space.usedBytes).toBeGreaterThanOrEqual(keptBytes / 8);
+  await collect(commands.harness);
+  expect(space.usedBytes).toBe(keptBytes);
+});
