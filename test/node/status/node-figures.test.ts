@@ -51,7 +51,7 @@ function setUp(shape: { tableCount: number; replicaCount: number; limit: number 
 test("1,000 tables make as many series as 101 do, and a deleted table vanishes", async () => {
   const { metrics, views } = setUp({ tableCount: 1000, replicaCount: 1000, limit: 100 });
   const samples = parseSamples(await metrics.text());
-  expect([...samples.keys()].filter((series) => series.startsWith("pika_table_"))).toHaveLength(101 * 39);
+  expect([...samples.keys()].filter((series) => series.startsWith("pika_table_"))).toHaveLength(101 * 40);
   expect(samples.get("pika_node_tables_aggregated")).toBe(900);
   expect(samples.get('pika_table_keys{table="(other)"}')).toBe(900);
   expect(samples.get('pika_table_bytes{table="t1000"}')).toBe(1000);
