@@ -19,6 +19,7 @@ import type { Generation } from "./format/key-codec.ts";
 import { MAX_TERM_ENDS, type SlotRecord } from "./format/slot-record.ts";
 import { builtShare } from "./ordered/build-position.ts";
 import type { FrozenIndex, SlotIndex } from "./ordered/slot-index.ts";
+import type { ExpiryGaps } from "./reads/expiry-gaps.ts";
 import type { TreeId } from "./transaction.ts";
 
 /** A slot's dirty set at one applied index, on its way to the database. */
@@ -115,6 +116,8 @@ export class SlotSpace {
   /** Entries of the expiry index to be deleted by the next flush, and where the expirer goes on behind them. */
   staleExpiryKeys = new KeyPack();
   expiryCursor: Buffer | undefined;
+  /** Set once eviction has read the expiry index of this generation. */
+  expiryGaps: ExpiryGaps | undefined;
   /** Pages that were deleted without being read (LTRIM does): `sizeBytes` still has them, until the flush looks. */
   unseenPages = new KeyPack();
   /** Whether the database may have marks of dropped trees in the generation. */
@@ -243,6 +246,7 @@ export class SlotSpace {
     this.staleExpiryKeys = new KeyPack();
     this.unseenPages = new KeyPack();
     this.expiryCursor = undefined;
+    this.expiryGaps = undefined;
     this.mayHaveDroppedTrees = false;
   }
 
@@ -269,6 +273,7 @@ export class SlotSpace {
     this.staleExpiryKeys = new KeyPack();
     this.unseenPages = new KeyPack();
     this.expiryCursor = undefined;
+    this.expiryGaps = undefined;
     this.mayHaveDroppedTrees = true;
     this.droppedTrees = [];
     this.droppedGenerations = [];

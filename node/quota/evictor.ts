@@ -4,48 +4,44 @@
  * Invariants
  * 1. It runs between commands, in slices of the node's time account, and reads the disk on other threads.
  * 2. It leaves alone a table that a long script holds, and keys that a command in steps has locked.
+ * 3. Nodes with warmer keys wait for this one only while it makes progress.
  */
 
 import { assert } from "../base/assert.ts";
 import { OperatingError } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
-import { countEvictable } from "../engine/reads/record-sampler.ts";
-import type { TableId } from "../meta/ids.ts";
-import type { SlotShard } from "../shard/slot-shard.ts";
-import { coldnessStep, type SizeLedger } from "./core/size-ledger.ts";
-import { drawSlots } from "./core/slot-draws.ts";
-import { type Candidate, type Victim, VictimPool } from "./core/victim-pool.ts";
+import { RecencySketch } from "./core/recency-sketch.ts";
+import { WARMEST_STEP } from "./core/size-ledger.ts";
+import type { Victim } from "./core/victim-pool.ts";
 import { EvictionCommand } from "./eviction-command.ts";
 import type { KeyRanking } from "./key-ranking.ts";
-import { type QuotaWorld, spaceOf } from "./quota-world.ts";
+import type { QuotaWorld } from "./quota-world.ts";
+import { type SearchOwner, VictimSearch } from "./victim-search.ts";
 
-/** A sample reads so many slots side by side. */
-const SLOTS_AT_ONCE = 4;
-/** Victims are chosen again after so long, since other keys may be colder by then. */
+/** Victims are chosen again after this time, since other keys may be colder by then. */
 const SAMPLE_LIFE_MS = 1000;
 const BATCH_KEYS = 64;
 /** Keys of one log entry, but for the last one. It keeps the entry far below a long write. */
 const ENTRY_KEY_BYTES = 64 * 1024;
 /** Samples in a row without a victim, after which it pauses until the next tick. */
 const MAX_FRUITLESS_SAMPLES = 4;
-/** After so long without success, writers are refused rather than kept waiting. */
+/** After failing for this long, writers are refused rather than kept waiting. */
 const STUCK_MS = 2000;
+/** The same for a search that goes on, but has found no key yet. */
+const SEARCH_STUCK_MS = 10_000;
+/** After this long without an eviction that was due, the other nodes stop waiting for this one. */
+const LATE_MS = 2000;
 
-export interface EvictorOwner {
-  readonly table: TableId;
-  readonly hasRanges: boolean;
-  readonly ledger: SizeLedger;
+export interface EvictorOwner extends SearchOwner {
   readonly counts: { evictedKeys: number };
   readonly onColdness: () => void;
 }
 
 export class Evictor {
-  /** The coldness of its next victims, as `coldnessStep` gives it. 0 before the first sample, and without victims. */
-  coldness = 0;
   readonly ranking: KeyRanking;
   readonly #owner: EvictorOwner;
   readonly #world: QuotaWorld;
-  readonly #pool = new VictimPool();
+  readonly #search: VictimSearch;
   readonly #command: EvictionCommand;
   readonly #pace: Pace;
   #running: Promise<void> | undefined;
@@ -54,34 +50,58 @@ export class Evictor {
   #wantsSample = false;
   #failingSinceMs: number | undefined;
   #isStuck = false;
+  /** Since when an eviction has been due, and none has happened. */
+  #dueSinceMs: number | undefined;
+  /** It stays set until the next eviction, so that writers wait only once for a node that is held up. */
+  #isLate = false;
+  /** The evictable and the evicted keys at the last tick. The sum grows with each new key. */
+  #seenKeyCount = 0;
 
   constructor(ranking: KeyRanking, owner: EvictorOwner, world: QuotaWorld) {
     this.ranking = ranking;
     this.#owner = owner;
     this.#world = world;
     this.#pace = new Pace(world.engine.account, "eviction", owner.table);
+    this.#search = new VictimSearch(ranking, owner, world);
     this.#command = new EvictionCommand(ranking.among !== "all");
+  }
+
+  /** The coldness of its next victims, as `coldnessStep` gives it. 0 while it is not known. */
+  get coldness(): number {
+    return this.#search.coldness;
+  }
+
+  /** The coldness that the other nodes are told. */
+  get reportedColdness(): number {
+    return this.#isLate ? WARMEST_STEP : this.coldness;
   }
 
   /** Whether this node has keys that may be evicted, and is able to. */
   canEvict(): boolean {
-    if (this.#isStuck) return false;
-    for (const shard of this.#world.shards.leading(this.#owner.table)) if (this.#countIn(shard) > 0) return true;
-    return false;
+    return !this.#isStuck && this.#search.hasKeys();
   }
 
-  /** Evicts what is due. It may be called in the middle of a command. */
+  /** The table is above its limit, and this node can evict. It may be called in the middle of a command. */
   wake(): void {
     if (this.#running !== undefined || this.#isStopped) return;
-    if (!this.#wantsSample && (this.#owner.ledger.excessBytes <= 0 || this.#failingSinceMs !== undefined)) return;
-    this.#start();
+    const isDue = this.#owner.ledger.excessBytes > 0 || this.coldness === 0;
+    if (this.#wantsSample || (isDue && this.#failingSinceMs === undefined)) this.#start();
   }
 
   /** @param isNearLimit the table is about to need victims, so the other nodes need to know how cold this one's are. */
   tick(nowMs: number, isNearLimit: boolean): void {
-    const hasExcess = this.#owner.ledger.excessBytes > 0;
+    const { ledger, onColdness } = this.#owner;
+    this.#noteNewKeys(nowMs);
+    this.#search.age(nowMs);
+    onColdness();
+    const hasExcess = ledger.excessBytes > 0;
     if (!hasExcess) this.#failingSinceMs = undefined;
-    this.#isStuck = this.#failingSinceMs !== undefined && nowMs - this.#failingSinceMs > STUCK_MS;
+    const isDue = (hasExcess || (ledger.isOver && this.coldness === 0)) && this.#search.hasKeys();
+    this.#dueSinceMs = isDue ? (this.#dueSinceMs ?? nowMs) : undefined;
+    const dueMs = nowMs - (this.#dueSinceMs ?? nowMs);
+    this.#isLate ||= dueMs > LATE_MS;
+    const isFailing = nowMs - (this.#failingSinceMs ?? nowMs) > STUCK_MS;
+    this.#isStuck = isFailing || (this.#search.isCutShort && dueMs > SEARCH_STUCK_MS);
     this.#wantsSample = isNearLimit && nowMs - this.#sampledMs > SAMPLE_LIFE_MS;
     if (this.#running === undefined && (hasExcess || this.#wantsSample)) this.#start();
   }
@@ -89,6 +109,7 @@ export class Evictor {
   /** Nothing is deleted after this call. Resolves when the reads under way have ended. */
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.#search.stop();
     await this.#running;
   }
 
@@ -108,14 +129,16 @@ export class Evictor {
     const { clock, engine } = this.#world;
     const { ledger } = this.#owner;
     await this.#pace.nextSlice();
-    if (this.#wantsSample || clock.monotonicMs() - this.#sampledMs > SAMPLE_LIFE_MS) await this.#sample();
+    const isStale = this.coldness === 0 || clock.monotonicMs() - this.#sampledMs > SAMPLE_LIFE_MS;
+    if (this.#wantsSample || isStale) await this.#sample();
     for (let fruitlessCount = 0; ledger.excessBytes > 0 && !this.#isPaused; ) {
-      if (this.#pool.isEmpty) {
-        if (fruitlessCount++ === MAX_FRUITLESS_SAMPLES || !(await this.#sample())) return this.#noteFailure();
+      if (!this.#search.hasVictims) {
+        if (fruitlessCount === MAX_FRUITLESS_SAMPLES || !(await this.#sample())) return this.#noteFailure();
+        if (this.#search.hasVictims || !this.#search.isCutShort) fruitlessCount++;
       } else if ((await this.#evictBatch()) > 0) {
         fruitlessCount = 0;
-        this.#failingSinceMs = undefined;
-        this.#isStuck = false;
+        this.#failingSinceMs = this.#dueSinceMs = undefined;
+        this.#isStuck = this.#isLate = false;
       }
       const relief = engine.flusher.relief();
       if (relief !== undefined) await relief;
@@ -134,48 +157,29 @@ export class Evictor {
     }
   }
 
-  #countIn(shard: SlotShard): number {
-    return countEvictable(spaceOf(shard), this.ranking.among !== "all");
+  #noteNewKeys(nowMs: number): void {
+    const { among, sketch } = this.ranking;
+    if (among === "all" || !(sketch instanceof RecencySketch)) return;
+    const keyCount = this.#search.countKeys();
+    const newCount = keyCount + this.#owner.counts.evictedKeys - this.#seenKeyCount;
+    this.#seenKeyCount += newCount;
+    if (newCount > 0 && keyCount > 0) sketch.noteEvictable(newCount, keyCount, nowMs);
   }
 
   /** False where no slot here has a key that may be evicted. */
   async #sample(): Promise<boolean> {
-    const { clock, engine, random, shards } = this.#world;
-    const { ranking } = this;
-    const slots = [...shards.leading(this.#owner.table)]
-      .map((shard) => ({ shard, keyCount: this.#countIn(shard) }))
-      .filter(({ keyCount }) => keyCount > 0);
-    const keyCounts = slots.map(({ keyCount }) => keyCount);
-    const counts = drawSlots(keyCounts, this.#owner.hasRanges, random);
-    const draws = slots.map(({ shard }, at) => [shard, counts[at] as number] as const).filter(([, count]) => count > 0);
-    // A wall clock that is ahead would take the keys for expired, and find none to evict.
-    const wallMs = slots[0]?.shard.nowMs() ?? clock.wallMs();
-    const sample: Candidate[] = [];
-    const take = async ([shard, count]: readonly [SlotShard, number]) => {
-      const request = { count, among: ranking.among, nowMs: shard.nowMs(), random: random.nextFloat() };
-      for (const record of await engine.sampler.sample(spaceOf(shard), request))
-        sample.push({ ...record, slot: shard.slot });
-    };
-    for (let at = 0; at < draws.length && !this.#isStopped; at += SLOTS_AT_ONCE) {
-      const results = await Promise.allSettled(draws.slice(at, at + SLOTS_AT_ONCE).map(take));
-      for (const result of results) if (result.status === "rejected") throw result.reason;
-      await this.#pace.nextSlice();
-    }
-    this.#pool.refill(sample, ranking.rankOf, ranking.sketch !== undefined);
-    this.#sampledMs = clock.monotonicMs();
+    const hasKeys = await this.#search.run(this.#pace);
+    this.#sampledMs = this.#world.clock.monotonicMs();
     this.#wantsSample = false;
-    const rank = this.#pool.typicalRank;
-    const node = { nowMs: this.#sampledMs, wallMs, keyCount: slots.reduce((sum, { keyCount }) => sum + keyCount, 0) };
-    this.coldness = rank === undefined ? 0 : coldnessStep(ranking.coldnessOf(rank, node));
     this.#owner.onColdness();
-    return slots.length > 0;
+    return hasKeys;
   }
 
   /** Answers how many keys it has evicted. */
   async #evictBatch(): Promise<number> {
     const { ledger, counts } = this.#owner;
     assert(ledger.isSurelyOver, "keys are evicted only while verified sizes exceed the limit");
-    const victims = this.#pool.take(ledger.excessBytes, BATCH_KEYS, (victim) => !this.ranking.wasUsed(victim));
+    const victims = this.#search.take(ledger.excessBytes, BATCH_KEYS);
     const before = counts.evictedKeys;
     for (const group of Map.groupBy(victims, ({ slot, database }) => `${slot} ${database}`).values()) {
       for (let left: readonly Victim[] = group; left.length > 0 && !this.#isPaused; ) left = await this.#delete(left);
@@ -183,7 +187,7 @@ export class Evictor {
     return counts.evictedKeys - before;
   }
 
-  /** Tries one log entry for victims of one slot and database. Answers those that are left to try. */
+  /** Tries one log entry for victims of one slot and database. Answers the victims that are left to try. */
   async #delete(group: readonly Victim[]): Promise<readonly Victim[]> {
     const { shards, calls } = this.#world;
     const { table, counts } = this.#owner;

@@ -11,6 +11,18 @@ import type { Candidate, Victim } from "./core/victim-pool.ts";
 
 /** Smaller differences in the time to live mean nothing between nodes. */
 const LEAST_TTL_MS = 100;
+/**
+ * Differences of coldness that count as chance, in the steps of `coldnessStep`. Idle times and times to live may differ by 30 %.
+ * One use and two uses differ by more than the second figure. The lottery of the random policies scatters widely.
+ */
+const TOLERANCE_STEPS = { time: 6, frequency: 8, random: 64 };
+
+/** A node's clocks, and how many keys it may evict. */
+export interface RankingNode {
+  readonly nowMs: number;
+  readonly wallMs: number;
+  readonly keyCount: number;
+}
 
 /** What a sketch knows a key by. */
 export function useHashOf(keyHash: number, database: number): number {
@@ -21,6 +33,9 @@ export class KeyRanking {
   readonly among: SampleRequest["among"];
   /** Present for the policies that rank keys by use. */
   readonly sketch: UseSketch | undefined;
+  readonly isRandom: boolean;
+  /** A node whose victims are warmer than another's by more than this evicts nothing. */
+  readonly toleranceSteps: number;
   readonly #random: Prng;
 
   constructor(policy: Exclude<EvictionPolicy, "noeviction">, random: Prng, nowMs: number) {
@@ -28,6 +43,8 @@ export class KeyRanking {
     this.among = policy.startsWith("allkeys") ? "all" : policy === "volatile-ttl" ? "soonest" : "volatile";
     if (policy.endsWith("lru")) this.sketch = new RecencySketch(nowMs);
     else if (policy.endsWith("lfu")) this.sketch = new FrequencySketch();
+    this.isRandom = policy.endsWith("random");
+    this.toleranceSteps = TOLERANCE_STEPS[this.isRandom ? "random" : policy.endsWith("lfu") ? "frequency" : "time"];
   }
 
   readonly rankOf = ({ hash, database, expireAtMs }: Candidate): number => {
@@ -40,11 +57,8 @@ export class KeyRanking {
     return this.sketch !== undefined && this.rankOf(victim) > victim.rank;
   }
 
-  /** See `UseSketch.coldnessOf`. @param node its clocks, and how many keys it may evict. */
-  coldnessOf(
-    rank: number,
-    node: { readonly nowMs: number; readonly wallMs: number; readonly keyCount: number },
-  ): number {
+  /** See `UseSketch.coldnessOf`. */
+  coldnessOf(rank: number, node: RankingNode): number {
     if (this.sketch !== undefined) return this.sketch.coldnessOf(rank, node.nowMs);
     if (this.among === "soonest") return 1 / (LEAST_TTL_MS + Math.max(0, rank - node.wallMs));
     // A lottery that each node wins in proportion to its keys.

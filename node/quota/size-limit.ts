@@ -8,7 +8,7 @@ import type { NodeId } from "../meta/ids.ts";
 import type { EvictionPolicy } from "../meta/tables/table-quota.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
 import type { QuotaMessage } from "../wire/bus/quota.ts";
-import { SizeLedger } from "./core/size-ledger.ts";
+import { COLDEST_STEP, SizeLedger } from "./core/size-ledger.ts";
 import { Evictor } from "./evictor.ts";
 import { KeyRanking } from "./key-ranking.ts";
 import { type QuotaWorld, spaceOf } from "./quota-world.ts";
@@ -19,6 +19,8 @@ const NEAR_SHARE = 0.9;
 const REPEAT_MS = 5000;
 /** Above the limit every leader reports at each tick. One that is silent for so many ticks is not relied on to evict. */
 const SILENT_TICKS = 20;
+/** A colder peer may not know that the table is full, if it misses a third node's reports. Writers wait this long for it. */
+const STALL_MS = 5000;
 
 export interface SizeLimitOwner {
   readonly view: TableView;
@@ -51,6 +53,10 @@ export class SizeLimit {
   #wantsSizes = true;
   #repeatedMs = Number.NEGATIVE_INFINITY;
   #tickUsedBytes = 0;
+  /** Since when writers have waited while nothing was freed. */
+  #stalledSinceMs: number | undefined;
+  /** Set after a stall, until the table is within its limit. */
+  #ignoresColdPeers = false;
   /** Each is a lane, which waits for one call at a time. */
   #waiters: (() => void)[] = [];
 
@@ -74,7 +80,8 @@ export class SizeLimit {
   get hasNews(): boolean {
     if (this.ledger.hasChanges || this.#wantsSizes) return true;
     if (this.evictor === undefined) return this.#toldCanEvict;
-    if (this.#canEvictLocally !== this.#toldCanEvict || this.evictor.coldness !== this.#toldColdness) return true;
+    if (this.#canEvictLocally !== this.#toldCanEvict || this.evictor.reportedColdness !== this.#toldColdness)
+      return true;
     return this.ledger.isOver && this.#toldCanEvict;
   }
 
@@ -134,7 +141,10 @@ export class SizeLimit {
       } else if (!this.#reporters.has(slot) && shard.state.index > 0) ledger.setHeard(slot, usedBytes, isSizeVerified);
     }
     for (const peer of this.#peers.values()) peer.silentTicks = ledger.isOver ? peer.silentTicks + 1 : 0;
-    this.#compareColdness();
+    const isStalled = ledger.awaitsEviction && ledger.usedBytes >= this.#tickUsedBytes;
+    this.#stalledSinceMs = isStalled ? (this.#stalledSinceMs ?? nowMs) : undefined;
+    if (!ledger.isOver) this.#ignoresColdPeers = false;
+    else if (nowMs - (this.#stalledSinceMs ?? nowMs) > STALL_MS) this.#ignoresColdPeers = true;
     const isChanging = ledger.usedBytes !== this.#tickUsedBytes && ledger.usedBytes > NEAR_SHARE * ledger.maxBytes;
     this.#tickUsedBytes = ledger.usedBytes;
     this.evictor?.tick(nowMs, isChanging || ledger.isOver);
@@ -153,7 +163,7 @@ export class SizeLimit {
     const flags = { wantsSizes: this.#wantsSizes, canEvict: this.#canEvictLocally };
     this.#wantsSizes = false;
     this.#toldCanEvict = flags.canEvict;
-    this.#toldColdness = this.evictor?.coldness ?? 0;
+    this.#toldColdness = this.evictor?.reportedColdness ?? 0;
     return { flags, sizes: this.ledger.takeChanges(), coldness: this.#toldColdness };
   }
 
@@ -197,9 +207,16 @@ export class SizeLimit {
   }
 
   #compareColdness(): void {
+    if (this.evictor === undefined) return;
+    const { coldness, reportedColdness, ranking } = this.evictor;
     let coldest = 0;
-    for (const peer of this.#peers.values()) if (isEvicting(peer)) coldest = Math.max(coldest, peer.coldness);
-    this.ledger.compareColdness(this.evictor?.coldness ?? 0, coldest);
+    // A peer that has not sampled yet may have the coldest keys.
+    for (const peer of this.#peers.values())
+      if (isEvicting(peer)) coldest = Math.max(coldest, peer.coldness || COLDEST_STEP);
+    this.ledger.compareColdness(coldness, this.#ignoresColdPeers ? 0 : coldest, ranking.toleranceSteps);
+    // With older figures, two nodes could each wait for the other.
+    const hasChanged = 2 * Math.abs(reportedColdness - this.#toldColdness) > ranking.toleranceSteps;
+    if (hasChanged && this.ledger.isOver && this.#peers.size > 0) this.#owner.reportSoon();
   }
 
   #react(): void {

@@ -312,6 +312,9 @@ export class RecordCache {
       space.sizeBytes -= this.sizeOf(ref);
       space.deadBytes?.noteCollected(this.#treeOf(ref), this.sizeOf(ref));
       this.drop(ref);
+    } else if (space.expiryGaps !== undefined && (flags & FLAG_PAGE) === 0) {
+      const valueStart = (this.slab.wordOf(ref) << 2) + ENTRY_HEADER_BYTES + (flags & KEY_LENGTH_MASK);
+      space.expiryGaps.noteStored(this.hashOf(ref), this.slab.chunkOf(ref).buf, valueStart);
     }
   }
 

@@ -1,41 +1,35 @@
 /**
  * Draws records of a slot for eviction and to find large keys, without a list of its keys in memory. Stored records lie in the order of their hashes,
  * so a run of them is a random sample, and the store's thread reads it in one piece. The same share of the dirty records is added.
+ * Keys with an expiry are found through the expiry index where they are few, or where their order matters.
  *
  * Invariants
  * 1. It changes nothing, and puts nothing into the cache. A sample may be out of date when it is used.
- * 2. It never gives a record of the internal database or of an abandoned key space, nor one that has expired.
+ * 2. It never gives a record of the internal database or of an abandoned key space, nor one that has expired by the slot's time.
  */
 
 import { hash32 } from "../../base/bytes/hash.ts";
 import { DATABASE_COUNT, type Keyspace } from "../../meta/tables/databases.ts";
 import { keyBehind } from "../background-rounds.ts";
 import { FLAG_ABSENT, FLAG_DIRTY, FLAG_PAGE } from "../cache/cache-entry.ts";
+import type { DirtyList } from "../cache/dirty-list.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { visitTrees } from "../cleanup/dead-bytes.ts";
 import { NO_DATABASE } from "../format/database-map.ts";
-import {
-  EXPIRY_KEY_OFFSET,
-  expiryKeyHash,
-  expiryKeyTime,
-  expiryRange,
-  type KeyBytes,
-  recordKey,
-  recordKeyHash,
-  recordKeyOffset,
-  recordKeyspace,
-  recordRange,
-} from "../format/key-codec.ts";
+import { type KeyBytes, recordKeyHash, recordKeyOffset, recordKeyspace, recordRange } from "../format/key-codec.ts";
 import { keyspaceOf, saltOf } from "../format/keyspace-salt.ts";
-import { isRecordExpired, recordDueMs, recordExpireAtMs } from "../format/record-format.ts";
+import { hasRecordExpiry, isRecordExpired, recordDueMs, recordExpireAtMs } from "../format/record-format.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { ignoreDamage, type Store, type StoreEntry, type StoreRange } from "../store/store.ts";
 import { View } from "../transaction.ts";
+import { ExpiryGaps, type ExpiryPosition } from "./expiry-gaps.ts";
+import { ExpiryWalk } from "./expiry-walk.ts";
 
 /** Limits of one sample. Deleted records and pages use them up too, until the next flush. */
 const MAX_STORED_RECORDS = 1024;
 const MAX_STORED_BYTES = 1024 * 1024;
-const MAX_DIRTY_POSITIONS = 8192;
+/** Dirty entries that are checked in one step. */
+const DIRTY_STEP = 8192;
 /** Where fewer records than this share have an expiry, those are found through the expiry index. */
 const SPARSE_SHARE = 1 / 4;
 
@@ -59,15 +53,18 @@ export interface SampleRequest {
   readonly nowMs: number;
   /** From 0 to 1. */
   readonly random: number;
+  /**
+   * Lets the sample take further steps where the wanted records are rare. It is asked before each of them, and false ends the search.
+   * Without it, the sample has what its first step finds.
+   */
+  readonly goOn?: () => Promise<boolean>;
 }
 
 /** Where the next sample of a slot begins. */
 interface Cursors {
   readonly generation: number;
   readonly byKeyspace: Map<Keyspace, Buffer>;
-  expiry: Buffer | undefined;
-  /** The slot's `settleCount` at the last sample of the expiry index. */
-  settleCount: number;
+  expiry: ExpiryPosition;
 }
 
 /** One sample while it is taken. */
@@ -75,6 +72,7 @@ interface Draw extends SampleRequest {
   readonly space: SlotSpace;
   readonly cursors: Cursors;
   readonly records: SampledRecord[];
+  readonly goOn: () => Promise<boolean>;
 }
 
 interface FoundRecord {
@@ -106,15 +104,23 @@ export class RecordSampler {
     const { count, among } = request;
     const population = countEvictable(space, among !== "all");
     if (population === 0) return [];
-    const draw: Draw = { ...request, space, cursors: this.#cursorsOf(space), records: [] };
+    const { goOn = async () => false } = request;
     const isByIndex = among === "soonest" || population < SPARSE_SHARE * countEvictable(space, false);
-    const stored = storedCounts(space);
-    const storedCount = isByIndex ? 0 : [...stored.values()].reduce((sum, one) => sum + one, 0);
-    const dirtyCount = (space.dirty?.count ?? 0) + (space.frozen?.list.count ?? 0);
-    const share = Math.min(1, count / population, MAX_STORED_RECORDS / storedCount, MAX_DIRTY_POSITIONS / dirtyCount);
-    this.#drawDirty(draw, share);
-    if (isByIndex) await this.#drawIndexed(draw);
-    else for (const [keyspace, one] of stored) await this.#drawStored(draw, keyspace, Math.ceil(share * one));
+    // A key that the index walk passes is not read again, so only the slot's own time may call it expired: that never goes back.
+    const nowMs = isByIndex ? Math.min(request.nowMs, space.nowMs) : request.nowMs;
+    const draw: Draw = { ...request, nowMs, goOn, space, cursors: this.#cursorsOf(space), records: [] };
+    const stored = storedCounts(space, isByIndex);
+    const storedCount = [...stored.values()].reduce((sum, one) => sum + one, 0);
+    const dirtyCount = dirtyListsOf(space).reduce((sum, list) => sum + list.count, 0);
+    const storedShare = isByIndex ? 1 : MAX_STORED_RECORDS / storedCount;
+    const share = Math.min(1, count / population, storedShare, request.goOn ? 1 : DIRTY_STEP / dirtyCount);
+    // Rounding up would favor the keys of a small database.
+    const shareOf = (recordCount: number) => Math.floor(share * recordCount + request.random);
+    await this.#drawDirty(draw, share);
+    if (space.generation !== draw.cursors.generation) return [];
+    if (among === "soonest") await this.#drawSoonest(draw, Math.min(count, storedCount));
+    else if (isByIndex) await this.#drawVolatile(draw, Math.min(count, shareOf(storedCount)));
+    else for (const [keyspace, one] of stored) await this.#drawStored(draw, keyspace, shareOf(one));
     return space.generation === draw.cursors.generation ? draw.records : [];
   }
 
@@ -132,22 +138,27 @@ export class RecordSampler {
   #cursorsOf(space: SlotSpace): Cursors {
     let cursors = this.#cursors.get(space);
     if (cursors?.generation !== space.generation) {
-      cursors = { generation: space.generation, byKeyspace: new Map(), expiry: undefined, settleCount: 0 };
+      cursors = { generation: space.generation, byKeyspace: new Map(), expiry: 0n };
       this.#cursors.set(space, cursors);
     }
     return cursors;
   }
 
-  #drawDirty(draw: Draw, share: number): void {
-    const { space } = draw;
+  async #drawDirty(draw: Draw, share: number): Promise<void> {
+    const { space, among } = draw;
     const cache = this.#cache;
     const [key, value] = [new View(), new View()];
-    for (const list of [space.dirty, space.frozen?.isAbandoned ? undefined : space.frozen?.list]) {
-      for (let at = draw.random / share; list !== undefined && at < list.count; at += 1 / share) {
+    let stepCount = 0;
+    for (const list of dirtyListsOf(space)) {
+      for (let at = draw.random / share, end = list.count; at < end; at += 1 / share) {
+        if (++stepCount % DIRTY_STEP === 0 && !(await draw.goOn())) return;
+        // The slot may have given the list up meanwhile, and its refs are not valid then.
+        if (list !== space.dirty && list !== frozenListOf(space)) break;
         const ref = list.refs[Math.floor(at)] as number;
         if (ref === 0 || (cache.flagsOf(ref) & (FLAG_PAGE | FLAG_ABSENT)) !== 0) continue;
-        cache.viewKey(ref, key);
         cache.view(ref, value);
+        if (among !== "all" && !hasRecordExpiry(value.buf, value.start)) continue;
+        cache.viewKey(ref, key);
         const salted = cache.hashOf(ref);
         const hash = space.databases === undefined ? salted : hash32(space.hashKey, key.buf, key.start, key.end);
         add(draw, { keyspace: keyspaceOf(salted, hash), hash, key, value });
@@ -156,6 +167,7 @@ export class RecordSampler {
   }
 
   async #drawStored(draw: Draw, keyspace: Keyspace, count: number): Promise<void> {
+    if (count === 0) return;
     const { generation, byKeyspace } = draw.cursors;
     const whole = recordRange({ generation, keyspace }, 0);
     const from =
@@ -168,31 +180,28 @@ export class RecordSampler {
     for (const entry of entries) this.#addStored(draw, entry);
   }
 
-  async #drawIndexed(draw: Draw): Promise<void> {
-    const { space, cursors, count } = draw;
-    const isSoonest = draw.among === "soonest";
-    // A flush may have added earlier entries.
-    if (isSoonest && cursors.settleCount !== space.settleCount) cursors.expiry = undefined;
-    cursors.settleCount = space.settleCount;
-    const whole = expiryRange(cursors.generation, count);
-    const from = cursors.expiry ?? whole.gte;
-    const index = (await this.#readAround(whole, from, count).catch(ignoreDamage)) ?? [];
-    const keys = index.map(({ key }) => recordKeyOfExpiry(space, cursors.generation, key));
-    const values = keys.length === 0 ? [] : await this.#readIntact(keys);
-    let firstLive: Buffer | undefined;
-    for (const [i, { key }] of index.entries()) {
-      const value = values[i];
-      if (value === undefined || recordDueMs(value, 0) !== expiryKeyTime(key)) continue;
-      if (this.#addStored(draw, { key: keys[i] as Buffer, value })) firstLive ??= Buffer.from(key);
-    }
-    const last = index.at(-1);
-    cursors.expiry = (isSoonest ? firstLive : undefined) ?? (last && keyBehind(last.key));
+  /** The stored keys that expire first. */
+  async #drawSoonest(draw: Draw, count: number): Promise<void> {
+    const { space, goOn } = draw;
+    const gaps = gapsOf(space);
+    const take = (record: StoreEntry) => {
+      const expireAtMs = recordExpireAtMs(record.value, 0);
+      if (expireAtMs === recordDueMs(record.value, 0)) return this.#addStored(draw, record);
+      gaps.hasEarlyEntries ||= expireAtMs !== 0;
+      return false;
+    };
+    await new ExpiryWalk(this.#store, { space, gaps: gaps.exact, count, take, goOn }).around(0n);
+    // A hash is listed at its first field's expiry, which says nothing about its own. Such keys are sampled in turn.
+    if (gaps.hasEarlyEntries) await this.#drawVolatile(draw, count);
   }
 
-  /** A damaged record is undefined, as an absent one is. */
-  async #readIntact(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]> {
-    const read = (some: readonly Buffer[]) => this.#store.getMany(some).catch(ignoreDamage);
-    return (await read(keys)) ?? (await Promise.all(keys.map(async (key) => (await read([key]))?.[0])));
+  /** The next stored keys with an expiry. */
+  async #drawVolatile(draw: Draw, count: number): Promise<void> {
+    const { space, cursors, goOn } = draw;
+    if (space.generation !== cursors.generation) return;
+    const take = (record: StoreEntry) => this.#addStored(draw, record);
+    const walk = new ExpiryWalk(this.#store, { space, gaps: gapsOf(space).volatile, count, take, goOn });
+    cursors.expiry = await walk.around(cursors.expiry);
   }
 
   /** Up to `count` entries from `from` on, going on at the beginning of the range where it ends. */
@@ -243,17 +252,27 @@ function add({ space, among, nowMs, records }: Draw, { keyspace, hash, key, valu
   return true;
 }
 
-/** How many records the database has in each key space that clients see, where there are any. */
-function storedCounts({ flushed, generation, databases }: SlotSpace): ReadonlyMap<Keyspace, number> {
+/** How many records the database has in each key space that clients see, where there are any: all, or those with an expiry. */
+function storedCounts(
+  { flushed, generation, databases }: SlotSpace,
+  isVolatile: boolean,
+): ReadonlyMap<Keyspace, number> {
   if (flushed.generation !== generation) return new Map();
-  const states = flushed.databases?.states ?? [{ keyspace: 0, keyCount: flushed.keyCount }];
+  const states = flushed.databases?.states ?? [{ ...flushed, keyspace: 0 }];
   const visible = databases?.keyspaces.slice(0, DATABASE_COUNT) ?? [0];
-  const counted = states.filter(({ keyspace, keyCount }) => keyCount > 0 && visible.includes(keyspace));
-  return new Map(counted.map(({ keyspace, keyCount }) => [keyspace, keyCount]));
+  const counts = states.map((state) => [state.keyspace, isVolatile ? state.expiringCount : state.keyCount] as const);
+  return new Map(counts.filter(([keyspace, count]) => count > 0 && visible.includes(keyspace)));
 }
 
-function recordKeyOfExpiry({ hashKey }: SlotSpace, generation: number, buf: Buffer): Buffer {
-  const hash = hash32(hashKey, buf, EXPIRY_KEY_OFFSET, buf.length);
-  const keyspace = keyspaceOf(expiryKeyHash(buf), hash);
-  return recordKey({ generation, keyspace }, hash, { buf, start: EXPIRY_KEY_OFFSET, end: buf.length });
+function dirtyListsOf(space: SlotSpace): DirtyList[] {
+  return [space.dirty, frozenListOf(space)].filter((list) => list !== undefined);
+}
+
+function frozenListOf({ frozen }: SlotSpace): DirtyList | undefined {
+  return frozen?.isAbandoned ? undefined : frozen?.list;
+}
+
+function gapsOf(space: SlotSpace): ExpiryGaps {
+  space.expiryGaps ??= new ExpiryGaps();
+  return space.expiryGaps;
 }

@@ -17,6 +17,8 @@ const HORIZON_EPOCHS = 160;
 const SWEEP_EPOCHS = 64;
 /** After a change of size, the former cells answer for keys that the new ones do not know. */
 const FORMER_EPOCHS = 28;
+/** `noteEvictable` sweeps at most this many cells at once. */
+const MAX_SWEPT_CELLS = 256 * 1024;
 const UNKNOWN_RANK = -1;
 /** Smaller differences of idle time mean nothing between nodes. */
 const LEAST_IDLE_MS = 20;
@@ -28,12 +30,15 @@ export class RecencySketch implements UseSketch {
   #epoch = 1;
   /** By epoch. They differ, so that they can serve as ranks. */
   readonly #startsMs = new Float64Array(EPOCHS + 1);
+  /** By epoch: its last use. An epoch lasts long where the same few keys are used again and again. */
+  readonly #endsMs = new Float64Array(EPOCHS + 1);
   #epochKeys = MIN_EPOCH_KEYS;
   #usedKeys = 0;
   #sweepAt = 0;
 
   constructor(nowMs: number) {
     this.#startsMs.fill(nowMs);
+    this.#endsMs.fill(nowMs);
   }
 
   touch(hash: number, nowMs: number): void {
@@ -41,10 +46,21 @@ export class RecencySketch implements UseSketch {
     const { bytes } = cells;
     const first = cells.first(hash);
     const second = cells.second(hash);
+    this.#endsMs[this.#epoch] = nowMs;
     if (bytes[first] === this.#epoch && bytes[second] === this.#epoch) return;
     bytes[first] = bytes[second] = this.#epoch;
-    this.#sweep(Math.ceil(bytes.length / (SWEEP_EPOCHS * this.#epochKeys)));
-    if (++this.#usedKeys >= this.#epochKeys) this.#endEpoch(nowMs);
+    this.#advance(1, nowMs);
+  }
+
+  /**
+   * For policies that may evict only some of the keys. If those are few, they would all be replaced within one epoch, and tie.
+   * So an epoch also ends when a sixteenth of them are new.
+   */
+  noteEvictable(newCount: number, evictableCount: number, nowMs: number): void {
+    const usesAKey = (EPOCHS_A_TURNOVER * this.#epochKeys) / evictableCount - 1;
+    const most = Math.min(this.#epochKeys - this.#usedKeys, MAX_SWEPT_CELLS / this.#cellsAUse);
+    const useCount = Math.round(Math.min(most, newCount * usesAKey));
+    if (useCount > 0) this.#advance(useCount, nowMs);
   }
 
   /** When the epoch of its last use began. */
@@ -53,9 +69,11 @@ export class RecencySketch implements UseSketch {
     return epoch === 0 ? UNKNOWN_RANK : (this.#startsMs[epoch] as number);
   }
 
+  /** The least time for which keys of this rank have been idle. */
   coldnessOf(rank: number, nowMs: number): number {
-    const oldestMs = this.#startsMs[(this.#epoch % EPOCHS) + 1] as number;
-    return LEAST_IDLE_MS + Math.max(0, nowMs - (rank === UNKNOWN_RANK ? oldestMs : rank));
+    let epoch = this.#epoch;
+    for (let age = 1; age < EPOCHS && (this.#startsMs[epoch] as number) > rank; age++) epoch = epoch - 1 || EPOCHS;
+    return LEAST_IDLE_MS + Math.max(0, nowMs - (this.#endsMs[epoch] as number));
   }
 
   fit(keyCount: number, limitBytes: number): void {
@@ -71,6 +89,16 @@ export class RecencySketch implements UseSketch {
     const epochKeys = Math.max(MIN_EPOCH_KEYS, Math.floor(knownKeys / EPOCHS_A_TURNOVER));
     this.#usedKeys = Math.floor((this.#usedKeys * epochKeys) / this.#epochKeys);
     this.#epochKeys = epochKeys;
+  }
+
+  get #cellsAUse(): number {
+    return Math.ceil(this.#cells.bytes.length / (SWEEP_EPOCHS * this.#epochKeys));
+  }
+
+  #advance(useCount: number, nowMs: number): void {
+    this.#sweep(useCount * this.#cellsAUse);
+    this.#usedKeys += useCount;
+    if (this.#usedKeys >= this.#epochKeys) this.#endEpoch(nowMs);
   }
 
   #lastEpoch(cells: SketchCells, hash: number): number {
@@ -99,7 +127,7 @@ export class RecencySketch implements UseSketch {
   #endEpoch(nowMs: number): void {
     const startMs = Math.max(nowMs, (this.#startsMs[this.#epoch] as number) + 0.001);
     this.#epoch = (this.#epoch % EPOCHS) + 1;
-    this.#startsMs[this.#epoch] = startMs;
+    this.#startsMs[this.#epoch] = this.#endsMs[this.#epoch] = startMs;
     this.#usedKeys = 0;
     if (--this.#formerEpochsLeft <= 0) this.#former = undefined;
   }

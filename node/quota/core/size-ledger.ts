@@ -4,7 +4,7 @@
  * Invariants
  * 1. Each slot counts once, with the last size that was heard. So a failover neither doubles nor loses it.
  * 2. The growth that other leaders have not confirmed stays within a window, so they miss at most 3 % of the limit.
- * 3. Above the limit, the node with the coldest keys evicts first. The others join within the next 2 %.
+ * 3. Above the limit, the node with the coldest keys evicts first. Nodes with similar keys join within the next 2 %, and the others never.
  * 4. From 4 % above the limit, writers may add half of what eviction frees.
  * 5. A size that is not verified may be too high. It can make writes be refused, but never causes an eviction.
  */
@@ -24,9 +24,15 @@ const MIDDLE_STEP = 2 ** 15;
 /** A node whose keys are so many steps warmer than the coldest waits for half of the band. */
 const HALF_BAND_STEPS = 4;
 
+export const WARMEST_STEP = 1;
+export const COLDEST_STEP = 2 * MIDDLE_STEP - 1;
+
 /** A positive coldness as it is compared and sent: from 1 to 65,535. */
 export function coldnessStep(coldness: number): number {
-  return Math.max(1, Math.min(2 * MIDDLE_STEP - 1, MIDDLE_STEP + Math.round(STEPS_AN_OCTAVE * Math.log2(coldness))));
+  return Math.max(
+    WARMEST_STEP,
+    Math.min(COLDEST_STEP, MIDDLE_STEP + Math.round(STEPS_AN_OCTAVE * Math.log2(coldness))),
+  );
 }
 
 export class SizeLedger {
@@ -36,6 +42,8 @@ export class SizeLedger {
   otherLeaderCount = 0;
   /** What this node has added since the report that all other leaders have confirmed. */
   unconfirmedBytes = 0;
+  /** Keys that are warmer than this stay, because another node has much colder ones. */
+  leastColdness = 0;
   readonly #sizes: Float64Array;
   /** By slot: 1 where the size is not verified. */
   readonly #isUnverified: Uint8Array;
@@ -45,7 +53,7 @@ export class SizeLedger {
   readonly #changed = new Set<number>();
   #unreportedBytes = 0;
   #creditBytes = 0;
-  /** The part of the band in which this node leaves the eviction to others. */
+  /** The part of the band in which this node leaves the eviction to others. Infinite where it leaves all of it to them. */
   #deference = 0;
 
   constructor(slotCount: number, maxBytes: number) {
@@ -150,10 +158,12 @@ export class SizeLedger {
     this.#isRounded = usedBytes > Number.MAX_SAFE_INTEGER;
   }
 
-  /** Both as `coldnessStep` gives them, or 0 where they are not known. `coldest` is that of the other nodes. */
-  compareColdness(own: number, coldest: number): void {
-    this.#deference = 1 - 2 ** (Math.min(0, own - coldest) / HALF_BAND_STEPS);
-    assert(this.#deference >= 0 && this.#deference <= 1, "every node evicts within the band above the limit");
+  /** All in the steps of `coldnessStep`. `coldest` is that of the other nodes, or 0 if none of them can evict. */
+  compareColdness(own: number, coldest: number, toleranceSteps: number): void {
+    this.leastColdness = coldest - toleranceSteps;
+    const bandShare = 1 - 2 ** (Math.min(0, own - coldest) / HALF_BAND_STEPS);
+    this.#deference = own < this.leastColdness ? Number.POSITIVE_INFINITY : bandShare;
+    assert(own < coldest || this.#deference === 0, "the node with the coldest keys evicts from the limit on");
   }
 
   /** The slot is part of the next report, even if it has not changed. */

@@ -1,28 +1,45 @@
-/** Which slots an eviction sample is taken from, so that all keys have the same chance however the slots differ in size. Pure. */
+/**
+ * Which slots an eviction sample is taken from. Pure.
+ *
+ * Invariants
+ * 1. All keys have the same chance, however the slots differ in size.
+ * 2. A slot with a large share of the keys is in every sample. Otherwise the few keys of the other slots would compete only among themselves.
+ */
 
 import type { Prng } from "../../base/prng.ts";
-import { drawByWeight } from "../../base/weighted-draw.ts";
 
-/** One sample takes about so many records. */
+/** One sample takes about this many records. */
 const SAMPLE_RECORDS = 640;
-/** It takes them in runs of one slot each, of which there are at most `maxRuns`. Every hashed slot is like the whole table. */
-const HASH_RUNS = { runRecords: 128, maxRuns: 16 };
+/** It reads large slots in about `runs` runs, and takes about `wholeSlots` small ones whole, at most. */
+const HASH_RUNS = { runs: 5, wholeSlots: 16 };
 /** The keys of a range tend to be all hot or all cold. A sample of few ranges would often have no cold key. */
-const RANGE_RUNS = { runRecords: 32, maxRuns: 64 };
+const RANGE_RUNS = { runs: 20, wholeSlots: 64 };
 
 /** How many records to take from which slots. Both arrays are by the same index. @param keyCounts all above 0. */
 export function drawSlots(keyCounts: readonly number[], areRanges: boolean, random: Prng): number[] {
-  const { runRecords, maxRuns } = areRanges ? RANGE_RUNS : HASH_RUNS;
-  const weights = keyCounts.map((keyCount) => Math.max(keyCount, runRecords));
+  const { runs, wholeSlots } = areRanges ? RANGE_RUNS : HASH_RUNS;
+  const total = keyCounts.reduce((sum, keyCount) => sum + keyCount, 0);
+  const keyChance = Math.min(1, SAMPLE_RECORDS / total, wholeSlots / keyCounts.length);
   const counts = keyCounts.map(() => 0);
-  for (let run = 0, wanted = SAMPLE_RECORDS; run < maxRuns && wanted > 0; run++) {
-    const at = drawByWeight(weights, random.nextFloat());
-    if (at === undefined) break;
-    const [before, keyCount] = [counts[at] as number, keyCounts[at] as number];
-    const count = Math.min(keyCount, before + runRecords);
-    counts[at] = count;
-    wanted -= count - before;
-    if (count === keyCount) weights[at] = 0;
+  // The chances of the slots are laid end to end, and a slot is drawn where their sum passes a whole number.
+  let sum = random.nextFloat();
+  for (const at of shuffledIndexes(keyCounts.length, random)) {
+    const keyCount = keyCounts[at] as number;
+    const slotChance = Math.min(1, Math.max(keyChance, (runs * keyCount) / total));
+    sum += slotChance;
+    if (sum < 1) continue;
+    sum -= 1;
+    counts[at] = Math.floor(keyCount * (keyChance / slotChance) + random.nextFloat());
   }
   return counts;
+}
+
+function shuffledIndexes(count: number, random: Prng): Uint32Array {
+  const indexes = new Uint32Array(count);
+  for (let i = 0; i < count; i++) {
+    const other = random.nextBelow(i + 1);
+    indexes[i] = indexes[other] as number;
+    indexes[other] = i;
+  }
+  return indexes;
 }

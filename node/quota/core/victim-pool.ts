@@ -17,6 +17,14 @@ export interface Victim extends Candidate {
   readonly rank: number;
 }
 
+/** The rank of the median victim of this sample alone, or undefined if it is empty. */
+export function typicalRankOf(
+  sample: readonly Candidate[],
+  rankOf: (candidate: Candidate) => number,
+): number | undefined {
+  return Float64Array.from(sample, rankOf).sort()[Math.floor(sample.length / SAMPLES_A_VICTIM / 2)];
+}
+
 export class VictimPool {
   /** The coldest last. */
   #victims: Victim[] = [];
@@ -47,7 +55,7 @@ export class VictimPool {
     this.#victims = ranked.slice(0, count).reverse();
   }
 
-  /** The coldest victims, until they have `sizeBytes` or are `maxCount`. Those that fail `isStill` are dropped. */
+  /** The coldest victims, until they have `sizeBytes` or are `maxCount`. Victims that fail `isStill` are dropped. */
   take(sizeBytes: number, maxCount: number, isStill: (victim: Victim) => boolean): Victim[] {
     const taken: Victim[] = [];
     for (let leftBytes = sizeBytes; leftBytes > 0 && taken.length < maxCount; ) {

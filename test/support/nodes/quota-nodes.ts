@@ -19,6 +19,7 @@ import { type LinkedNode, LinkedNodes } from "./linked-nodes.ts";
 
 const TABLE = tableId(1);
 const INDEXES = [0, 1, 2];
+const SKETCH_BYTES = 1024 * 1024;
 
 export interface QuotaNodesOptions {
   readonly slots?: number;
@@ -29,8 +30,18 @@ export interface QuotaNodesOptions {
   readonly firstKeys?: readonly string[];
 }
 
+/** The clock of the quotas, which a test can move forward. */
+class SkippingClock extends SystemClock {
+  skippedMs = 0;
+
+  override monotonicMs(): number {
+    return super.monotonicMs() + this.skippedMs;
+  }
+}
+
 export class QuotaNodes extends LinkedNodes {
   readonly quotas: Quotas[] = [];
+  readonly #quotaClock = new SkippingClock();
   /** From the next topology on. */
   adminPassword: string | undefined;
   readonly #slots: number;
@@ -61,7 +72,7 @@ export class QuotaNodes extends LinkedNodes {
       const { calls, plane } = nodes.node(index);
       const world = { calls, shards: plane.executors, engine: plane.engine, random: new Prng(index + 1) };
       const fatal = (error: unknown) => void nodes.complaints.push(error);
-      nodes.quotas.push(new Quotas({ sketchBytes: 1024 * 1024 }, { ...world, clock: new SystemClock(), fatal }));
+      nodes.quotas.push(new Quotas({ sketchBytes: SKETCH_BYTES }, { ...world, clock: nodes.#quotaClock, fatal }));
       await nodes.quotas[index]?.start();
     }
     nodes.limit(quota);
@@ -106,6 +117,12 @@ export class QuotaNodes extends LinkedNodes {
 
   limit(quota: TableQuota | undefined, settings: Partial<TopologyTable> = {}): void {
     this.publish({ quota, ...settings });
+  }
+
+  /** Lets time pass for the quotas alone. */
+  skip(durationMs: number): void {
+    this.#quotaClock.skippedMs += durationMs;
+    for (const index of INDEXES) this.table(index).tick(this.#quotaClock.monotonicMs(), SKETCH_BYTES);
   }
 
   /** The table `default` on a node. */

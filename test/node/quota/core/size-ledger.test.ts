@@ -38,14 +38,14 @@ test("far above its limit a cache still takes writes, at half the rate of evicti
   expect(writtenBytes).toBe(10_000);
 });
 
-test("a node with warmer keys evicts later, and at most 2 % later", () => {
+test("a node with warmer keys evicts later, and one with much warmer keys not at all", () => {
   const ledger = new SizeLedger(1, 1000);
   ledger.setHeard(0, 1030);
   const excessAt = (coldness: number) => {
-    ledger.compareColdness(coldnessStep(coldness), coldnessStep(100));
+    ledger.compareColdness(coldnessStep(coldness), coldnessStep(100), 6);
     return Math.round(ledger.excessBytes);
   };
-  expect([200, 100, 84, 1].map(excessAt)).toEqual([30, 30, 20, 10]);
+  expect([200, 100, 84, 70].map(excessAt)).toEqual([30, 30, 20, Number.NEGATIVE_INFINITY]);
 });
 
 test("an audit finds a sum that has drifted, but not one that a peer's absurd sizes have rounded", () => {

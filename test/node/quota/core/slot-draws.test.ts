@@ -18,6 +18,16 @@ test.each([false, true])("keys of small and of large slots have the same chance 
   expect(chanceOf(2, 42) / chanceOf(0, 1)).toBeCloseTo(1, 0.5);
 });
 
+test.each([
+  [1600, 100],
+  [100, 100],
+  [5000, 1000],
+])("a slot of %i keys has its share of every sample beside %i slots of one key", (keyCount, slotCount) => {
+  const samples = drawMany([keyCount, ...Array.from({ length: slotCount }, () => 1)], false);
+  const shares = samples.map((counts) => (counts[0] as number) / sum(counts));
+  expect(Math.min(...shares)).toBeGreaterThan((0.9 * keyCount) / (keyCount + slotCount));
+});
+
 test("few keys are all taken, once", () => {
   expect(drawSlots([3, 200, 1], true, new Prng(1))).toEqual([3, 200, 1]);
   expect(drawSlots([], true, new Prng(1))).toEqual([]);
@@ -28,5 +38,5 @@ test("a sample of ranges hardly ever misses the three cold ones among ten", () =
   const countMisses = (areRanges: boolean) =>
     drawMany(keyCounts, areRanges).filter((counts) => sum(counts.slice(0, 3)) === 0).length;
   expect(countMisses(true)).toBeLessThan(10);
-  expect(countMisses(false)).toBeGreaterThan(100);
+  expect(countMisses(false)).toBeGreaterThan(50);
 });

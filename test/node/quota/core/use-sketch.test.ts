@@ -50,6 +50,13 @@ test.each([new RecencySketch(0), new FrequencySketch()])("growing keeps what was
   );
 });
 
+test("a few keys that are used again and again stay warm, although their epoch never ends", () => {
+  const sketch = new RecencySketch(0);
+  const hashes = drawHashes(3);
+  for (let nowMs = 0; nowMs <= 60_000; nowMs += 500) for (const hash of hashes) sketch.touch(hash, nowMs);
+  expect(sketch.coldnessOf(sketch.rankOf(hashes[0] as number), 60_100)).toBeLessThan(500);
+});
+
 test("counts stop at 255 and fade", () => {
   const sketch = new FrequencySketch();
   const [popular = 0, ...others] = drawHashes(50);

@@ -1,0 +1,142 @@
+/**
+ * Reads the records that a slot's expiry index lists, in its order, until enough of them were taken. It skips the known gaps, and adds
+ * those that it finds. Damaged records are passed, but never become part of a gap, because an I/O error may not last.
+ */
+
+import { hash32 } from "../../base/bytes/hash.ts";
+import {
+  EXPIRY_KEY_OFFSET,
+  expiryKey,
+  expiryKeyHash,
+  expiryKeyTime,
+  expiryRange,
+  recordKey,
+} from "../format/key-codec.ts";
+import { keyspaceOf } from "../format/keyspace-salt.ts";
+import { recordDueMs } from "../format/record-format.ts";
+import type { SlotSpace } from "../slot-space.ts";
+import { ignoreDamage, type Store, type StoreEntry } from "../store/store.ts";
+import {
+  type ExpiryPosition,
+  type GapList,
+  INDEX_END,
+  MIN_GAP_ENTRIES,
+  positionOf,
+  type Stretch,
+} from "./expiry-gaps.ts";
+
+/** Entries that are read and checked in one step. */
+const STEP_ENTRIES = 512;
+const NO_KEY = { buf: Buffer.alloc(0), start: 0, end: 0 };
+/** In place of a value that cannot be read. */
+const DAMAGED = Buffer.alloc(0);
+
+export interface ExpiryWalkOptions {
+  readonly space: SlotSpace;
+  readonly gaps: GapList;
+  /** So many records are wanted. */
+  readonly count: number;
+  /** False for a record that is not wanted, and will not be until it is flushed again. */
+  readonly take: (record: StoreEntry) => boolean;
+  /** Asked before each step but the first. False ends the walk. */
+  readonly goOn: () => Promise<boolean>;
+}
+
+export class ExpiryWalk {
+  readonly #store: Store;
+  readonly #options: ExpiryWalkOptions;
+  readonly #generation: number;
+  #takenCount = 0;
+  #passedCount = 0;
+
+  constructor(store: Store, options: ExpiryWalkOptions) {
+    this.#store = store;
+    this.#options = options;
+    this.#generation = options.space.generation;
+  }
+
+  /** Walks from `start` to the end of the index, and then from its beginning to `start`. Answers where the next walk goes on. */
+  async around(start: ExpiryPosition): Promise<ExpiryPosition> {
+    return (await this.#walk({ from: start, to: INDEX_END })) ?? (await this.#walk({ from: 0n, to: start })) ?? start;
+  }
+
+  /** Answers where it has stopped, or undefined at the end of the stretch. */
+  async #walk(stretch: Stretch): Promise<ExpiryPosition | undefined> {
+    const { space, gaps, count, goOn } = this.#options;
+    for (let position = stretch.from; ; ) {
+      if (this.#takenCount >= count) return position;
+      const { from, to } = gaps.nextOpen(position);
+      if (from >= stretch.to) return undefined;
+      const hasBegun = this.#takenCount + this.#passedCount > 0;
+      if ((hasBegun && !(await goOn())) || space.generation !== this.#generation || space.isDropped) return from;
+      position = await this.#step({ from, to: to < stretch.to ? to : stretch.to });
+    }
+  }
+
+  /** Checks the first entries of a stretch. Answers the position behind them. */
+  async #step({ from, to }: Stretch): Promise<ExpiryPosition> {
+    const { space, gaps, count, take } = this.#options;
+    const { settleCount } = space;
+    // The more entries were of no use, the more are read at once.
+    const limit = Math.min(STEP_ENTRIES, Math.max(MIN_GAP_ENTRIES, count - this.#takenCount + this.#passedCount));
+    const entries = await this.#readIndex({ from, to }, limit).catch(ignoreDamage);
+    if (entries === undefined) return to;
+    const keys = entries.map(({ key }) => this.#recordKeyOf(key));
+    const values = keys.length === 0 ? [] : await this.#readRecords(keys);
+    // A flush may have added entries that this read has missed.
+    const isCurrent = space.settleCount === settleCount && space.generation === this.#generation;
+    let run = { from, first: from, entryCount: 0 };
+    const endRun = (end: ExpiryPosition) => {
+      if (isCurrent && run.entryCount > 0 && run.first < end) gaps.add({ ...run, to: end });
+    };
+    let next = from;
+    for (const [i, { key }] of entries.entries()) {
+      const [value, timeMs] = [values[i], expiryKeyTime(key)];
+      const position = positionOf(timeMs, expiryKeyHash(key));
+      next = position + 1n;
+      const isListed = value !== undefined && value !== DAMAGED && recordDueMs(value, 0) === timeMs;
+      const isTaken = isListed && take({ key: keys[i] as Buffer, value });
+      if (isTaken) this.#takenCount++;
+      else this.#passedCount++;
+      if (isTaken || value === DAMAGED) {
+        endRun(position);
+        if (this.#takenCount === count) return next;
+        run = { from: next, first: next, entryCount: 0 };
+      } else if (position >= run.from && run.entryCount++ === 0) run.first = position;
+    }
+    const isEnd = entries.length < limit;
+    // New entries mostly come behind the last one, so no gap reaches to the end of the index.
+    endRun(isEnd && to !== INDEX_END ? to : next);
+    return isEnd ? to : next;
+  }
+
+  async #readIndex({ from, to }: Stretch, limit: number): Promise<readonly StoreEntry[]> {
+    const lt = to === INDEX_END ? expiryRange(this.#generation, limit).lt : this.#keyAt(to);
+    const iterator = this.#store.iterate({ gte: this.#keyAt(from), lt, limit });
+    try {
+      return await iterator.next(limit);
+    } finally {
+      await iterator.close();
+    }
+  }
+
+  async #readRecords(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]> {
+    const read = (some: readonly Buffer[]) => this.#store.getMany(some).catch(ignoreDamage);
+    return (await read(keys)) ?? (await Promise.all(keys.map(async (key) => ((await read([key])) ?? [DAMAGED])[0])));
+  }
+
+  #keyAt(position: ExpiryPosition): Buffer {
+    const due = { expireAtMs: Number(position >> 32n), hash: Number(BigInt.asUintN(32, position)) };
+    return expiryKey(this.#generation, due, NO_KEY);
+  }
+
+  #recordKeyOf(buf: Buffer): Buffer {
+    const hash = hash32(this.#options.space.hashKey, buf, EXPIRY_KEY_OFFSET, buf.length);
+    const keyspace = keyspaceOf(expiryKeyHash(buf), hash);
+    return recordKey({ generation: this.#generation, keyspace }, hash, {
+      buf,
+      start: EXPIRY_KEY_OFFSET,
+      end: buf.length,
+    });
+  }
+}
