@@ -353,7 +353,6 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     this.#isRunning = true;
     const { reply } = turn;
     const { lane, access } = this.session;
-    let { table } = access;
     let isTimed = false;
     let start = reply.length;
     let count = 0;
@@ -370,8 +369,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
       isTimed = verdict === "done";
       if (verdict === "done") {
         this.#count(mark);
-        if (access.table !== table) time.switchTable(this.lastActiveMs);
-        table = access.table;
+        if (access.table !== time.table) time.switchTable(this.lastActiveMs);
         if (this.session.replyMode !== "on") this.#mute(mark, isSkipped);
         else if (lane.claim === NO_CLAIM && !this.#command.mayUseData) {
           this.#output.addRange(start, mark, count);

@@ -3,11 +3,14 @@
 import type { Clock } from "../../base/clock.ts";
 import { ADMINISTRATOR, NEWCOMERS, type TableShare } from "../../base/time/table-shares.ts";
 import { type Backlog, MUST_WAIT } from "../../calls/scheduling/backlog.ts";
+import type { TableView } from "../../calls/tables.ts";
 import type { ClientSession } from "../state/session.ts";
 
 export class TableTime {
   /** Until when the commands that were admitted last may run, monotonic ms. */
   endMs = 0;
+  /** The table that they were admitted for. A newcomer has none, and is admitted again after each command. */
+  table: TableView | undefined;
   readonly #session: ClientSession;
   readonly #backlog: Backlog;
   readonly #clock: Clock;
@@ -34,6 +37,7 @@ export class TableTime {
   begin(nowMs: number): boolean {
     this.#fromMs = nowMs;
     this.endMs = this.#backlog.admitSmall(this.#findShare(), nowMs);
+    this.table = this.#share.id === NEWCOMERS ? undefined : this.#session.access.table;
     return this.endMs !== MUST_WAIT;
   }
 
@@ -43,9 +47,9 @@ export class TableTime {
     this.#backlog.addSmall(this.#onShare, this.#share);
   }
 
-  /** A command has changed its table. The former one pays up to here, and the new one admits what follows. */
+  /** A command may have changed its table. The former one, if any, pays up to here, and the new one admits what follows. */
   switchTable(nowMs: number): void {
-    this.#backlog.shares.chargeInput(this.#share, this.#fromMs, nowMs);
+    this.#backlog.shares.chargeInput(this.table === undefined ? this.#findShare() : this.#share, this.#fromMs, nowMs);
     this.begin(nowMs);
   }
 

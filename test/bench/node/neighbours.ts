@@ -79,7 +79,7 @@ async function probe(socket: Socket, value = "v"): Promise<number[]> {
   };
   socket.on("data", onData);
   for (const beginMs = performance.now(); sentMs.length < MEASURE_MS / QUIET_GAP_MS; ) {
-    await pause(beginMs + sentMs.length * QUIET_GAP_MS - performance.now());
+    await pause(Math.max(0, beginMs + sentMs.length * QUIET_GAP_MS - performance.now()));
     sentMs.push(performance.now());
     socket.write(encodeCommand(sentMs.length % 2 === 0 ? ["SET", "key", value] : ["STRLEN", "key"]));
   }

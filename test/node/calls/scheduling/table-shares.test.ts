@@ -269,3 +269,15 @@ test("a small command passes the heavy ones of its own table while tables compet
   await own.run(100);
   for (let i = 0; i < 10; i++) expect(await own.latencyMs(small, command("PING"))).toBeLessThan(50);
 });
+
+test("the first pipelines of new connections count for their table", async () => {
+  const own = await World.start();
+  const quiet = await own.connect("other");
+  await own.latencyMs(await own.connect("default"), INCR);
+  await own.latencyMs(quiet, INCR);
+  const clients = await Promise.all(Array.from({ length: 50 }, () => own.harness.raw()));
+  await waitFor(() => own.leader.server.clients.count === 52);
+  own.costMs.default = 0.05;
+  for (const client of clients) client.send(INCR.repeat(40));
+  expect(await own.latencyMs(quiet, INCR)).toBeLessThan(20);
+});
