@@ -4,7 +4,8 @@
  *
  * Invariants
  * 1. Of all throttled connections, one is still read. Otherwise commands that have half arrived would wait for each other for ever.
- * 2. Throttled tables take turns at that, for a second at most. Within a table, a connection that stays silent is replaced.
+ * 2. Throttled tables take turns at that. A turn ends when its connection is silent, or after a few seconds.
+ *    Within a table, a connection that stays silent is replaced.
  * 3. Only connections of a table that is above its share are closed: for `maxmemory-clients`, or when the process is short of
  *    memory that other tables need.
  */
@@ -16,6 +17,8 @@ import { chooseVictims, StallWatch } from "./memory-victims.ts";
 
 /** How long the connection that is read may stay silent, in calls of `tick`. */
 const PATIENCE_TICKS = 3;
+/** The longest turn of a table whose connection keeps sending, in calls of `tick`. */
+const TURN_TICKS = 4;
 /** The part of the limit that is divided into shares. Shares come on top of what a table took while it was alone. */
 const SHARED_PART = 1 / 2;
 
@@ -47,6 +50,8 @@ export class ClientMemory {
   readonly #queue = new Set<MemoryShare>();
   /** The throttled share whose favourite is read. */
   #reading: MemoryShare | undefined;
+  /** The favourite's `progressMark` when the turn began or at the last tick, and the ticks of this turn. */
+  #turn = { mark: 0, ticks: 0 };
   readonly #stalls = new StallWatch();
   /** A table within its share has waited for memory since the last tick. */
   #isStarving = false;
@@ -115,7 +120,7 @@ export class ClientMemory {
     const { share } = holder;
     if (!this.isThrottled(share)) return false;
     share.favourite ??= holder;
-    this.#reading ??= share;
+    if (this.#reading === undefined) this.#beginTurn(share, share.favourite);
     if (share.favourite === holder && this.#reading === share) return false;
     share.waiting.add(holder);
     this.#queue.add(share);
@@ -130,7 +135,10 @@ export class ClientMemory {
     if (share !== undefined) {
       if (share.countSilentTicks() >= PATIENCE_TICKS) share.favourite = undefined;
       if (this.#queue.delete(share)) this.#queue.add(share);
-      if (this.#queue.size > 0) this.#reading = undefined;
+      const mark = share.favourite?.progressMark ?? this.#turn.mark;
+      const isOver = mark === this.#turn.mark || ++this.#turn.ticks >= TURN_TICKS;
+      this.#turn.mark = mark;
+      if (isOver && this.#queue.size > 0) this.#reading = undefined;
     }
     this.#serveWaiting();
   }
@@ -181,14 +189,20 @@ export class ClientMemory {
     if (this.#reading !== undefined && !this.isThrottled(this.#reading)) this.#release(this.#reading);
     if (this.#reading?.favourite !== undefined) return;
     const [next] = this.#queue;
-    this.#reading = next;
+    this.#reading = undefined;
     if (next === undefined) return;
     const holder = next.favourite ?? (next.waiting.values().next().value as MemoryHolder);
     next.favourite = holder;
+    this.#beginTurn(next, holder);
     next.waiting.delete(holder);
     this.#queue.delete(next);
     if (next.waiting.size > 0) this.#queue.add(next);
     holder.onRoom();
+  }
+
+  #beginTurn(share: MemoryShare, favourite: MemoryHolder): void {
+    this.#reading = share;
+    this.#turn = { mark: favourite.progressMark, ticks: 0 };
   }
 
   #release(share: MemoryShare): void {

@@ -283,7 +283,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     if (this.#isDraining && !this.#hasEnded && (this.#isAnswered || this.blocking?.isBlocked)) this.#onEnd();
     if (this.#state === "closing") {
       if (this.queue.isEmpty && !this.#isInTurn) this.#finish();
-    } else if (output.unsentBytes > HIGH_WATER_BYTES || (this.#deps.memory.isFull && output.isDraining)) {
+    } else if (output.unsentBytes > HIGH_WATER_BYTES || (this.#memory.isFull && output.isDraining)) {
       const state = this.#state;
       if (state === "ready" || state === "untilTurnEnd" || state === "untilShare") this.#state = "untilDrained";
     } else if (this.#state === "untilTurnEnd") {

@@ -129,6 +129,19 @@ describe("the shares of tables", () => {
     expect([first.roomCount, memory.mustWait(first)]).toEqual([1, false]);
   });
 
+  it("lets a table that keeps sending have a longer turn, but not for ever", () => {
+    const { memory, holders, tick } = setUp([[600], [600]]);
+    const [sender, other] = holders as [Holder, Holder];
+    expect(holders.map((holder) => memory.mustWait(holder))).toEqual([false, true]);
+    const roomCounts = [1, 2, 3, 4].map(() => {
+      sender.progressMark++;
+      sender.hold(sender.heldBytes + 1);
+      tick(1);
+      return other.roomCount;
+    });
+    expect(roomCounts).toEqual([0, 0, 0, 1]);
+  });
+
   it("reads a table again when it is back within its share", () => {
     const { memory, holders } = setUp([[2000], [200, 200]]);
     const [, a, b] = holders as [Holder, Holder, Holder];
