@@ -93,15 +93,21 @@ describe("in a table", () => {
 
 it("a poll counts only for the stored time that it was made at", () => {
   const polls = new EmptyPolls();
-  expect(polls.note("c", { storedMs: 5, polledMs: 9 })).toBe(true);
+  expect(polls.note("c", { table: 1, storedMs: 5, polledMs: 9 })).toBe(true);
   expect([polls.lastAttemptMs("c", 5), polls.lastAttemptMs("c", 3), polls.lastAttemptMs("d", 5)]).toEqual([9, 3, 5]);
+});
+
+it("a table that has filled the room leaves some for the polls of others", () => {
+  const polls = new EmptyPolls();
+  for (let i = 0; polls.note(`1 ${i}`, { table: 1, storedMs: 0, polledMs: 1 }); i++);
+  expect(polls.note("2 consumer", { table: 2, storedMs: 0, polledMs: 1 })).toBe(true);
 });
 
 it("without room a poll is logged, until other consumers have stopped polling", () => {
   const polls = new EmptyPolls();
   const [first, second] = ["a", "b"].map((letter) => letter.repeat(MAX_POLL_BYTES / 2)) as [string, string];
-  expect(polls.note(first, { storedMs: 0, polledMs: 1 })).toBe(true);
-  expect(polls.note(second, { storedMs: 0, polledMs: 2 })).toBe(false);
-  expect(polls.note(second, { storedMs: UNLOGGED_MS, polledMs: UNLOGGED_MS + 1 })).toBe(true);
+  expect(polls.note(first, { table: 1, storedMs: 0, polledMs: 1 })).toBe(true);
+  expect(polls.note(second, { table: 1, storedMs: 0, polledMs: 2 })).toBe(false);
+  expect(polls.note(second, { table: 1, storedMs: UNLOGGED_MS, polledMs: UNLOGGED_MS + 1 })).toBe(true);
   expect(polls.lastAttemptMs(first, 0)).toBe(0);
 });
