@@ -14,6 +14,7 @@ import type { Executors, Outcome, SlotExecutor } from "../shard/executor.ts";
 import type { KeyLock } from "../shard/long-runs/key-locks.ts";
 import type { BlockedCalls } from "./blocking/blocked.ts";
 import type { CallOrigin } from "./call-origin.ts";
+import { RecentWrites } from "./core/recent-writes.ts";
 import type { WriteThrottle } from "./core/write-throttle.ts";
 import type { HeldReplies } from "./replies/held-replies.ts";
 import { execAbortText, failureText } from "./replies/refusals.ts";
@@ -89,6 +90,7 @@ export class LocalSlots {
   outputLimitBytes = Number.POSITIVE_INFINITY;
   readonly readAhead: ReadAhead;
   readonly #deps: LocalSlotsDeps;
+  readonly #recentWrites = new RecentWrites();
 
   constructor(deps: LocalSlotsDeps) {
     this.#deps = deps;
@@ -107,7 +109,7 @@ export class LocalSlots {
     if (pace.takesTurns && deps.turn.isFull) return "turnFull";
     const { throttle } = pace;
     const delayMs = call.isWrite && throttle ? deps.writeDelayMs() : 0;
-    if (delayMs > 0 && throttle?.holds(delayMs, deps.turn.number, call.weightBytes <= LIGHT_BYTES)) return "delayed";
+    if (delayMs > 0 && throttle && this.#mustDelay(call, throttle, delayMs)) return "delayed";
     if (call.table.limits !== undefined && throttle && waitsForRoom(call, call.table.limits)) return "overQuota";
     const isLight = call.kind === "command" && call.command.isQuick && call.weightBytes <= LIGHT_BYTES;
     if (isLight && pace.mayForward === false && deps.backlog.mustWait(call.table.id)) return "overShare";
@@ -143,6 +145,17 @@ export class LocalSlots {
       slot: one,
       index: present(this.#deps.executors.find(table.id, one), "the executor of a call that ran here").state.index,
     }));
+  }
+
+  /** Only a small, quick write is spared: the weight of another says too little about what it changes. */
+  #mustDelay(call: SlotCall, throttle: WriteThrottle, delayMs: number): boolean {
+    const { table, weightBytes } = call;
+    const isSmall = weightBytes <= LIGHT_BYTES;
+    const isQuick = isSmall && call.kind === "command" && call.command.isQuick;
+    const isSpared = isQuick && this.#recentWrites.isSpared(table.id, weightBytes);
+    if (!isSpared && throttle.holds(delayMs, this.#deps.turn.number, isSmall)) return true;
+    this.#recentWrites.note(table.id, weightBytes);
+    return false;
   }
 
   #runTimed(call: SlotCall, executor: SlotExecutor | undefined, reply: ReplyWriter): Attempt {
