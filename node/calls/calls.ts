@@ -20,6 +20,7 @@ import { Lookouts } from "./blocking/lookouts.ts";
 import { SpreadWait, type SpreadWaitDeps } from "./blocking/spread-wait.ts";
 import { Bus } from "./bus.ts";
 import { findDeposed } from "./core/takeovers.ts";
+import { createWatchLimit } from "./exec.ts";
 import { FollowerReads } from "./follower-reads.ts";
 import { Answerer } from "./forwarding/answerer.ts";
 import { Asker } from "./forwarding/asker.ts";
@@ -110,7 +111,22 @@ export class Calls implements Service {
     });
     const longRuns = new LongRuns({ clock, backlog, blocked, rests: account.rests });
     const asker = new Asker(clock, turn, () => routes.brokenLinkCount++);
-    const world = { clock, log, turn, backlog, routes, local, blocked, longRuns, scripting, asker, held, writeDelayMs };
+    const watchedBytes = createWatchLimit();
+    const world = {
+      clock,
+      log,
+      turn,
+      backlog,
+      routes,
+      local,
+      blocked,
+      longRuns,
+      scripting,
+      asker,
+      held,
+      watchedBytes,
+      writeDelayMs,
+    };
     this.#deps = deps;
     this.#world = world;
     this.#lookouts = new Lookouts(world);

@@ -3,7 +3,10 @@
  * Each method writes its reply, or gives a promise of it.
  */
 
+import { SharedLimit } from "../base/shared-limit.ts";
+import type { TableId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
+import { commandLimit } from "../resp/limits.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply, isNilReply } from "../resp/reply-scan.ts";
 import type { BatchStep } from "../shard/executor.ts";
@@ -15,6 +18,13 @@ import { Watch, watchedBytesOf } from "./watch.ts";
 
 /** What the keys of one connection's watches may take: a client that watches more is refused. */
 const MAX_WATCHED_BYTES = 1024 * 1024;
+const TOO_MANY_KEYS = "ERR too many keys are watched: UNWATCH first";
+const TOO_MANY_IN_TABLE = "ERR too many keys are watched by the clients of this table at this node: UNWATCH first";
+
+/** The limit for the watched keys of all connections of a node. A short key takes several times what it is counted as. */
+export function createWatchLimit(): SharedLimit {
+  return new SharedLimit(() => Math.max(MAX_WATCHED_BYTES, commandLimit.bytes / 2));
+}
 
 export class ExecCalls {
   /** The slot of the first watched key; -1 while there are none. */
@@ -23,6 +33,8 @@ export class ExecCalls {
   #watch: Watch | undefined;
   #keys: DatabaseKey[] = [];
   #watchedBytes = 0;
+  /** The table for which `watchedBytes` count. */
+  #table: TableId | undefined;
 
   constructor(lane: Lane) {
     this.#lane = lane;
@@ -36,10 +48,10 @@ export class ExecCalls {
   watch(target: CallTarget, keys: readonly DatabaseKey[], reply: ReplyWriter): Promise<Buffer> | undefined {
     this.#watch ??= new Watch(this.#lane.world.routes, target);
     const watch = this.#watch;
-    this.#watchedBytes += watchedBytesOf(keys);
-    if (this.#watchedBytes > MAX_WATCHED_BYTES) {
+    const refusal = this.#reserve(target.table.id, watchedBytesOf(keys));
+    if (refusal !== undefined) {
       watch.end();
-      reply.error("ERR too many keys are watched: UNWATCH first");
+      reply.error(refusal);
       return undefined;
     }
     const slotBefore = this.watchedSlot;
@@ -79,7 +91,18 @@ export class ExecCalls {
     this.#watch = undefined;
     this.watchedSlot = -1;
     this.#keys = [];
+    if (this.#table !== undefined) this.#lane.world.watchedBytes.add(this.#table, -this.#watchedBytes);
+    this.#table = undefined;
     this.#watchedBytes = 0;
+  }
+
+  /** Counts more watched keys, or returns the error. */
+  #reserve(table: TableId, sizeBytes: number): string | undefined {
+    if (this.#watchedBytes + sizeBytes > MAX_WATCHED_BYTES) return TOO_MANY_KEYS;
+    this.#table ??= table;
+    if (!this.#lane.world.watchedBytes.take(this.#table, sizeBytes)) return TOO_MANY_IN_TABLE;
+    this.#watchedBytes += sizeBytes;
+    return undefined;
   }
 
   /**

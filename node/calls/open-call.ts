@@ -19,6 +19,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
+import type { SharedLimit } from "../base/shared-limit.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { replyLimit } from "../resp/limits.ts";
 import { OUTPUT_LIMIT_TEXT } from "../resp/reply.ts";
@@ -76,6 +77,8 @@ export interface CallWorld {
   readonly scripting: Scripting;
   readonly asker: Asker;
   readonly held: HeldReplies;
+  /** The keys that this node's clients watch. */
+  readonly watchedBytes: SharedLimit;
   readonly writeDelayMs: () => number;
 }
 
