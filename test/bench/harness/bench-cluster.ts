@@ -16,6 +16,7 @@ import { ROOT } from "./server-process.ts";
 
 export interface ClusterShape {
   readonly nodeCount: number;
+  readonly ioThreads?: number;
   readonly slotCount: number;
   readonly replicaCount: number;
   /** The checkout whose program runs; this one by default. */
@@ -40,7 +41,7 @@ metadata:
 spec:
   nodes:
     replicas: ${shape.nodeCount}
-    config: ${JSON.stringify({ memoryBytes: shape.memory, maxClients: shape.maxClients })}
+    config: ${JSON.stringify({ memoryBytes: shape.memory, maxClients: shape.maxClients, ioThreads: shape.ioThreads })}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable

@@ -175,10 +175,11 @@ async function measureAll(port: number, neighbour: RespClient, own: RespClient):
   ];
 }
 
-export async function benchNeighbours(): Promise<string> {
+export async function benchNeighbours(ioThreads: number): Promise<string> {
   // A further table is named by its quota. This one is never reached.
   const quotas = { [OWN]: { maxConnections: 1000 } };
-  const cluster = new BenchCluster({ nodeCount: 1, slotCount: 4, replicaCount: 1, memory: "640Mi", quotas });
+  const shape = { nodeCount: 1, slotCount: 4, replicaCount: 1, memory: "640Mi" };
+  const cluster = new BenchCluster({ ...shape, ioThreads, quotas });
   const clients: RespClient[] = [];
   try {
     await cluster.start(await findFreePorts(50));
