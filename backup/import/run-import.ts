@@ -71,6 +71,9 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
       if (resumed?.database === database) output.line(`resuming from ${journal.path}`);
       const from: Position = resumed?.database === database ? resumed : { ...START, database, isIncomplete };
       if (!(await copyKeys(job, { from, totalKeys, close }, deps))) isIncomplete = true;
+      // Either end may have a limit on connections.
+      const done = new OperatingError("Stopped", "the database is copied");
+      if (job !== first) for (const server of [job.source, job.target]) server.close(done);
     }
     const libraries = options.skipsFunctions ? [] : await importFunctions(first, output);
     const losses = [...journal.losses, ...libraries, ...(await patience.insist(() => room.findLosses()))];

@@ -87,6 +87,7 @@ class Export {
       const source = this.#connect(database);
       source.otherNodes = first.otherNodes;
       await this.#writeDatabase(source, facts, database);
+      source.close(new OperatingError("Stopped", "the database is written"));
     }
     await this.file.finish(signal);
     const { written, gone, failed } = this.#counts;
