@@ -111,7 +111,7 @@ export class Calls implements Service {
     });
     const longRuns = new LongRuns({ clock, backlog, blocked, rests: account.rests });
     const asker = new Asker(clock, turn, () => routes.brokenLinkCount++);
-    const watchedBytes = createWatchLimit();
+    const watchedBytes = createWatchLimit(this.tables);
     const world = {
       clock,
       log,

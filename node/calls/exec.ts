@@ -14,6 +14,7 @@ import type { Lane } from "./lane.ts";
 import { errorReply } from "./replies/refusals.ts";
 import { render } from "./replies/replies.ts";
 import { batchCall, type CallTarget, type SlotCall, watchCall } from "./slot-call.ts";
+import type { Tables } from "./tables.ts";
 import { Watch, watchedBytesOf } from "./watch.ts";
 
 /** What the keys of one connection's watches may take: a client that watches more is refused. */
@@ -22,8 +23,10 @@ const TOO_MANY_KEYS = "ERR too many keys are watched: UNWATCH first";
 const TOO_MANY_IN_TABLE = "ERR too many keys are watched by the clients of this table at this node: UNWATCH first";
 
 /** The limit for the watched keys of all connections of a node. A short key takes several times what it is counted as. */
-export function createWatchLimit(): SharedLimit {
-  return new SharedLimit(() => Math.max(MAX_WATCHED_BYTES, commandLimit.bytes / 2));
+export function createWatchLimit(tables: Tables): SharedLimit {
+  return new SharedLimit(() =>
+    tables.hasSeveral ? Math.max(MAX_WATCHED_BYTES, commandLimit.bytes / 2) : Number.POSITIVE_INFINITY,
+  );
 }
 
 export class ExecCalls {

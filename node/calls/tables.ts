@@ -107,6 +107,11 @@ export class Tables {
     return this.#adminHashes.length > 0;
   }
 
+  /** Whether the cluster has more than one table. The limits that only protect other tables do not apply to a single one. */
+  get hasSeveral(): boolean {
+    return this.#byName.size > 1;
+  }
+
   update(topology: Topology): void {
     this.#adminHashes = topology.adminPasswordHashes;
     this.#byName.clear();

@@ -163,7 +163,7 @@ export class ClientServer implements Service {
     this.tableConnections = new TableConnections({ clock, statistics });
     const memory = new ClientMemory(clientBytes, {
       atTurnEnd: turn.atEnd,
-      hasSeveralTables: () => calls.tables.all().length > 1,
+      hasSeveralTables: () => calls.tables.hasSeveral,
       isContended: () => this.tableConnections.tableCount > 1,
     });
     this.memory = memory;

@@ -42,7 +42,7 @@ export function describeRefusedLogin(tables: Tables, command: LoginCommand, { us
 export interface TableSeat {
   /** The table that the connection counts for. */
   readonly table: TableView | undefined;
-  /** Returns the error if the table takes no more connections. The connection then closes after its reply. */
+  /** Returns the error if the table takes no more connections. The connection then runs no more commands. */
   moveTo(table: TableView | undefined): string | undefined;
 }
 
@@ -79,6 +79,10 @@ export class Access implements SessionAccess {
 
   get isAdmin(): boolean {
     return this.userName === ADMIN_USER;
+  }
+
+  get hasSeveralTables(): boolean {
+    return this.#tables.hasSeveral;
   }
 
   get homeName(): string {

@@ -47,6 +47,8 @@ export interface SessionAccess {
   readonly isAdmin: boolean;
   /** May change the node's settings and stop it. */
   readonly mayAdminister: boolean;
+  /** Whether the cluster has more than one table. */
+  readonly hasSeveralTables: boolean;
   /** Whether there is such a user, as far as the connection may know: its own, `admin`, and those whose clients it may see. */
   knowsUser(name: string): boolean;
   /** SELECT: undefined, or the error. */

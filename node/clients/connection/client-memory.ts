@@ -147,9 +147,10 @@ export class ClientMemory {
   #reclaim(): void {
     const isStarving = this.#isStarving;
     this.#isStarving = false;
-    const stalled = this.#stalls.findStalled(this.isFull && this.#deps.hasSeveralTables() ? this.#holders : []);
+    const holders = this.isFull && this.#deps.hasSeveralTables() ? this.#holders : [];
+    const stalled = this.#stalls.findStalled(holders);
     const excessBytes = this.usedBytes - this.limitBytes;
-    const victims = chooseVictims(isStarving ? this.#holders : stalled, { excessBytes, shareBytes: this.#shareBytes });
+    const victims = chooseVictims(isStarving ? holders : stalled, { excessBytes, shareBytes: this.#shareBytes });
     // A message counts for each subscriber but is stored once, so the process is measured too.
     if (victims.length === 0 || replyLimit.hasRoom(this.limitBytes)) return;
     this.#close(victims, "evicted: the node is short of memory, and its table's clients hold more than their share");

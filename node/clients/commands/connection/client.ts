@@ -98,7 +98,7 @@ function kill(session: Session, argv: Argv, reply: ReplyWriter): void {
 
 function setName(session: Session, argv: Argv, reply: ReplyWriter): void {
   const name = argv.buf.toString("utf8", argv.start(2), argv.end(2));
-  const refusal = refuseClientName(name);
+  const refusal = refuseClientName(name, session.access);
   if (refusal !== undefined) {
     reply.error(refusal);
     return;
@@ -110,7 +110,7 @@ function setName(session: Session, argv: Argv, reply: ReplyWriter): void {
 function setInfo(session: Session, argv: Argv, reply: ReplyWriter): void {
   const value = argv.text(3);
   const what = argv.text(2).toLowerCase();
-  const refusal = refuseClientName(value, argv.text(2));
+  const refusal = refuseClientName(value, session.access, argv.text(2));
   if (what !== "lib-name" && what !== "lib-ver") reply.error(`ERR Unrecognized option '${argv.text(2)}'`);
   else if (refusal === undefined) {
     session.identity[what === "lib-name" ? "libraryName" : "libraryVersion"] = value;

@@ -8,7 +8,7 @@ import { ERRORS, wrongArityText } from "../../../resp/error-texts.ts";
 import type { Protocol, ReplyWriter } from "../../../resp/reply.ts";
 import { masterFollowed } from "../cluster/role.ts";
 import { modeOf, versionOf } from "../redis-version.ts";
-import type { Session } from "../session.ts";
+import type { Session, SessionAccess } from "../session.ts";
 import { ANY_TIME, defineSessionCommands } from "../session-rows.ts";
 
 function ping(session: Session, argv: Argv, reply: ReplyWriter): void {
@@ -32,7 +32,7 @@ export interface Login {
 export function readLogin(argv: Argv): Login | undefined {
   const name = argv.text(0).toLowerCase();
   if (name === "auth") return argv.count === 2 || argv.count === 3 ? readAuth(argv) : undefined;
-  const options = name === "hello" ? readHello(argv, 2) : "";
+  const options = name === "hello" ? readHello(argv, { protocol: 2, access: { hasSeveralTables: false } }) : "";
   if (typeof options === "string" || options.password === undefined) return undefined;
   return { user: options.user, password: options.password };
 }
@@ -60,8 +60,11 @@ interface HelloOptions {
   name: string | undefined;
 }
 
+/** What the check of a name needs to know of its connection. */
+type NameScope = Pick<SessionAccess, "hasSeveralTables">;
+
 /** HELLO's arguments, or the error. */
-function readHello(argv: Argv, protocol: Protocol): HelloOptions | string {
+function readHello(argv: Argv, { protocol, access }: { protocol: Protocol; access: NameScope }): HelloOptions | string {
   const options: HelloOptions = { protocol, user: undefined, password: undefined, name: undefined };
   if (argv.count === 1) return options;
   const version = argv.text(1);
@@ -76,7 +79,7 @@ function readHello(argv: Argv, protocol: Protocol): HelloOptions | string {
       i += 2;
     } else if (word === "SETNAME" && i + 1 < argv.count) {
       options.name = argv.buf.toString("utf8", argv.start(i + 1), argv.end(i + 1));
-      const refusal = refuseClientName(options.name);
+      const refusal = refuseClientName(options.name, access);
       if (refusal !== undefined) return refusal;
       i++;
     } else {
@@ -87,7 +90,7 @@ function readHello(argv: Argv, protocol: Protocol): HelloOptions | string {
 }
 
 function hello(session: Session, argv: Argv, reply: ReplyWriter): void {
-  const options = readHello(argv, session.protocol);
+  const options = readHello(argv, session);
   if (typeof options === "string") {
     reply.error(options);
     return;
@@ -125,13 +128,13 @@ function hello(session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.array(0);
 }
 
-/** Names do not count as client memory, so without a limit a few connections could fill the node's. */
+/** In a cluster with several tables. Names do not count as client memory, so one table could fill the node's memory with them. */
 export const MAX_CLIENT_NAME_BYTES = 4096;
 
 /** The error for a name of a client or its library, unless it is printable ASCII without blanks. @param what begins the sentence. */
-export function refuseClientName(name: string, what = "Client names"): string | undefined {
+export function refuseClientName(name: string, scope: NameScope, what = "Client names"): string | undefined {
   if (!/^[!-~]*$/.test(name)) return `ERR ${what} cannot contain spaces, newlines or special characters.`;
-  return name.length > MAX_CLIENT_NAME_BYTES
+  return scope.hasSeveralTables && name.length > MAX_CLIENT_NAME_BYTES
     ? `ERR ${what} cannot be longer than ${MAX_CLIENT_NAME_BYTES} bytes.`
     : undefined;
 }

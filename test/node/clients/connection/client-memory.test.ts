@@ -183,6 +183,14 @@ describe("the shares of tables", () => {
     expect(closed()).toEqual([]);
   });
 
+  it("closes no client of the only table for the administrator's command", () => {
+    const { memory, tick, closed } = setUp([[MIB, MIB]], createMemory(false));
+    replyLimit.hasRoom = () => false;
+    memory.noteStarving(memory.shareOf("admin"));
+    tick(1);
+    expect(closed()).toEqual([]);
+  });
+
   it("closes moving clients too for a table within its share that finds no memory", () => {
     const { memory, holders, tick, closed } = setUp([[700, 600], [100]]);
     replyLimit.hasRoom = () => false;
@@ -259,6 +267,22 @@ describe("over sockets", () => {
       const small = "y".repeat(100_000);
       quiet.send(command("SET", "a", small) + command("STRLEN", "a"));
       await quiet.expect("+OK\r\n:100000\r\n");
+    });
+
+    it("a connection takes its memory along into another table", async () => {
+      const tables = ["a", "b"].map((name) => ({ name, slots: 1, password: name }));
+      harness = await new Harness({ tables }).start();
+      const { memory } = (harness.nodes[0] as Harness["nodes"][number]).server;
+      const holding = () => [1, 2].map((id) => memory.shareOf(tableId(id)).usedBytes > 0);
+      const client = await harness.raw();
+      const login = command("AUTH", "b", "b");
+      await client.send(command("AUTH", "a", "a") + login.slice(0, -3)).expect("+OK\r\n");
+      expect(holding()).toEqual([true, false]);
+      await client.send(login.slice(-3) + command("SET", "k", value).slice(0, 1000)).expect("+OK\r\n");
+      expect(holding()).toEqual([false, true]);
+      client.socket.destroy();
+      await waitFor(() => memory.usedBytes === 0);
+      expect(holding()).toEqual([false, false]);
     });
 
     it("another table's large command gets its memory back", async () => {
