@@ -37,6 +37,8 @@ export interface Client extends PushReceiver {
   lastCommand: string;
   /** Goes on after `retry`. */
   wake(): void;
+  /** Answers every further command with this error, and closes after `delayMs`. */
+  refuseAll(error: string, delayMs: number): void;
   /** Closes at once; `why` is logged where given. */
   close(why?: string): void;
 }

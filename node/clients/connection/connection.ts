@@ -105,6 +105,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
   #isDraining = false;
   /** Set once the socket is closed while commands are left: it ends them in any case. */
   #orphanTimer: Timer | undefined;
+  #refusalTimer: Timer | undefined;
 
   constructor(socket: ClientSocket, session: ClientSession, deps: ConnectionDeps) {
     this.#socket = socket;
@@ -168,6 +169,11 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     }
     this.#socket.destroy();
     this.#release();
+  }
+
+  refuseAll(error: string, delayMs: number): void {
+    this.session.refusal = error;
+    this.#refusalTimer ??= this.#deps.clock.after(delayMs, () => this.#onEnd());
   }
 
   /** The node stops: it closes at a moment when nothing is unanswered. Once `isOverdue`, it takes no more commands. */
@@ -564,6 +570,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser {
     if (this.#state === "closed") return;
     this.#state = "closed";
     this.#orphanTimer?.cancel();
+    this.#refusalTimer?.cancel();
     this.session.release();
     this.#memory.note(0);
     this.#deps.onClosed(this);

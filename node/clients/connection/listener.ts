@@ -22,7 +22,7 @@ import { Connection, type ConnectionDeps } from "./connection.ts";
 import { ExternalPort } from "./external-port.ts";
 import { ADMIN_CONNECTIONS, LoginDoor, MAX_WAITING } from "./login-door.ts";
 import { isLoopback, PROTECTED_HINT, PROTECTED_TEXT } from "./protected-mode.ts";
-import { type TableConnections, TOO_MANY_CLIENTS } from "./table-connections.ts";
+import { REFUSED_MS, type TableConnections, TOO_MANY_CLIENTS } from "./table-connections.ts";
 import { MAX_SURPLUS, TlsGate } from "./tls-gate.ts";
 
 /** How long connections may finish what they wait for when the node stops. */
@@ -30,8 +30,6 @@ const DRAIN_MS = 2_000;
 /** For so long of that time, a client that always has commands on their way is still read. */
 const DRAIN_READ_MS = 500;
 const SWEEP_MS = 1_000;
-/** How long a client that is refused may take to read why. */
-const REFUSED_MS = 1_000;
 /** Clients that are told so at once; more are closed without a word, since each of them is an open file. */
 const MAX_REFUSED = 16;
 /** Where open files are left, this part of `maxclients` may also wait for a handshake, and as many for a login. */
@@ -202,7 +200,7 @@ export class Listener implements Service {
     else {
       const admit = (owner: TableView | "admin") => {
         const refusal = this.#lacksTls(socket) ? TLS_REQUIRED_TEXT : this.#findPlace(owner);
-        if (refusal === undefined) this.#open(socket);
+        if (refusal === undefined) this.#open(socket, owner === "admin" ? undefined : owner);
         else this.#refuse(socket, refusal);
       };
       this.#door.ask(socket, { admit, refuse: () => this.#refuse(socket) });
@@ -255,7 +253,8 @@ export class Listener implements Service {
     );
   }
 
-  #open(socket: ClientSocket): void {
+  /** @param table counts the connection at once, because other logins may be admitted before this one has run. */
+  #open(socket: ClientSocket, table?: TableView): void {
     const { clients, settings, services } = this.#deps;
     if (settings.keepAliveMs > 0) socket.setKeepAlive(true, settings.keepAliveMs);
     const session = new ClientSession(clients.nextId(), services);
@@ -265,6 +264,7 @@ export class Listener implements Service {
     if (socket.encrypted) this.#secure.add(connection);
     clients.add(connection);
     this.#deps.tableConnections.add(connection);
+    if (table !== undefined) session.access.seat.moveTo(table);
     connection.open();
   }
 

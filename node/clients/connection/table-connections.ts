@@ -18,6 +18,10 @@ import type { TlsGate } from "./tls-gate.ts";
 export const TOO_MANY_CLIENTS = "ERR max number of clients reached";
 /** How long a connection to a full node may take to log in. */
 export const LOGIN_MS = 2_000;
+/** How long a connection that is refused may take to read why. */
+export const REFUSED_MS = 1_000;
+/** Allowed above `quota.maxConnections` while a table is restored. A restore has seven lanes, each with up to two connections at a node. */
+const RESTORE_CONNECTIONS = 32;
 /** A table can have this part of `maxclients` on a full node. It is small, because other tables lose connections for it. */
 const GUARANTEED_PART = 1 / 10;
 const MIN_GUARANTEED = 8;
@@ -80,7 +84,8 @@ export class TableConnections {
   /** The error for one more connection of a table that has reached its `quota.maxConnections`. The refusal is counted. */
   refuseOverQuota(table: TableView): string | undefined {
     const { maxConnections, name } = table;
-    if (maxConnections === undefined || this.countOf(table) < maxConnections) return undefined;
+    const extraCount = table.isRestoring ? RESTORE_CONNECTIONS : 0;
+    if (maxConnections === undefined || this.countOf(table) < maxConnections + extraCount) return undefined;
     table.counts.addRejectedConnection();
     return `${TOO_MANY_CLIENTS} for table '${name}': its quota.maxConnections allows ${maxConnections} at each node`;
   }
@@ -114,7 +119,8 @@ export class TableConnections {
     if (refusal !== undefined) {
       this.#deps.statistics.rejectedConnections++;
       // The commands that the client has sent behind its login must not run in the table that it is still in.
-      seat.client.session.closeAfterReply();
+      // They are still answered, because some libraries report the error only when their whole handshake has replies.
+      seat.client.refuseAll(refusal, REFUSED_MS);
       return refusal;
     }
     this.#leave(seat);

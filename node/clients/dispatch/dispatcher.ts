@@ -114,7 +114,7 @@ export class Dispatcher {
     const { session } = client;
     const { reply } = this.#turn;
     argv.database = session.access.database;
-    const found = this.#registry.resolve(argv);
+    const found = session.refusal ?? this.#registry.resolve(argv);
     if (typeof found === "string") {
       this.plan = undefined;
       return this.#refuseAny(client, argv, found);

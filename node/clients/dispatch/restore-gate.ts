@@ -3,8 +3,8 @@
  * The gate is checked where a client's command enters, so a command that passed it needs no pass at the leader it is forwarded to.
  * Invariant: BEGIN is answered only when every live node has closed the table, and END and ABORT only when they have opened it.
  *
- * Every login of a table can send BEGIN, so BEGIN lifts no limit. Only a restore that the table's spec declares is exempt from
- * the quota, and the gate asks the managers about that.
+ * Every login of a table can send BEGIN, so BEGIN lifts no limit, apart from a fixed number of connections for the restore.
+ * Only a restore that the table's spec declares is exempt from the quota, and the gate asks the managers about that.
  */
 
 import { type Clock, delay } from "../../base/clock.ts";

@@ -77,6 +77,8 @@ export class ClientSession implements Session {
   protocol: Protocol = 2;
   replyMode: ReplyMode = "on";
   isClosing = false;
+  /** Once set, no command runs any more, and each gets this error. */
+  refusal: string | undefined = undefined;
   isExternal = false;
   isReadOnly = false;
   /** How often its present read has missed on a follower. */

@@ -41,3 +41,19 @@ test("a restore stops at the quota, and warns where the cache is nearly full", a
   expect(bench.output).toMatch(/evicts keys \(allkeys-lru\) when it is full\nrestored 200 keys/);
   expect(await bench.client.ask("DBSIZE")).toBe(200);
 });
+
+test("a restore works in a table with fewer connections than it has lanes", async () => {
+  const bench = await RestoreBench.start();
+  onTestFinished(() => bench.stop());
+  const table = bench.target.calls.tables.default;
+  table.maxConnections = 2;
+  bench.target.server.restoreGate.useManagers(async ({ action }) => {
+    if (action !== "state" && action !== "report") table.isRestoring = action === "begin";
+    return { state: table.isRestoring ? "restoring" : action === "end" ? "restored" : "none", isApplied: true };
+  });
+  await bench.source.client.run(Array.from({ length: 200 }, (_, i) => ["SET", `k${i}`, "v"]));
+  await bench.source.copy();
+  await bench.source.seal();
+  await bench.restore({ patience: 20 });
+  expect(bench.output).toContain("restored 200 keys");
+});

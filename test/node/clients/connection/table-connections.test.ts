@@ -3,9 +3,10 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:tls";
+import { Redis } from "ioredis";
 import { afterEach, describe, expect, it } from "vitest";
 import type { ClientServer } from "../../../../node/clients/client-server.ts";
-import { LOGIN_MS } from "../../../../node/clients/connection/table-connections.ts";
+import { LOGIN_MS, REFUSED_MS } from "../../../../node/clients/connection/table-connections.ts";
 import { GATE_MS } from "../../../../node/clients/connection/tls-gate.ts";
 import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
@@ -77,18 +78,31 @@ describe("quota.maxConnections", () => {
     ["RESET", "default", `${command("AUTH", "b", "b")}RESET\r\nGET k\r\n`, `${OK}+RESET\r\n`],
     ["the administrator's next login", "a", command("AUTH", "admin", "admin") + command("AUTH", "a", "a"), OK],
   ])("refuses one more connection by %s, and runs nothing behind it", async (_how, table, sent, before) => {
-    const { server, change, limit, ask, logIn } = await start();
+    const { server, clock, change, limit, ask, logIn } = await start();
     const passwordHashes = [createHash("sha256").update("secret").digest("hex")];
     change("a", { users: [{ name: "app", passwordHashes, rules: "on ~* +@all" }] });
     limit(table, 1);
     const first = await logIn(table);
-    const refused = await ask(sent + command("SET", "k", 1), before + overQuota(table, 1));
+    const refused = await ask(sent + command("SET", "k", 1), before + overQuota(table, 1).repeat(2));
+    await refused.send(command("AUTH", "b", "b")).expect(overQuota(table, 1));
+    clock.advance(REFUSED_MS);
     await refused.closed();
     expect(refused.received).toBe("");
     expect([server.tables.named(table)?.counts.rejectedConnections, server.clients.refusedLoginCount]).toEqual([1, 0]);
     first.socket.destroy();
     await waitFor(() => server.clients.count === 0);
     await logIn(table);
+  });
+
+  it.each([2, 3] as const)("ioredis reports the error with RESP%i", async (protocol) => {
+    const { harness, limit, logIn } = await start();
+    limit("a", 1);
+    await logIn("a");
+    const login = { username: "a", password: "a", protocol };
+    const redis = new Redis({ host: "127.0.0.1", port: harness.port, ...login, maxRetriesPerRequest: 0 });
+    cleanups.push(() => redis.disconnect());
+    redis.on("error", () => {});
+    await expect(redis.get("k")).rejects.toThrow("quota.maxConnections allows 1");
   });
 
   it("does not count connections that pass through `default`, or the administrator", async () => {
@@ -156,6 +170,21 @@ describe("on a full node", () => {
     const { ask, logInMany } = await startFull();
     await logInMany("a", MAX_CLIENTS);
     await ask(sent, reply);
+  });
+
+  it.each([
+    ["guarantee", 100, 8],
+    ["quota", 2, 2],
+  ])("logins that arrive together close no more connections than the table's %s", async (_, quota, count) => {
+    const { harness, server, limit, logInMany } = await startFull();
+    limit("b", quota);
+    await logInMany("a", MAX_CLIENTS);
+    const clients = await Promise.all(Array.from({ length: 16 }, () => harness.raw()));
+    await waitFor(() => server.statistics.connectionCount === MAX_CLIENTS + clients.length);
+    for (const client of clients) client.send(command("AUTH", "b", "b"));
+    await waitFor(() => clients.every(({ received }) => received !== ""));
+    expect(clients.filter(({ received }) => received === OK)).toHaveLength(count);
+    expect(server.tableConnections.displacedCount).toBe(count);
   });
 
   it("no connection is closed for a wrong password, or for a table at its quota", async () => {
