@@ -1,8 +1,12 @@
 /** What a user does to the manifests while the cluster runs. */
 
+import { CONFIRM_EVICTION } from "../../../operator/api/v1alpha1/table/eviction-guard.ts";
 import { INTERRUPTED, type Situation, type TablePromise, UNDISTURBED } from "../checks/promises.ts";
 import { applyEdit, type Edit, tableSettings } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
+
+/** A table of up to twice this size gets such a limit without a confirmation. */
+const SLIPPED_BYTES = 20;
 
 const onlyTarget = ({ isTarget }: Situation): TablePromise => (isTarget ? INTERRUPTED : UNDISTURBED);
 
@@ -65,6 +69,26 @@ export const SPEC_FAULTS = {
       const full = applyEdit(cluster.setup, { table: step.table, path: "quota", value: { maxBytes: "100" } });
       const { code, stderr } = await cluster.apply(full, { isTemporary: true });
       if (code !== 0) fail("apply", `pika apply exits with ${code}: ${stderr}`);
+    },
+    end: (scene) => apply(scene),
+  },
+  /** A limit loses its unit, beside a policy that would evict the whole table. Nothing confirms it. */
+  "quota-slip": {
+    promise: () => UNDISTURBED,
+    async begin({ cluster, step: { table }, expect, note, fail }) {
+      if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0)
+        return note(`not applied: ${cluster.version} would evict the table`);
+      const { name } = tableSettings(cluster.setup, table);
+      const isLargeEnough = await expect("size report", async () => {
+        const { bytes } = await cluster.manager.table(name);
+        return bytes > 2 * SLIPPED_BYTES ? [] : [`the manager reports ${bytes} bytes for ${name}`];
+      });
+      if (!isLargeEnough) return;
+      const limited = applyEdit(cluster.setup, { table, path: "quota.maxBytes", value: `${SLIPPED_BYTES}` });
+      const slipped = applyEdit(limited, { table, path: "quota.evictionPolicy", value: "allkeys-lru" });
+      const { code, stderr } = await cluster.apply(slipped, { isTemporary: true });
+      if (code === 0 || !stderr.includes(CONFIRM_EVICTION))
+        fail("diagnosis", `pika apply exits with ${code} and says: ${stderr}`);
     },
     end: (scene) => apply(scene),
   },
