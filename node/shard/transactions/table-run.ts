@@ -427,6 +427,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     const mark = reply.mark();
     context.argv = argv;
     context.reply = reply;
+    context.table = this.#home.log.table;
     context.tx = tx;
     if (this.#executeWithEvents(command) === BLOCK) return BLOCK;
     if (tx.changes.length === 0) return;

@@ -153,3 +153,15 @@ test("a refusal changes nothing, the exemptions hold, and there is a way down", 
   await nodes.caughtUp();
   expect(nodes.complaints).toEqual([]);
 }, 60_000);
+
+test("a command over several slots is judged by its own table, whichever table ran the last transaction", async () => {
+  const nodes = await QuotaNodes.open(ROOMY);
+  const client = nodes.client(0);
+  const keys = [1, 2].map((slot) => `${nodes.tagOf(slot)}x`);
+  // No transaction or script of this table may come before the read.
+  for (const key of keys) await client.pipeline(`XGROUP CREATE ${key} g 0 MKSTREAM`, `XADD ${key} 1-1 f v`);
+  for (let i = 0; i < 65; i++) await client.call(["SET", `ballast${i}`, "v".repeat(MIB)]);
+  nodes.limit(TIGHT);
+  expect(nodes.table(0).exceedsCeiling).toBe(true);
+  expect(isOom(await client.call(`XREADGROUP GROUP g new STREAMS ${keys.join(" ")} > >`))).toBe(true);
+}, 60_000);
