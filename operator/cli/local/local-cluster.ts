@@ -235,6 +235,8 @@ export class LocalCluster {
     );
     await this.#untilAccepted(patience, () => steerDrains(plan, this.#deps));
     await this.#changeZones(patience, plan);
+    // Restored metadata may lack a table or have an old quota, and a request would override what the nodes know.
+    if (plan.tables.some(hasEvictionPolicy)) await this.#untilStatus(patience, plan, hasHeardNodes);
     const first = await this.#putTables(patience, { tables: plan.tables, owner, generation });
     deferred.push(...first.deferred);
     const tableCount = withoutDeferredTables(plan, deferred).tables.length;
@@ -261,8 +263,9 @@ export class LocalCluster {
     const intent = { owner: ownerOf(plan), generation: (this.#former ?? 0) + planGeneration };
     for (const [name, { held }] of holds) {
       const table = known.get(name);
-      // Generation 0 marks a spec from restored metadata, which only `pika apply` may declare again.
-      if (table?.generation) await manager.putTable(name, { ...intent, spec: table.spec, heldQuota: held });
+      // A spec from restored metadata has generation 0 once the manager has settled. Only `pika apply` may declare it again.
+      if (!table?.generation || table.isSettling) continue;
+      await manager.putTable(name, { ...intent, spec: table.spec, heldQuota: held });
     }
     return holds;
   }
@@ -272,7 +275,7 @@ export class LocalCluster {
     tables: readonly LocalTable[],
   ): Promise<{ readonly known: ReadonlyMap<string, KnownTable>; readonly holds: QuotaHolds }> {
     const { manager } = this.#deps;
-    const nodes = tables.some(({ features }) => features?.quota?.evictionPolicy) ? await manager.nodes() : [];
+    const nodes = tables.some(hasEvictionPolicy) ? await manager.nodes() : [];
     const known = new Map((await manager.tables()).map((table) => [table.name, table]));
     const holds = tables.flatMap(({ name, features, confirmation }) => {
       const table = known.get(name);
@@ -521,14 +524,22 @@ export class LocalCluster {
     }
   }
 
-  async #untilReady(patience: Patience, plan: LocalPlan, tableCount = 0): Promise<StatusReply> {
+  #untilReady(patience: Patience, plan: LocalPlan, tableCount = 0): Promise<StatusReply> {
+    return this.#untilStatus(patience, plan, (status) => isStarted(status) && status.tables.total >= tableCount);
+  }
+
+  async #untilStatus(
+    patience: Patience,
+    plan: LocalPlan,
+    isMet: (status: StatusReply) => boolean,
+  ): Promise<StatusReply> {
     for (;;) {
       let missing: string;
       let cause: unknown;
       let pauseMs = POLL_MS;
       try {
         const status = await this.#deps.manager.status();
-        if (isStarted(status) && status.tables.total >= tableCount) return status;
+        if (isMet(status)) return status;
         missing = [...(await this.#describeStarts(patience, plan, status)), describeProgress(status)].join(" · ");
         pauseMs = Math.min(MAX_POLL_MS, Math.max(POLL_MS, status.slots.total / SLOTS_PER_POLL_MS));
         patience.noteCopies(status.moves?.progressedMs);
@@ -542,6 +553,15 @@ export class LocalCluster {
       await patience.wait(missing, cause, pauseMs);
     }
   }
+}
+
+function hasEvictionPolicy({ features }: LocalTable): boolean {
+  return features?.quota?.evictionPolicy !== undefined;
+}
+
+/** Whether the manager knows what the nodes know. Every node has the whole topology, so one is enough. */
+function hasHeardNodes({ isSettling, nodes }: StatusReply): boolean {
+  return !isSettling && !(nodes.registered > 0 && nodes.alive === 0);
 }
 
 function ownerOf({ cluster }: LocalPlan): string {

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
 import type { StatusReply } from "../../../../node/meta/api/manager-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
+import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";
 import { LocalCluster, type ManagerPort } from "../../../../operator/cli/local/local-cluster.ts";
 import type { LocalPlan, LocalTable } from "../../../../operator/cli/local/plan.ts";
 import { Supervisor } from "../../../../operator/cli/local/supervisor.ts";
@@ -245,6 +246,41 @@ describe("LocalCluster", () => {
     );
     const { holds } = await run(clock, applied);
     expect([sent, [...holds.keys()]]).toEqual([limits, waiting]);
+  });
+
+  test.each([
+    ["lacks the table", 20, undefined],
+    ["has a lower limit", 2000, { maxBytes: 20, evictionPolicy: "volatile-lru" } as const],
+  ])("does not judge a quota by restored metadata that %s", async (_, maxBytes, restored) => {
+    const inForce = { maxBytes: 2000, evictionPolicy: "allkeys-lru" } as const;
+    const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
+    const tableWith = (quota: TableQuota) => ({
+      ...{ ...SIZE, name: "orders", owner: "", generation: 0, bytes: 1000 },
+      spec: { ...spec, passwordHashes: [], quota },
+    });
+    const clock = new VirtualClock();
+    // The manager gives up waiting for the node, which then comes late and reports its topology.
+    const status = async (): Promise<StatusReply> => {
+      const phase = Math.floor(clock.monotonicMs() / 5000);
+      const reply = statusOf(phase > 2);
+      const nodes = { ...reply.nodes, alive: phase < 2 ? 0 : 1 };
+      return { ...reply, nodes, isSettling: phase === 0 || phase === 2 };
+    };
+    const sent: unknown[] = [];
+    const { applied } = setUp(
+      {
+        status,
+        tables: async () => {
+          if ((await status()).isReady) return [tableWith(inForce)];
+          return restored ? [{ ...tableWith(restored), slots: { ...SIZE.slots, withLeader: 0 } }] : [];
+        },
+        putTable: async (_, request) => sent.push(request.spec.quota),
+      },
+      clock,
+      plan.tables.map((each) => ({ ...each, features: { quota: { ...inForce, maxBytes } } })),
+    );
+    await run(clock, applied);
+    expect(sent[0]).toEqual(inForce);
   });
 
   test("tells the manager only of tables that it has otherwise", async () => {
