@@ -22,7 +22,7 @@ import type { MoveSummary, MovesReply } from "../../../node/meta/api/moves-api.t
 import { minInSyncOf } from "../../api/v1alpha1/cluster/failover.ts";
 import { ENGINE_FIELD, LEVEL_OF_ENGINE } from "../../api/v1alpha1/cluster/storage-engines.ts";
 import { keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
-import { findQuotaHold, type SizedTable } from "../../api/v1alpha1/table/eviction-guard.ts";
+import { findQuotaHold, hasHeardNodes, type SizedTable } from "../../api/v1alpha1/table/eviction-guard.ts";
 import { tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { findEngineBlockers } from "../../diagnosis/rules/engines.ts";
@@ -557,11 +557,6 @@ export class LocalCluster {
 
 function hasEvictionPolicy({ features }: LocalTable): boolean {
   return features?.quota?.evictionPolicy !== undefined;
-}
-
-/** Whether the manager knows what the nodes know. Every node has the whole topology, so one is enough. */
-function hasHeardNodes({ isSettling, nodes }: StatusReply): boolean {
-  return !isSettling && !(nodes.registered > 0 && nodes.alive === 0);
 }
 
 function ownerOf({ cluster }: LocalPlan): string {

@@ -5,7 +5,7 @@
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
 import { parseSize } from "../../../../node/base/text/sizes.ts";
-import type { NodeReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { HeldQuota } from "../../../../node/meta/reports/quota-report.ts";
 import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";
 
@@ -40,6 +40,14 @@ export function findQuotaHold({ wanted, table, nodes, confirmation }: QuotaChang
   if (isComplete && !evictsMost(bytes, maxBytes)) return undefined;
   const quota = dropAbsent({ ...wanted, maxBytes: stored?.maxBytes, evictionPolicy: stored?.evictionPolicy });
   return { held: { maxBytes, evictionPolicy }, quota: Object.keys(quota).length > 0 ? quota : undefined, bytes };
+}
+
+/**
+ * Whether the manager knows what the nodes know. Every node has the whole topology, so one is enough.
+ * Until then, restored metadata may lack a table or have an old quota, so no quota with an eviction policy may be sent.
+ */
+export function hasHeardNodes({ isSettling, nodes }: StatusReply): boolean {
+  return !isSettling && !(nodes.registered > 0 && nodes.alive === 0);
 }
 
 /** Whether `after` can evict a key that `before` keeps. */

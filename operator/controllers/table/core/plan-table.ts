@@ -6,6 +6,7 @@ import { findHeldBelow } from "../../../api/v1alpha1/cluster/held-level.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { DEFAULT_CONSISTENT_REPLICAS } from "../../../api/v1alpha1/table/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
+import { hasHeardNodes } from "../../../api/v1alpha1/table/eviction-guard.ts";
 import { tablePlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { canonicalJson } from "../../../kube/core/intent.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -161,6 +162,10 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
   if (frozen) {
     const message = `spec.slots: the existing table ${known.name} has ${known.spec.slots} slots, which cannot be changed`;
     return { unfinished: fail("Immutable", message), desired: undefined, known };
+  }
+  if (spec.quota?.evictionPolicy !== undefined && !hasHeardNodes(manager.status)) {
+    const message = "waiting for a node to report, because the table has an eviction policy";
+    return { unfinished: fault ?? retry("Applying", message), desired: undefined, known };
   }
   return { unfinished: fault ?? retry("Applying", "sending the spec to the managers"), desired: request, known };
 }

@@ -359,3 +359,15 @@ test("the start of evictions is one event, also with managers that report only a
   ]);
   expect(countEvents([0, 5, 9].map((evictedKeys) => seen({ evictedKeys })))).toEqual([0, 1, 0]);
 });
+
+test("a quota that evicts is not sent while no node is alive, because restored metadata may lack the table", () => {
+  const fresh = see(SLIP);
+  const manager = fresh.manager as Extract<TableObservation["manager"], { kind: "Leads" }>;
+  const status = { ...manager.status, nodes: { ...manager.status.nodes, alive: 0 } };
+  expect(plan(fresh).desired).toBeDefined();
+  expect(plan({ ...fresh, manager: { ...manager, status } })).toMatchObject({
+    desired: undefined,
+    unfinished: { message: expect.stringContaining("waiting for a node") },
+  });
+  expect(plan({ ...see(SPEC), manager: { ...manager, status } }).desired).toBeDefined();
+});
