@@ -24,7 +24,7 @@ import type { Backlog } from "../scheduling/backlog.ts";
 import type { SlotCall } from "../slot-call.ts";
 import type { RunningScript } from "./running-scripts.ts";
 import type { ScriptPeers } from "./script-peers.ts";
-import { SlicedCall } from "./sliced-call.ts";
+import { SlicedCall, stepsOf } from "./sliced-call.ts";
 import type { Hold, TableHolds } from "./table-holds.ts";
 
 /** The call has waited for its turn already. */
@@ -33,6 +33,9 @@ const AT_ONCE: Pace = { takesTurns: false };
 /** One long command can outlast the node's lease. A finished run waits so long for its renewal, rather than begin again. */
 const LEASE_WAIT_MS = 5_000;
 const LEASE_POLL_MS = 5;
+/** How long a read lets eviction work before it holds the table. A paused evictor starts again within half of that. */
+const EVICTION_WAIT_MS = 200;
+const EVICTION_POLL_MS = 10;
 
 export interface ScriptOwner {
   readonly origin: CallOrigin | undefined;
@@ -101,6 +104,13 @@ export class AttendedCall {
       if (typeof error === "string") throw refusal(error);
       return undefined;
     }
+    const { holds, backlog } = this.#deps;
+    // Two calls that have run out of time in one turn: the second begins again when the first has ended.
+    if (!holds.reserve(this.#call)) throw NOT_SERVED;
+    if (backlog.shares.isContended || this.#delaysEviction()) {
+      await this.#giveWay();
+      if (!this.#mayStillBegin()) throw NOT_SERVED;
+    }
     const hold = this.#takeHold();
     const sliced = new SlicedCall(hold, {
       ...this.#deps,
@@ -123,6 +133,36 @@ export class AttendedCall {
     }
     await this.#awaitLease();
     return undefined;
+  }
+
+  /** Nothing is evicted from a held table. A write has waited for room already, but reads could hold the table for ever. */
+  #delaysEviction(): boolean {
+    const { isWrite, table } = this.#call;
+    return !isWrite && table.limits?.delaysGrowth === true && table.limits.policy !== "noeviction";
+  }
+
+  /**
+   * Lets the table's other work run before the hold. Between holds that follow each other at once, a client's pipeline would
+   * advance by one command. It takes two turns: one for the command that has waited, and one for those behind it.
+   */
+  async #giveWay(): Promise<void> {
+    const { clock, backlog } = this.#deps;
+    const endMs = clock.monotonicMs() + EVICTION_WAIT_MS;
+    while (this.#delaysEviction() && clock.monotonicMs() < endMs) {
+      await new Promise<void>((resolve) => clock.after(EVICTION_POLL_MS, resolve));
+    }
+    for (let turn = 0; turn < 2; turn++)
+      await new Promise<void>((resolve) => backlog.add(resolve, this.#call.table.id));
+  }
+
+  /** Whether what its last attempt found is still true. If not, a new attempt says what the call waits for or answers. */
+  #mayStillBegin(): boolean {
+    const call = this.#call;
+    const { holds, executors } = this.#deps;
+    const executor = executors.find(call.table.id, call.slot);
+    if (this.#isOver || !holds.hasReserved(call) || !executor?.isServing) return false;
+    if (call.kind === "batch" && call.watch?.isIntactHere(executor) === false) return false;
+    return !call.isWrite || executors.changes.locks.findBlocking(call.table.id, stepsOf(call)) === undefined;
   }
 
   async #awaitLease(): Promise<void> {
@@ -179,15 +219,13 @@ export class AttendedCall {
   }
 
   #takeHold(): Hold {
-    const { holds } = this.#deps;
-    // Two calls that have run out of time in one turn: the second begins again when the first has ended.
-    if (holds.find(this.#call.table.id) !== undefined) throw NOT_SERVED;
-    this.#hold = holds.take(this.#call);
+    this.#hold = this.#deps.holds.take(this.#call);
     this.#attendance.isSliced = true;
     return this.#hold;
   }
 
   #release(): void {
+    this.#deps.holds.unreserve(this.#call);
     const hold = this.#hold;
     if (hold === undefined) return;
     this.#hold = undefined;

@@ -47,8 +47,7 @@ export class SlicedCall implements Slices {
     const { call } = hold;
     this.#hold = hold;
     this.#deps = deps;
-    if (call.kind === "command") this.#steps = [{ command: call.command, argv: call.argv }];
-    else this.#steps = call.kind === "batch" ? call.steps : [];
+    this.#steps = stepsOf(call);
     this.#reply.protocol = call.protocol;
     this.#reply.isRedis74 = call.table.isRedis74;
     this.#reply.outputLimitBytes = deps.outputLimitBytes;
@@ -131,4 +130,9 @@ export class SlicedCall implements Slices {
     starts.delete(index);
     onScriptEnd();
   }
+}
+
+export function stepsOf(call: SlotCall): readonly BatchStep[] {
+  if (call.kind === "command") return [{ command: call.command, argv: call.argv }];
+  return call.kind === "batch" ? call.steps : [];
 }

@@ -1,5 +1,11 @@
-/** The tables that a long script or EXEC holds on this node. Other calls to them wait until it ends, or until they are answered BUSY. */
+/**
+ * The tables that a long script or EXEC holds on this node. Other calls to them wait until it ends, or until they are answered BUSY.
+ *
+ * A call reserves the table before it takes it, and other work may run in between. Of the calls that want one table, the one
+ * that has waited longest gets the reservation.
+ */
 
+import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { Pace } from "../../base/time/pace.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
@@ -29,6 +35,10 @@ export class TableHolds {
   readonly #running: RunningScripts;
   readonly #runs: () => ScriptRuns;
   readonly #holds = new Map<TableId, Hold>();
+  readonly #reserved = new Map<TableId, SlotCall>();
+  /** Numbers the scripts and transactions in the order in which they first waited for a table or asked for it. */
+  readonly #tickets = new WeakMap<SlotCall, number>();
+  #ticketCount = 0;
   /** A lane has at most one here. */
   #waiters: (() => void)[] = [];
   #timer: Timer | undefined;
@@ -55,7 +65,9 @@ export class TableHolds {
   /** Undefined where the call may run; else `held`, or its error. The parts of a task are asked about by themselves. */
   check(call: SlotCall): string | undefined {
     const hold = this.#holds.get(call.table.id);
-    if (hold === undefined || hold.call === call || call.kind === "task" || call.kind === "watch") return undefined;
+    if (hold === undefined) return this.#isBehindReservation(call) ? "held" : undefined;
+    if (hold.call === call || call.kind === "task" || call.kind === "watch") return undefined;
+    if (call.kind === "batch" || call.command.program !== undefined) this.#giveTicket(call);
     const { running } = hold;
     return running === undefined || this.#running.msUntilBusy(running) > 0 ? "held" : busyText(running.kind);
   }
@@ -65,16 +77,37 @@ export class TableHolds {
     const hold = this.#holds.get(table);
     this.#waiters.push(again);
     const untilBusyMs = hold?.running === undefined ? LOOK_AGAIN_MS : this.#running.msUntilBusy(hold.running);
-    const delayMs = hold === undefined ? 0 : Math.min(LOOK_AGAIN_MS, untilBusyMs);
+    const delayMs = hold === undefined && !this.#reserved.has(table) ? 0 : Math.min(LOOK_AGAIN_MS, untilBusyMs);
     this.#timer ??= this.#clock.after(Math.max(1, delayMs), () => this.#wake());
   }
 
+  /** False if the table is held, or reserved by an older call. A reservation ends with `take` or `unreserve`, or goes to an older call. */
+  reserve(call: SlotCall): boolean {
+    this.#giveTicket(call);
+    if (this.#holds.has(call.table.id) || this.#isBehindReservation(call)) return false;
+    this.#reserved.set(call.table.id, call);
+    this.isAny = true;
+    return true;
+  }
+
+  hasReserved(call: SlotCall): boolean {
+    return this.#reserved.get(call.table.id) === call;
+  }
+
+  /** Does nothing unless the call has the reservation. */
+  unreserve(call: SlotCall): void {
+    if (!this.hasReserved(call)) return;
+    this.#reserved.delete(call.table.id);
+    this.#noteFreed();
+  }
+
   take(call: SlotCall): Hold {
+    assert(this.hasReserved(call), "a call takes only a table that it has reserved");
     const table = this.#runs().hold({ table: call.table.id, slot: call.slot }, call.table);
     const pace = new Pace(this.#account, "script", call.table.id);
     const hold = { call, table, pace, script: undefined, running: undefined };
     this.#holds.set(call.table.id, hold);
-    this.isAny = true;
+    this.#reserved.delete(call.table.id);
     return hold;
   }
 
@@ -88,7 +121,21 @@ export class TableHolds {
   release(hold: Hold): void {
     this.#holds.delete(hold.call.table.id);
     hold.table.release();
-    this.isAny = this.#holds.size > 0;
+    this.#noteFreed();
+  }
+
+  #giveTicket(call: SlotCall): void {
+    if (!this.#tickets.has(call)) this.#tickets.set(call, this.#ticketCount++);
+  }
+
+  /** A call without a ticket may try to run in one piece. */
+  #isBehindReservation(call: SlotCall): boolean {
+    const first = this.#reserved.get(call.table.id);
+    return first !== undefined && (this.#tickets.get(call) ?? 0) > (this.#tickets.get(first) ?? 0);
+  }
+
+  #noteFreed(): void {
+    this.isAny = this.#holds.size + this.#reserved.size > 0;
     queueMicrotask(() => this.#wake());
   }
 

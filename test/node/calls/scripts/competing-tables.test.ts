@@ -5,6 +5,7 @@ import { SystemClock } from "../../../../node/base/clock.ts";
 import { type Decoded, decodeReplies } from "../../../support/clients/reply-decoder.ts";
 import { LiveNode } from "../../../support/nodes/live-node.ts";
 import { ReplySocket } from "../../../support/redis/redis-server.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 
 /** It reads the clock about 75 times. */
 const SLOW_SCRIPT = "redis.call('incr', 'n') for i = 1, ARGV[1] do end return redis.call('get', 'n')";
@@ -60,6 +61,78 @@ test("an EXEC of 15 ms runs in one piece alone, and in slices beside another tab
   expect(holds).not.toHaveBeenCalled();
   compete();
   expect([await send(...commands), holds.mock.calls.length]).toEqual([replies, 1]);
+});
+
+test("a pipeline of sliced scripts lets the other clients of its table run in between", async () => {
+  const { node, send, ask, compete, holds } = await start(0.1);
+  const other = await ReplySocket.connect(node.port);
+  cleanups.push(() => other.close());
+  await ask("set", "n", "0");
+  // At a low priority, a script's commit alone puts the table above its share.
+  node.calls.account.shares.of(1).weight = 1 / 4;
+  compete();
+  const scriptCount = 12;
+  const script = "redis.call('incr', 'n') for i = 1, ARGV[1] do end";
+  const pipeline = send(...Array.from({ length: scriptCount }, () => ["eval", script, "0", SLOW_ROUNDS]));
+  const counts = [0];
+  while (counts.at(-1) !== scriptCount) {
+    const replies = await other.pipeline([["eval", "return tonumber(redis.call('get', 'n'))", "0"]]);
+    counts.push(Number(decodeReplies(Buffer.concat(replies))[0]));
+  }
+  await pipeline;
+  expect(holds.mock.calls.length).toBeGreaterThanOrEqual(scriptCount);
+  expect(Math.max(...counts.map((count, i) => count - (counts[i - 1] ?? 0)))).toBeLessThanOrEqual(3);
+});
+
+test.each([
+  { what: "quick commands", commands: [["get", "n"]] },
+  {
+    what: "commands of unknown cost",
+    commands: [
+      ["sinter", "none"],
+      ["get", "n"],
+    ],
+  },
+  { what: "transactions", commands: [["multi"], ["get", "n"], ["exec"]] },
+])("a pipeline of $what does not wait for a sliced script before each command", async ({ commands }) => {
+  const { node, send, compete, holds } = await start(0.002);
+  node.calls.scripting.runner.stepLimitMs = () => 0;
+  await send(["ping"]);
+  compete();
+  let isOver = false;
+  const scripts = Array.from({ length: 3 }, async () => {
+    const socket = await ReplySocket.connect(node.port);
+    while (!isOver) await socket.pipeline([["eval", SLOW_SCRIPT, "0", "100000"]]);
+    socket.close();
+  });
+  await waitFor(() => holds.mock.calls.length > scripts.length, { what: "the scripts to run in slices" });
+  const replies = await send(...Array.from({ length: 60 }, () => commands).flat());
+  isOver = true;
+  await Promise.all(scripts);
+  const counts = new Set(replies.flat().filter((reply) => Number(reply) > 0));
+  expect(counts.size).toBeGreaterThan(0);
+  expect(counts.size).toBeLessThan(20);
+});
+
+test("a watched key that changes before a sliced EXEC takes the table aborts it", async () => {
+  const { node, send, ask, compete, holds } = await start();
+  await ask("watch", "n");
+  compete();
+  const { backlog, scripting } = node.calls;
+  const reserve = scripting.holds.reserve.bind(scripting.holds);
+  const { promise: reserved, resolve } = Promise.withResolvers<() => void>();
+  vi.spyOn(scripting.holds, "reserve").mockImplementationOnce((call) => {
+    vi.spyOn(backlog, "add").mockImplementationOnce(resolve);
+    return reserve(call);
+  });
+  const replies = send(["multi"], ...Array.from({ length: 75 }, () => ["sunionstore", "n", "none"]), ["exec"]);
+  const goOn = await reserved;
+  const other = await ReplySocket.connect(node.port);
+  cleanups.push(() => other.close());
+  await other.pipeline([["set", "n", "changed"]]);
+  goOn();
+  expect([(await replies).at(-1), await ask("get", "n")]).toEqual([null, "changed"]);
+  expect([holds.mock.calls.length, scripting.holds.isAny]).toEqual([0, false]);
 });
 
 const libraryOf = (name: string, code = "") =>
