@@ -202,8 +202,10 @@ spec: {clusterRef: {name: full}, slots: 4, replicas: 3}
     );
     expect(await cluster.up(file)).toMatchObject({ code: 0, stderr: "" });
     const pid = cluster.pidOf("node-1");
-    const onRoomy = await cluster.keysLedBy(0, 4);
+    // A node that was late is handed its slot afterwards. The leaders stay where they are once each node has one.
+    await cluster.keysLedBy(2, 1);
     const onFull = await cluster.keysLedBy(1, 4);
+    const onRoomy = await cluster.keysLedBy(0, 4);
     const padding = "x".repeat(5000);
     for (const [name, node, tags] of [
       ["a", 0, onRoomy],
