@@ -106,7 +106,7 @@ test("above the ceiling no write command grows the table, in any way and with a 
   }
   await nodes.caughtUp();
   expect(nodes.complaints).toEqual([]);
-}, 60_000);
+});
 
 test("a refusal changes nothing, the exemptions hold, and there is a way down", async () => {
   const nodes = await openAboveCeiling();
@@ -152,7 +152,7 @@ test("a refusal changes nothing, the exemptions hold, and there is a way down", 
   expect(await far.pipeline("FLUSHDB", "FLUSHALL", "SET again 1")).toEqual(["OK", "OK", "OK"]);
   await nodes.caughtUp();
   expect(nodes.complaints).toEqual([]);
-}, 60_000);
+});
 
 test("a command over several slots is judged by its own table, whichever table ran the last transaction", async () => {
   const nodes = await QuotaNodes.open(ROOMY);
@@ -164,4 +164,4 @@ test("a command over several slots is judged by its own table, whichever table r
   nodes.limit(TIGHT);
   expect(nodes.table(0).exceedsCeiling).toBe(true);
   expect(isOom(await client.call(`XREADGROUP GROUP g new STREAMS ${keys.join(" ")} > >`))).toBe(true);
-}, 60_000);
+});
