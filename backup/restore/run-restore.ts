@@ -8,7 +8,7 @@ import { every } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import { MAX_PROBLEM_LENGTH } from "../../node/meta/api/backup-api.ts";
-import type { RestoreRequest } from "../../operator/cli/backup/backup-verbs.ts";
+import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";
 import { interrupted } from "../../operator/redis/link.ts";

@@ -10,7 +10,8 @@ import { codeOf } from "../../node/base/errors.ts";
 import { environmentName, flagName, type OptionLayer, type OptionTable } from "../../node/base/options.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import { isEtcdEndpoint } from "../manager/store/etcd-credentials.ts";
-import { addBackup, addRestore, type BackupFunctions } from "./backup/backup-verbs.ts";
+import { addBackup, type BackupFunctions } from "./backup/backup-verbs.ts";
+import { addRestore, type RestoreFunctions } from "./backup/restore-verb.ts";
 import { collect, dataDir, type ManagerAccess, onlyCluster } from "./cluster-flags.ts";
 import { addClusterVerbs } from "./cluster-verbs.ts";
 import { addCompletion } from "./completion/completion-verb.ts";
@@ -37,7 +38,13 @@ export interface ProcessVerb {
   readonly endsByItself?: boolean;
 }
 
-export interface ProgramDeps extends UpDeps, ImportVerbDeps, ExportVerbDeps, BackupFunctions, InspectionDeps {
+export interface ProgramDeps
+  extends UpDeps,
+    ImportVerbDeps,
+    ExportVerbDeps,
+    BackupFunctions,
+    RestoreFunctions,
+    InspectionDeps {
   readonly version: string;
   readonly output: Output;
   readonly environment: Readonly<Record<string, string | undefined>>;

@@ -1,7 +1,7 @@
 /** The command line of `kubectl pika`: the verbs of `pika` that make sense on Kubernetes, and those that exist only there. */
 
 import { Command, InvalidArgumentError, Option } from "commander";
-import { parseBackupName } from "../cli/backup/backup-verbs.ts";
+import { parseBackupName } from "../cli/backup/archive-flags.ts";
 import { collect } from "../cli/cluster-flags.ts";
 import { addClusterVerbs, outputFormat } from "../cli/cluster-verbs.ts";
 import { addCompletion } from "../cli/completion/completion-verb.ts";

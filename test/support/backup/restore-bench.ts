@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runRestore } from "../../../backup/restore/run-restore.ts";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
-import type { RestoreRequest } from "../../../operator/cli/backup/backup-verbs.ts";
+import type { RestoreRequest } from "../../../operator/cli/backup/restore-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { LiveNode } from "../nodes/live-node.ts";
 import { ArchivedNode, TableClient } from "./archived-node.ts";

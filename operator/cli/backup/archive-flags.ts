@@ -1,0 +1,68 @@
+/** The options that say where an archive is and what to take from it. Every verb that reads an archive has them. */
+
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";
+import { parseClusterId } from "../../../node/meta/ids.ts";
+import { dataDir } from "../cluster-flags.ts";
+import type { Variables } from "../local/supervisor.ts";
+
+/** Where an archive is. "" is not set. */
+export interface ArchiveLocation {
+  readonly url: string;
+  readonly endpoint: string;
+  readonly region: string;
+  readonly caFile: string;
+}
+
+export interface ArchiveFlags extends Partial<ArchiveLocation> {
+  readonly dataDir: string;
+  readonly cluster?: string;
+  readonly clusterId?: string;
+}
+
+export interface ArchiveDeps {
+  /** Changes this process's environment, from which the S3 client takes its credentials. */
+  readonly setVariables: (variables: Variables) => void;
+}
+
+const ARCHIVE_HELP = `
+Without --url, the archive and its credentials are those of spec.backup of the local cluster, which need not be running.
+Otherwise credentials come from the AWS configuration, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`;
+
+export function addArchiveOptions(command: Command): Command {
+  return command
+    .option("--url <url>", "the archive: s3://bucket/prefix or file:///directory")
+    .option("--endpoint <url>", "URL of an S3 server other than AWS")
+    .option("--region <name>", "region of the bucket (default: that of the AWS configuration)")
+    .option("--ca-file <file>", "CA certificates (PEM) that verify the endpoint")
+    .option("--cluster-id <id>", "id of the archived cluster, if the archive has several", parseId)
+    .addOption(dataDir())
+    .addOption(
+      new Option("--cluster <name>", "name of a local cluster; required if there are several").conflicts("url"),
+    )
+    .addHelpText("after", ARCHIVE_HELP);
+}
+
+/** A flag overrides the same setting of the local cluster. */
+export async function findArchive(flags: ArchiveFlags, deps: ArchiveDeps): Promise<ArchiveLocation> {
+  let base: ArchiveLocation = { url: flags.url ?? "", endpoint: "", region: "", caFile: "" };
+  if (flags.url === undefined) {
+    const local = (await import("./local-archive.ts")).findLocalArchive(flags.dataDir, flags.cluster);
+    deps.setVariables(local.variables);
+    base = local;
+  }
+  const { endpoint = base.endpoint, region = base.region, caFile = base.caFile } = flags;
+  return { url: base.url, endpoint, region, caFile };
+}
+
+export function parseBackupName(text: string): string {
+  if (backupNameSchema.safeParse(text).success) return text;
+  throw new InvalidArgumentError(
+    "expected at most 200 lower-case letters, digits, '.' and '-', with a letter or digit at each end.",
+  );
+}
+
+function parseId(text: string): string {
+  if (parseClusterId(text) !== undefined) return text;
+  throw new InvalidArgumentError("expected 32 lower-case hex digits, as `pika backup list` prints them.");
+}

@@ -1,0 +1,127 @@
+/** The command line of `pika restore`. The code that reads archives is in backup/, above this layer, so the program hands it in. */
+
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { z } from "zod";
+import type { Variables } from "../local/supervisor.ts";
+import { addVerb } from "../verb-groups.ts";
+import {
+  type ArchiveDeps,
+  type ArchiveFlags,
+  type ArchiveLocation,
+  addArchiveOptions,
+  findArchive,
+  parseBackupName,
+} from "./archive-flags.ts";
+
+/** "" is not set. */
+export interface RestoreRequest extends ArchiveLocation {
+  readonly table: string;
+  readonly clusterId: string;
+  /** RFC 3339. At most one of `time` and `backup` is set. Neither: the latest moment. */
+  readonly time: string;
+  readonly backup: string;
+  readonly dryRun: boolean;
+  /** Do nothing if a restore into the target has finished before. */
+  readonly once: boolean;
+  readonly scratchDir: string;
+  /** Seconds. */
+  readonly patience: number;
+  /** Undefined only in a dry run. */
+  readonly targetUrl: string | undefined;
+  /** From the environment. */
+  readonly targetPassword: string | undefined;
+  readonly targetPasswordFile: string;
+  readonly targetCaFile: string;
+  readonly targetTlsServerName: string;
+  /** A client certificate and its key; both or neither. */
+  readonly targetCertFile?: string | undefined;
+  readonly targetKeyFile?: string | undefined;
+}
+
+export interface RestoreFunctions extends ArchiveDeps {
+  readonly runRestore: (request: RestoreRequest) => Promise<void>;
+}
+
+interface RestoreVerbDeps extends RestoreFunctions {
+  readonly environment: Variables;
+}
+
+type RestoreFlags = ArchiveFlags &
+  Partial<RestoreRequest> &
+  Pick<RestoreRequest, "table" | "dryRun" | "once" | "patience">;
+
+const DEFAULT_PATIENCE_SECONDS = 120;
+
+const RESTORE_HELP = `
+The target table must have no keys. It is named as the user: redis://orders@host:9221, or redis://orders:any@host:9221 if it has no password.
+Exit codes: 0 the table is restored, 1 a failure that may pass, 2 a failure that needs another command or archive.
+After Ctrl-C or exit code 1, run the same command again to resume.`;
+
+export function addRestore(program: Command, deps: RestoreVerbDeps): void {
+  const command = addVerb(program, "restore", "data")
+    .description(
+      "restore an archived table into an empty table: at a point in time, a named backup or the latest moment",
+    )
+    .argument("[target]", "redis[s]://[user[:password]@]host[:port]; optional with --dry-run")
+    .requiredOption("--table <name>", "name of the table in the archive")
+    .addOption(
+      new Option("--time <time>", "moment to restore, such as 2026-12-27T09:30:00Z (default: the latest)")
+        .argParser(parseTime)
+        .conflicts("backup"),
+    )
+    .option("--backup <name>", "named backup to restore", parseBackupName)
+    .option("--dry-run", "print which moment would be restored, and write nothing", false)
+    .option("--once", "do nothing if a restore into the target has finished before", false);
+  addArchiveOptions(command)
+    .option("--scratch-dir <dir>", "directory for temporary data (default: the system's)")
+    .addOption(
+      new Option("--patience <seconds>", "how long to retry while the store or the target is down")
+        .argParser(parseSeconds)
+        .default(DEFAULT_PATIENCE_SECONDS),
+    )
+    .option("--target-password-file <file>", "the target's password; or set PIKA_TARGET_PASSWORD")
+    .option("--target-ca-file <file>", "CA certificates (PEM) for a rediss:// target, instead of the system's")
+    .option(
+      "--target-tls-server-name <name>",
+      "host name to verify the target's certificate against, instead of the URL's",
+    )
+    .option("--target-cert-file <file>", "client certificate (PEM) for a rediss:// target that requires one")
+    .option("--target-key-file <file>", "private key (PEM) of that certificate")
+    .addHelpText("after", RESTORE_HELP)
+    // The errors of the command line repeat what was typed.
+    .configureOutput({ outputError: (text, write) => write(text.replaceAll(/\/\/.*@/g, "//…@")) })
+    .action(async (url: string | undefined, flags: RestoreFlags) => {
+      if (url === undefined && !flags.dryRun) command.error("error: missing required argument 'target'");
+      await deps.runRestore({
+        ...(await findArchive(flags, deps)),
+        table: flags.table,
+        clusterId: flags.clusterId ?? "",
+        time: flags.time ?? "",
+        backup: flags.backup ?? "",
+        dryRun: flags.dryRun,
+        once: flags.once,
+        scratchDir: flags.scratchDir ?? "",
+        patience: flags.patience,
+        targetUrl: url,
+        targetPassword: deps.environment.PIKA_TARGET_PASSWORD,
+        targetPasswordFile: flags.targetPasswordFile ?? "",
+        targetCaFile: flags.targetCaFile ?? "",
+        targetTlsServerName: flags.targetTlsServerName ?? "",
+        targetCertFile: flags.targetCertFile,
+        targetKeyFile: flags.targetKeyFile,
+      });
+    });
+}
+
+/** A time without a zone is refused, since a guess could restore the wrong hour. */
+function parseTime(text: string): string {
+  if (z.iso.datetime({ offset: true }).safeParse(text).success) return text;
+  throw new InvalidArgumentError(
+    "expected a time with seconds and a zone, such as 2026-12-27T09:30:00Z or 2026-12-27T10:30:00.250+01:00.",
+  );
+}
+
+function parseSeconds(text: string): number {
+  if (!/^\d{1,6}$/.test(text)) throw new InvalidArgumentError("expected a whole number of seconds.");
+  return Number(text);
+}
