@@ -1,4 +1,4 @@
-/** An HTTP proxy on loopback in front of the tests' S3 server, which injects the faults of a store. */
+/** An HTTP proxy on loopback in front of the tests' S3 server, which injects the faults and the rules of a store. */
 
 import { once } from "node:events";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
@@ -17,11 +17,22 @@ import { SystemClock } from "../../../node/base/clock.ts";
  */
 export type S3Fault = "none" | "down" | "unavailable" | "slow" | "silent" | "broken-body" | "object-lock" | "web-page";
 
+export interface S3Refusal {
+  readonly status: number;
+  readonly code: string;
+  readonly message: string;
+}
+
+/** Sees each request that no fault has ended. It must not read the body. Undefined passes the request on. */
+export type S3Rule = (request: IncomingMessage) => S3Refusal | undefined;
+
 export interface S3Proxy {
   readonly endpoint: string;
   readonly requestCount: () => number;
   /** @param options.count after so many requests the fault ends by itself. */
   setFault(fault: S3Fault, options?: { readonly count?: number; readonly delayMs?: number }): void;
+  /** Replaces the rule; undefined removes it. */
+  setRule(rule: S3Rule | undefined): void;
   stop(): Promise<void>;
 }
 
@@ -57,17 +68,23 @@ export async function startS3Proxy(
 ): Promise<S3Proxy> {
   let current = { fault: "none" as S3Fault, count: 0, delayMs: 0 };
   let requestCount = 0;
+  let rule: S3Rule | undefined;
   const serve = (from: IncomingMessage, to: ServerResponse): void => {
     requestCount++;
     const fault = current.count-- > 0 ? current.fault : "none";
     const answer = (status: number, body: string) => from.resume().once("end", () => to.writeHead(status).end(body));
+    const pass = () => {
+      const refusal = rule?.(from);
+      if (refusal === undefined) forward(from, to, { port, breaks: fault === "broken-body" });
+      else answer(refusal.status, `<Error><Code>${refusal.code}</Code><Message>${refusal.message}</Message></Error>`);
+    };
     if (fault === "down") from.socket.destroy();
     else if (fault === "unavailable") answer(503, SLOW_DOWN);
     else if (fault === "web-page") answer(200, "<html><body>Welcome</body></html>");
     else if (fault === "object-lock" && from.method === "PUT" && !from.headers["content-md5"]) answer(400, NEEDS_MD5);
     else if (fault === "silent") from.resume();
-    else if (fault === "slow") clock.after(current.delayMs, () => forward(from, to, { port, breaks: false }));
-    else forward(from, to, { port, breaks: fault === "broken-body" });
+    else if (fault === "slow") clock.after(current.delayMs, pass);
+    else pass();
   };
   const server = tls === undefined ? createServer(serve) : createTlsServer({ cert: tls.cert, key: tls.key }, serve);
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -76,6 +93,9 @@ export async function startS3Proxy(
     requestCount: () => requestCount,
     setFault: (fault, { count = Number.POSITIVE_INFINITY, delayMs = DEFAULT_DELAY_MS } = {}) => {
       current = { fault, count, delayMs };
+    },
+    setRule: (next) => {
+      rule = next;
     },
     stop: async () => {
       const closed = new Promise((resolve) => server.close(resolve));
