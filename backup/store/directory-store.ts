@@ -123,7 +123,7 @@ export class DirectoryStore implements ObjectStore {
       for (const [at, key] of page.entries()) {
         const status = statuses[at];
         if (key.endsWith("/")) yield* this.list(key, call);
-        else if (status?.isFile()) yield { key, sizeBytes: status.size };
+        else if (status?.isFile()) yield { key, sizeBytes: status.size, storedMs: Math.floor(status.mtimeMs) };
       }
     }
   }

@@ -17,6 +17,8 @@ export interface StoreLocation {
 export interface ListedObject {
   readonly key: string;
   readonly sizeBytes: number;
+  /** When the store took it, by the store's clock, to a second or better. A copy of the object has a later time. */
+  readonly storedMs?: number | undefined;
 }
 
 export interface StoreCall {

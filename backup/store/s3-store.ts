@@ -154,10 +154,10 @@ class S3Store implements ObjectStore {
     const { after = "", pageSize } = call;
     const query = { StartAfter: after > folder ? prefix + after : undefined, MaxKeys: pageSize };
     for await (const page of this.#pages(folder, query, call)) {
-      for (const { Key = "", Size = 0 } of page.Contents ?? []) {
+      for (const { Key = "", Size = 0, LastModified } of page.Contents ?? []) {
         const key = Key.slice(prefix.length);
         // Consoles make an empty object with a final slash for each folder.
-        if (key > after && !key.endsWith("/")) yield { key, sizeBytes: Size };
+        if (key > after && !key.endsWith("/")) yield { key, sizeBytes: Size, storedMs: LastModified?.getTime() };
       }
     }
   }

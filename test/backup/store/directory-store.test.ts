@@ -50,7 +50,7 @@ test("deletes the temporary file of a process that died, but not that of a runni
   const store = await open(path);
   await store.put("a", BYTES);
   expect(readdirSync(join(path, ".incoming"))).toEqual(["new"]);
-  expect(await Array.fromAsync(store.list(""))).toEqual([{ key: "a", sizeBytes: BYTES.length }]);
+  expect(await Array.fromAsync(store.list(""))).toMatchObject([{ key: "a", sizeBytes: BYTES.length }]);
 });
 
 test.each(["../outside", "a/../../outside", "/a", "a//b", ".incoming/a"])("refuses the key %s", async (key) => {

@@ -3,6 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ListCall, ObjectStore } from "../../../backup/store/object-store.ts";
+import { SystemClock } from "../../../node/base/clock.ts";
 
 /** @param open gives a new, empty store. */
 export function describeObjectStore(name: string, open: () => ObjectStore | Promise<ObjectStore>): void {
@@ -33,7 +34,17 @@ function describeObjects(store: () => ObjectStore): void {
     for (const maxBytes of [0, 1, 1000, size + 1]) {
       expect(await store().get("a/b", { maxBytes })).toEqual(bytes.subarray(0, maxBytes));
     }
-    expect(await Array.fromAsync(store().list(""))).toEqual([{ key: "a/b", sizeBytes: size }]);
+    expect(await Array.fromAsync(store().list(""))).toMatchObject([{ key: "a/b", sizeBytes: size }]);
+  });
+
+  test("lists when it took an object", async () => {
+    const clock = new SystemClock();
+    const beforeMs = clock.wallMs();
+    await store().put("a/b", Buffer.alloc(1));
+    const [listed] = await Array.fromAsync(store().list(""));
+    // S3 gives whole seconds.
+    expect(listed?.storedMs).toBeGreaterThan(beforeMs - 2000);
+    expect(listed?.storedMs).toBeLessThan(clock.wallMs() + 2000);
   });
 
   test("keeps one whole object of several that are put at once", async () => {
@@ -48,7 +59,7 @@ function describeObjects(store: () => ObjectStore): void {
     await store().delete("a/b/c");
     await store().delete("a/b/c");
     expect(await store().get("a/b/c")).toBeUndefined();
-    expect(await Array.fromAsync(store().list(""))).toEqual([{ key: "a/d", sizeBytes: 3 }]);
+    expect(await Array.fromAsync(store().list(""))).toMatchObject([{ key: "a/d", sizeBytes: 3 }]);
     await store().put("a/b/c", Buffer.from("again"));
     expect(await store().get("a/b/c")).toEqual(Buffer.from("again"));
   });
@@ -61,7 +72,7 @@ function describeObjects(store: () => ObjectStore): void {
     await expect(store().delete("a/kept", call)).rejects.toThrow("stopped");
     await expect(Array.fromAsync(store().list("", call))).rejects.toThrow("stopped");
     await expect(store().listFolders("", call)).rejects.toThrow("stopped");
-    expect(await Array.fromAsync(store().list(""))).toEqual([{ key: "a/kept", sizeBytes: 1 }]);
+    expect(await Array.fromAsync(store().list(""))).toMatchObject([{ key: "a/kept", sizeBytes: 1 }]);
   });
 }
 

@@ -52,7 +52,7 @@ function describeSettings(): void {
     const [first, second] = [await open({ url: "s3://archive/a b+ü" }), await open({ url: "s3://archive/a b+ü2" })];
     await second.put("a/b", BYTES);
     expect(await Array.fromAsync(first.list(""))).toEqual([]);
-    expect(await Array.fromAsync(second.list(""))).toEqual([{ key: "a/b", sizeBytes: BYTES.length }]);
+    expect(await Array.fromAsync(second.list(""))).toMatchObject([{ key: "a/b", sizeBytes: BYTES.length }]);
   });
 
   test("sends a checksum once a bucket with Object Lock has asked for one", async () => {
@@ -120,7 +120,7 @@ function describeFaults(): void {
       proxy.setFault(fault, { count: MAX_ATTEMPTS - 1, delayMs: 20 });
       results.push(await call());
     }
-    expect(results).toEqual([undefined, BYTES, [{ key: "a/b", sizeBytes: BYTES.length }], ["a"], undefined]);
+    expect(results).toMatchObject([undefined, BYTES, [{ key: "a/b", sizeBytes: BYTES.length }], ["a"], undefined]);
   });
 
   test.each([

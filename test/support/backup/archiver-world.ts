@@ -10,7 +10,7 @@ import { Archiver } from "../../../backup/archiver/archiver.ts";
 import { NodeLinks } from "../../../backup/archiver/node-links.ts";
 import { assert, present } from "../../../node/base/assert.ts";
 import { crc32 } from "../../../node/base/bytes/crc32.ts";
-import { SystemClock } from "../../../node/base/clock.ts";
+import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { readU64, viewOf } from "../../../node/binlog/entry.ts";
@@ -52,7 +52,9 @@ export interface RunningArchiver {
 export class ArchiverWorld {
   readonly clock = new VirtualClock();
   readonly store = new MemoryObjectStore();
-  readonly machines = NODES.map(() => new ReplicaMachine(this.clock));
+  /** How far each wall clock is ahead of `clock`, which has the true time. */
+  readonly offsetsMs = { nodes: [0, 0, 0], archiver: 0, store: 0 };
+  readonly machines = NODES.map((node) => new ReplicaMachine(this.#clockAt(() => this.offsetsMs.nodes[node] ?? 0)));
   readonly archivers: RunningArchiver[] = [];
   /** Where each slot's log ended after each write, oldest first. */
   readonly history: { readonly timeMs: number; readonly positions: readonly LogPosition[] }[] = [];
@@ -71,6 +73,7 @@ export class ArchiverWorld {
 
   private constructor(seed: number) {
     this.#prng = new Prng(seed);
+    this.store.clock = this.#clockAt(() => this.offsetsMs.store);
   }
 
   static async create(seed = 1, table = ORDERS): Promise<ArchiverWorld> {
@@ -120,10 +123,10 @@ export class ArchiverWorld {
   }
 
   startArchiver({ retentionMs = 7 * DAY_MS, copyEveryMs = DAY_MS } = {}): RunningArchiver {
-    const { clock } = this;
+    const clock = this.#clockAt(() => this.offsetsMs.archiver);
     let isAlive = true;
     const store = new MemoryObjectStore();
-    Object.assign(store, { objects: this.store.objects });
+    Object.assign(store, { objects: this.store.objects, clock: this.store.clock });
     store.before = (...call) => (isAlive ? this.store.before(...call) : new Promise(() => {}));
     const answer = async <T>(value: () => T): Promise<T> => {
       assert(this.isManagerUp, "a manager answers");
@@ -296,6 +299,15 @@ export class ArchiverWorld {
 
   positionsAt(timeMs: number): readonly LogPosition[] | undefined {
     return this.history.findLast((one) => one.timeMs <= timeMs)?.positions;
+  }
+
+  #clockAt(offsetMs: () => number): Clock {
+    const { clock } = this;
+    return {
+      wallMs: () => clock.wallMs() + offsetMs(),
+      monotonicMs: () => clock.monotonicMs(),
+      after: (delayMs, run) => clock.after(delayMs, run),
+    };
   }
 
   #digests(machine: ReplicaMachine): Promise<string[]> {

@@ -1,8 +1,12 @@
 /** An object store in memory. It passes the same contract suite as the real ones. */
 
 import type { ListCall, ListedObject, ObjectStore, StoreCall } from "../../../backup/store/object-store.ts";
+import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 
 export type StoreOperation = "put" | "get" | "list" | "delete";
+
+/** By an object's bytes, so that stores which share `objects` share the times. An object that a test has set has none. */
+const storedTimes = new WeakMap<Buffer, number>();
 
 export class MemoryObjectStore implements ObjectStore {
   readonly label = "memory://archive";
@@ -10,6 +14,7 @@ export class MemoryObjectStore implements ObjectStore {
   readonly objects: Map<string, Buffer>;
   /** Runs before each call. It may throw to fail the call, or return a promise to hold it. */
   before: (operation: StoreOperation, key: string) => unknown = () => undefined;
+  clock: Pick<Clock, "wallMs"> = new SystemClock();
 
   constructor(objects: Iterable<readonly [string, Buffer]> = []) {
     this.objects = new Map(objects);
@@ -17,7 +22,9 @@ export class MemoryObjectStore implements ObjectStore {
 
   async put(key: string, bytes: Buffer, call?: StoreCall): Promise<void> {
     await this.#begin("put", key, call);
-    this.objects.set(key, Buffer.from(bytes));
+    const stored = Buffer.from(bytes);
+    storedTimes.set(stored, this.clock.wallMs());
+    this.objects.set(key, stored);
   }
 
   async get(key: string, call?: StoreCall & { readonly maxBytes?: number }): Promise<Buffer | undefined> {
@@ -31,7 +38,7 @@ export class MemoryObjectStore implements ObjectStore {
     const keys = [...this.objects.keys()].filter((key) => key.startsWith(folder) && key > (call?.after ?? ""));
     for (const key of keys.sort()) {
       const bytes = this.objects.get(key);
-      if (bytes !== undefined) yield { key, sizeBytes: bytes.length };
+      if (bytes !== undefined) yield { key, sizeBytes: bytes.length, storedMs: storedTimes.get(bytes) };
     }
   }
 

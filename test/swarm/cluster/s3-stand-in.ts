@@ -10,7 +10,7 @@ import { TestAuthority } from "../../support/network/certificates.ts";
 import { ARCHIVE } from "../plan/fields.ts";
 import { secret } from "../plan/setup.ts";
 
-type Objects = Map<string, Buffer>;
+type Objects = Map<string, { readonly bytes: Buffer; readonly time: string }>;
 
 function list(objects: Objects, query: URLSearchParams): string {
   const [prefix, delimiter] = [query.get("prefix") ?? "", query.get("delimiter")];
@@ -18,7 +18,8 @@ function list(objects: Objects, query: URLSearchParams): string {
   const entries = keys.toSorted().map((key) => {
     const end = delimiter ? key.indexOf(delimiter, prefix.length) : -1;
     if (end >= 0) return `<CommonPrefixes><Prefix>${key.slice(0, end + 1)}</Prefix></CommonPrefixes>`;
-    return `<Contents><Key>${key}</Key><Size>${objects.get(key)?.length}</Size></Contents>`;
+    const { bytes, time } = objects.get(key) ?? {};
+    return `<Contents><Key>${key}</Key><Size>${bytes?.length}</Size><LastModified>${time}</LastModified></Contents>`;
   });
   return `<ListBucketResult><Name>archive</Name><IsTruncated>false</IsTruncated><KeyCount>${new Set(entries).size}</KeyCount>${[...new Set(entries)].join("")}</ListBucketResult>`;
 }
@@ -27,10 +28,10 @@ async function serve(objects: Objects, request: IncomingMessage, response: Serve
   const { pathname, searchParams } = new URL(request.url ?? "", "https://127.0.0.1");
   const key = decodeURIComponent(pathname.split("/").slice(2).join("/"));
   const body = Buffer.concat(await request.toArray());
-  if (request.method === "PUT") objects.set(key, body);
+  if (request.method === "PUT") objects.set(key, { bytes: body, time: new Date().toISOString() });
   if (request.method === "DELETE") objects.delete(key);
   if (request.method !== "GET") return void response.writeHead(200, { etag: '"0"' }).end();
-  const found = key === "" ? Buffer.from(list(objects, searchParams)) : objects.get(key);
+  const found = key === "" ? Buffer.from(list(objects, searchParams)) : objects.get(key)?.bytes;
   const bytes = found ?? Buffer.from("<Error><Code>NoSuchKey</Code></Error>");
   response.writeHead(found ? 200 : 404, { "content-length": bytes.length, etag: '"0"' }).end(bytes);
 }
