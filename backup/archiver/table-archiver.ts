@@ -6,6 +6,8 @@ import { MAX_REPORTED_WINDOWS, type TableBackup } from "../../node/meta/api/back
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { MAX_ARCHIVE_SLOTS } from "../../node/wire/replication/archive.ts";
+import type { MomentPlace } from "../archive/chains.ts";
+import { confirmMoment } from "../archive/confirm-moment.ts";
 import { tableFolder } from "../archive/names.ts";
 import { BaseCopier } from "./base-copier.ts";
 import { TableLog } from "./core/table-log.ts";
@@ -105,6 +107,15 @@ export class TableArchiver {
       if (window !== undefined) (window.untilMs >= timeMs ? this.#uploader : this.#fetcher)?.hurry();
       await delay(clock, ROUND_PAUSE_MS, signal);
     }
+  }
+
+  /**
+   * Resolves if the store has every object that a restore of this moment needs.
+   * @throws OperatingError ArchiveDamaged if one is missing, or an error of the store.
+   */
+  async confirm(moment: Omit<MomentPlace, "folder">, signal: AbortSignal): Promise<void> {
+    const { store, folder } = this.#context;
+    await confirmMoment(store, { ...moment, folder }, { signal });
   }
 
   /** Resolves when the newest log object promises no moment before `horizonMs`. */
