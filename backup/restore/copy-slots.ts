@@ -9,6 +9,7 @@ import type { RoutedServer } from "../../operator/redis/routed-server.ts";
 import { damagedObject } from "../archive/container.ts";
 import type { ArchiveReader, PlannedSlot, RestorePlan } from "./archive-reader.ts";
 import { Cut, linkOf } from "./core/cut.ts";
+import { type ExpiryMode, estimateLeftMs } from "./core/expiries.ts";
 import type { Journal } from "./journal.ts";
 import { LogSpool } from "./log-spool.ts";
 import type { RestoreStatus } from "./restore-status.ts";
@@ -25,6 +26,8 @@ export interface CopyJob {
   readonly scratchDir: string;
   /** Seconds. */
   readonly patience: number;
+  /** Absent: keep. */
+  readonly expiries?: ExpiryMode | undefined;
   /** Called before the first key is written. */
   readonly onSlots: () => void;
   /** Aborts the signal. */
@@ -109,7 +112,15 @@ async function writeSlots(job: CopyJob, { cut, directory, spool }: SortedLog, de
     patience: new Patience(job.patience, deps),
     permit: () => journal.permit(),
   });
+  const start = { doneBytes: status.doneBytes, atMs: deps.clock.monotonicMs() };
+  const closedForMs = () =>
+    estimateLeftMs({
+      doneBytes: status.doneBytes - start.doneBytes,
+      leftBytes: status.totalBytes - status.doneBytes,
+      elapsedMs: deps.clock.monotonicMs() - start.atMs,
+    });
   const restorer = new SlotRestorer(journal.tally, {
+    ...{ expiries: job.expiries ?? "keep", closedForMs },
     ...{ ...deps, directory, spool, writer, status },
     ...{ table: plan.moment.table, timeMs: plan.moment.timeMs, nowMs: () => target.nowMs() },
   });

@@ -33,6 +33,10 @@ const tallySchema = z.object({
   lastingCount: countSchema,
   /** Keys that existed at the moment, and had expired when they were to be written. */
   expiredCount: countSchema,
+  /** The same for hash fields. A journal of version 0.3.0 lacks it. */
+  expiredFieldCount: countSchema.optional(),
+  /** With `--expiries shift`: the time from which the last expiry that was written counts. */
+  shiftedFromMs: countSchema.optional(),
   libraryCount: countSchema,
 });
 export type Tally = z.infer<typeof tallySchema>;
@@ -41,7 +45,7 @@ export const NOTHING_DONE: Tally = { doneSlots: 0, keyCount: 0, lastingCount: 0,
 const entrySchema = z.object({
   version: z.literal(1),
   id: z.string().regex(/^[0-9a-f]{16}$/),
-  /** The options that chose the moment. A restore resumes only with the same ones. */
+  /** The options that chose the moment and the expiries. A restore resumes only with the same ones. */
   request: z.string(),
   moment: z.object({ folder: z.string(), timeMs: countSchema, logKey: z.string() }),
   /** Drawn by each process. Empty after a process has stopped in good order. */

@@ -3,10 +3,10 @@
  * It refuses a target that has keys, unless they are those of the same restore, which it then resumes.
  */
 
-import { z } from "zod";
 import { every } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
+import { formatTypedTime, parseTime, resolveTime, type TypedTime } from "../../node/base/text/typed-time.ts";
 import { MAX_PROBLEM_LENGTH } from "../../node/meta/api/backup-api.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
 import { formatCount } from "../../operator/cli/output.ts";
@@ -21,6 +21,7 @@ import { formatKeys } from "../writer/progress.ts";
 import { describeEvictionRisk, describeFull, parseRoom } from "../writer/target-room.ts";
 import { ArchiveReader, type RestorePlan } from "./archive-reader.ts";
 import { copySlots } from "./copy-slots.ts";
+import { describeExpired, MAX_SHIFT_LOSS_MS } from "./core/expiries.ts";
 import { type FoundJournal, JOURNAL_KEY, Journal, NOTHING_DONE, readJournal } from "./journal.ts";
 import { RestoreStatus } from "./restore-status.ts";
 import { abortGate, closeGate, countKeys, type KeyCounts, notEmptyError, readGate, report } from "./target-table.ts";
@@ -56,11 +57,11 @@ function readTarget(request: RestoreRequest): Address | undefined {
   throw new OperatingError("InvalidOption", "a restore writes all databases: remove the number from the target's URL");
 }
 
-function readTimeMs(time: string): number | undefined {
-  if (time === "") return undefined;
-  if (z.iso.datetime({ offset: true }).safeParse(time).success) return Date.parse(time);
-  const form = "a time with seconds and a zone, such as 2026-12-27T09:30:00Z";
-  throw new OperatingError("InvalidOption", `--time is ${JSON.stringify(time)}; expected ${form}`);
+function readTime(text: string): TypedTime | undefined {
+  if (text === "") return undefined;
+  const time = parseTime(text);
+  if (time.ok) return time.value;
+  throw new OperatingError("InvalidOption", `--time ${JSON.stringify(text)} ${time.message}`);
 }
 
 /** Tries `work` once, on new connections that send no PKRESTORE BEGIN. Undefined if it fails. */
@@ -79,6 +80,7 @@ async function tryBriefly<Result>(
 
 class Restore {
   readonly #request: RestoreRequest;
+  readonly #time: TypedTime | undefined;
   readonly #timeMs: number | undefined;
   readonly #target: RoutedServer | undefined;
   /** Its signal also aborts at the first failure of anything that runs in the background. */
@@ -94,7 +96,8 @@ class Restore {
     const address = readTarget(request);
     const signal = AbortSignal.any([deps.signal, this.#stop.signal]);
     this.#request = request;
-    this.#timeMs = readTimeMs(request.time);
+    this.#time = readTime(request.time);
+    this.#timeMs = this.#time && resolveTime(this.#time, deps.clock.wallMs());
     this.#target = address && new RoutedServer(address, deps.clock);
     this.#deps = { ...deps, signal };
     this.#status = new RestoreStatus(deps.clock);
@@ -132,11 +135,16 @@ class Restore {
     return new Patience(this.#request.patience, this.#deps).insist(() => lane.attempt(work));
   }
 
-  /** The options that choose the moment, as text. */
+  /** The options that choose the moment and the expiries, as text. A relative time stays relative, so the same command resumes. */
   get #choice(): string {
-    const { table, backup } = this.#request;
-    const time = this.#timeMs === undefined ? "" : ` --time ${formatTime(this.#timeMs)}`;
-    return `--table ${table}${time}${backup === "" ? "" : ` --backup ${backup}`}`;
+    const { table, backup, expiries = "keep" } = this.#request;
+    const time = this.#time && formatTypedTime(this.#time);
+    return [
+      `--table ${table}`,
+      ...(time === undefined ? [] : [`--time ${time.includes(" ") ? `"${time}"` : time}`]),
+      ...(backup === "" ? [] : [`--backup ${backup}`]),
+      ...(expiries === "keep" ? [] : [`--expiries ${expiries}`]),
+    ].join(" ");
   }
 
   /** Changes nothing. */
@@ -195,6 +203,12 @@ class Restore {
     await journal.outwaitOwner();
     await this.#insist(lane, () => journal.save(lane));
     if (found === undefined && (await this.#countKeys(lane)).all > 0) throw notEmptyError(lane.target);
+    const lostMs = lane.target.nowMs() - (journal.tally.shiftedFromMs ?? Number.POSITIVE_INFINITY);
+    if (lostMs > MAX_SHIFT_LOSS_MS) {
+      const problem = `the expiries in the finished slots have been running for ${Math.round(lostMs / 1000)} s`;
+      this.#deps.output.line(`${problem}; writing all slots again`);
+      journal.tally = NOTHING_DONE;
+    }
     return journal;
   }
 
@@ -285,10 +299,11 @@ class Restore {
 
   #conclude({ moment }: RestorePlan, { tally }: Journal): void {
     const { output } = this.#deps;
-    const { keyCount, libraryCount, expiredCount } = tally;
+    const { keyCount, libraryCount } = tally;
     const noun = libraryCount === 1 ? "library" : "libraries";
     const libraries = libraryCount === 0 ? "" : ` and ${libraryCount} function ${noun}`;
-    if (expiredCount > 0) output.line(`left out ${formatKeys(expiredCount)} whose expiry has passed since that moment`);
+    const expired = describeExpired(tally);
+    if (expired !== undefined) output.line(expired);
     output.line(`restored ${formatKeys(keyCount)}${libraries} as of ${formatTime(moment.timeMs)}`);
   }
 

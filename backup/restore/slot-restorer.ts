@@ -10,7 +10,13 @@ import { type Clock, nextTurn } from "../../node/base/clock.ts";
 import { readU64, viewOf } from "../../node/binlog/entry.ts";
 import type { PageSource, StoredRecord } from "../../node/commands/keys/stored-key.ts";
 import { isIndexKind, pageKey, recordKeyOffset } from "../../node/engine/format/key-codec.ts";
-import { isRecordExpired, isRecordTree, recordEndMs } from "../../node/engine/format/record-format.ts";
+import {
+  endsWithLastField,
+  hasAnyExpiry,
+  isRecordExpired,
+  isRecordTree,
+  recordEndMs,
+} from "../../node/engine/format/record-format.ts";
 import type { Store, StoreIterator } from "../../node/engine/store/store.ts";
 import type { TableId } from "../../node/meta/ids.ts";
 import { INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
@@ -18,13 +24,14 @@ import type { SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import type { ArchivedTable, BaseCopy } from "../archive/objects.ts";
 import type { WholeValue } from "../writer/key-writer.ts";
 import { isBatchFull } from "../writer/piece-writer.ts";
+import { type ExpiryMode, retimingOf } from "./core/expiries.ts";
 import { Overwrites } from "./core/overwrites.ts";
 import type { TouchedKeys } from "./core/touched-keys.ts";
 import { JOURNAL_KEY, type Tally } from "./journal.ts";
 import type { LogSpool } from "./log-spool.ts";
 import type { RestoreStatus } from "./restore-status.ts";
 import type { ScratchPlane, ScratchSlot } from "./scratch-plane.ts";
-import { readLibraries, readValue, WHOLE_BYTES } from "./stored-value.ts";
+import { countExpiringFields, readLibraries, readValue, WHOLE_BYTES } from "./stored-value.ts";
 import type { WriteQueue } from "./write-queue.ts";
 
 const MIB = 1024 * 1024;
@@ -60,6 +67,9 @@ export interface SlotRestorerDeps {
   readonly signal: AbortSignal;
   /** The target's wall clock. */
   readonly nowMs: () => number;
+  readonly expiries: ExpiryMode;
+  /** How much longer the target is expected to stay closed for clients. */
+  readonly closedForMs: () => number;
 }
 
 type RecordsByDatabase = Map<number, StoredRecord[]>;
@@ -239,7 +249,7 @@ export class SlotRestorer {
     records: readonly StoredRecord[],
     { database, pages, weight }: { readonly database: number; readonly pages: PageSource; readonly weight: number },
   ): Promise<void> {
-    const { writer, status, timeMs, nowMs } = this.#deps;
+    const { writer, status, timeMs, nowMs, expiries, closedForMs } = this.#deps;
     const { tally } = this;
     const onSent = (sizeBytes: number) => this.#advance(weight * sizeBytes);
     if (database === INTERNAL_DATABASE) {
@@ -249,7 +259,12 @@ export class SlotRestorer {
       }
       return;
     }
-    const targetMs = nowMs();
+    const readTimes = () => {
+      const targetMs = nowMs();
+      const opensMs = Math.ceil(targetMs + closedForMs());
+      return { opensMs, ...retimingOf(expiries, { momentMs: timeMs, nowMs: targetMs, opensMs }) };
+    };
+    let times = readTimes();
     let values: WholeValue[] = [];
     let sizeBytes = 0;
     const flush = async () => {
@@ -258,26 +273,41 @@ export class SlotRestorer {
       status.keyCount = tally.keyCount;
       values = [];
       sizeBytes = 0;
+      times = readTimes();
     };
     for (const record of records) {
       // The archived table may have been the target of a restore at that moment.
       const isJournal = record.key.length === JOURNAL_KEY.length && database === 0 && JOURNAL_KEY.equals(record.key);
       if (isJournal || isRecordExpired(record.value, 0, timeMs)) continue;
-      if (isRecordExpired(record.value, 0, targetMs)) {
-        tally.expiredCount++;
-        continue;
+      if (hasAnyExpiry(record.value, 0)) {
+        if (!this.#noteExpired(record, pages, times.goneUntilMs)) continue;
+        if (expiries === "shift") tally.shiftedFromMs = times.opensMs;
       }
-      const value = readValue(record, pages);
+      const value = readValue(record, pages, times);
       tally.keyCount++;
-      if (recordEndMs(record.value, 0) === 0) tally.lastingCount++;
-      if ("fill" in value) await writer.writeLarge(database, value, onSent);
-      else {
+      if (times.retime(recordEndMs(record.value, 0)) === 0) tally.lastingCount++;
+      if ("fill" in value) {
+        await writer.writeLarge(database, value, onSent);
+        times = readTimes();
+      } else {
         values.push(value);
         sizeBytes += value.key.length + value.data.length;
         if (isBatchFull(values.length, sizeBytes)) await flush();
       }
     }
     await flush();
+  }
+
+  /** Counts what the key has lost between the moment and `untilMs`. Returns whether anything of it is left. */
+  #noteExpired(record: StoredRecord, pages: PageSource, untilMs: number): boolean {
+    const { tally } = this;
+    const isGone = isRecordExpired(record.value, 0, untilMs);
+    if (isGone) tally.expiredCount++;
+    if (!isGone || endsWithLastField(record.value, 0)) {
+      const fieldCount = countExpiringFields(record, pages, { afterMs: this.#deps.timeMs, untilMs });
+      tally.expiredFieldCount = (tally.expiredFieldCount ?? 0) + fieldCount;
+    }
+    return !isGone;
   }
 
   /** What enters the scratch database is half done. */

@@ -10,9 +10,17 @@ import {
   treeBytesOf,
 } from "../../node/commands/keys/stored-key.ts";
 import { Hash } from "../../node/datatypes/collections/hash.ts";
-import { RECORD_HASH, recordEndMs, recordExpireAtMs, recordType } from "../../node/engine/format/record-format.ts";
+import {
+  firstFieldExpiryMs,
+  RECORD_HASH,
+  recordEndMs,
+  recordExpireAtMs,
+  recordType,
+} from "../../node/engine/format/record-format.ts";
+import { MAX_FIELD_EXPIRY_MS } from "../../node/meta/field-expiry.ts";
 import { decodeLibrary } from "../../node/scripts/catalog.ts";
 import type { PiecewiseValue, WholeValue } from "../writer/key-writer.ts";
+import type { Retiming } from "./core/expiries.ts";
 import { addPieces, copyOf, typeOf } from "./value-pieces.ts";
 
 export interface LargeValue extends PiecewiseValue {
@@ -29,17 +37,42 @@ export interface Library {
 /** A larger value is written in pieces. The smallest node takes about 4 MiB in one command. */
 export const WHOLE_BYTES = 1024 * 1024;
 
-export function readValue(stored: StoredRecord, pages: PageSource): WholeValue | LargeValue {
+/** @param stored must outlive `goneUntilMs`. */
+export function readValue(
+  stored: StoredRecord,
+  pages: PageSource,
+  { goneUntilMs, retime }: Retiming,
+): WholeValue | LargeValue {
   const { key, value } = stored;
-  const expireAtMs = recordExpireAtMs(value, 0);
+  const expireAtMs = retime(recordExpireAtMs(value, 0));
   const expiry = expireAtMs === 0 ? undefined : { wallMs: expireAtMs };
   const text = inlineStringOf(value);
   if (text) return { key, data: text, isString: true, expiry };
-  const opened = openStoredKey(stored, pages);
+  const whole = openStoredKey(stored, pages);
+  const retimeField = (timeMs: number) => Math.min(retime(timeMs), MAX_FIELD_EXPIRY_MS);
+  const opened =
+    whole.record.firstFieldExpiryMs === 0 ? whole : { ...whole, tx: whole.readAt(goneUntilMs), retimeField };
   if (treeBytesOf(opened.record) <= WHOLE_BYTES) {
-    return { key, data: finishSteps(dumpAsRdb(opened)), expiry, endMs: recordEndMs(value, 0) };
+    return { key, data: finishSteps(dumpAsRdb(opened)), expiry, endMs: retime(recordEndMs(value, 0)) };
   }
   return { key, type: typeOf(opened), fill: (writer) => addPieces(writer, opened), readExpiry: () => expiry };
+}
+
+/** How many fields of a hash expire after `afterMs`, up to and including `untilMs`. The key must exist at `afterMs`. */
+export function countExpiringFields(
+  stored: StoredRecord,
+  pages: PageSource,
+  { afterMs, untilMs }: { readonly afterMs: number; readonly untilMs: number },
+): number {
+  const firstMs = firstFieldExpiryMs(stored.value, 0);
+  if (firstMs === 0 || firstMs > untilMs || untilMs <= afterMs) return 0;
+  const { argv, readAt } = openStoredKey(stored, pages);
+  const countAt = (timeMs: number) => {
+    const hash = new Hash();
+    hash.open(readAt(timeMs), argv, 1);
+    return hash.count();
+  };
+  return countAt(afterMs) - countAt(untilMs);
 }
 
 /** The function libraries in a record of the internal database (docs/formats/functions.md). Its only hash holds them. */

@@ -78,7 +78,8 @@ export async function addPieces(writer: PieceWriter, value: OpenValue): Promise<
 }
 
 /** One command gives a field its value and its expiry, so a failover cannot leave a field that never expires. */
-async function addExpiringHash(writer: PieceWriter, { tx, argv, readAt }: OpenValue): Promise<void> {
+async function addExpiringHash(writer: PieceWriter, value: OpenValue): Promise<void> {
+  const { tx, argv, readAt, retimeField = (expireAtMs) => expireAtMs } = value;
   const key = writer.into;
   const hash = new Hash();
   hash.open(tx, argv, 1);
@@ -87,7 +88,7 @@ async function addExpiringHash(writer: PieceWriter, { tx, argv, readAt }: OpenVa
     const fields: { readonly timeMs: number; readonly pair: readonly Buffer[] }[] = [];
     for (let sizeBytes = 0; hasMore && sizeBytes < PIECE_BYTES && 2 * fields.length < PIECE_ARGUMENTS; ) {
       const [name, text] = [copyOf(hash.element), copyOf(hash.value)];
-      fields.push({ timeMs: Math.min(hash.readExpiry(), MAX_COMMAND_EXPIRY_MS), pair: [name, text] });
+      fields.push({ timeMs: Math.min(retimeField(hash.readExpiry()), MAX_COMMAND_EXPIRY_MS), pair: [name, text] });
       sizeBytes += name.length + text.length;
       hasMore = hash.next();
     }
@@ -97,10 +98,13 @@ async function addExpiringHash(writer: PieceWriter, { tx, argv, readAt }: OpenVa
       await writer.add([...head, ...pairs]);
     }
   }
-  const storedCount = hash.storedCount();
+  const sentCount = hash.count();
+  const firstMs = hash.nextExpiryMs();
+  const sentFirstMs = retimeField(firstMs);
   writer.expect(["HLEN", key], (reply, untilMs) => {
-    hash.open(readAt(untilMs), argv, 1);
-    return Number(reply) >= hash.count() && Number(reply) <= storedCount;
+    if (sentFirstMs === 0) return reply === sentCount;
+    hash.open(readAt(Math.max(tx.nowMs, untilMs - (sentFirstMs - firstMs))), argv, 1);
+    return Number(reply) >= hash.count() && Number(reply) <= sentCount;
   });
 }
 

@@ -1,10 +1,12 @@
 /** The command lines of `console`, `cli`, `logs` and `report`, for `pika` and `kubectl pika`. Each loads its code when it runs. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
+import type { TypedTime } from "../../node/base/text/typed-time.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
 import type { ClusterDescription, ClusterFinder, Stdio } from "./cluster-finder.ts";
 import { type ClusterVerbDeps, outputFormat } from "./cluster-verbs.ts";
-import { LOG_LEVELS, LOG_ROLES, type LogLevel, parseSince, type Since } from "./logs/log-source.ts";
+import { LOG_LEVELS, LOG_ROLES, type LogLevel } from "./logs/log-source.ts";
+import { parseTimeOption } from "./time-option.ts";
 import { addVerb } from "./verb-groups.ts";
 
 export interface ConsoleOptions {
@@ -33,7 +35,7 @@ interface PromptFlags {
 interface LogFlags {
   readonly cluster?: string;
   readonly follow: boolean;
-  readonly since?: Since;
+  readonly since?: TypedTime;
   readonly role?: string[];
   readonly level: LogLevel;
   readonly output: string;
@@ -114,12 +116,6 @@ function splitOperands(operands: readonly string[], line: readonly string[]) {
   return hasTable ? { table: operands[0], words: operands.slice(1) } : { table: undefined, words: operands };
 }
 
-function parseSinceOption(text: string): Since {
-  const since = parseSince(text);
-  if (since !== undefined) return since;
-  throw new InvalidArgumentError("expected a duration such as 90s, 5m or 2h, or a time such as 2026-12-27T09:30:00Z.");
-}
-
 /** `--role`, which can be repeated or take a list. */
 export function roleOption(roles: readonly string[], help: string): Option {
   return new Option("--role <role>", help).choices(roles).argParser((text, previous: readonly string[] = []) => {
@@ -135,7 +131,7 @@ function addLogs(program: Command, finder: ClusterFinder, deps: InspectionDeps):
     .argument("[process...]", "only these pods or processes, by the names that the output shows")
     .option("--cluster <name>", finder.nameHelp)
     .option("-f, --follow", "keep printing new lines, also of processes that start later", false)
-    .option("--since <when>", "only lines after a time, or of the last 90s, 5m or 2h", parseSinceOption)
+    .option("--since <when>", "only lines after a time, or of the last 90s, 5m or 2h", parseTimeOption)
     .addOption(roleOption(LOG_ROLES, "only processes of this role; can be repeated"))
     .addOption(new Option("--level <level>", "only lines of this level or above").choices(LOG_LEVELS).default("debug"))
     .addOption(outputFormat("output format; json prints one object per line"));
@@ -152,11 +148,11 @@ function addReport(program: Command, finder: ClusterFinder, deps: InspectionDeps
     .description("write one archive for a bug report: resources, status, events, logs, metrics and versions")
     .argument("[cluster]", finder.nameHelp)
     .option("--file <file>", "the archive, which must not exist (default: ./pika-report-CLUSTER-TIME.tar.gz)")
-    .option("--since <when>", "only log lines after a time, or of the last 90s, 5m or 2h", parseSinceOption)
+    .option("--since <when>", "only log lines after a time, or of the last 90s, 5m or 2h", parseTimeOption)
     .addHelpText("after", REPORT_HELP);
   finder
     .addOptions(command, "managers")
-    .action(async (name: string | undefined, flags: { file?: string; since?: Since }) => {
+    .action(async (name: string | undefined, flags: { file?: string; since?: TypedTime }) => {
       const { runReport } = await import("./report/run-report.ts");
       await runReport(await finder.find(name, command), { ...flags, version: deps.version }, deps);
     });

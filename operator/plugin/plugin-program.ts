@@ -1,6 +1,7 @@
 /** The command line of `kubectl pika`: the verbs of `pika` that make sense on Kubernetes, and those that exist only there. */
 
 import { Command, InvalidArgumentError, Option } from "commander";
+import { parseDuration } from "../../node/base/text/typed-time.ts";
 import { parseBackupName } from "../cli/backup/archive-flags.ts";
 import { collect } from "../cli/cluster-flags.ts";
 import { addClusterVerbs, outputFormat } from "../cli/cluster-verbs.ts";
@@ -8,7 +9,6 @@ import { addCompletion } from "../cli/completion/completion-verb.ts";
 import { addExport, type ExportVerbDeps } from "../cli/export-verb.ts";
 import { addImport, type ImportVerbDeps, type TableEnd } from "../cli/import-verb.ts";
 import { addCertificateOptions, addInspectionVerbs, type InspectionDeps, roleOption } from "../cli/inspection-verbs.ts";
-import { parseDuration } from "../cli/logs/log-source.ts";
 import { pointToHelp } from "../cli/program.ts";
 import { addVerb, groupHelp } from "../cli/verb-groups.ts";
 import { createBackup } from "./create-backup.ts";

@@ -5,7 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { dropAbsent } from "../../node/base/plain-data.ts";
-import type { RestoreSpec } from "../api/v1alpha1/backup.ts";
+import { flagsOfRestore, type RestoreSpec } from "../api/v1alpha1/backup.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
 import { besideArchiver } from "./affinity.ts";
 import { type ArchiveAccess, backupTemplateOf, withArchive } from "./archive-access.ts";
@@ -65,7 +65,7 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
   const certificate = tls && restore.clientCertificateSecretRef;
   const flags = {
     table: restore.table ?? tableName,
-    time: restore.time,
+    ...flagsOfRestore(restore),
     backup: restore.backup,
     "cluster-id": restore.clusterID,
     "scratch-dir": SCRATCH_FOLDER,

@@ -45,6 +45,8 @@ export interface DumpedKey {
   readonly hasActiveTimes?: boolean;
   /** The feature level of a RESTORE; the highest where this is absent. */
   readonly level?: number | undefined;
+  /** Gives the expiry that a dump has for a hash field's stored one. It keeps their order, or returns 0 (never) for all. */
+  readonly retimeField?: (expireAtMs: number) => number;
 }
 
 /** Makes a value that was checked the key's, in place of what it held. @param expireAtMs 0 for never. */
@@ -141,10 +143,10 @@ function* dumpCollection({ tx, argv, record }: DumpedKey): Steps<RdbWriter> {
 }
 
 /** Leaves expired fields out. If no other field has an expiry, it writes the plain type, which every Redis reads. */
-function* dumpExpiringHash({ tx, argv }: DumpedKey): Steps<Buffer> {
+function* dumpExpiringHash({ tx, argv, retimeField = (expireAtMs) => expireAtMs }: DumpedKey): Steps<Buffer> {
   const hash = new Hash();
   hash.open(tx, argv, KEY_INDEX);
-  const firstMs = hash.nextExpiryMs();
+  const firstMs = retimeField(hash.nextExpiryMs());
   const writer = new RdbWriter(firstMs === 0 ? RDB_TYPE.hash : RDB_TYPE.hashWithExpiries);
   if (firstMs !== 0) writer.fixed(BigInt(firstMs));
   writer.length(hash.count());
@@ -152,7 +154,7 @@ function* dumpExpiringHash({ tx, argv }: DumpedKey): Steps<Buffer> {
     const start = writer.bytes.length;
     const expireAtMs = hash.readExpiry();
     if (expireAtMs === 0 || !isPast(expireAtMs, tx.nowMs)) {
-      if (firstMs !== 0) writer.length(expireAtMs === 0 ? 0 : expireAtMs - firstMs + 1);
+      if (firstMs !== 0) writer.length(expireAtMs === 0 ? 0 : retimeField(expireAtMs) - firstMs + 1);
       writeRange(writer, hash.element);
       writeRange(writer, hash.value);
     }

@@ -5,6 +5,7 @@
 
 import { Cron } from "croner";
 import { z } from "zod";
+import { NO_ZONE_FAULT, parseTime, TIME_PATTERNS } from "../../../node/base/text/typed-time.ts";
 import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import {
@@ -20,6 +21,8 @@ import { podTemplate } from "./pod-template.ts";
 
 /** The first version whose image has `pika backup run` and `pika restore`, and whose managers know the fields. */
 export const BACKUP_SINCE = "0.3.0";
+/** The first version whose `pika restore` has `--expiries`. */
+export const EXPIRIES_SINCE = "0.4.0";
 /** The keys of the Secret in `credentialsSecretRef`, which are also the variables that the AWS SDK reads. */
 export const CREDENTIAL_KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] as const;
 export const OPTIONAL_CREDENTIAL_KEYS = ["AWS_SESSION_TOKEN"] as const;
@@ -146,6 +149,25 @@ export type BackupSpec = z.infer<typeof backupSpec>;
 
 const ONE_MOMENT = "at most one of time and backup may be set: remove one";
 
+const RELATIVE_FAULT =
+  "is relative, and would name another moment each time the resource is read: give a time such as 2026-12-27T09:30:00Z";
+
+const restoreTime = z
+  .string()
+  .max(40)
+  .superRefine((text, context) => {
+    const time = parseTime(text);
+    if (!time.ok) context.addIssue({ code: "custom", message: time.message });
+    else if ("agoMs" in time.value) context.addIssue({ code: "custom", message: RELATIVE_FAULT });
+  })
+  .meta({
+    pattern: TIME_PATTERNS.absolute,
+    ...withRules([
+      { rule: `!self.matches(r'${TIME_PATTERNS.relative}')`, message: `time ${RELATIVE_FAULT}` },
+      { rule: `!self.matches(r'${TIME_PATTERNS.withoutZone}')`, message: `time ${NO_ZONE_FAULT}` },
+    ]),
+  });
+
 export const restoreSpec = z
   .strictObject({
     url: url
@@ -155,12 +177,17 @@ export const restoreSpec = z
       ),
     ...access,
     table: resourceName.optional().describe("Name of the table in the archive. Defaults to this table's name."),
-    time: z.iso
-      .datetime({ offset: true, error: "must be a time with a zone, such as 2026-12-27T09:30:00Z" })
-      .max(40)
-      .meta({ format: "date-time" })
+    time: restoreTime
       .optional()
-      .describe("The moment to restore, such as 2026-12-27T09:30:00Z. Without time and backup, it is the latest one."),
+      .describe(
+        'The moment to restore, with its time zone, such as 2026-12-27T09:30:00Z or "2026-12-27 10:30 +0100". Without time and backup, it is the latest one.',
+      ),
+    expiries: z
+      .enum(["Keep", "Shift", "Drop"])
+      .optional()
+      .describe(
+        "What becomes of the expiries of keys and hash fields. Keep (the default) leaves out what has expired since the moment. Shift gives each the time that it had left then. Drop removes them. Shift and Drop need version 0.4.0.",
+      ),
     backup: backupNameSchema.optional().describe("Name of the backup to restore."),
     clusterID: z
       .string()
@@ -206,6 +233,25 @@ export const restoreSpec = z
     "Fills the new table from an archive. Clients are refused until that is complete. It can be set only when the PikaTable is created. Needs version 0.3.0 and feature level 3.",
   );
 export type RestoreSpec = z.infer<typeof restoreSpec>;
+
+/** The moment that `time` names, in ms since 1970. */
+export function timeMsOfRestore({ time }: Pick<RestoreSpec, "time">): number | undefined {
+  const parsed = parseTime(time ?? "");
+  return parsed.ok && "timeMs" in parsed.value ? parsed.value.timeMs : undefined;
+}
+
+/**
+ * The values of `--time` and `--expiries`. Version 0.3.0 takes only RFC 3339, so other forms are converted. A time in that
+ * form stays as it is, because other arguments would replace a running Job.
+ */
+export function flagsOfRestore(restore: RestoreSpec): Record<"time" | "expiries", string | undefined> {
+  const timeMs = timeMsOfRestore(restore);
+  const isKept = timeMs === undefined || z.iso.datetime({ offset: true }).safeParse(restore.time).success;
+  return {
+    time: isKept ? restore.time : new Date(timeMs).toISOString(),
+    expiries: restore.expiries === "Keep" ? undefined : restore.expiries?.toLowerCase(),
+  };
+}
 
 export const NO_ARCHIVE_FAULT = "is missing, and the cluster has no spec.backup: name the archive to restore from";
 

@@ -9,6 +9,7 @@ import {
   type ArchiveLocation,
   archiveOfRestore,
   CREDENTIAL_KEYS,
+  flagsOfRestore,
   NO_ARCHIVE_FAULT,
   OPTIONAL_CREDENTIAL_KEYS,
 } from "../../api/v1alpha1/backup.ts";
@@ -44,6 +45,7 @@ export interface LocalRestore {
   /** Its name in the archive. */
   readonly table: string;
   readonly time: string | undefined;
+  readonly expiries: string | undefined;
   readonly backup: string | undefined;
   readonly clusterId: string | undefined;
 }
@@ -115,8 +117,17 @@ export function planRestore(
     // The faults of the cluster's archive are reported at the cluster.
     if (restore.url !== undefined) problems.push(table.problem(["spec", "restore", field], message));
   });
-  const { time, backup, clusterID: clusterId } = restore;
-  return { restore: { store, table: restore.table ?? nameOfTable(table.object), time, backup, clusterId }, problems };
+  const { backup, clusterID: clusterId } = restore;
+  return {
+    restore: {
+      store,
+      table: restore.table ?? nameOfTable(table.object),
+      ...flagsOfRestore(restore),
+      backup,
+      clusterId,
+    },
+    problems,
+  };
 }
 
 function resolveStore(location: ArchiveLocation, { secrets }: Manifest, report: Report): LocalStore {

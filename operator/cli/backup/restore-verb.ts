@@ -1,8 +1,8 @@
 /** The command line of `pika restore`. The code that reads archives is in backup/, above this layer, so the program hands it in. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { z } from "zod";
 import type { Variables } from "../local/supervisor.ts";
+import { parseTimeOption } from "../time-option.ts";
 import { addVerb } from "../verb-groups.ts";
 import {
   type ArchiveDeps,
@@ -17,9 +17,11 @@ import {
 export interface RestoreRequest extends ArchiveLocation {
   readonly table: string;
   readonly clusterId: string;
-  /** RFC 3339. At most one of `time` and `backup` is set. Neither: the latest moment. */
+  /** As `parseTime` reads it. At most one of `time` and `backup` is set. Neither: the latest moment. */
   readonly time: string;
   readonly backup: string;
+  /** Absent: keep. */
+  readonly expiries?: "keep" | "shift" | "drop" | undefined;
   readonly dryRun: boolean;
   /** Do nothing if a restore into the target has finished before. */
   readonly once: boolean;
@@ -65,11 +67,19 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
     .argument("[target]", "redis[s]://[user[:password]@]host[:port]; optional with --dry-run")
     .requiredOption("--table <name>", "name of the table in the archive")
     .addOption(
-      new Option("--time <time>", "moment to restore, such as 2026-12-27T09:30:00Z (default: the latest)")
-        .argParser(parseTime)
+      new Option("--time <time>", 'moment to restore, such as 2026-12-27T09:30:00Z or "10m ago" (default: the latest)')
+        .argParser(checkTime)
         .conflicts("backup"),
     )
     .option("--backup <name>", "named backup to restore", parseBackupName)
+    .addOption(
+      new Option(
+        "--expiries <mode>",
+        "keep expiries as they are, shift them by the time since the moment, or drop them",
+      )
+        .choices(["keep", "shift", "drop"])
+        .default("keep"),
+    )
     .option("--dry-run", "print which moment would be restored, and write nothing", false)
     .option("--once", "do nothing if a restore into the target has finished before", false);
   addArchiveOptions(command)
@@ -98,6 +108,7 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
         clusterId: flags.clusterId ?? "",
         time: flags.time ?? "",
         backup: flags.backup ?? "",
+        expiries: flags.expiries,
         dryRun: flags.dryRun,
         once: flags.once,
         scratchDir: flags.scratchDir ?? "",
@@ -113,12 +124,10 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
     });
 }
 
-/** A time without a zone is refused, since a guess could restore the wrong hour. */
-function parseTime(text: string): string {
-  if (z.iso.datetime({ offset: true }).safeParse(text).success) return text;
-  throw new InvalidArgumentError(
-    "expected a time with seconds and a zone, such as 2026-12-27T09:30:00Z or 2026-12-27T10:30:00.250+01:00.",
-  );
+/** Keeps the text, because a restore that resumes compares a relative time as such. */
+function checkTime(text: string): string {
+  parseTimeOption(text);
+  return text;
 }
 
 function parseSeconds(text: string): number {

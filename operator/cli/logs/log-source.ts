@@ -28,26 +28,3 @@ export interface LogSource {
   /** The lines after those that earlier calls gave. @throws OperatingError */
   read(options: LogRead): AsyncIterable<RawLine>;
 }
-
-export type Since = { readonly agoMs: number } | { readonly timeMs: number };
-
-const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
-/** `90s`, `1h30m`, `2d`; undefined for other text. */
-export function parseDuration(text: string): number | undefined {
-  if (!/^(\d{1,6}[smhd]){1,4}$/.test(text)) return undefined;
-  const parts = [...text.matchAll(/(\d+)(\w)/g)];
-  return parts.reduce((sum, [, count, unit = ""]) => sum + Number(count) * (UNIT_MS[unit] ?? 0), 0);
-}
-
-/** A duration, or a time with its zone; undefined for other text. */
-export function parseSince(text: string): Since | undefined {
-  const agoMs = parseDuration(text);
-  if (agoMs !== undefined) return { agoMs };
-  const timeMs = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : Number.NaN;
-  return Number.isNaN(timeMs) ? undefined : { timeMs };
-}
-
-export function resolveSince(since: Since | undefined, nowMs: number): number | undefined {
-  return since && Math.max(0, "agoMs" in since ? nowMs - since.agoMs : since.timeMs);
-}

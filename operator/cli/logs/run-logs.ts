@@ -6,16 +6,17 @@
 import { once } from "node:events";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { resolveTime, type TypedTime } from "../../../node/base/text/typed-time.ts";
 import type { FoundCluster, Stdio } from "../cluster-finder.ts";
 import { forFewAtOnce } from "../few-at-once.ts";
 import { formatLogJson, formatLogLine, type LogLine, parseLogLine } from "./log-line.ts";
-import { LOG_LEVELS, type LogLevel, type LogSource, resolveSince, type Since } from "./log-source.ts";
+import { LOG_LEVELS, type LogLevel, type LogSource } from "./log-source.ts";
 
 export interface LogOptions {
   /** Empty: all. */
   readonly names: readonly string[];
   readonly roles: readonly string[];
-  readonly since: Since | undefined;
+  readonly since: TypedTime | undefined;
   readonly level: LogLevel;
   readonly follows: boolean;
   readonly isJson: boolean;
@@ -85,7 +86,7 @@ class LogPrinter {
   constructor(options: LogOptions, deps: LogDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#sinceMs = resolveSince(options.since, deps.clock.wallMs());
+    this.#sinceMs = options.since && resolveTime(options.since, deps.clock.wallMs());
   }
 
   async printPast(sources: readonly LogSource[]): Promise<void> {

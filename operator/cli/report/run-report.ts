@@ -9,10 +9,10 @@ import { createGzip } from "node:zlib";
 import { pack } from "tar-stream";
 import { aborted, type Clock } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { resolveTime, type TypedTime } from "../../../node/base/text/typed-time.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import type { FoundCluster } from "../cluster-finder.ts";
 import { forFewAtOnce } from "../few-at-once.ts";
-import { resolveSince, type Since } from "../logs/log-source.ts";
 import { formatCount, Output } from "../output.ts";
 import { runStatus } from "../status/status.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
@@ -22,7 +22,7 @@ import { dataPart, type ReportPart } from "./report-part.ts";
 
 export interface ReportOptions {
   readonly file?: string | undefined;
-  readonly since?: Since | undefined;
+  readonly since?: TypedTime | undefined;
   readonly version: string;
 }
 
@@ -47,7 +47,7 @@ export async function runReport(cluster: FoundCluster, options: ReportOptions, d
       faults.set(why, [...(faults.get(why) ?? []), what]);
       return [];
     };
-    const sinceMs = resolveSince(options.since, time.getTime());
+    const sinceMs = options.since && resolveTime(options.since, time.getTime());
     const [own, logs] = await Promise.all([
       cluster.listReportParts().catch((error: unknown) => note("resources and metrics", error)),
       cluster.listLogs().catch((error: unknown) => note("logs", error)),

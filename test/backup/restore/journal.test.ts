@@ -151,7 +151,7 @@ test("a dry run prints the moment, with or without a target, and writes nothing"
 test("bad options are refused before anything is written", async () => {
   const { entryCount } = bench.target;
   for (const [options, error] of [
-    [{ time: "yesterday" }, /^2 InvalidOption: --time is "yesterday"; expected a time with seconds and a zone/],
+    [{ time: "yesterday" }, /^2 InvalidOption: --time "yesterday" is not a time: expected/],
     [{ time: "2026-02-30T00:00:00Z" }, /^2 InvalidOption/],
     [{ time: "2020-01-01T00:00:00Z" }, /^2 TimeOutsideWindow/],
     [{ time: "1960-01-01T00:00:00Z" }, /^2 TimeOutsideWindow/],

@@ -167,6 +167,7 @@ export function drawRestore(dice: Dice, source: string, backup: Spec): Spec {
     ...(dice.chance(0.5) ? { time: PLACEHOLDERS.time } : { backup: BACKUP_NAME }),
     ...dice.maybe(backup.endpoint === undefined ? DIRECTORY_LOCATION : S3_LOCATION),
     ...dice.maybe({ clusterID: PLACEHOLDERS.clusterID }),
+    ...dice.maybe({ expiries: dice.pick(["Keep", "Shift", "Drop"]) }, 0.7),
     ...dice.maybe({ scratch: { size: "1Gi", ...storageClass } }, 0.3),
     ...dice.maybe({ podTemplate: POD_TEMPLATE }, 0.3),
     ...dice.maybe({ clientCertificateSecretRef: { name: ARCHIVE.s3Secret } }, 0.2),

@@ -454,10 +454,21 @@ spec:
                       pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
                     time:
                       type: string
-                      format: date-time
-                      description: The moment to restore, such as 2026-12-27T09:30:00Z. Without time and backup, it is the latest one.
+                      description: The moment to restore, with its time zone, such as 2026-12-27T09:30:00Z or "2026-12-27 10:30 +0100". Without time and backup, it is the latest one.
                       maxLength: 40
-                      pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z|([+-](?:[01]\d|2[0-3]):[0-5]\d)))$
+                      pattern: ^((?:\d\d(?:0[48]|[2468][048]|[13579][26])|(?:[02468][048]|[13579][26])00)-02-29|\d{4}-(?:(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])|(?:0[13-9]|1[0-2])-(?:29|30)|(?:0[13578]|1[02])-31))[Tt ]((?:[01]\d|2[0-3]):[0-5]\d)(?::([0-5]\d)(?:[.,](\d+))?)? ?(?:[Zz]|UTC|GMT|([-+])((?:[01]\d|2[0-3]))(?::?([0-5]\d))?)$
+                      x-kubernetes-validations:
+                        - rule: "!self.matches(r'^(?:now|(?:\\d{1,6} ?(?:s|secs?|seconds?|m|mins?|minutes?|h|hours?|d|days?|w|weeks?) ?){1,4}(?:ago)?)$')"
+                          message: "time is relative, and would name another moment each time the resource is read: give a time such as 2026-12-27T09:30:00Z"
+                        - rule: "!self.matches(r'^\\d{4}-\\d\\d-\\d\\d[Tt ]\\d\\d:\\d\\d(?::\\d\\d(?:[.,]\\d+)?)?$')"
+                          message: "time has no time zone: add Z for UTC, or an offset such as +01:00"
+                    expiries:
+                      type: string
+                      description: What becomes of the expiries of keys and hash fields. Keep (the default) leaves out what has expired since the moment. Shift gives each the time that it had left then. Drop removes them. Shift and Drop need version 0.4.0.
+                      enum:
+                        - Keep
+                        - Shift
+                        - Drop
                     backup:
                       type: string
                       description: Name of the backup to restore.
@@ -804,5 +815,5 @@ spec:
               message: "spec.restore can be set only when the PikaTable is created: restore into a new table"
             - rule: has(self.spec.restore) || !has(oldSelf.spec.restore) || !(has(oldSelf.status) && has(oldSelf.status.restore)) || has(oldSelf.status.restore.completionTime)
               message: "spec.restore cannot be removed while the table is closed for the restore: to give it up, set spec.deletionPolicy to Delete and delete the PikaTable"
-            - rule: "!has(self.spec.restore) || !has(oldSelf.spec.restore) || !(has(oldSelf.status) && has(oldSelf.status.restore) && has(oldSelf.status.restore.time)) || ((has(self.spec.restore.url) ? has(oldSelf.spec.restore.url) && self.spec.restore.url == oldSelf.spec.restore.url : !has(oldSelf.spec.restore.url)) && (has(self.spec.restore.table) ? has(oldSelf.spec.restore.table) && self.spec.restore.table == oldSelf.spec.restore.table : !has(oldSelf.spec.restore.table)) && (has(self.spec.restore.time) ? has(oldSelf.spec.restore.time) && self.spec.restore.time == oldSelf.spec.restore.time : !has(oldSelf.spec.restore.time)) && (has(self.spec.restore.backup) ? has(oldSelf.spec.restore.backup) && self.spec.restore.backup == oldSelf.spec.restore.backup : !has(oldSelf.spec.restore.backup)) && (has(self.spec.restore.clusterID) ? has(oldSelf.spec.restore.clusterID) && self.spec.restore.clusterID == oldSelf.spec.restore.clusterID : !has(oldSelf.spec.restore.clusterID)))"
-              message: "url, table, time, backup and clusterID of spec.restore cannot be changed once status.restore.time is set: restore into a new table"
+            - rule: "!has(self.spec.restore) || !has(oldSelf.spec.restore) || !(has(oldSelf.status) && has(oldSelf.status.restore) && has(oldSelf.status.restore.time)) || ((has(self.spec.restore.url) ? has(oldSelf.spec.restore.url) && self.spec.restore.url == oldSelf.spec.restore.url : !has(oldSelf.spec.restore.url)) && (has(self.spec.restore.table) ? has(oldSelf.spec.restore.table) && self.spec.restore.table == oldSelf.spec.restore.table : !has(oldSelf.spec.restore.table)) && (has(self.spec.restore.time) ? has(oldSelf.spec.restore.time) && self.spec.restore.time == oldSelf.spec.restore.time : !has(oldSelf.spec.restore.time)) && (has(self.spec.restore.backup) ? has(oldSelf.spec.restore.backup) && self.spec.restore.backup == oldSelf.spec.restore.backup : !has(oldSelf.spec.restore.backup)) && (has(self.spec.restore.expiries) ? has(oldSelf.spec.restore.expiries) && self.spec.restore.expiries == oldSelf.spec.restore.expiries : !has(oldSelf.spec.restore.expiries)) && (has(self.spec.restore.clusterID) ? has(oldSelf.spec.restore.clusterID) && self.spec.restore.clusterID == oldSelf.spec.restore.clusterID : !has(oldSelf.spec.restore.clusterID)))"
+              message: "url, table, time, backup, expiries and clusterID of spec.restore cannot be changed once status.restore.time is set: restore into a new table"

@@ -8,10 +8,17 @@ import type { V1Job } from "@kubernetes/client-node";
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
 import type { RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
-import { archiveOfRestore, NO_ARCHIVE_FAULT } from "../../../api/v1alpha1/backup.ts";
+import {
+  archiveOfRestore,
+  EXPIRIES_SINCE,
+  flagsOfRestore,
+  NO_ARCHIVE_FAULT,
+  timeMsOfRestore,
+} from "../../../api/v1alpha1/backup.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import type { KubeObject, Wire } from "../../../kube/core/api-object.ts";
 import { INPUT_HASH } from "../../../resources/child-names.ts";
+import { runsAtLeast } from "../../../resources/cluster-blueprint.ts";
 import type { Pod } from "../../core/cluster-observation.ts";
 import { fail, retry, type Unfinished } from "../../core/task.ts";
 import { diagnosePod, lastLineOf, MISSING_MS } from "../../pods/core/diagnose-pods.ts";
@@ -66,6 +73,12 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
     const message = `spec.restore: the cluster already has a table ${known.name}, and a restore only fills a new one: use another table name, or remove spec.restore to adopt the table as it is`;
     return fail("Immutable", message);
   }
+  const version = cluster?.status?.version;
+  const needsFlag = flagsOfRestore(spec.restore).expiries !== undefined && isRestoreDue(observation, known);
+  if (needsFlag && version !== undefined && !runsAtLeast({ version }, EXPIRIES_SINCE)) {
+    const problem = `spec.restore.expiries needs version ${EXPIRIES_SINCE}, and the cluster runs ${version}`;
+    return fail("InvalidSpec", `${problem}: set the cluster's spec.version, or remove the field`);
+  }
   const parsed = specInForce(cluster);
   const lacksArchive = parsed && isRestoreDue(observation, known) && !archiveOfRestore(spec.restore, parsed.backup);
   return lacksArchive ? fail("InvalidSpec", `spec.restore.url ${NO_ARCHIVE_FAULT}`) : undefined;
@@ -75,9 +88,9 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
 function isOtherTable({ live, spec }: TableObservation, known: TableReply): boolean {
   if (known.restore === undefined) return known.spec.restore !== true && !isRebuilt(live, known);
   if (known.restore.state === "restoring" || known.owner === live.metadata.uid) return false;
-  const { time } = spec.restore ?? {};
+  const timeMs = timeMsOfRestore(spec.restore ?? {});
   const restoredMs = known.restore.progress?.timeMs;
-  return time !== undefined && restoredMs !== undefined && Date.parse(time) !== restoredMs;
+  return timeMs !== undefined && restoredMs !== undefined && timeMs !== restoredMs;
 }
 
 export interface JobFacts {

@@ -80,8 +80,11 @@ test("restore passes its flags on, and a dry run needs no target", async () => {
 
 test.each([
   ["restore --table t", "missing required argument 'target'"],
-  [`restore --table t --time 2026-12-27T09:30:00 ${TARGET}`, "expected a time with seconds and a zone"],
-  [`restore --table t --time 2026-02-30T09:30:00Z ${TARGET}`, "expected a time with seconds and a zone"],
+  [`restore --table t --time 2026-12-27T09:30:00 ${TARGET}`, "has no time zone: add Z"],
+  [
+    `restore --table t --time 2026-02-30T09:30:00Z ${TARGET}`,
+    "names a day, a time of day or an offset that does not exist",
+  ],
   [`restore --table t --time 2026-12-27T09:30:00Z --backup b ${TARGET}`, "cannot be used with option '--backup"],
   [`restore --table t --cluster-id demo ${TARGET}`, "expected 32 lower-case hex digits"],
   [`restore --table t --patience ${TARGET}`, "expected a whole number"],

@@ -2,7 +2,7 @@ import { PassThrough, Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
-import { type LogSource, parseSince } from "../../../../operator/cli/logs/log-source.ts";
+import type { LogSource } from "../../../../operator/cli/logs/log-source.ts";
 import { type LogOptions, MAX_FOLLOWED, MAX_HELD_LINES, runLogs } from "../../../../operator/cli/logs/run-logs.ts";
 import { MAX_LINE_BYTES, splitLines } from "../../../../operator/cli/text-lines.ts";
 
@@ -62,7 +62,7 @@ test("lines are merged by time, and what a terminal would obey is escaped", asyn
 test.each<[Partial<LogOptions>, string[]]>([
   [{ level: "error" }, ["no space", "Segmentation fault\x07"]],
   [{ roles: ["etcd"] }, ["no space"]],
-  [{ names: ["node-0"], since: parseSince(at(2)) }, ["odd", "Segmentation fault\x07"]],
+  [{ names: ["node-0"], since: { timeMs: Date.parse(at(2)) } }, ["odd", "Segmentation fault\x07"]],
 ])("%j chooses lines", async (options, messages) => {
   const { out = "" } = await print(SOURCES, { ...options, isJson: true });
   expect(
@@ -105,14 +105,5 @@ test("the lines that are held, the logs that are followed and the length of a li
     1,
     MAX_LINE_BYTES,
     1,
-  ]);
-});
-
-test("--since takes durations, and times with a zone", () => {
-  expect(["1h30m", "10", "2026-12-27T09:30:00", "-5m"].map(parseSince)).toEqual([
-    { agoMs: 5_400_000 },
-    undefined,
-    undefined,
-    undefined,
   ]);
 });

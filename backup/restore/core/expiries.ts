@@ -1,0 +1,59 @@
+/**
+ * What a restore does with the expiries of keys and hash fields (`--expiries`). Times are in ms since 1970. In every mode, what
+ * had expired at the restored moment stays gone.
+ */
+
+import { formatKeys, formatNumber } from "../../writer/progress.ts";
+
+export type ExpiryMode = "keep" | "shift" | "drop";
+
+export interface Retiming {
+  /** What expires at or before this time is left out. */
+  readonly goneUntilMs: number;
+  /** The expiry in the target, or 0 for never, of something that is not left out. */
+  readonly retime: (expireAtMs: number) => number;
+}
+
+export interface RestoreTimes {
+  readonly momentMs: number;
+  /** The target's wall clock. */
+  readonly nowMs: number;
+  /** When the table is expected to open. Shifted expiries count from then. */
+  readonly opensMs: number;
+}
+
+/** A resumed restore writes its finished slots again if their shifted expiries have been running for longer than this. */
+export const MAX_SHIFT_LOSS_MS = 60_000;
+/** The rate that is assumed at first. It weighs as much as one second of the measured rate. */
+const ASSUMED_BYTES_PER_SECOND = 10_000_000;
+
+export function retimingOf(mode: ExpiryMode, { momentMs, nowMs, opensMs }: RestoreTimes): Retiming {
+  if (mode === "keep") return { goneUntilMs: Math.max(momentMs, nowMs), retime: (expireAtMs) => expireAtMs };
+  if (mode === "drop") return { goneUntilMs: momentMs, retime: () => 0 };
+  const shiftMs = Math.ceil(opensMs) - momentMs;
+  return { goneUntilMs: momentMs, retime: (expireAtMs) => (expireAtMs === 0 ? 0 : expireAtMs + shiftMs) };
+}
+
+/** How long the remaining bytes will take, at the average rate of this run. */
+export function estimateLeftMs(run: {
+  readonly doneBytes: number;
+  readonly leftBytes: number;
+  readonly elapsedMs: number;
+}): number {
+  return (Math.max(0, run.leftBytes) * (run.elapsedMs + 1000)) / (run.doneBytes + ASSUMED_BYTES_PER_SECOND);
+}
+
+/** Undefined if nothing was left out. */
+export function describeExpired(counts: {
+  readonly expiredCount: number;
+  readonly expiredFieldCount?: number | undefined;
+}): string | undefined {
+  const { expiredCount, expiredFieldCount: fieldCount = 0 } = counts;
+  const parts = [
+    ...(expiredCount > 0 ? [formatKeys(expiredCount)] : []),
+    ...(fieldCount > 0 ? [`${formatNumber(fieldCount)} hash field${fieldCount === 1 ? "" : "s"}`] : []),
+  ];
+  if (parts.length === 0) return undefined;
+  const remedy = "to get them back, restore again with --expiries shift or drop (spec.restore.expiries: Shift or Drop)";
+  return `left out ${parts.join(" and ")} whose expiry has passed since that moment; ${remedy}`;
+}
