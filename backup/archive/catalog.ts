@@ -3,7 +3,7 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { listClusters, listTableFolders, missingObject, orDamage, readTable, SMALL_READS } from "./documents.ts";
-import { listLogs, listLogsBackwards, readLogHeader } from "./log-reader.ts";
+import { type EndSearch, listLogs, listLogsBackwards, readLogHeader } from "./log-reader.ts";
 import { tableKey } from "./names.ts";
 import type { ArchivedTable, LogHeader } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
@@ -19,14 +19,14 @@ export interface CatalogTable {
 export interface Catalog {
   readonly clusterIds: readonly string[];
   readonly tables: readonly CatalogTable[];
-  /** For each table.json that is missing or damaged. */
+  /** One error for each table.json that is missing or damaged. */
   readonly damage: readonly OperatingError[];
 }
 
 export interface NewestLog {
   /** The newest log object with a readable header. Its windows are those of the table. */
   readonly log: { readonly key: string; readonly header: LogHeader } | undefined;
-  /** For each newer one. */
+  /** One error for each newer log object. */
   readonly damage: readonly OperatingError[];
 }
 
@@ -79,7 +79,7 @@ export function unknownTable(store: ObjectStore, catalog: Catalog, name: string)
   return new OperatingError("TableNotInArchive", `${problem}; ${others}`);
 }
 
-export async function readNewestLog(store: ObjectStore, folder: string, call?: StoreCall): Promise<NewestLog> {
+export async function readNewestLog(store: ObjectStore, folder: string, call?: EndSearch): Promise<NewestLog> {
   const damage: OperatingError[] = [];
   for await (const { key } of listLogsBackwards(store, folder, call)) {
     const header = await orDamage(readLogHeader(store, key, call));

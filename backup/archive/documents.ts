@@ -3,7 +3,7 @@
 import type { ZodType } from "zod";
 import { OperatingError } from "../../node/base/errors.ts";
 import { clusterIdSchema } from "../../node/meta/schemas.ts";
-import type { ObjectStore, StoreCall } from "../store/object-store.ts";
+import type { ListedObject, ObjectStore, StoreCall } from "../store/object-store.ts";
 import { damagedObject, type StoredObject, unpackDocument } from "./container.ts";
 import type { StoredBase } from "./core/chain.ts";
 import {
@@ -12,6 +12,9 @@ import {
   basesFolder,
   namedBackupsFolder,
   parseStamp,
+  type Stamp,
+  settingsFolder,
+  settingsKey,
   tableFolder,
   tableKey,
 } from "./names.ts";
@@ -77,18 +80,45 @@ export async function listTableFolders(store: ObjectStore, clusterId: string, ca
   return names.filter((name) => TABLE_FOLDER.test(name)).map((name) => `${clusterId}/${name}/`);
 }
 
-/** Like the other readers of documents, it gives undefined for a missing one and throws for a damaged one. */
-export async function readTable(
+/** Reads table.json or a later description. Like all readers here, it gives undefined if that is missing, and throws if it is damaged. */
+export async function readDescription(
   store: ObjectStore,
-  folder: string,
+  { folder, key }: { readonly folder: string; readonly key: string },
   call?: StoreCall,
 ): Promise<ArchivedTable | undefined> {
-  const key = tableKey(folder);
   const table = await readDocument(store, { key, schema: archivedTableSchema }, call);
   if (table !== undefined && tableFolder(table.clusterId, table) !== folder) {
     throw damagedObject(key, `it belongs in ${tableFolder(table.clusterId, table)}`);
   }
   return table;
+}
+
+/** The descriptions that followed table.json, oldest first. */
+export async function listSettings(
+  store: ObjectStore,
+  folder: string,
+  call?: StoreCall,
+): Promise<(ListedObject & Stamp)[]> {
+  const objects = await Array.fromAsync(store.list(settingsFolder(folder), call));
+  return objects.flatMap((object) => {
+    const stamp = parseStamp(object.key.slice(0, -".json".length));
+    return stamp !== undefined && settingsKey(folder, stamp) === object.key ? { ...object, ...stamp } : [];
+  });
+}
+
+/** The newest description that can be read. It needs table.json, and skips damaged later ones, since no replay needs those. */
+export async function readTable(
+  store: ObjectStore,
+  folder: string,
+  call?: StoreCall,
+): Promise<ArchivedTable | undefined> {
+  const first = await readDescription(store, { folder, key: tableKey(folder) }, call);
+  if (first === undefined) return undefined;
+  for (const { key } of (await listSettings(store, folder, call)).reverse()) {
+    const later = await orDamage(readDescription(store, { folder, key }, call));
+    if (later !== undefined && !(later instanceof OperatingError)) return later;
+  }
+  return first;
 }
 
 export async function listNamedBackupKeys(store: ObjectStore, clusterId: string, call?: StoreCall): Promise<string[]> {

@@ -17,6 +17,11 @@ const SPAN_GROWTH = 4;
 const FULL_SPAN_OBJECTS = 4000;
 const MAX_TIME_MS = 10 ** 14 - 1;
 
+export interface EndSearch extends StoreCall {
+  /** A guess at the time of the newest log object. A good one saves about 20 requests, and a bad one changes no result. */
+  readonly nearMs?: number | undefined;
+}
+
 export interface ListedLog extends ListedObject {
   readonly timeMs: number;
 }
@@ -58,9 +63,10 @@ async function firstTime(
 async function findEnd(
   store: ObjectStore,
   table: string,
-  { oldestMs, signal }: StoreCall & { readonly oldestMs: number },
+  { oldestMs, nearMs = 0, signal }: EndSearch & { readonly oldestMs: number },
 ): Promise<number> {
-  let foundMs = oldestMs;
+  const guessMs = Math.floor(nearMs) - SPAN_MS / 2;
+  let foundMs = (guessMs > oldestMs && (await firstTime(store, table, { fromMs: guessMs, signal }))) || oldestMs;
   let emptyFromMs = Number.POSITIVE_INFINITY;
   for (let stepMs = SPAN_MS; emptyFromMs - foundMs > SPAN_MS; stepMs *= SPAN_GROWTH ** 2) {
     const fromMs = Math.min(foundMs + stepMs, Math.floor((foundMs + emptyFromMs) / 2));
@@ -75,12 +81,12 @@ async function findEnd(
 export async function* listLogsBackwards(
   store: ObjectStore,
   table: string,
-  { from, signal }: StoreCall & { readonly from?: string } = {},
+  { from, nearMs, signal }: EndSearch & { readonly from?: string } = {},
 ): AsyncGenerator<ListedLog> {
   const oldestMs = await firstTime(store, table, { fromMs: 0, signal });
   if (oldestMs === undefined) return;
   let last = from;
-  let startMs = parseStamp(from ?? "")?.timeMs ?? (await findEnd(store, table, { oldestMs, signal }));
+  let startMs = parseStamp(from ?? "")?.timeMs ?? (await findEnd(store, table, { oldestMs, nearMs, signal }));
   for (let spanMs = SPAN_MS; ; ) {
     startMs = Math.max(startMs - spanMs, 0);
     const after = logKeyBefore(table, startMs);
@@ -100,10 +106,10 @@ export async function* listLogsBackwards(
 export async function newestLogKeys(
   store: ObjectStore,
   table: string,
-  { count, signal }: StoreCall & { readonly count: number },
+  { count, nearMs, signal }: EndSearch & { readonly count: number },
 ): Promise<string[]> {
   const keys: string[] = [];
-  for await (const { key } of listLogsBackwards(store, table, { signal })) {
+  for await (const { key } of listLogsBackwards(store, table, { nearMs, signal })) {
     if (keys.length < count) keys.push(key);
     if (keys.length >= count) break;
   }

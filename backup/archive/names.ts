@@ -3,6 +3,7 @@
  *
  *   <cluster>/backups/<name>.json
  *   <cluster>/<table id>-<hash seed>/table.json
+ *   <cluster>/<table id>-<hash seed>/settings/<time>-<run>.json
  *   <cluster>/<table id>-<hash seed>/base/<slot>/<time>-<run>/<part>
  *   <cluster>/<table id>-<hash seed>/base/<slot>/<time>-<run>/done.json
  *   <cluster>/<table id>-<hash seed>/log/<time>-<run>
@@ -48,6 +49,14 @@ export function tableFolder(clusterId: string, table: { readonly id: number; rea
 
 export function tableKey(table: string): string {
   return `${table}table.json`;
+}
+
+export function settingsFolder(table: string): string {
+  return `${table}settings/`;
+}
+
+export function settingsKey(table: string, stamp: Stamp): string {
+  return `${settingsFolder(table)}${stampName(stamp)}.json`;
 }
 
 export function logFolder(table: string): string {

@@ -4,16 +4,20 @@
  *
  * A checkpoint names a base copy that its chain reaches, so a few headers tell what is needed. That matters because the
  * newest copy before a moment may have been voided by a failover.
+ *
+ * A bucket's lock ends for older objects first. So each kind of object is deleted oldest first, up to the first refusal.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
-import type { ListedObject, ObjectStore, StoreCall } from "../store/object-store.ts";
+import type { ObjectStore, StoreCall } from "../store/object-store.ts";
+import { type ScannedBase, scanBases } from "./base-scan.ts";
 import { readNewestLog } from "./catalog.ts";
 import { LOG_MARGIN_MS, type MomentPlace, walkChains } from "./chains.ts";
+import { keepOnly, type PassResult, PruneMemory, TableMemory } from "./core/prune-memory.ts";
+import { Deleter, isRefusedByLock, type Pruned } from "./deleter.ts";
 import {
-  type ListedBase,
-  listBases,
   listNamedBackupKeys,
+  listSettings,
   listTableFolders,
   orDamage,
   readBase,
@@ -22,13 +26,12 @@ import {
 } from "./documents.ts";
 import { type ListedLog, listLogs, listLogsBackwards, newestLogKeys, readLogHeader } from "./log-reader.ts";
 import { findCoveringLog } from "./moments.ts";
-import { baseDoneKey, namedBackupKey, parseStamp, tableKey } from "./names.ts";
-import type { LogHeader } from "./objects.ts";
+import { namedBackupKey, parseStamp, tableKey } from "./names.ts";
+import type { LogHeader, NamedBackup } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
 
 /** A younger base copy without done.json may be one that a second archiver is writing. */
 export const ABANDONED_AFTER_MS = 86_400_000;
-const PARALLEL_DELETES = 8;
 /** At least so many headers are read at each end of the windows, to see those of a second archiver. */
 const SAMPLED_HEADERS = 16;
 
@@ -41,31 +44,25 @@ export interface PruneOptions extends StoreCall {
   readonly heldNames: ReadonlySet<string>;
   /** The folders of the tables that are being archived. */
   readonly archivedFolders: ReadonlySet<string>;
-}
-
-export interface Pruned {
-  deletedObjects: number;
-  deletedBytes: number;
-}
-
-interface Base extends ListedBase {
-  /** Undefined without a done.json. A damaged one may still be repaired, so it counts as complete. */
-  readonly logAfterMs: number | undefined;
+  /** Kept by the caller from run to run. Without it, every table gets a pass. */
+  readonly memory?: PruneMemory;
 }
 
 interface Table {
   readonly folder: string;
-  /** The complete copies by slot, oldest first. */
-  readonly bases: ReadonlyMap<number, readonly Base[]>;
+  readonly memory: TableMemory;
+  /** The copies that have a done.json, by slot, oldest first. A damaged one may still be repaired, so it counts. */
+  readonly bases: ReadonlyMap<number, readonly ScannedBase[]>;
 }
 
-/** The oldest log object that is kept for these copies has this time. */
-function logStartOf(bases: readonly Base[]): number {
-  return bases.reduce((least, base) => Math.min(least, base.logAfterMs ?? 0), Number.POSITIVE_INFINITY) - LOG_MARGIN_MS;
+/** The earliest time at which a copy replaces a slot's oldest one. A slot's next copy is not before `nowMs`. */
+function nextCopyMs(kept: readonly ScannedBase[], nowMs: number): number {
+  const slots = Map.groupBy(kept, ({ slot }) => slot).values();
+  return slots.reduce((least, copies) => Math.min(least, copies[1]?.timeMs ?? nowMs), nowMs);
 }
 
 class Pruner {
-  readonly pruned: Pruned = { deletedObjects: 0, deletedBytes: 0 };
+  readonly deleter: Deleter;
   readonly #store: ObjectStore;
   readonly #options: PruneOptions;
   readonly #call: StoreCall;
@@ -74,10 +71,11 @@ class Pruner {
     this.#store = store;
     this.#options = options;
     this.#call = { signal: options.signal };
+    this.deleter = new Deleter(store, this.#call);
   }
 
-  /** Deletes the named backups that have expired, and returns the moments of the others. */
-  async pruneNamedBackups(): Promise<MomentPlace[]> {
+  /** Deletes the named backups that have expired, and returns the moments of those that remain. */
+  async pruneNamedBackups(memory: PruneMemory): Promise<MomentPlace[]> {
     const { clusterId, heldNames, horizonMs } = this.#options;
     const heldKeys = new Set([...heldNames].map((name) => namedBackupKey(clusterId, name)));
     const keys = await listNamedBackupKeys(this.#store, clusterId, this.#call);
@@ -85,63 +83,104 @@ class Pruner {
       key,
       backup: await orDamage(readNamedBackup(this.#store, key, this.#call)),
     });
-    const kept: MomentPlace[] = [];
+    const backups: { readonly key: string; readonly backup: NamedBackup }[] = [];
     for await (const { key, backup } of readAhead(keys, SMALL_READS, read)) {
       // Nothing tells what a damaged held backup needs, so nothing more may be deleted.
       if (backup instanceof OperatingError && heldKeys.has(key)) throw backup;
-      if (backup instanceof OperatingError || backup === undefined) continue;
-      if (backup.timeMs < horizonMs && !heldKeys.has(key)) await this.#deleteDocument(key);
-      else kept.push(...backup.tables.map(({ folder, log }) => ({ folder, timeMs: backup.timeMs, logKey: log })));
+      if (!(backup instanceof OperatingError || backup === undefined)) backups.push({ key, backup });
     }
+    const kept: MomentPlace[] = [];
+    let isLocked = false;
+    for (const { key, backup } of backups.sort((a, b) => a.backup.timeMs - b.backup.timeMs)) {
+      const isExpired = backup.timeMs < horizonMs && !heldKeys.has(key);
+      if (isExpired) isLocked ||= await isRefusedByLock(this.deleter.deleteDocument(key));
+      // A backup that a lock keeps is still listed, so it must stay restorable.
+      if (isExpired && !isLocked) continue;
+      kept.push(...backup.tables.map(({ folder, log }) => ({ folder, timeMs: backup.timeMs, logKey: log })));
+    }
+    memory.isBackupLocked = isLocked;
     return kept;
   }
 
-  async pruneArchivedTable(folder: string, named: readonly MomentPlace[]): Promise<void> {
+  async pruneArchivedTable(folder: string, named: readonly MomentPlace[], memory: TableMemory): Promise<PassResult> {
+    const { nowMs } = this.#options;
     // The header comes first: a base copy that is finished meanwhile is then in the listing, or after the horizon.
-    const { log: newest } = await readNewestLog(this.#store, folder, this.#call);
-    const listed = [...(await listBases(this.#store, folder, this.#call)).values()].flat();
-    const all = await Array.fromAsync(readAhead(listed, SMALL_READS, (base) => this.#readBase(base)));
-    for (const base of all) {
-      if (base.logAfterMs === undefined && base.timeMs < this.#options.nowMs - ABANDONED_AFTER_MS)
-        await this.#deleteBase(base);
-    }
-    if (newest === undefined) return;
-    const complete = all.filter(({ logAfterMs }) => logAfterMs !== undefined);
-    const table = { folder, bases: Map.groupBy(complete, ({ slot }) => slot) };
-    const horizonMs = Math.min(this.#options.horizonMs, newest.header.windows[0]?.fromMs ?? Number.POSITIVE_INFINITY);
-    const forWindows = await this.#basesOfWindows(table, { horizonMs, newest: newest.header });
+    const { log: newest } = await readNewestLog(this.#store, folder, { ...this.#call, nearMs: nowMs });
+    const all = await scanBases(this.#store, folder, this.#call);
+    keepOnly(memory.logAfterMs, new Set(all.map((base) => base.folder)));
+    // These may be younger than the retention, so a lock on them is not worth a word.
+    const abandoned = all.filter((base) => base.doneBytes === undefined && base.timeMs < nowMs - ABANDONED_AFTER_MS);
+    await isRefusedByLock(this.deleter.deleteBases(abandoned));
+    if (newest === undefined) return { advanceMs: nowMs - this.#options.horizonMs, isLocked: false };
+    const complete = all.filter(({ doneBytes }) => doneBytes !== undefined);
+    const table = { folder, memory, bases: Map.groupBy(complete, ({ slot }) => slot) };
+    const horizonMs = this.#horizonOf(newest.header);
+    const forWindows = await this.#basesOfWindows(table, { horizonMs, newest });
+    const inWindows = new Set(forWindows);
     const kept = new Set(forWindows);
     const keptLogs: { readonly fromMs: number; readonly lastKey: string }[] = [];
     for (const moment of named) {
-      const bases = await this.#basesOfMoment(table, moment);
-      for (const base of bases) kept.add(base);
-      keptLogs.push({ fromMs: Math.min(logStartOf(bases), moment.timeMs), lastKey: moment.logKey });
+      const own = (await this.#basesOfMoment(table, moment)).filter((base) => !inWindows.has(base));
+      for (const base of own) kept.add(base);
+      keptLogs.push({ fromMs: Math.min(await this.#logStartOf(table, own), moment.timeMs), lastKey: moment.logKey });
     }
-    for (const base of complete) if (!kept.has(base)) await this.#deleteBase(base);
-    const beforeMs = Math.min(logStartOf(forWindows), horizonMs, parseStamp(newest.key)?.timeMs ?? 0);
+    const newestMs = parseStamp(newest.key)?.timeMs ?? 0;
+    const beforeMs = Math.min(await this.#logStartOf(table, forWindows), horizonMs, newestMs);
     const isKept = ({ key, timeMs }: ListedLog) =>
       keptLogs.some(({ fromMs, lastKey }) => fromMs <= timeMs && key <= lastKey);
-    await this.#deleteAll(this.#logsBefore(folder, beforeMs, isKept));
+    const isBaseLocked = await isRefusedByLock(this.deleter.deleteBases(complete.filter((base) => !kept.has(base))));
+    const isLogLocked = await isRefusedByLock(this.deleter.deleteAll(this.#logsBefore(folder, beforeMs, isKept)));
+    return { advanceMs: nextCopyMs(forWindows, newestMs) - horizonMs, isLocked: isBaseLocked || isLogLocked };
   }
 
   /** Deletes a table that is no longer archived, once all of it is before the horizon. */
-  async pruneRetiredTable(folder: string): Promise<void> {
+  async pruneRetiredTable(folder: string): Promise<PassResult> {
     const { horizonMs, nowMs } = this.#options;
+    const waitUntil = (advanceMs: number): PassResult => ({ advanceMs, isLocked: false });
     const [newest] = await newestLogKeys(this.#store, folder, { ...this.#call, count: 1 });
-    if ((parseStamp(newest ?? "")?.timeMs ?? 0) >= horizonMs) return;
-    const bases = [...(await listBases(this.#store, folder, this.#call)).values()].flat();
+    const newestMs = parseStamp(newest ?? "")?.timeMs ?? 0;
+    if (newestMs >= horizonMs) return waitUntil(newestMs - horizonMs);
+    const bases = await scanBases(this.#store, folder, this.#call);
     // With table.json alone, a second archiver may just have begun.
-    if (newest === undefined && bases.length === 0) return;
-    if (bases.some(({ timeMs }) => timeMs >= Math.min(horizonMs, nowMs - ABANDONED_AFTER_MS))) return;
-    // One at a time and newest first, so that an archiver that takes the table up again continues an unbroken chain.
-    for await (const log of listLogsBackwards(this.#store, folder, this.#call)) await this.#delete(log);
-    await this.#deleteDocument(tableKey(folder));
-    for (const base of bases) await this.#deleteBase(base);
+    if (newest === undefined && bases.length === 0) return waitUntil(Number.POSITIVE_INFINITY);
+    const copiedMs = bases.reduce((most, { timeMs }) => Math.max(most, timeMs), Number.NEGATIVE_INFINITY);
+    const advanceMs = copiedMs - Math.min(horizonMs, nowMs - ABANDONED_AFTER_MS);
+    if (advanceMs >= 0) return waitUntil(advanceMs);
+    return { advanceMs: Number.POSITIVE_INFINITY, isLocked: await isRefusedByLock(this.#deleteTable(folder, bases)) };
   }
 
-  async #readBase(listed: ListedBase): Promise<Base> {
-    const base = await orDamage(readBase(this.#store, listed, this.#call));
-    return { ...listed, logAfterMs: base instanceof OperatingError ? listed.timeMs : base?.copy.logAfterMs };
+  async #deleteTable(folder: string, bases: readonly ScannedBase[]): Promise<void> {
+    // One at a time and newest first, so that an archiver that takes the table up again continues an unbroken chain.
+    for await (const log of listLogsBackwards(this.#store, folder, this.#call)) await this.deleter.delete(log);
+    await this.deleter.deleteAll(await listSettings(this.#store, folder, this.#call));
+    await this.deleter.deleteDocument(tableKey(folder));
+    await this.deleter.deleteBases(bases);
+  }
+
+  /** The earliest moment of a table that must stay restorable. */
+  #horizonOf(newest: LogHeader): number {
+    return Math.min(this.#options.horizonMs, newest.windows[0]?.fromMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  /**
+   * The time of the oldest log object that is kept for these copies. One archiver's copies of a slot have ascending
+   * `logAfterMs`, so only the first readable one of them is read.
+   */
+  async #logStartOf({ memory }: Table, bases: readonly ScannedBase[]): Promise<number> {
+    const readFirst = async (copies: readonly ScannedBase[]): Promise<number> => {
+      let leastMs = Number.POSITIVE_INFINITY;
+      for (const copy of copies) {
+        const known = memory.logAfterMs.get(copy.folder);
+        if (known !== undefined) return Math.min(leastMs, known);
+        const base = await orDamage(readBase(this.#store, copy, this.#call));
+        if (base instanceof OperatingError || base === undefined) leastMs = Math.min(leastMs, copy.timeMs);
+        else return Math.min(leastMs, memory.logAfterMs.getOrInsert(copy.folder, base.copy.logAfterMs));
+      }
+      return leastMs;
+    };
+    const series = Map.groupBy(bases, ({ slot, run }) => `${slot} ${run}`).values();
+    const times = await Array.fromAsync(readAhead(series, SMALL_READS, readFirst));
+    return times.reduce((least, timeMs) => Math.min(least, timeMs), Number.POSITIVE_INFINITY) - LOG_MARGIN_MS;
   }
 
   async #readHeader(key: string): Promise<LogHeader | undefined> {
@@ -150,11 +189,14 @@ class Pruner {
   }
 
   /** One copy for each slot. If a chain is broken, all copies up to the moment, since the archive may be repaired. */
-  async #basesOfMoment({ bases }: Table, moment: MomentPlace): Promise<Base[]> {
+  async #basesOfMoment({ bases, memory }: Table, moment: MomentPlace): Promise<ScannedBase[]> {
     const earlier = [...bases.values()].flat().filter(({ timeMs }) => timeMs <= moment.timeMs);
-    const header = await this.#readHeader(moment.logKey);
-    const named = header?.slots.map(({ base }, slot) =>
-      (bases.get(slot) ?? []).filter(({ timeMs }) => timeMs === base.timeMs && timeMs <= moment.timeMs),
+    const times =
+      memory.baseTimes.get(moment.logKey) ??
+      (await this.#readHeader(moment.logKey))?.slots.map(({ base }) => base.timeMs);
+    if (times !== undefined) memory.baseTimes.set(moment.logKey, times);
+    const named = times?.map((baseMs, slot) =>
+      (bases.get(slot) ?? []).filter(({ timeMs }) => timeMs === baseMs && timeMs <= moment.timeMs),
     );
     if (named?.every((copies) => copies.length > 0)) return named.flat();
     const chains = await orDamage(walkChains(this.#store, moment, this.#call));
@@ -166,15 +208,16 @@ class Pruner {
   /** For each slot, the oldest copy that the horizon or a checkpoint after it needs, and all later ones. */
   async #basesOfWindows(
     table: Table,
-    { horizonMs, newest }: { readonly horizonMs: number; readonly newest: LogHeader },
-  ): Promise<Base[]> {
+    { horizonMs, newest }: { readonly horizonMs: number; readonly newest: { key: string; header: LogHeader } },
+  ): Promise<ScannedBase[]> {
     const { folder, bases } = table;
     const oldest = new Map<number, number>();
     const need = (slot: number, timeMs: number) => oldest.set(slot, Math.min(timeMs, oldest.get(slot) ?? timeMs));
     for (const [slot, copies] of bases) need(slot, copies.findLast(({ timeMs }) => timeMs <= horizonMs)?.timeMs ?? 0);
-    const keys = await newestLogKeys(this.#store, folder, { ...this.#call, count: SAMPLED_HEADERS });
+    const nearMs = parseStamp(newest.key)?.timeMs;
+    const keys = await newestLogKeys(this.#store, folder, { ...this.#call, nearMs, count: SAMPLED_HEADERS });
     const sampled = keys.filter((key) => (parseStamp(key)?.timeMs ?? 0) >= horizonMs);
-    const timeMs = newest.windows[0]?.fromMs;
+    const timeMs = newest.header.windows[0]?.fromMs;
     const first = timeMs === undefined ? undefined : await findCoveringLog(this.#store, { folder, timeMs }, this.#call);
     if (timeMs !== undefined && first !== undefined) {
       for (const base of await this.#basesOfMoment(table, { folder, timeMs, logKey: first.key }))
@@ -184,7 +227,7 @@ class Pruner {
     const needAll = (header: LogHeader | undefined) => {
       for (const [slot, { base }] of header?.slots.entries() ?? []) if (base.timeMs > 0) need(slot, base.timeMs);
     };
-    needAll(newest);
+    needAll(newest.header);
     for await (const header of readAhead(sampled, SMALL_READS, (key) => this.#readHeader(key))) needAll(header);
     return [...bases.values()].flat().filter((base) => base.timeMs >= (oldest.get(base.slot) ?? 0));
   }
@@ -206,38 +249,29 @@ class Pruner {
       if (!isKept(log)) yield log;
     }
   }
-
-  async #deleteBase({ folder }: ListedBase): Promise<void> {
-    const objects = await Array.fromAsync(this.#store.list(folder, this.#call));
-    const done = objects.find(({ key }) => key === baseDoneKey(folder));
-    if (done !== undefined) await this.#delete(done);
-    await this.#deleteAll(objects.filter(({ key }) => /^\d+$/.test(key.slice(folder.length))));
-  }
-
-  async #deleteDocument(key: string): Promise<void> {
-    const bytes = await this.#store.get(key, this.#call);
-    if (bytes !== undefined) await this.#delete({ key, sizeBytes: bytes.length });
-  }
-
-  async #deleteAll(objects: Iterable<ListedObject> | AsyncIterable<ListedObject>): Promise<void> {
-    for await (const _ of readAhead(objects, PARALLEL_DELETES, (object) => this.#delete(object)));
-  }
-
-  async #delete({ key, sizeBytes }: ListedObject): Promise<void> {
-    await this.#store.delete(key, this.#call);
-    this.pruned.deletedObjects++;
-    this.pruned.deletedBytes += sizeBytes;
-  }
 }
 
-/** @throws OperatingError ArchiveDamaged if a held backup's document is damaged, ArchiveTooNew, or an error of the store. */
+/**
+ * A lock that refuses a delete is no error. `options.memory` tells of it.
+ * @throws OperatingError ArchiveDamaged if a held backup's document is damaged, ArchiveTooNew, or an error of the store.
+ */
 export async function prune(store: ObjectStore, options: PruneOptions): Promise<Pruned> {
+  const { clusterId, nowMs, horizonMs, signal, memory = new PruneMemory() } = options;
   const pruner = new Pruner(store, options);
-  const named = await pruner.pruneNamedBackups();
-  for (const folder of await listTableFolders(store, options.clusterId, { signal: options.signal })) {
-    const moments = named.filter((moment) => moment.folder === folder);
-    if (options.archivedFolders.has(folder)) await pruner.pruneArchivedTable(folder, moments);
-    else if (moments.length === 0) await pruner.pruneRetiredTable(folder);
+  const named = Map.groupBy(await pruner.pruneNamedBackups(memory), ({ folder }) => folder);
+  const all = await listTableFolders(store, clusterId, { signal });
+  // A table that is no longer archived stays whole while a named backup needs it.
+  const folders = all.filter((folder) => options.archivedFolders.has(folder) || !named.has(folder));
+  keepOnly(memory.tables, new Set(folders));
+  for (const folder of folders) {
+    const moments = named.get(folder) ?? [];
+    const facts = { nowMs, horizonMs, moments, isArchived: options.archivedFolders.has(folder) };
+    const table = memory.tables.getOrInsertComputed(folder, () => new TableMemory());
+    if (!table.isDue(facts)) continue;
+    const pass = facts.isArchived
+      ? pruner.pruneArchivedTable(folder, moments, table)
+      : pruner.pruneRetiredTable(folder);
+    table.notePass(facts, await pass);
   }
-  return pruner.pruned;
+  return pruner.deleter.pruned;
 }

@@ -14,9 +14,11 @@ import {
 } from "../../node/meta/api/backup-api.ts";
 import type { Topology } from "../../node/meta/topology/topology.ts";
 import { Gate } from "../../node/replication/gate.ts";
+import { PruneMemory } from "../archive/core/prune-memory.ts";
 import { tableFolder } from "../archive/names.ts";
 import { prune } from "../archive/prune.ts";
 import type { ObjectStore } from "../store/object-store.ts";
+import { createArchiverStore } from "./archiver-store.ts";
 import { NamedBackups } from "./named-backups.ts";
 import type { NodeLinks } from "./node-links.ts";
 import { Retrier } from "./retrier.ts";
@@ -28,6 +30,8 @@ const BACKLOG_BYTES = 32 * 1024 * 1024;
 const MAX_COPIES = 6;
 const MAX_PART_UPLOADS = 4;
 const PRUNE_MS = 3_600_000;
+/** An attempt of the retention makes a hundred requests, so it is repeated slowly after a problem that only a person can fix. */
+const PRUNE_RETRY_MS = { StoreAccessDenied: 600_000, ArchiveDamaged: 600_000, ArchiveTooNew: 600_000 };
 
 export interface ArchiverOptions {
   /** See Stamp. */
@@ -65,6 +69,7 @@ export class Archiver {
   readonly #backups: NamedBackups;
   readonly #reports: Retrier;
   readonly #pruning: Retrier;
+  readonly #pruneMemory = new PruneMemory();
   /** By folder. One that is stopping stays until it has ended, so that a table never has two. */
   readonly #tables = new Map<string, RunningTable>();
   readonly #failed = Promise.withResolvers<never>();
@@ -79,7 +84,7 @@ export class Archiver {
     this.#deps = deps;
     this.#context = {
       ...{ clock, logger, links, run: options.run, nextCopyMs: options.nextCopyMs },
-      store: countUploads(deps.store, (sizeBytes) => {
+      store: createArchiverStore(deps.store, (sizeBytes) => {
         this.uploadedBytes += sizeBytes;
       }),
       topology: () => this.#topology as Topology,
@@ -90,7 +95,7 @@ export class Archiver {
     };
     this.#backups = new NamedBackups(this.#context);
     this.#reports = new Retrier(deps, { during: "report to the manager" });
-    this.#pruning = new Retrier(deps, { during: "retention" });
+    this.#pruning = new Retrier(deps, { during: "retention" }, PRUNE_RETRY_MS);
   }
 
   /** What it waits for before it can work. */
@@ -211,26 +216,11 @@ export class Archiver {
     await Promise.all(tables.map((table) => table.clip(horizonMs, signal)));
     const deleted = await prune(store, {
       clusterId: this.#context.topology().clusterId,
-      ...{ horizonMs, nowMs, signal },
+      ...{ horizonMs, nowMs, signal, memory: this.#pruneMemory },
       heldNames: new Set(wanted.filter(({ isHeld }) => isHeld).map(({ name }) => name)),
       archivedFolders: new Set(tables.map(({ folder }) => folder)),
     });
     if (deleted.deletedObjects > 0) logger.info({ ...deleted }, "deleted objects that are older than the retention");
     return true;
   }
-}
-
-function countUploads(store: ObjectStore, count: (sizeBytes: number) => void): ObjectStore {
-  return {
-    label: store.label,
-    put: async (key, bytes, call) => {
-      await store.put(key, bytes, call);
-      count(bytes.length);
-    },
-    get: (key, call) => store.get(key, call),
-    list: (folder, call) => store.list(folder, call),
-    listFolders: (folder, call) => store.listFolders(folder, call),
-    delete: (key, call) => store.delete(key, call),
-    close: () => store.close(),
-  };
 }

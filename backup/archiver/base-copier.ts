@@ -11,6 +11,7 @@ import type { NodeId } from "../../node/meta/ids.ts";
 import type { LogPosition } from "../../node/wire/replication/binlog-sync.ts";
 import type { SnapshotEnd } from "../../node/wire/replication/snapshot.ts";
 import { packDocument } from "../archive/container.ts";
+import { isRefusedByLock } from "../archive/deleter.ts";
 import { baseDoneKey } from "../archive/names.ts";
 import { BaseWriter } from "./base-writer.ts";
 import type { SlotChain } from "./core/slot-chain.ts";
@@ -149,7 +150,8 @@ export class BaseCopier {
       writer = undefined;
       await store.put(key, packDocument(copy, archiveLevel(this.#context)), { signal });
       if (log.chains[slot] !== chain || !chain.contains(copy.position)) {
-        await store.delete(key, { signal });
+        // A void copy that a lock keeps is harmless, because no chain leads to it.
+        await isRefusedByLock(store.delete(key, { signal }));
         throw voidCopy();
       }
       chain.addBase(copy.position, copy);

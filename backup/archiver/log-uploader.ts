@@ -5,14 +5,12 @@
 
 import { codeOf } from "../../node/base/errors.ts";
 import { type BackupProblem, IDLE_SEAL_MS, type RestorableWindow } from "../../node/meta/api/backup-api.ts";
-import type { ClusterId } from "../../node/meta/ids.ts";
-import type { TopologyTable } from "../../node/meta/topology/topology.ts";
-import { packDocument } from "../archive/container.ts";
 import { newestLogKeys, readLogHeader } from "../archive/log-reader.ts";
-import { logKey, parseStamp, tableFolder, tableKey } from "../archive/names.ts";
-import { type ArchivedTable, type LogHeader, packLog } from "../archive/objects.ts";
+import { logKey, parseStamp } from "../archive/names.ts";
+import { type LogHeader, packLog } from "../archive/objects.ts";
 import { Retrier } from "./retrier.ts";
 import { archiveLevel, type TableContext } from "./table-context.ts";
+import { TableDescriber } from "./table-describer.ts";
 
 /** New entries wait this long for others to share an object with, unless there are this many bytes of them. */
 const SEAL_MS = 2000;
@@ -27,30 +25,20 @@ export interface StoredLog {
   readonly window: RestorableWindow | undefined;
 }
 
-function describeTable(clusterId: ClusterId, table: TopologyTable): ArchivedTable {
-  const { id, name, slots, hashSeed, replicas, consistency, leaders = "Spread", firstKeys } = table;
-  return {
-    ...{ clusterId, id, name, slots, hashSeed, replicas, consistency, leaders },
-    distribution: firstKeys === undefined ? "Hash" : "Range",
-    orderedKeys: table.orderedKeys === true,
-    ...(firstKeys && { bounds: [{ fromMs: 0, firstKeys }] }),
-  };
-}
-
 export class LogUploader {
   /** The newest object in the store. */
   stored: StoredLog | undefined;
   readonly #context: TableContext;
   readonly #retrier: Retrier;
+  readonly #describer: TableDescriber;
   /** Monotonic. */
   #sealedMs = Number.NEGATIVE_INFINITY;
   #isWanted = false;
-  /** The table.json that this process has stored last. */
-  #description: Buffer | undefined;
 
   constructor(context: TableContext) {
     this.#context = context;
     this.#retrier = new Retrier(context, { table: context.table.name });
+    this.#describer = new TableDescriber(context);
   }
 
   get problem(): BackupProblem | undefined {
@@ -59,18 +47,24 @@ export class LogUploader {
 
   /** Describes the table in the store, and continues what an earlier archiver has left there. */
   async resume(signal: AbortSignal): Promise<void> {
-    const { store, folder, log } = this.#context;
+    const { store, folder, log, clock } = this.#context;
     await this.#retrier.run(signal, async () => {
       // The listing goes first, because some servers answer a write to a missing bucket with "access denied".
-      const keys = await newestLogKeys(store, folder, { count: RESUMED_HEADERS, signal });
-      await this.#describe(signal);
+      const keys = await newestLogKeys(store, folder, { count: RESUMED_HEADERS, nearMs: clock.wallMs(), signal });
       const found = await this.#readHeaders(keys, signal);
       log.resume(
         found.map(({ header }) => header),
         parseStamp(keys[0] ?? "")?.timeMs ?? 0,
       );
+      await this.#describer.describe(signal);
       this.stored = found[0];
     });
+  }
+
+  /** Stores table.json if it is missing or damaged, although this process has stored it before. */
+  describeAgain(signal: AbortSignal): Promise<void> {
+    this.#describer.forget();
+    return this.#describer.describe(signal);
   }
 
   /** The next object is due now. */
@@ -103,26 +97,13 @@ export class LogUploader {
       const key = logKey(folder, { timeMs, run });
       const bytes = await packLog(header, Buffer.concat(body), archiveLevel(this.#context));
       await this.#retrier.run(signal, async () => {
-        await this.#describe(signal);
+        await this.#describer.describe(signal);
         await store.put(key, bytes, { signal });
       });
       this.stored = { key, header, window };
     } finally {
       backlog.sizeBytes -= sizeBytes;
     }
-  }
-
-  /** Stores table.json if the table has changed. A table that has left the topology keeps its last description. */
-  async #describe(signal: AbortSignal): Promise<void> {
-    const { store, folder, table, topology } = this.#context;
-    const { clusterId, tables } = topology();
-    const current = tables.get(table.id);
-    const isSame = current !== undefined && tableFolder(clusterId, current) === folder;
-    if (!isSame && this.#description !== undefined) return;
-    const description = packDocument(describeTable(clusterId, isSame ? current : table), archiveLevel(this.#context));
-    if (this.#description?.equals(description)) return;
-    await store.put(tableKey(folder), description, { signal });
-    this.#description = description;
   }
 
   /** The headers from the archiver that wrote the newest readable object, newest first. */

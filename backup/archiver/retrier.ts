@@ -12,9 +12,18 @@ export class Retrier {
   problem: BackupProblem | undefined;
   readonly #context: Pick<ArchiverContext, "clock" | "logger">;
   readonly #fields: Readonly<Record<string, string>>;
+  readonly #maxWaitsMs: Readonly<Record<string, number>>;
 
-  /** @param fields name the subject in the log. */
-  constructor(context: Pick<ArchiverContext, "clock" | "logger">, fields: Readonly<Record<string, string>>) {
+  /**
+   * @param fields name the subject in the log.
+   * @param maxWaitsMs longer limits of the backoff, by the problem's reason.
+   */
+  constructor(
+    context: Pick<ArchiverContext, "clock" | "logger">,
+    fields: Readonly<Record<string, string>>,
+    maxWaitsMs: Readonly<Record<string, number>> = {},
+  ) {
+    this.#maxWaitsMs = maxWaitsMs;
     this.#context = context;
     this.#fields = fields;
   }
@@ -34,7 +43,8 @@ export class Retrier {
         if (problem.reason !== this.problem?.reason)
           logger.warn({ ...this.#fields, reason: problem.reason }, problem.message);
         this.problem = problem;
-        await delay(clock, backoffMs(BACKOFF, attempt, 1), signal);
+        const maxMs = this.#maxWaitsMs[problem.reason] ?? BACKOFF.maxMs;
+        await delay(clock, backoffMs({ ...BACKOFF, maxMs }, attempt, 1), signal);
       }
     }
   }

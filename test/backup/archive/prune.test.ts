@@ -1,8 +1,11 @@
 import { expect, test } from "vitest";
 import { readNewestLog } from "../../../backup/archive/catalog.ts";
-import { namedBackupKey } from "../../../backup/archive/names.ts";
+import { packDocument } from "../../../backup/archive/container.ts";
+import { PruneMemory } from "../../../backup/archive/core/prune-memory.ts";
+import { namedBackupKey, settingsKey } from "../../../backup/archive/names.ts";
 import { ABANDONED_AFTER_MS, type PruneOptions, prune } from "../../../backup/archive/prune.ts";
 import { verifyTable } from "../../../backup/archive/verify-table.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { drawSome, HOUR_MS, ModelArchive, START_MS } from "../../support/backup/model-archive.ts";
 import { seeds } from "../../support/random-budget.ts";
@@ -30,16 +33,25 @@ function failAfterDeletes(archive: ModelArchive, count: number): void {
   };
 }
 
+/** A lock on any objects, such as holds that people have placed. */
+function lockSome(archive: ModelArchive, random: Prng): void {
+  const locked = new Set([...archive.store.objects.keys()].filter(() => random.nextBelow(8) === 0));
+  archive.store.before = (operation, key) => {
+    if (operation === "delete" && locked.has(key)) throw new OperatingError("ObjectLocked", "locked");
+  };
+}
+
 function ignoreInterruption(error: Error): void {
   if (error.message !== "interrupted") throw error;
 }
 
 test.each(seeds({ first: 1, count: 10 }))(
-  "after any prune, also an interrupted one, the windows and held backups can be restored (seed %i)",
+  "after any prune, also an interrupted or refused one, the windows and held backups can be restored (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
     const archive = new ModelArchive();
     const heldNames = new Set<string>();
+    const memory = new PruneMemory();
     let horizonMs = START_MS;
     await archive.passHour();
     for (let round = 0; round < 4; round++) {
@@ -50,7 +62,10 @@ test.each(seeds({ first: 1, count: 10 }))(
         drawSome(random, archive.momentsIn([{ fromMs: horizonMs, untilMs: Math.max(horizonMs, timeMs) }]), 1)[0] ?? 0;
       await archive.clip(horizonMs);
       failAfterDeletes(archive, random.nextBelow(2) === 0 ? random.nextBelow(10) : Number.POSITIVE_INFINITY);
-      await pruneAt(archive, horizonMs, { heldNames }).catch(ignoreInterruption);
+      if (random.nextBelow(3) === 0) lockSome(archive, random);
+      // A clock that jumps makes each of them a pass, which uses what the earlier ones have cached.
+      const nowMs = archive.nowMs + (round % 2) * 2 * ABANDONED_AFTER_MS;
+      await pruneAt(archive, horizonMs, { heldNames, memory, nowMs }).catch(ignoreInterruption);
       const windows = (await readNewestLog(archive.store, archive.folder)).log?.header.windows ?? [];
       const verdict = await verifyTable(archive.store, {
         table: archive.table,
@@ -137,6 +152,10 @@ test("deletes the parts of an unfinished copy only when they are a day old", asy
 test("keeps a table that is no longer archived whole, then deletes it, and touches nothing else", async () => {
   const { archive, lastMs } = await sixHours();
   const other = await sixHours(new ModelArchive({ clusterId: "d".repeat(32) }, archive.store));
+  await archive.store.put(
+    settingsKey(archive.folder, { timeMs: 1, run: archive.first.run }),
+    packDocument(archive.table),
+  );
   const strays = [`${archive.folder}log/README`, `${archive.table.clusterId}/notes/a`];
   for (const key of strays) archive.store.objects.set(key, Buffer.from("kept"));
   const [own, others] = [archive.keys(/./), other.archive.keys(/./)];

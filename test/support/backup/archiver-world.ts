@@ -63,6 +63,7 @@ export class ArchiverWorld {
   table: TopologyTable | undefined = ORDERS;
   leader = 0;
   epoch = 1;
+  featureLevel = 3;
   readonly #prng: Prng;
   readonly #sources = this.machines.map(
     (machine) => new ArchiveSource({ find: (...slot) => machine.host.find(...slot) }, () => this.topology),
@@ -104,7 +105,7 @@ export class ArchiverWorld {
         epoch: this.epoch,
         adminPasswordHashes: [],
         nodeConfig: {},
-        featureLevel: 3,
+        featureLevel: this.featureLevel,
         managers: [],
       },
       nodes: new Map(NODES.map((node) => [nodeIdOf(node + 1), topologyNode(node + 1)])),

@@ -1,0 +1,43 @@
+/**
+ * Lists all base copies of a table with their objects, in one request for each 1,000 objects. It reads no object.
+ * `listBases` needs a request for each slot instead, which suits a reader that wants only one copy of a large table.
+ */
+
+import type { ListedObject, ObjectStore, StoreCall } from "../store/object-store.ts";
+import type { ListedBase } from "./documents.ts";
+import { baseDoneKey, basePartKey, basesFolder, parseStamp } from "./names.ts";
+
+const BASE_OBJECT = /^(\d{5})\/([^/]+)\/(\d{6}|done\.json)$/;
+
+export interface ScannedBase extends ListedBase {
+  /** The archiver process that wrote it. */
+  readonly run: string;
+  /** The size of done.json. Undefined for an incomplete copy. */
+  doneBytes: number | undefined;
+  /** The size of each part by its number, with holes for missing parts. Keys would take ten times the memory. */
+  readonly partBytes: number[];
+}
+
+/** By slot, and each slot's oldest first. Files that are not ours are skipped. */
+export async function scanBases(store: ObjectStore, table: string, call?: StoreCall): Promise<ScannedBase[]> {
+  const prefix = basesFolder(table);
+  const bases = new Map<string, ScannedBase>();
+  for await (const { key, sizeBytes } of store.list(prefix, call)) {
+    const [, slot = "", stampName = "", name = ""] = BASE_OBJECT.exec(key.slice(prefix.length)) ?? [];
+    const stamp = parseStamp(stampName);
+    if (stamp === undefined) continue;
+    const folder = key.slice(0, -name.length);
+    const base = bases.getOrInsertComputed(folder, () => ({
+      ...{ ...stamp, slot: Number(slot), folder },
+      ...{ doneBytes: undefined, partBytes: [] },
+    }));
+    if (key === baseDoneKey(folder)) base.doneBytes = sizeBytes;
+    else base.partBytes[Number(name)] = sizeBytes;
+  }
+  return [...bases.values()];
+}
+
+/** The parts that the scan saw. */
+export function partsOf({ folder, partBytes }: ScannedBase): Pick<ListedObject, "key" | "sizeBytes">[] {
+  return partBytes.flatMap((sizeBytes, part) => ({ key: basePartKey(folder, part), sizeBytes }));
+}

@@ -1,0 +1,81 @@
+/**
+ * Keeps a table's description in the archive current, also on a bucket whose lock refuses overwrites.
+ * table.json is stored once, and each later description is an object of its own. Below SETTINGS_LEVEL it replaces
+ * table.json, which is all that older releases read and delete. If a lock refuses that, archiving goes on without it.
+ */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import type { ClusterId } from "../../node/meta/ids.ts";
+import type { TopologyTable } from "../../node/meta/topology/topology.ts";
+import { packDocument } from "../archive/container.ts";
+import { isRefusedByLock } from "../archive/deleter.ts";
+import { listSettings, orDamage, readDescription } from "../archive/documents.ts";
+import { settingsKey, tableFolder, tableKey } from "../archive/names.ts";
+import { type ArchivedTable, archivedTableSchema } from "../archive/objects.ts";
+import { archiveLevel, type TableContext } from "./table-context.ts";
+
+/** The feature level from which changed settings are stored beside table.json. */
+const SETTINGS_LEVEL = 4;
+const LOCKED_WAIT_MS = 6 * 3_600_000;
+
+function describeTable(clusterId: ClusterId, table: TopologyTable): ArchivedTable {
+  const { id, name, slots, hashSeed, replicas, consistency, leaders = "Spread", firstKeys } = table;
+  return {
+    ...{ clusterId, id, name, slots, hashSeed, replicas, consistency, leaders },
+    distribution: firstKeys === undefined ? "Hash" : "Range",
+    orderedKeys: table.orderedKeys === true,
+    ...(firstKeys && { bounds: [{ fromMs: 0, firstKeys }] }),
+  };
+}
+
+export class TableDescriber {
+  readonly #context: TableContext;
+  /** The last description that was stored or refused, with its level. `retryMs` is monotonic. */
+  #handled: { readonly bytes: Buffer; readonly retryMs: number } | undefined;
+
+  constructor(context: TableContext) {
+    this.#context = context;
+  }
+
+  /** Makes the next `describe` read the store again. */
+  forget(): void {
+    this.#handled = undefined;
+  }
+
+  /** Makes no request unless the table has changed. A table that has left the topology keeps its last description. */
+  async describe(signal: AbortSignal): Promise<void> {
+    const { folder, table, topology, clock } = this.#context;
+    const { clusterId, tables } = topology();
+    const current = tables.get(table.id);
+    const isSame = current !== undefined && tableFolder(clusterId, current) === folder;
+    if (!isSame && this.#handled !== undefined) return;
+    const description = describeTable(clusterId, isSame ? current : table);
+    const level = archiveLevel(this.#context);
+    const bytes = packDocument(description, level);
+    if (this.#handled?.bytes.equals(bytes) && clock.monotonicMs() < this.#handled.retryMs) return;
+    const isLocked = await this.#store(description, { level, signal });
+    this.#handled = { bytes, retryMs: isLocked ? clock.monotonicMs() + LOCKED_WAIT_MS : Number.POSITIVE_INFINITY };
+  }
+
+  /** True if a lock refused to replace table.json. */
+  async #store(wanted: ArchivedTable, { level, signal }: { level: number; signal: AbortSignal }): Promise<boolean> {
+    const { store, folder, run, log, logger, table } = this.#context;
+    const put = (key: string) => store.put(key, packDocument(wanted, level), { signal });
+    const read = (key: string) => orDamage(readDescription(store, { folder, key }, { signal }));
+    // Parsing puts the fields in the order in which a stored document is read.
+    const isWanted = (found: unknown) => JSON.stringify(found) === JSON.stringify(archivedTableSchema.parse(wanted));
+    const first = await read(tableKey(folder));
+    const isReplaced = first instanceof OperatingError || (level < SETTINGS_LEVEL && !isWanted(first));
+    if (first === undefined) await put(tableKey(folder));
+    else if (isReplaced && (await isRefusedByLock(put(tableKey(folder))))) {
+      logger.info({ table: table.name }, "the bucket's lock keeps the table's earlier description; archiving goes on");
+      return true;
+    }
+    if (level < SETTINGS_LEVEL) return false;
+    const newest = (await listSettings(store, folder, { signal })).at(-1);
+    const isCurrent = newest ? isWanted(await read(newest.key)) : first === undefined || isReplaced || isWanted(first);
+    // The key must sort last, whatever the clocks say.
+    if (!isCurrent) await put(settingsKey(folder, { timeMs: Math.max(log.sealedMs, (newest?.timeMs ?? 0) + 1), run }));
+    return false;
+  }
+}

@@ -1,0 +1,87 @@
+/** The archiver on a bucket that refuses to overwrite or delete an object. */
+
+import { expect, test } from "vitest";
+import { readTable } from "../../../backup/archive/documents.ts";
+import { tableKey } from "../../../backup/archive/names.ts";
+import { createArchiverStore } from "../../../backup/archiver/archiver-store.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { ArchiverWorld, DAY_MS, FOLDER, ORDERS } from "../../support/backup/archiver-world.ts";
+import { lockBucket } from "../../support/backup/bucket-lock.ts";
+import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
+
+async function startLocked(featureLevel: number) {
+  const world = await ArchiverWorld.create();
+  world.featureLevel = featureLevel;
+  const lock = lockBucket(world.store, 30 * DAY_MS, () => world.clock.wallMs());
+  const running = world.startArchiver({ retentionMs: DAY_MS });
+  await world.archived();
+  return { world, lock, running };
+}
+
+async function expectArchiving(world: ArchiverWorld): Promise<void> {
+  const nowMs = await world.write();
+  await world.archived();
+  expect(await world.restore(nowMs)).toEqual(await world.current());
+  expect(world.report?.problem).toBeUndefined();
+}
+
+async function setReplicas(world: ArchiverWorld, replicas: number): Promise<void> {
+  world.table = { ...ORDERS, replicas };
+  world.epoch++;
+  await world.clock.advanceAsync(2000);
+  await expectArchiving(world);
+}
+
+test("restarts, a higher feature level and changed settings write no object twice", async () => {
+  const { world, lock, running } = await startLocked(3);
+  await running.stop();
+  const second = world.startArchiver();
+  await expectArchiving(world);
+  world.featureLevel = 4;
+  for (const replicas of [3, 2, 3]) {
+    await setReplicas(world, replicas);
+    expect(await readTable(world.store, FOLDER)).toMatchObject({ replicas });
+  }
+  await second.stop();
+  world.startArchiver();
+  await expectArchiving(world);
+  expect(lock.refused).toEqual([]);
+  expect([...world.store.objects.keys()].filter((key) => key.includes("/settings/"))).toHaveLength(2);
+});
+
+test("at level 3 the old description stays until the lock ends, and archiving goes on", async () => {
+  const { world, lock } = await startLocked(3);
+  await setReplicas(world, 2);
+  await expectArchiving(world);
+  expect(lock.refused).toEqual([`put ${tableKey(FOLDER)}`]);
+  lock.ageMs = 0;
+  world.clock.stall(DAY_MS / 2);
+  await expectArchiving(world);
+  expect(await readTable(world.store, FOLDER)).toMatchObject({ replicas: 2 });
+});
+
+test.each(["ObjectLocked", "StoreAccessDenied"])(
+  "a PUT refused with %s succeeds only if the object has its bytes",
+  async (code) => {
+    const bucket = new MemoryObjectStore([["a", Buffer.from("stored")]]);
+    bucket.before = (operation) => {
+      if (operation === "put") throw new OperatingError(code, "refused");
+    };
+    const store = createArchiverStore(bucket, () => {});
+    await store.put("a", Buffer.from("stored"));
+    await expect(store.put("a", Buffer.from("other"))).rejects.toMatchObject({ code });
+    await expect(store.put("b", Buffer.from("stored"))).rejects.toMatchObject({ code });
+  },
+);
+
+test("a retention that the lock refuses is no problem of the backup", async () => {
+  const { world, lock, running } = await startLocked(4);
+  for (let day = 0; day < 4; day++) {
+    world.clock.stall(DAY_MS + 60_000);
+    const nowMs = world.clock.wallMs();
+    await world.until(() => (world.report?.lastBaseCopyMs ?? 0) >= nowMs);
+  }
+  await world.until(() => lock.refused.length > 0);
+  await expectArchiving(world);
+  expect(running.archiver.report.problem).toBeUndefined();
+});
