@@ -8,7 +8,7 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../node/base/errors.ts";
 import type { Patience } from "../../operator/redis/patience.ts";
-import type { Server } from "../../operator/redis/server.ts";
+import { type Server, unlessRefused } from "../../operator/redis/server.ts";
 import type { CopyOutcome, KeyTask } from "../writer/key-writer.ts";
 import { quote } from "../writer/progress.ts";
 import { type Position, START_OF_PASS } from "./journal.ts";
@@ -125,12 +125,12 @@ export class Passes {
 
   /** Counts the key in `counts`, or rejects without having done so. */
   async #doKey(task: Task, counts: Position): Promise<void> {
-    const { copier } = this.#deps;
+    const isInTarget = () => unlessRefused(this.#deps.copier.isInTarget(task.key));
     const isCheck = counts.pass === "check";
-    const outcome = isCheck && (await copier.isInTarget(task.key)) ? "kept" : await this.#copy(task);
+    const outcome = isCheck && (await isInTarget()) ? "kept" : await this.#copy(task);
     if (typeof outcome === "object") {
       // A key that the first pass leaves out is tried again by the check, and counted there.
-      const isStale = task.isReplacing && (await copier.isInTarget(task.key));
+      const isStale = task.isReplacing && (await isInTarget());
       if (isCheck || isStale)
         noteFailure(counts, isStale ? "stale" : "missing", `${quote(task.key)}: ${outcome.reason}`);
     } else if (!isCheck) counts[outcome]++;

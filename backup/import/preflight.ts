@@ -3,6 +3,7 @@
  * No probe here changes either end. Refusals are OperatingErrors `Unfit` that say what is wrong and where.
  */
 
+import { randomUUID } from "node:crypto";
 import { RdbWriter, readRdbVersion } from "../../node/base/bytes/rdb-payload.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
@@ -35,7 +36,10 @@ export const OLDEST_RDB_VERSION = 6;
 /** MEMORY USAGE is exact up to this many elements. */
 export const MEMORY_SAMPLES = 1000;
 
-const PROBE_KEY = Buffer.from("pika-import:probe");
+/** Random, so that neither end has a key of this name. */
+const PROBE_KEY = Buffer.from(`pika-import:probe:${randomUUID()}`);
+/** The user may run the command, but not on that key. */
+const KEY_DENIED = /^NOPERM .*to access .*key/;
 /** No version has this type, so a server that takes the version says "Bad data format" and stores nothing. */
 const NO_TYPE = 99;
 const SAMPLE_KEYS = 20;
@@ -115,9 +119,11 @@ async function checkTarget(target: Server, facts: ServerFacts): Promise<boolean>
   }
   if (!isCluster && (await isReplica(target))) throw unfit("the target is a replica: give the address of its master");
   const answer = await probeRestore(target, OLDEST_RDB_VERSION);
-  if (answer.includes("Bad data format")) return true;
+  if (answer.includes("Bad data format") || KEY_DENIED.test(answer)) return true;
   if (facts.product !== "Pika cluster") {
-    await target.call(["DEL", PROBE_KEY]);
+    await target.call(["DEL", PROBE_KEY]).catch((error: unknown) => {
+      if (!KEY_DENIED.test(errorReplyOf(error))) throw error;
+    });
     return false;
   }
   if (answer.includes("payload version")) {

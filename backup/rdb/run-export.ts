@@ -9,7 +9,7 @@ import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { Server } from "../../operator/redis/server.ts";
 import { findDatabases, identify, type ServerFacts } from "../../operator/redis/survey.ts";
 import { readLibraries } from "../import/functions.ts";
-import { inDatabase, introduce } from "../import/import-steps.ts";
+import { hasDatabase, inDatabase, introduce } from "../import/import-steps.ts";
 import { START_OF_PASS } from "../import/journal.ts";
 import { KeyPages, type ScanPosition } from "../import/key-pages.ts";
 import { formatKeys, formatNumber, Progress, quote } from "../writer/progress.ts";
@@ -78,12 +78,11 @@ class Export {
     const first = this.#connect(0);
     const facts = await identify(first);
     const named = this.#address.database;
-    const others =
-      named === undefined ? [...(await findDatabases(first, facts)).keys()].filter((number) => number > 0) : [];
+    const others = named === undefined ? await this.#chooseOtherDatabases(first, facts) : [];
     this.#writeHeader(facts);
     const libraryCount = this.#options.skipsFunctions ? 0 : await this.#writeLibraries(first, facts);
     await this.#writeDatabase(first, facts, named ?? 0);
-    for (const database of others.sort((one, other) => one - other)) {
+    for (const database of others) {
       const source = this.#connect(database);
       source.otherNodes = first.otherNodes;
       await this.#writeDatabase(source, facts, database);
@@ -113,6 +112,20 @@ class Export {
     const server = new Server(inDatabase(this.#address, database), this.#deps.clock);
     this.#servers.push(server);
     return server;
+  }
+
+  /** The databases after 0 that have keys and that the user may select, in ascending order. */
+  async #chooseOtherDatabases(source: Server, facts: ServerFacts): Promise<number[]> {
+    const chosen: number[] = [];
+    for (const [database, keyCount] of await findDatabases(source, facts)) {
+      if (database === 0) continue;
+      if (await this.#patience.insist(() => hasDatabase(source, facts, database))) chosen.push(database);
+      else {
+        this.#counts.failed += keyCount;
+        this.#noteProblem(`not written: database ${database}: the source refuses to select it`);
+      }
+    }
+    return chosen.sort((one, other) => one - other);
   }
 
   #writeHeader({ product, version }: ServerFacts): void {

@@ -8,13 +8,16 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { MAX_USER_KEY_BYTES } from "../../node/engine/format/key-codec.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import { interrupted } from "../../operator/redis/link.ts";
 import { repliesOf } from "../../operator/redis/routed-server.ts";
 import { errorReplyOf, unlessRefused } from "../../operator/redis/server.ts";
 import { cutsKeysAtZero, isAtLeast, isPikaBefore4 } from "../../operator/redis/survey.ts";
 import { type Channel, call } from "./channel.ts";
+import { type FailedWrite, OversizedPieces, WHOLE } from "./oversized-pieces.ts";
 import { EXPIRY_MARGIN_MS, PieceWriter, placeValue } from "./piece-writer.ts";
+import { formatNumber } from "./progress.ts";
 import type { Expiry, TargetPlan, ValueType } from "./values.ts";
 
 /** `kept`: the target had the key already. `gone`: it has expired or was deleted since it was listed. */
@@ -52,6 +55,8 @@ export interface KeyWriterDeps {
   readonly clock: Pick<Clock, "wallMs" | "monotonicMs">;
   /** Called with the size of the data that the target has taken. */
   readonly onSent: (sizeBytes: number) => void;
+  /** For a caller that creates a writer for each try. */
+  readonly oversized?: OversizedPieces;
 }
 
 /** Both stay below what a node treats as an expensive command. */
@@ -66,12 +71,14 @@ export class KeyWriter {
   readonly #channel: Channel;
   readonly #plan: TargetPlan;
   readonly #deps: KeyWriterDeps;
+  readonly #oversized: OversizedPieces;
   readonly #takesWallTimes: boolean;
 
   constructor(channel: Channel, plan: TargetPlan, deps: KeyWriterDeps) {
     this.#channel = channel;
     this.#plan = plan;
     this.#deps = deps;
+    this.#oversized = deps.oversized ?? new OversizedPieces();
     const { product } = plan.target;
     this.#takesWallTimes =
       product === "Pika cluster" || (["Redis", "Valkey"].includes(product) && isAtLeast(plan.target, 5));
@@ -79,6 +86,7 @@ export class KeyWriter {
 
   /** Whether the target has the key, and all of it. */
   async isInTarget(key: Buffer): Promise<boolean> {
+    if (this.#isTooLong(key)) return false;
     const channel = this.#channel;
     const [count] = repliesOf(await channel.send(key, [["EXISTS", key]]));
     if (count === 0) {
@@ -119,29 +127,43 @@ export class KeyWriter {
   /** Writes one payload. Undefined means that the value must be written in another way. */
   async restore(task: KeyTask, payload: Buffer, expiry: Expiry): Promise<CopyOutcome | undefined> {
     const { key, isReplacing, mayBeWritten } = task;
+    if (this.#isTooLong(key) || this.#oversized.needsPieces(key)) return undefined;
     let outcome: CopyOutcome | OperatingError | undefined;
     try {
       [outcome] = await this.writeBatch([{ key, data: payload, expiry }], isReplacing);
     } catch (error) {
       if (errorReplyOf(error).startsWith("OOM")) return undefined;
       if (codeOf(error) === "Interrupted") task.mayBeWritten = true;
+      this.#oversized.note(key, { batch: WHOLE, sizeBytes: payload.length, error });
       throw error;
     }
     if (outcome instanceof OperatingError || (outcome === "kept" && (await this.#isUnfinished(key)))) return undefined;
     return outcome === "kept" && mayBeWritten ? "copied" : outcome;
   }
 
-  async writePieces(task: KeyTask, value: PiecewiseValue): Promise<CopyOutcome> {
+  writePieces(task: KeyTask, value: PiecewiseValue): Promise<CopyOutcome> {
+    const write = () => this.#writePieces(task, value);
+    return this.#oversized.isSuspect(task.key) ? this.#oversized.tryAlone(write) : write();
+  }
+
+  async #writePieces(task: KeyTask, value: PiecewiseValue): Promise<CopyOutcome> {
     const { key, isReplacing } = task;
+    if (this.#isTooLong(key)) {
+      throw new OperatingError("Refused", `a table takes names of up to ${formatNumber(MAX_USER_KEY_BYTES)} bytes`);
+    }
     if (cutsKeysAtZero(this.#plan.target) && key.includes(0) && key.at(-1) !== 0) {
       throw new OperatingError("Refused", "this Pika would lose what follows the key's last zero byte");
     }
     if (!isReplacing && (await this.isInTarget(key))) return task.mayBeWritten ? "copied" : "kept";
     const { clock, onSent } = this.#deps;
-    const growing = { key, type: value.type, onSent, nowMs: () => clock.wallMs() };
+    const onFailure = (write: FailedWrite) => this.#oversized.note(key, write);
+    const growing = { key, type: value.type, onSent, onFailure, nowMs: () => clock.wallMs() };
     const writer = new PieceWriter(this.#channel, this.#plan, growing);
     await writer.begin();
     try {
+      if (this.#oversized.isSuspect(key)) await writer.probe();
+      const refusal = this.#oversized.refusalOf(key);
+      if (refusal !== undefined) throw refusal;
       await value.fill(writer);
       await writer.flush();
       const expiry = await value.readExpiry();
@@ -205,7 +227,13 @@ export class KeyWriter {
   #isUnfinished(key: Buffer): Promise<boolean> | false {
     if (this.#plan.canRename && this.#plan.target.distribution === undefined) return false;
     const { marker } = placeValue(key, this.#plan);
-    return marker !== undefined && call(this.#channel, ["EXISTS", marker]).then((count) => count !== 0);
+    // A user who may not read the marker cannot have written it.
+    return marker !== undefined && unlessRefused(call(this.#channel, ["EXISTS", marker])).then((count) => count === 1);
+  }
+
+  /** Such a name is never sent, because the target may close the connection for it. */
+  #isTooLong(key: Buffer): boolean {
+    return key.length > MAX_USER_KEY_BYTES && this.#plan.target.product === "Pika cluster";
   }
 
   /** Pika would accept these expiries, and then lose the expiry or the key. */

@@ -13,6 +13,7 @@ import { repliesOf } from "../../operator/redis/routed-server.ts";
 import { isAtLeast } from "../../operator/redis/survey.ts";
 import { type Channel, call } from "./channel.ts";
 import { explainRefusal, FieldExpiryWriter } from "./field-expiries.ts";
+import type { FailedWrite } from "./oversized-pieces.ts";
 import { type Elements, LENGTH_COMMANDS, type TargetPlan, type ValueType } from "./values.ts";
 import { workKeyOf } from "./work-keys.ts";
 
@@ -36,6 +37,7 @@ interface GrowingValue {
   readonly key: Buffer;
   readonly type: ValueType;
   readonly onSent: (sizeBytes: number) => void;
+  readonly onFailure: (write: FailedWrite) => void;
   /** The target's time, in ms since 1970. */
   readonly nowMs: () => number;
 }
@@ -85,6 +87,7 @@ export class PieceWriter {
   /** NaN if the replies do not tell. */
   #length = 0;
   #isEmpty = true;
+  #batchCount = 0;
 
   constructor(channel: Channel, plan: TargetPlan, value: GrowingValue) {
     const { into, marker } = placeValue(value.key, plan);
@@ -99,6 +102,11 @@ export class PieceWriter {
 
   async begin(): Promise<void> {
     if (this.#marker) await call(this.#channel, ["SET", this.#marker, "unfinished"]);
+  }
+
+  /** Rejects unless the target takes a small write. It must precede the first piece. */
+  async probe(): Promise<void> {
+    await call(this.#channel, ["SETEX", this.into, WORK_KEY_SECONDS, ""]);
   }
 
   async addElements(elements: Elements): Promise<void> {
@@ -119,7 +127,7 @@ export class PieceWriter {
     this.#isEmpty = false;
     batch.commands.push(command);
     batch.argumentCount += command.length;
-    for (const part of command) if (typeof part === "object" && part !== this.into) batch.sizeBytes += part.length;
+    batch.sizeBytes += this.#sizeOf(command);
     const isFull = isBatchFull(batch.commands.length, batch.sizeBytes) || batch.argumentCount >= BATCH_ARGUMENTS;
     return isFull ? this.flush() : undefined;
   }
@@ -136,7 +144,11 @@ export class PieceWriter {
     this.#batch = { commands: [], sizeBytes: 0, argumentCount: 0 };
     // The work key gets its expiry directly after the DEL and the first piece, so that a broken batch does not leave it forever.
     if (this.#hasWorkKey) commands.splice(2, 0, ["EXPIRE", this.into, WORK_KEY_SECONDS]);
-    const results = await this.#channel.send(this.into, commands, reads);
+    const batch = this.#batchCount++;
+    const results = await this.#channel.send(this.into, commands, reads).catch((error: unknown) => {
+      this.#value.onFailure({ batch, sizeBytes: Math.max(...commands.map((one) => this.#sizeOf(one))), error });
+      throw error;
+    });
     const refused = results.findIndex((result) => result instanceof OperatingError);
     if (refused >= 0) throw explainRefusal(commands[refused], results[refused]);
     for (const [index, command] of commands.entries()) this.#length += growthBy(command, results[index] as Reply);
@@ -186,6 +198,13 @@ export class PieceWriter {
 
   get #hasWorkKey(): boolean {
     return this.into !== this.#value.key;
+  }
+
+  /** The bytes of the value that a command carries. */
+  #sizeOf(command: Command): number {
+    let sizeBytes = 0;
+    for (const part of command) if (typeof part === "object" && part !== this.into) sizeBytes += part.length;
+    return sizeBytes;
   }
 
   #isWhole(length: Reply | undefined): boolean {

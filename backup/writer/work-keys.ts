@@ -15,7 +15,7 @@ export interface WorkKey {
 }
 
 const PREFIX = "pika-import:{";
-const IN_RANGE = /\0pika-import:\{\d+\}[\w-]{43}$/;
+const WORK_KEY = /(^|\0)pika-import:\{\d+\}[\w-]{43}$/;
 
 let tagsBySlot: Int32Array | undefined;
 
@@ -43,7 +43,7 @@ export function workKeyOf(key: Buffer, ranges: KeyRanges | undefined): WorkKey {
 
 /** @param name a key as latin1. */
 export function isWorkKey(name: string): boolean {
-  return name.startsWith(PREFIX) || IN_RANGE.test(name);
+  return WORK_KEY.test(name);
 }
 
 /**
