@@ -3,7 +3,7 @@
  * elsewhere. What runs on this machine or belongs to the cluster is always asked directly.
  */
 
-import { chooseProxy } from "./kube/proxy-choice.ts";
+import { chooseProxy } from "../node/base/network/proxy-choice.ts";
 
 export interface EtcdPlace {
   /** Whether it is the cluster's own. */

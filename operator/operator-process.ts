@@ -9,11 +9,11 @@ import { aborted, type Clock, SystemClock } from "../node/base/clock.ts";
 import { OperatingError } from "../node/base/errors.ts";
 import { createLogger } from "../node/base/log.ts";
 import { Metrics } from "../node/base/metrics.ts";
+import type { ProxyEnvironment } from "../node/base/network/proxy-choice.ts";
 import type { OptionTable, OptionValues } from "../node/base/options.ts";
 import { PikaOperator } from "./controllers/pika-operator.ts";
 import type { Credentials } from "./kube/credentials.ts";
 import { InClusterCredentials } from "./kube/in-cluster-credentials.ts";
-import type { ProxyEnvironment } from "./kube/proxy-choice.ts";
 import type { operatorOptions } from "./operator-options.ts";
 
 /** Where a pod finds its account's token and the name of its own namespace. */

@@ -4,6 +4,8 @@
  * Every method rejects with an OperatingError that names the store, the cause and the remedy, or with the signal's reason.
  */
 
+import type { ProxyEnvironment } from "../../node/base/network/proxy-choice.ts";
+
 export interface StoreLocation {
   /** `s3://bucket/prefix` or `file:///directory`. */
   readonly url: string;
@@ -12,6 +14,13 @@ export interface StoreLocation {
   readonly region: string;
   /** PEM file with the CA certificates that verify the endpoint. */
   readonly caFile: string;
+  /** `VirtualHost` or `Path`. Absent or "" means `Path` with an endpoint, and the SDK's choice without one. */
+  readonly addressingStyle?: string | undefined;
+  /** The server-side encryption that each put asks for. Absent or "" leaves it to the bucket. */
+  readonly sseAlgorithm?: string | undefined;
+  readonly sseKmsKeyId?: string | undefined;
+  /** The proxy variables of the process. They apply to the store and to STS. */
+  readonly proxies?: ProxyEnvironment | undefined;
 }
 
 export interface ListedObject {
@@ -35,6 +44,8 @@ export interface ListCall extends StoreCall {
 export interface ObjectStore {
   /** The URL, for messages. */
   readonly label: string;
+  /** True once a delete has shown that the store keeps old versions, so that deleting frees no space. */
+  readonly isVersioned?: boolean;
   put(key: string, bytes: Buffer, call?: StoreCall): Promise<void>;
   /** The object, or its first `maxBytes`. Undefined if there is no such object. */
   get(key: string, call?: StoreCall & { readonly maxBytes?: number }): Promise<Buffer | undefined>;

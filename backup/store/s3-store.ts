@@ -1,11 +1,9 @@
 /**
- * An object store in a bucket of AWS or of another S3 server, with the credential chain of the AWS SDK.
- * It sends only the checksums that S3 requires and deletes objects singly, because other servers refuse the SDK's
- * defaults. It retries by itself, since the SDK does not retry a download that breaks after its headers.
+ * An object store in a bucket of AWS or of another S3 server. It deletes objects singly, because not every server has
+ * the bulk request. It retries by itself, since the SDK does not retry a download that breaks after its headers.
  */
 
-import { createHash, X509Certificate } from "node:crypto";
-import { readFile } from "node:fs/promises";
+import { createHash } from "node:crypto";
 import type { Readable } from "node:stream";
 import {
   DeleteObjectCommand,
@@ -14,82 +12,25 @@ import {
   type ListObjectsV2CommandInput,
   type ListObjectsV2CommandOutput,
   PutObjectCommand,
-  S3Client,
-  type S3ClientConfig,
+  type ServerSideEncryption,
 } from "@aws-sdk/client-s3";
 import { backoffMs } from "../../node/base/backoff.ts";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
-import type { ListCall, ListedObject, ObjectStore, StoreCall, StoreLocation } from "./object-store.ts";
+import type { ListCall, ListedObject, ObjectStore, StoreCall } from "./object-store.ts";
+import { type BucketClient, type ClientOptions, createBucketClient } from "./s3-client.ts";
 import { explainS3Failure, statusOf } from "./s3-failures.ts";
 import type { BucketAddress } from "./store-address.ts";
 
 export const MAX_ATTEMPTS = 4;
 const BACKOFF = { initialMs: 200, maxMs: 2000, factor: 3 };
-const CONNECT_TIMEOUT_MS = 10_000;
-/** Without a byte in either direction. A slow transfer of a large object may take any time. */
-const IDLE_TIMEOUT_MS = 20_000;
-const MAX_SOCKETS = 64;
-/** Other servers accept it, and AWS redirects to the bucket's region. */
-const FALLBACK_REGION = "us-east-1";
 
-interface S3Options extends StoreLocation, BucketAddress {
-  readonly idleTimeoutMs?: number;
-}
+type S3Options = ClientOptions & BucketAddress;
 
 type SendOptions = { abortSignal?: AbortSignal };
 
-async function readCertificates(caFile: string): Promise<Buffer> {
-  try {
-    const pem = await readFile(caFile);
-    // TLS ignores a file that has no certificate.
-    new X509Certificate(pem);
-    return pem;
-  } catch (cause) {
-    const text = `cannot read CA certificates from ${caFile}: ${messageOf(cause)}; give a PEM file`;
-    throw new OperatingError("BadCaFile", text, { data: { path: caFile }, cause });
-  }
-}
-
-async function createClient(options: S3Options): Promise<S3Client> {
-  const agent = { keepAlive: true, maxSockets: MAX_SOCKETS };
-  const config: S3ClientConfig = {
-    ...(options.endpoint === ""
-      ? { followRegionRedirects: true }
-      : { endpoint: options.endpoint, forcePathStyle: true }),
-    requestChecksumCalculation: "WHEN_REQUIRED",
-    responseChecksumValidation: "WHEN_REQUIRED",
-    // With it, the SDK opens a new connection for each large upload.
-    expectContinueHeader: false,
-    maxAttempts: 1,
-    requestHandler: {
-      connectionTimeout: CONNECT_TIMEOUT_MS,
-      socketTimeout: options.idleTimeoutMs ?? IDLE_TIMEOUT_MS,
-      httpAgent: agent,
-      httpsAgent: options.caFile === "" ? agent : { ...agent, ca: await readCertificates(options.caFile) },
-    },
-  };
-  if (options.region !== "") return new S3Client({ ...config, region: options.region });
-  const probe = new S3Client(config);
-  const region = await probe.config.region().catch(() => FALLBACK_REGION);
-  probe.destroy();
-  return new S3Client({ ...config, region });
-}
-
 export async function openS3Store(options: S3Options, deps: { readonly clock: Clock }): Promise<ObjectStore> {
-  const client = await createClient(options);
-  // TLS protects the bytes in flight, so the signature need not hash them a second time.
-  client.middlewareStack.add(
-    (next) => (args) => {
-      const request = args.request as { protocol: string; method: string; headers: Record<string, string> };
-      if (request.protocol === "https:" && request.method === "PUT") {
-        request.headers["x-amz-content-sha256"] = "UNSIGNED-PAYLOAD";
-      }
-      return next(args);
-    },
-    { step: "build" },
-  );
-  return new S3Store(options, { ...deps, client });
+  return new S3Store(options, { ...deps, client: await createBucketClient(options) });
 }
 
 /** Stops at `maxBytes`, in case the server ignores the range. */
@@ -106,13 +47,14 @@ async function readBody(body: Readable, maxBytes: number): Promise<Buffer> {
 
 class S3Store implements ObjectStore {
   readonly label: string;
+  isVersioned = false;
   readonly #options: S3Options;
-  readonly #client: S3Client;
+  readonly #client: BucketClient;
   readonly #clock: Clock;
   /** A bucket with Object Lock refuses an upload without a checksum. Other buckets are spared its cost. */
   #needsMd5 = false;
 
-  constructor(options: S3Options, deps: { readonly client: S3Client; readonly clock: Clock }) {
+  constructor(options: S3Options, deps: { readonly client: BucketClient; readonly clock: Clock }) {
     this.label = options.url;
     this.#options = options;
     this.#client = deps.client;
@@ -120,11 +62,18 @@ class S3Store implements ObjectStore {
   }
 
   async put(key: string, bytes: Buffer, call: StoreCall = {}): Promise<void> {
+    const { sseAlgorithm, sseKmsKeyId } = this.#options;
+    const object = {
+      ...this.#locate(key),
+      Body: bytes,
+      ServerSideEncryption: (sseAlgorithm || undefined) as ServerSideEncryption | undefined,
+      SSEKMSKeyId: sseKmsKeyId || undefined,
+    };
     const put = (send: SendOptions, hasMd5: boolean) => {
       const md5 = hasMd5 ? { ContentMD5: createHash("md5").update(bytes).digest("base64") } : {};
-      return this.#client.send(new PutObjectCommand({ ...this.#locate(key), Body: bytes, ...md5 }), send);
+      return this.#client.sdk.send(new PutObjectCommand({ ...object, ...md5 }), send);
     };
-    await this.#retry(`write ${key} to`, call, (send) =>
+    await this.#retry(`write ${key} to`, { signal: call.signal, isPut: true }, (send) =>
       put(send, this.#needsMd5).catch((error: unknown) => {
         if (statusOf(error) !== 400 || !/Content-MD5/i.test(messageOf(error))) throw error;
         this.#needsMd5 = true;
@@ -138,7 +87,7 @@ class S3Store implements ObjectStore {
     const range = maxBytes === undefined ? {} : { Range: `bytes=0-${Math.max(maxBytes, 1) - 1}` };
     return this.#retry(`read ${key} from`, call, async (send) => {
       try {
-        const { Body } = await this.#client.send(new GetObjectCommand({ ...this.#locate(key), ...range }), send);
+        const { Body } = await this.#client.sdk.send(new GetObjectCommand({ ...this.#locate(key), ...range }), send);
         return await readBody(Body as Readable, maxBytes ?? Number.POSITIVE_INFINITY);
       } catch (error) {
         if (error instanceof Error && error.name === "NoSuchKey") return undefined;
@@ -175,7 +124,8 @@ class S3Store implements ObjectStore {
   async delete(key: string, call: StoreCall = {}): Promise<void> {
     await this.#retry(`delete ${key} from`, call, async (send) => {
       try {
-        await this.#client.send(new DeleteObjectCommand(this.#locate(key)), send);
+        const { DeleteMarker } = await this.#client.sdk.send(new DeleteObjectCommand(this.#locate(key)), send);
+        if (DeleteMarker === true) this.isVersioned = true;
       } catch (error) {
         if (!(error instanceof Error && error.name === "NoSuchKey")) throw error;
       }
@@ -183,7 +133,7 @@ class S3Store implements ObjectStore {
   }
 
   close(): void {
-    this.#client.destroy();
+    this.#client.close();
   }
 
   #locate(key: string): { Bucket: string; Key: string } {
@@ -198,11 +148,15 @@ class S3Store implements ObjectStore {
     const first = { ...query, Bucket: this.#options.bucket, Prefix: this.#options.prefix + folder };
     for (let token: string | undefined; ; ) {
       const input = token === undefined ? first : { ...first, StartAfter: undefined, ContinuationToken: token };
-      const page = await this.#retry("list", call, (send) => this.#client.send(new ListObjectsV2Command(input), send));
+      const page = await this.#retry("list", call, (send) =>
+        this.#client.sdk.send(new ListObjectsV2Command(input), send),
+      );
       // Any web server's page would parse as an empty listing, and an incomplete listing would mislead retention.
       const isStuck = page.IsTruncated && (!page.NextContinuationToken || page.NextContinuationToken === token);
       if (isStuck || (page.IsTruncated ?? page.Name) === undefined) {
-        const text = `cannot list ${this.label}: the reply is not a valid listing; check that the endpoint is an S3 server with ListObjectsV2`;
+        const style =
+          this.#options.addressingStyle === "VirtualHost" ? ", and supports addressingStyle VirtualHost" : "";
+        const text = `cannot list ${this.label}: the reply is not a valid listing; check that the endpoint is an S3 server with ListObjectsV2${style}`;
         throw new OperatingError("StoreFailed", text);
       }
       yield page;
@@ -211,7 +165,12 @@ class S3Store implements ObjectStore {
     }
   }
 
-  async #retry<T>(action: string, { signal }: StoreCall, work: (send: SendOptions) => Promise<T>): Promise<T> {
+  async #retry<T>(
+    action: string,
+    call: StoreCall & { readonly isPut?: boolean },
+    work: (send: SendOptions) => Promise<T>,
+  ): Promise<T> {
+    const { signal, isPut = false } = call;
     for (let attempt = 1; ; attempt++) {
       signal?.throwIfAborted();
       try {
@@ -219,7 +178,8 @@ class S3Store implements ObjectStore {
         return await work(signal === undefined ? {} : { abortSignal: AbortSignal.any([signal]) });
       } catch (error) {
         signal?.throwIfAborted();
-        const { code, cause, remedy, isTransient } = explainS3Failure(error);
+        const proxy = this.#client.proxy();
+        const { code, cause, remedy, isTransient } = explainS3Failure(error, { ...this.#options, isPut, proxy });
         if (!isTransient || attempt === MAX_ATTEMPTS) {
           const server = this.#options.endpoint === "" ? "" : ` at ${this.#options.endpoint}`;
           // The SDK's error is not kept as the cause: its fields hold the signed request, and logs would print them.

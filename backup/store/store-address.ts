@@ -3,9 +3,11 @@
  * have put a secret into it.
  */
 
+import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { OperatingError } from "../../node/base/errors.ts";
+import { bareHost } from "../../node/base/network/host-port.ts";
 import type { StoreLocation } from "./object-store.ts";
 
 export interface BucketAddress {
@@ -29,10 +31,12 @@ function parseDirectory(url: string): StoreAddress {
   const remedy = "write file:///directory, with three slashes and an absolute path";
   if (!/^file:\/\/(localhost)?\//.test(url)) throw badUrl(`has no absolute path; ${remedy}`);
   try {
-    return { kind: "file", directory: resolve(fileURLToPath(url)) };
+    const directory = resolve(fileURLToPath(url));
+    if (!directory.includes("\0")) return { kind: "file", directory };
   } catch {
-    throw badUrl(`is not a valid file URL; ${remedy}, and %25 for a percent sign`);
+    // An escape is invalid, or stands for a slash.
   }
+  throw badUrl("has a '%' that does not encode a character of a file name; write %25 for a percent sign");
 }
 
 function parseBucket(url: string): BucketAddress {
@@ -58,12 +62,33 @@ function checkEndpoint(endpoint: string): void {
   }
 }
 
-/** @throws OperatingError BadStoreUrl, BadStoreEndpoint or BadStoreRegion. */
-export function parseStoreAddress({ url, endpoint, region, caFile }: StoreLocation): StoreAddress {
+/** In these cases the SDK would silently use the path style. */
+function checkVirtualHost(bucket: string, endpoint: string): void {
+  const refuse = (need: string) =>
+    new OperatingError("BadStoreEndpoint", `addressingStyle VirtualHost needs ${need}; change that, or use Path`);
+  if (endpoint !== "" && isIP(bareHost(new URL(endpoint).hostname)) !== 0) {
+    throw refuse("an endpoint with a host name, not an IP address");
+  }
+  // A wildcard certificate covers only one label.
+  const labels = /^http:/i.test(endpoint) ? bucket.split(".") : [bucket];
+  if (!labels.every((label) => /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/.test(label))) {
+    throw refuse("a bucket name of 3 to 63 lower-case letters, digits and '-'");
+  }
+}
+
+/** @throws OperatingError BadStoreUrl, BadStoreEndpoint, BadStoreRegion or InvalidOption. */
+export function parseStoreAddress(location: StoreLocation): StoreAddress {
+  const { url, endpoint, region, caFile, addressingStyle, sseAlgorithm, sseKmsKeyId } = location;
   if (url === "") throw badUrl("is missing; give --url s3://bucket/prefix or --url file:///directory");
-  if (/[?#\p{Cc}]/u.test(url)) throw badUrl("must not contain '?', '#' or control characters; remove them");
+  if (/\p{Cc}/u.test(url)) throw badUrl("must not contain control characters, such as a tab or a line break");
+  if (/[?#]/.test(url)) {
+    const remedy = url.startsWith("file:") ? "write %3F and %23 for them" : "choose a prefix without them";
+    throw badUrl(`must not contain '?' or '#', which end the path of a URL; ${remedy}`);
+  }
   if (url.startsWith("file:")) {
-    if (endpoint + region + caFile !== "") throw badUrl("names a directory; remove the endpoint, region and CA file");
+    if (endpoint || region || caFile || addressingStyle || sseAlgorithm || sseKmsKeyId) {
+      throw badUrl("names a directory; remove the endpoint, region, CA file, addressing style and encryption");
+    }
     return parseDirectory(url);
   }
   if (!url.startsWith("s3://")) throw badUrl("must be s3://bucket/prefix or file:///directory");
@@ -71,5 +96,10 @@ export function parseStoreAddress({ url, endpoint, region, caFile }: StoreLocati
   if (!/^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)?$/i.test(region)) {
     throw new OperatingError("BadStoreRegion", "the archive's region is not valid; give a name such as eu-central-1");
   }
-  return parseBucket(url);
+  if (sseKmsKeyId && !sseAlgorithm?.startsWith("aws:kms")) {
+    throw new OperatingError("InvalidOption", "--sse-kms-key-id needs --sse-algorithm aws:kms or aws:kms:dsse");
+  }
+  const address = parseBucket(url);
+  if (addressingStyle === "VirtualHost") checkVirtualHost(address.bucket, endpoint);
+  return address;
 }

@@ -8,9 +8,9 @@ import type { RequestOptions } from "node:https";
 import { dirname } from "node:path";
 import { type Cluster, KubeConfig } from "@kubernetes/client-node";
 import { OperatingError } from "../../node/base/errors.ts";
+import { chooseProxy, type ProxyEnvironment } from "../../node/base/network/proxy-choice.ts";
 import { decodeText } from "../../node/base/text/encoding.ts";
 import type { ApiEndpoint, Credentials } from "./credentials.ts";
-import { chooseProxy, type ProxyEnvironment } from "./proxy-choice.ts";
 
 export interface KubeconfigOptions {
   readonly file: string;

@@ -5,20 +5,27 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ListCall, ObjectStore } from "../../../backup/store/object-store.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 
-/** @param open gives a new, empty store. */
-export function describeObjectStore(name: string, open: () => ObjectStore | Promise<ObjectStore>): void {
+/**
+ * @param open gives a new, empty store.
+ * @param options.isBrief leaves out the tests with much data, for a further variant of a store that has passed them.
+ */
+export function describeObjectStore(
+  name: string,
+  open: () => ObjectStore | Promise<ObjectStore>,
+  { isBrief = false } = {},
+): void {
   describe(`${name} as an object store`, () => {
     let store: ObjectStore;
     beforeEach(async () => {
       store = await open();
     });
     afterEach(() => store.close());
-    describeObjects(() => store);
-    describeListings(() => store);
+    describeObjects(() => store, isBrief ? 2000 : 5_000_000);
+    describeListings(() => store, isBrief);
   });
 }
 
-function describeObjects(store: () => ObjectStore): void {
+function describeObjects(store: () => ObjectStore, largeSize: number): void {
   test("is empty at first", async () => {
     expect(await store().get("a/b")).toBeUndefined();
     expect(await store().get("a/b", { maxBytes: 10 })).toBeUndefined();
@@ -27,7 +34,7 @@ function describeObjects(store: () => ObjectStore): void {
     await store().delete("a/b");
   });
 
-  test.each([0, 1, 5_000_000])("gives back an object of %i bytes, whole or its beginning", async (size) => {
+  test.each([0, 1, largeSize])("gives back an object of %i bytes, whole or its beginning", async (size) => {
     const bytes = randomBytes(size);
     await store().put("a/b", bytes);
     expect(await store().get("a/b")).toEqual(bytes);
@@ -76,7 +83,7 @@ function describeObjects(store: () => ObjectStore): void {
   });
 }
 
-function describeListings(store: () => ObjectStore): void {
+function describeListings(store: () => ObjectStore, isBrief: boolean): void {
   const keysOf = (folder: string, call?: ListCall) => Array.fromAsync(store().list(folder, call), ({ key }) => key);
   const putAll = async (keys: readonly string[]) => {
     for (let at = 0; at < keys.length; at += 50) {
@@ -99,6 +106,7 @@ function describeListings(store: () => ObjectStore): void {
     expect(await store().listFolders("t/log/")).toEqual([]);
   });
 
+  if (isBrief) return;
   test("lists more objects and folders than a page of S3 holds", async () => {
     const names = Array.from({ length: 1010 }, (_, at) => String(at).padStart(5, "0"));
     const keys = names.map((name) => `many/${name}/x`);

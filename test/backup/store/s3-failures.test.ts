@@ -11,6 +11,8 @@ test.each([
   ["PermanentRedirect", 301, "BadStoreRegion", undefined],
   ["QuotaExceeded", 403, "StoreFull", undefined],
   ["InvalidObjectState", 403, "StoreFailed", undefined],
+  ["RetentionPolicyNotMet", 403, "ObjectLocked", undefined],
+  ["ObjectLockedByBucketPolicy", 409, "ObjectLocked", undefined],
   ["InternalError", 500, "StoreUnavailable", true],
   ["RequestTimeout", 400, "StoreUnavailable", true],
   ["Unknown", 429, "StoreUnavailable", true],

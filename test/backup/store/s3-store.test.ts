@@ -16,6 +16,7 @@ import { freePort } from "../../support/free-port.ts";
 import { TestAuthority } from "../../support/network/certificates.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { describeObjectStore } from "./object-store.contract.ts";
+import { describeOtherStores } from "./other-stores.contract.ts";
 
 const INSTALL_LIMIT_MS = 600_000;
 const BYTES = randomBytes(200_000);
@@ -53,6 +54,24 @@ function describeSettings(): void {
     await second.put("a/b", BYTES);
     expect(await Array.fromAsync(first.list(""))).toEqual([]);
     expect(await Array.fromAsync(second.list(""))).toMatchObject([{ key: "a/b", sizeBytes: BYTES.length }]);
+  });
+
+  test.each([" a  b ", "100% %20", "a&b<c>'\"", "a+c=d;e", "备份/é"])(
+    "stores the prefix %j as it is written",
+    async (name) => {
+      const parent = `s3://archive/${randomUUID()}`;
+      const store = await open({ url: `${parent}/${name}` });
+      await store.put("a/b", BYTES);
+      expect(await Array.fromAsync(store.list("", { after: "a/a" }), ({ key }) => key)).toEqual(["a/b"]);
+      expect(await store.listFolders("")).toEqual(["a"]);
+      expect(await Array.fromAsync((await open({ url: parent })).list(""), ({ key }) => key)).toEqual([`${name}/a/b`]);
+    },
+  );
+
+  test("lists a prefix that begins with a space", async () => {
+    const store = await open({ url: `s3://archive/ ${randomUUID()}` });
+    await store.put("a/b", BYTES);
+    expect(await Array.fromAsync(store.list(""), ({ key }) => key)).toEqual(["a/b"]);
   });
 
   test("sends a checksum once a bucket with Object Lock has asked for one", async () => {
@@ -177,4 +196,5 @@ describe.runIf(hasS3Server())("a bucket", () => {
   describeObjectStore("S3", open);
   describeSettings();
   describeFaults();
+  describeOtherStores(() => server, open);
 });

@@ -9,6 +9,8 @@ test.each([
   ["s3://bucket", { kind: "s3", bucket: "bucket", prefix: "" }],
   ["s3://my.bucket/", { kind: "s3", bucket: "my.bucket", prefix: "" }],
   ["s3://bucket//a b/ü/", { kind: "s3", bucket: "bucket", prefix: "a b/ü/" }],
+  ["s3://bucket/a%20b%", { kind: "s3", bucket: "bucket", prefix: "a%20b%/" }],
+  ["file:///var/a b/ü%23%3F%25", { kind: "file", directory: "/var/a b/ü#?%" }],
   ["file:///var/a%20b/", { kind: "file", directory: "/var/a b" }],
 ])("takes %s apart", (url, address) => {
   expect(parseStoreAddress({ ...UNSET, url })).toEqual(address);
@@ -28,6 +30,13 @@ test.each([
   [{ url: "s3://bucket?key=hidden" }, "BadStoreUrl", "'?'"],
   [{ endpoint: "localhost:9000" }, "BadStoreEndpoint", "http://host:port"],
   [{ endpoint: "http://key:hidden@localhost" }, "BadStoreEndpoint", "must not contain credentials"],
+  [{ url: "file:///a#b" }, "BadStoreUrl", "write %3F and %23"],
+  [{ url: "file:///a%00" }, "BadStoreUrl", "%25"],
+  [{ url: "s3://bucket/a\tb" }, "BadStoreUrl", "control characters"],
+  [{ url: "file:///a", sseAlgorithm: "AES256" }, "BadStoreUrl", "names a directory"],
+  [{ sseAlgorithm: "AES256", sseKmsKeyId: "k" }, "InvalidOption", "needs --sse-algorithm aws:kms"],
+  [{ addressingStyle: "VirtualHost", endpoint: "http://[::1]:9000" }, "BadStoreEndpoint", "not an IP address"],
+  [{ addressingStyle: "VirtualHost", url: "s3://my.bucket" }, "BadStoreEndpoint", "a bucket name of"],
   [{ region: "eu central" }, "BadStoreRegion", "eu-central-1"],
 ])("refuses %j without repeating a secret", (given, code, text) => {
   const parse = () => parseStoreAddress({ ...UNSET, ...given });

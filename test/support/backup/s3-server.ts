@@ -17,6 +17,8 @@ import { canRun } from "../not-run.ts";
 import { waitFor } from "../wait-for.ts";
 
 const SEAWEEDFS = { name: "seaweedfs", version: "4.18" };
+/** The server takes the bucket from a Host header below this name. */
+export const S3_DOMAIN = "s3.store.test";
 const BUCKET = "archive";
 const REGION = "us-east-1";
 const KEYS = { accessKeyId: "pika-test-key", secretAccessKey: "pika-test-secret" };
@@ -64,6 +66,7 @@ async function serverFlags(directory: string, port: number): Promise<Record<stri
     s3: true,
     "s3.config": join(directory, "s3.json"),
     "s3.localSocket": join(directory, "s3.sock"),
+    "s3.domainName": S3_DOMAIN,
     "s3.port": port,
     "s3.port.iceberg": 0,
   };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { chooseProxy, type ProxyEnvironment } from "../../../operator/kube/proxy-choice.ts";
+import { chooseProxy, type ProxyEnvironment } from "../../../../node/base/network/proxy-choice.ts";
 
 const PROXY = "http://proxy.test:3128";
 const choose = (server: string, environment: ProxyEnvironment, proxyUrl?: string) =>

@@ -1,15 +1,27 @@
 /**
- * Which HTTP proxy leads to an API server that a kubeconfig names, as kubectl chooses: the kubeconfig's `proxy-url`, else
- * HTTPS_PROXY (HTTP_PROXY for a plain server) unless NO_PROXY excepts the server. The loopback is never asked through one.
+ * Chooses the HTTP proxy for a server as kubectl does: a kubeconfig's `proxy-url`, else HTTPS_PROXY (HTTP_PROXY for a
+ * plain server) unless NO_PROXY excludes the server. Loopback addresses never use the variables.
  * NO_PROXY: comma-separated hosts, `.domain` or `domain` with all below it, addresses, CIDR blocks, each with an optional
- * port; `*` is everything. Refused are proxies that do not speak HTTP.
+ * port; `*` is everything. Proxies that do not speak HTTP are refused, and no message repeats a proxy's URL.
  */
 
 import { BlockList, isIP } from "node:net";
-import { OperatingError } from "../../node/base/errors.ts";
+import { OperatingError } from "../errors.ts";
+
+export const PROXY_VARIABLES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"] as const;
 
 /** HTTPS_PROXY and the others, by their names in upper case. */
-export type ProxyEnvironment = Readonly<Partial<Record<"HTTPS_PROXY" | "HTTP_PROXY" | "NO_PROXY", string>>>;
+export type ProxyEnvironment = Readonly<Partial<Record<(typeof PROXY_VARIABLES)[number], string>>>;
+
+/** The variables that are set. A name in upper case wins over the same name in lower case. */
+export function readProxies(environment: Readonly<Record<string, string | undefined>>): ProxyEnvironment {
+  const values = PROXY_VARIABLES.map((name) => [name, (environment[name] || environment[name.toLowerCase()])?.trim()]);
+  return Object.fromEntries(values.filter(([, value]) => value));
+}
+
+export function isProxyVariable(name: string): boolean {
+  return PROXY_VARIABLES.some((known) => name === known || name === known.toLowerCase());
+}
 
 /** @returns the proxy's URL; undefined: none. @throws OperatingError `InvalidOption` for a proxy that cannot be used. */
 export function chooseProxy(
@@ -29,6 +41,13 @@ export function chooseProxy(
 
 function checkProxy(url: string, where: string): string {
   const parsed = URL.canParse(url) ? new URL(url) : undefined;
+  // Such a password ends the URL's authority early, and its first part would be taken for the host or the port.
+  if (/:\/\/.*[/?#\\].*@/.test(url)) {
+    throw new OperatingError(
+      "InvalidOption",
+      `${where}: percent-encode '/', '?', '#' and '\\' in the user and password`,
+    );
+  }
   if (parsed && /^https?:$/.test(parsed.protocol)) return url;
   const text = `${where}: ${parsed ? `${parsed.protocol}// proxies are` : "a value that is not a URL is"} not supported; use http:// or https://`;
   throw new OperatingError("InvalidOption", text);
