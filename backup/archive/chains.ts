@@ -7,6 +7,7 @@ import { OperatingError } from "../../node/base/errors.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { nameSome } from "./catalog.ts";
 import { type Chains, ChainWalk, type StoredBase } from "./core/chain.ts";
+import { latestBaseMs, type MomentPlace, type SlotEnd } from "./core/named-place.ts";
 import { formatTime } from "./core/spans.ts";
 import { type ListedBase, listBases, missingObject, orDamage, readBase, SMALL_READS } from "./documents.ts";
 import { listLogsBackwards, readLogHeader } from "./log-reader.ts";
@@ -17,12 +18,7 @@ import { readAhead } from "./read-ahead.ts";
 export const LOG_MARGIN_MS = 600_000;
 const MAX_NAMED_DAMAGE = 5;
 
-/** All that is needed to find the same chains again. */
-export interface MomentPlace {
-  readonly folder: string;
-  readonly timeMs: number;
-  readonly logKey: string;
-}
+export type { MomentPlace };
 
 interface Search extends StoreCall {
   readonly timeMs: number;
@@ -34,19 +30,32 @@ function noteDamage({ damaged }: Search, error: OperatingError): void {
   if (damaged.length < MAX_NAMED_DAMAGE) damaged.push(String(error.data.key));
 }
 
-/** The copies up to the moment, back to the checkpoint's own. The chain passes that one, so it needs no older copy. */
-async function readCandidates(
-  store: ObjectStore,
-  { listed, checkpoint }: { readonly listed: readonly ListedBase[]; readonly checkpoint: SlotCheckpoint },
-  search: Search,
-): Promise<StoredBase[]> {
+interface SlotSearch {
+  /** The copies that are not too late for the moment, oldest first. */
+  readonly listed: readonly ListedBase[];
+  readonly checkpoint: SlotCheckpoint;
+  readonly end: SlotEnd | undefined;
+}
+
+/** Whether the chain is known to pass this copy, so that it needs no older one. */
+function isOnChain({ copy: { timeMs, position } }: StoredBase, { checkpoint, end }: SlotSearch): boolean {
+  const isOfCheckpoint = timeMs === checkpoint.base.timeMs && position.index === checkpoint.base.index;
+  if (end === undefined) return isOfCheckpoint;
+  // A failover may have taken the checkpoint's chain away from the end.
+  const passesEnd = checkpoint.position.term === end.position.term && checkpoint.position.index >= end.position.index;
+  return timeMs === end.baseMs || position.term === end.position.term || (isOfCheckpoint && passesEnd);
+}
+
+/** The copies up to the moment, back to one that is known to be on the chain. */
+async function readCandidates(store: ObjectStore, slot: SlotSearch, search: Search): Promise<StoredBase[]> {
   const candidates: StoredBase[] = [];
-  for (const one of listed.filter(({ timeMs }) => timeMs <= search.timeMs).reverse()) {
+  for (const one of slot.listed.toReversed()) {
     const base = await orDamage(readBase(store, one, { signal: search.signal }));
     if (base instanceof OperatingError) noteDamage(search, base);
     if (base instanceof OperatingError || base === undefined) continue;
+    if (slot.end !== undefined && base.copy.position.index > slot.end.position.index) continue;
     candidates.push(base);
-    if (one.timeMs === checkpoint.base.timeMs && base.copy.position.index === checkpoint.base.index) break;
+    if (isOnChain(base, slot)) break;
   }
   return candidates;
 }
@@ -68,14 +77,15 @@ export async function walkChains(store: ObjectStore, moment: MomentPlace, call: 
   const search: Search = { timeMs, signal: call.signal, damaged: [] };
   const listed = await listBases(store, folder, call);
   const bases = await Array.fromAsync(
-    readAhead(start.slots.entries(), SMALL_READS, ([slot, checkpoint]) =>
-      readCandidates(store, { listed: listed.get(slot) ?? [], checkpoint }, search),
-    ),
+    readAhead(start.slots.entries(), SMALL_READS, ([slot, checkpoint]) => {
+      const early = (listed.get(slot) ?? []).filter((base) => base.timeMs <= latestBaseMs(moment, slot));
+      return readCandidates(store, { listed: early, checkpoint, end: moment.ends?.[slot] }, search);
+    }),
   );
   const bare = bases.findIndex((candidates) => candidates.length === 0);
   if (bare >= 0) throw brokenChain(search, `${folder} has no complete base copy of slot ${bare} up to that time`);
   const walk = new ChainWalk(
-    start.slots.map(({ position }) => position),
+    (moment.ends ?? start.slots).map(({ position }) => position),
     bases,
   );
   const oldestMs = bases.flat().reduce((least, { copy }) => Math.min(least, copy.logAfterMs), timeMs) - LOG_MARGIN_MS;

@@ -3,7 +3,7 @@
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type MomentPlace, walkChains } from "./chains.ts";
 import { damagedObject } from "./container.ts";
-import type { StoredBase } from "./core/chain.ts";
+import type { Chains, StoredBase } from "./core/chain.ts";
 import { missingObject, readTable, SMALL_READS } from "./documents.ts";
 import { baseDoneKey, basePartKey, tableKey } from "./names.ts";
 import { readAhead } from "./read-ahead.ts";
@@ -28,8 +28,9 @@ export async function confirmParts(store: ObjectStore, { folder, copy }: StoredB
  * It costs a GET for each log object since the base copies, and a few requests for each slot.
  * @throws OperatingError ArchiveDamaged if one is missing, ArchiveTooNew, or an error of the store.
  */
-export async function confirmMoment(store: ObjectStore, moment: MomentPlace, call?: StoreCall): Promise<void> {
+export async function confirmMoment(store: ObjectStore, moment: MomentPlace, call?: StoreCall): Promise<Chains> {
   if ((await readTable(store, moment.folder, call)) === undefined) throw missingObject(tableKey(moment.folder));
-  const { bases } = await walkChains(store, moment, call);
-  for await (const _ of readAhead(bases, SMALL_READS, (base) => confirmParts(store, base, call)));
+  const chains = await walkChains(store, moment, call);
+  for await (const _ of readAhead(chains.bases, SMALL_READS, (base) => confirmParts(store, base, call)));
+  return chains;
 }

@@ -10,6 +10,7 @@ import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type CatalogTable, type NewestLog, nameSome, readCatalog, readNewestLog, unknownTable } from "./catalog.ts";
 import { brokenMoment, type MomentPlace } from "./chains.ts";
 import { momentsOf } from "./core/chain.ts";
+import { placeOf } from "./core/named-place.ts";
 import { covers, formatSpans, formatTime, type Spans } from "./core/spans.ts";
 import { listNamedBackupKeys, missingObject, orDamage, readNamedBackup, readTable, SMALL_READS } from "./documents.ts";
 import { listLogs, readLogHeader } from "./log-reader.ts";
@@ -25,7 +26,12 @@ export interface MomentQuery {
   readonly backup?: string | undefined;
 }
 
-export interface Moment extends MomentPlace, CatalogTable {
+/** What a journal keeps of a moment. Positions are too large for it, so it names the backup that has them. */
+export interface FixedMoment extends MomentPlace {
+  readonly backup?: string | undefined;
+}
+
+export interface Moment extends FixedMoment, CatalogTable {
   /** What the user should know about the choice. */
   readonly notes: readonly string[];
 }
@@ -66,7 +72,7 @@ export async function findCoveringLog(
   return undefined;
 }
 
-async function unknownBackup(
+export async function unknownBackup(
   store: ObjectStore,
   { name, clusterIds }: { readonly name: string; readonly clusterIds: readonly string[] },
   call: StoreCall | undefined,
@@ -92,9 +98,11 @@ async function findNamed(
     : [];
   const backups = found.filter((backup) => backup !== undefined);
   if (backups.length === 0) throw await unknownBackup(store, { name, clusterIds }, call);
-  const moments = backups.flatMap(({ timeMs, tables: saved }) =>
-    saved.flatMap(({ folder, log }) =>
-      tables.filter((one) => one.folder === folder).map((one) => ({ ...one, timeMs, logKey: log, notes: [] })),
+  const moments = backups.flatMap((backup) =>
+    backup.tables.flatMap((saved) =>
+      tables
+        .filter((one) => one.folder === saved.folder)
+        .map((one) => ({ ...one, ...placeOf(backup, saved), ...(saved.ends && { backup: name }), notes: [] })),
     ),
   );
   const [moment] = moments;
@@ -113,7 +121,8 @@ function choose(candidates: readonly Candidate[], { table: name, timeMs }: Momen
     timeMs === undefined ? windows.length > 0 : covers(windows, timeMs),
   );
   if (new Set(fitting.map(({ table }) => table.clusterId)).size > 1) throw ambiguous(name, fitting.map(describe));
-  const [chosen] = fitting.toSorted((a, b) => endOf(b) - endOf(a));
+  // Ids grow, so they say which table is the later one even if a clock was wrong.
+  const [chosen] = fitting.toSorted((a, b) => b.table.id - a.table.id || endOf(b) - endOf(a));
   // A damaged newest object may have had the moment, or a later "latest".
   const [damage] = candidates.flatMap((candidate) => candidate.damage);
   if (chosen !== undefined && (timeMs !== undefined || damage === undefined)) return chosen;
@@ -152,17 +161,27 @@ export async function findMoment(store: ObjectStore, query: MomentQuery, call?: 
   const timeMs = query.timeMs ?? endOf(chosen);
   const log = await findCoveringLog(store, { folder, timeMs }, call);
   if (log === undefined) throw brokenMoment(timeMs, `the log object of that time in ${folder} is missing or damaged`);
-  const others = query.timeMs === undefined ? candidates.filter((one) => one !== chosen && endOf(one) > 0) : [];
+  const others = query.timeMs === undefined ? candidates.filter((one) => one !== chosen) : [];
   const notes = [
-    ...others.map((one) => `an earlier table ${table.name} can be restored by its time: ${describe(one)}`),
+    ...others.map((one) =>
+      endOf(one) > 0
+        ? `an earlier table ${table.name} can be restored by its time: ${describe(one)}`
+        : `warning: another table ${table.name} has no restorable moment, and may be newer: ${describe(one)}`,
+    ),
     ...catalog.damage.map(({ message }) => message),
   ];
   return { folder, table, timeMs, logKey: log.key, notes };
 }
 
 /** The moment that `findMoment` gave earlier. */
-export async function momentAt(store: ObjectStore, place: MomentPlace, call?: StoreCall): Promise<Moment> {
+export async function momentAt(store: ObjectStore, place: FixedMoment, call?: StoreCall): Promise<Moment> {
   const table = await readTable(store, place.folder, call);
   if (table === undefined) throw missingObject(tableKey(place.folder));
-  return { folder: place.folder, timeMs: place.timeMs, logKey: place.logKey, table, notes: [] };
+  const { folder, timeMs, logKey, backup: name } = place;
+  if (name === undefined) return { folder, timeMs, logKey, table, notes: [] };
+  const backup = await readNamedBackup(store, namedBackupKey(table.clusterId, name), call);
+  const saved = backup?.tables.find((one) => one.folder === folder && one.log === logKey);
+  if (saved && backup?.timeMs === timeMs) return { ...placeOf(backup, saved), backup: name, table, notes: [] };
+  const problem = `the backup ${name} of ${formatTime(timeMs)}, which the unfinished restore began with, was deleted`;
+  throw new OperatingError("BackupNotFound", `${problem}; start over (docs/operations/restore-backup.md#start-over)`);
 }

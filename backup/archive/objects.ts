@@ -82,6 +82,19 @@ export const baseCopySchema = z.object({
 });
 export type BaseCopy = z.infer<typeof baseCopySchema>;
 
+/** `[term, index, CRC]` of a slot's last entry in a named backup, and the time of the base copy that leads to it. */
+const slotEndSchema = z.tuple([countSchema, countSchema, countSchema, countSchema]);
+
+const savedTableSchema = z.object({
+  name: tableNameSchema,
+  folder: z.string(),
+  /** The key of the log object from which a restore starts. */
+  log: z.string(),
+  /** By slot, from feature level 4 on. Without it, a restore cuts the log by the backup's time. */
+  ends: z.array(slotEndSchema).optional(),
+});
+export type SavedTable = z.infer<typeof savedTableSchema>;
+
 /** backups/<name>.json. */
 export const namedBackupSchema = z.object({
   /** The request's id, which distinguishes a repeated request from another one with the same name. */
@@ -90,8 +103,7 @@ export const namedBackupSchema = z.object({
   timeMs: countSchema,
   /** The newest base copies of its tables as they are stored, plus the log since them before compression. */
   sizeBytes: countSchema,
-  /** `log` is the key of the log object from which a restore of that table starts. */
-  tables: z.array(z.object({ name: tableNameSchema, folder: z.string(), log: z.string() })).max(MAX_TABLES),
+  tables: z.array(savedTableSchema).max(MAX_TABLES),
 });
 export type NamedBackup = z.infer<typeof namedBackupSchema>;
 

@@ -8,6 +8,7 @@ import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type CatalogTable, nameSome, readNewestLog } from "./catalog.ts";
 import { momentsOf, type StoredBase, sortForWalk } from "./core/chain.ts";
 import { type CheckedBase, type CheckedLog, CoverageWalk, type Gap } from "./core/coverage.ts";
+import { type MomentPlace, placeOf } from "./core/named-place.ts";
 import { covers, formatSpans, formatTime, intersect, type Spans, subtract } from "./core/spans.ts";
 import { type ListedBase, listBases, orDamage, readBase, readObject, SMALL_READS } from "./documents.ts";
 import { listLogsBackwards } from "./log-reader.ts";
@@ -43,9 +44,14 @@ export interface VerifyOptions extends CatalogTable, StoreCall {
 
 interface NamedWalk {
   readonly backup: NamedBackup;
-  readonly logKey: string;
+  readonly place: MomentPlace;
   readonly walk: CoverageWalk;
   isStarted: boolean;
+}
+
+/** The time that stands for a backup in a walk: none of its base copies is later. */
+function walkTimeOf({ timeMs, ends }: MomentPlace): number {
+  return ends?.reduce((latest, { baseMs = 0 }) => Math.max(latest, baseMs), 0) ?? timeMs;
 }
 
 export function problemOf(damage: OperatingError): ArchiveProblem {
@@ -80,7 +86,12 @@ class TableCheck {
     const named = backups.flatMap((backup) =>
       backup.tables
         .filter((table) => table.folder === folder)
-        .map(({ log }) => ({ backup, logKey: log, walk: new CoverageWalk(this.#bases), isStarted: false })),
+        .map((saved) => ({
+          backup,
+          place: placeOf(backup, saved),
+          walk: new CoverageWalk(this.#bases),
+          isStarted: false,
+        })),
     );
     let windows: Spans = newest?.header.windows ?? [];
     if (newest !== undefined) await this.#walkLogs(newest.key, { walk, windows, named });
@@ -165,7 +176,7 @@ class TableCheck {
     { walk, windows, named }: { readonly walk: CoverageWalk; readonly windows: Spans; readonly named: NamedWalk[] },
   ): Promise<void> {
     const logs = listLogsBackwards(this.#store, this.#options.folder, { ...this.#call, from });
-    const starting = Map.groupBy(named, ({ logKey }) => logKey);
+    const starting = Map.groupBy(named, ({ place }) => place.logKey);
     let open: NamedWalk[] = [];
     for await (const log of readAhead(logs, PARALLEL_READS, ({ key }) => this.#readLog(key))) {
       if (log === undefined) continue;
@@ -177,7 +188,8 @@ class TableCheck {
       walk.visit(log);
       for (const one of starting.get(log.key) ?? []) {
         one.isStarted = true;
-        one.walk.start(log, [{ fromMs: one.backup.timeMs, untilMs: one.backup.timeMs }]);
+        const timeMs = walkTimeOf(one.place);
+        one.walk.start(log, [{ fromMs: timeMs, untilMs: timeMs }], one.place.ends);
         open.push(one);
       }
       for (const one of open) one.walk.visit(log);
@@ -211,12 +223,12 @@ class TableCheck {
   }
 
   /** Nothing if retention deleted the backup meanwhile. */
-  async #judge({ backup, logKey, walk, isStarted }: NamedWalk): Promise<TableVerdict["backups"]> {
+  async #judge({ backup, place, walk, isStarted }: NamedWalk): Promise<TableVerdict["backups"]> {
     const { name, timeMs } = backup;
-    if (covers(walk.restorable, timeMs)) return [{ name, timeMs, isRestorable: true }];
+    if (covers(walk.restorable, walkTimeOf(place))) return [{ name, timeMs, isRestorable: true }];
     if ((await this.#store.get(namedBackupKey(this.#options.table.clusterId, name), this.#call)) === undefined)
       return [];
-    if (!isStarted) this.#report({ key: logKey, problem: "it is missing" });
+    if (!isStarted) this.#report({ key: place.logKey, problem: "it is missing" });
     this.#reportGaps(walk.gaps);
     return [{ name, timeMs, isRestorable: false }];
   }

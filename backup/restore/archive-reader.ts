@@ -5,12 +5,12 @@ import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { IDLE_SEAL_MS } from "../../node/meta/api/backup-api.ts";
 import type { LogPosition, SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
-import { type MomentPlace, walkChains } from "../archive/chains.ts";
+import { walkChains } from "../archive/chains.ts";
 import { damagedObject } from "../archive/container.ts";
 import { type ChainLog, countedRuns } from "../archive/core/chain.ts";
 import { formatTime } from "../archive/core/spans.ts";
 import { readObject } from "../archive/documents.ts";
-import { findMoment, type Moment, type MomentQuery, momentAt } from "../archive/moments.ts";
+import { type FixedMoment, findMoment, type Moment, type MomentQuery, momentAt } from "../archive/moments.ts";
 import { basePartKey } from "../archive/names.ts";
 import { type BaseCopy, entriesOfRun, unpackLog, unpackPart } from "../archive/objects.ts";
 import { readAhead } from "../archive/read-ahead.ts";
@@ -57,7 +57,7 @@ export class ArchiveReader {
   }
 
   /** @param fixed the moment of a restore that is resumed. It stays restorable while its objects exist. */
-  async plan(choice: MomentQuery, fixed: MomentPlace | undefined): Promise<RestorePlan> {
+  async plan(choice: MomentQuery, fixed: FixedMoment | undefined): Promise<RestorePlan> {
     const [store, call] = [this.#store, this.#call];
     const moment = await this.#insist(() => (fixed ? momentAt(store, fixed, call) : this.#findMoment(choice)));
     const { bases, ends, logs, logBytes } = await this.#insist(() => walkChains(store, moment, call));

@@ -7,6 +7,7 @@ import { formatCount } from "../../operator/cli/output.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import type { RoutedServer } from "../../operator/redis/routed-server.ts";
 import { damagedObject } from "../archive/container.ts";
+import { latestEntryMs } from "../archive/core/named-place.ts";
 import type { ArchiveReader, PlannedSlot, RestorePlan } from "./archive-reader.ts";
 import { Cut, linkOf } from "./core/cut.ts";
 import { type ExpiryMode, estimateLeftMs } from "./core/expiries.ts";
@@ -65,7 +66,7 @@ function sizeOf({ base, logBytes }: PlannedSlot): number {
 /** The slots that are done are read too, because the cut depends on all slots. */
 async function spoolLog({ archive, plan, journal, status }: CopyJob, spool: LogSpool): Promise<Cut> {
   const spans = plan.slots.map(({ base, last }) => ({ base: base.position, last }));
-  const cut = new Cut(spans, plan.moment.timeMs);
+  const cut = new Cut(spans, latestEntryMs(plan.moment));
   const download = { doneBytes: 0, totalBytes: plan.slots.reduce((sum, { logBytes }) => sum + logBytes, 0) };
   status.download = download;
   status.progress.restart();

@@ -47,7 +47,7 @@ const entrySchema = z.object({
   id: z.string().regex(/^[0-9a-f]{16}$/),
   /** The options that chose the moment and the expiries. A restore resumes only with the same ones. */
   request: z.string(),
-  moment: z.object({ folder: z.string(), timeMs: countSchema, logKey: z.string() }),
+  moment: z.object({ folder: z.string(), timeMs: countSchema, logKey: z.string(), backup: z.string().optional() }),
   /** Drawn by each process. Empty after a process has stopped in good order. */
   owner: z.string(),
   writeCount: countSchema,

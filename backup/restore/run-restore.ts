@@ -194,8 +194,12 @@ class Restore {
   }
 
   async #claim(lane: Lane, plan: RestorePlan, found: FoundJournal | undefined): Promise<Journal> {
-    const { folder, timeMs, logKey } = plan.moment;
-    const journal = new Journal({ request: this.#choice, moment: { folder, timeMs, logKey } }, found, this.#deps);
+    const { folder, timeMs, logKey, backup } = plan.moment;
+    const journal = new Journal(
+      { request: this.#choice, moment: { folder, timeMs, logKey, backup } },
+      found,
+      this.#deps,
+    );
     this.#journal = journal;
     if (!(await this.#insist(lane, () => closeGate(lane)))) {
       this.#deps.output.line("the target cannot be closed for clients: keep them away until the restore has ended");

@@ -5,6 +5,7 @@
 
 import type { LogHeader, LogRun } from "../objects.ts";
 import { isSamePosition, type LogPosition, liesBefore, runContains, type StoredBase } from "./chain.ts";
+import type { SlotEnd } from "./named-place.ts";
 import { intersect, type Spans, subtract, unite } from "./spans.ts";
 
 export interface CheckedBase extends StoredBase {
@@ -62,8 +63,8 @@ export class CoverageWalk {
     return this.gaps.reduce((left, { moments }) => subtract(left, moments), subtract(this.#started, this.#lost));
   }
 
-  /** Starts these moments from this object's checkpoint, in place of a newer one. Call it before `visit`. */
-  start({ key, header }: CheckedLog, moments: Spans): void {
+  /** Starts these moments from this object's checkpoint or from `ends`, in place of a newer one. Call it before `visit`. */
+  start({ key, header }: CheckedLog, moments: Spans, ends: readonly SlotEnd[] = header.slots): void {
     this.#started = unite(this.#started, moments);
     this.#lost = subtract(this.#lost, moments);
     this.#open = this.#open.map((walks) =>
@@ -71,7 +72,7 @@ export class CoverageWalk {
         .map((walk) => ({ ...walk, moments: subtract(walk.moments, moments) }))
         .filter((walk) => walk.moments.length > 0),
     );
-    for (const [slot, { position }] of header.slots.entries())
+    for (const [slot, { position }] of ends.entries())
       this.#arrive({ slot, needed: position, beforeKey: key, moments });
   }
 

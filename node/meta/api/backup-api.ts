@@ -6,7 +6,8 @@
 
 import { z } from "zod";
 import { escapeControls } from "../../base/text/escape-controls.ts";
-import { countSchema, MAX_TABLES, tableIdSchema, tableNameSchema } from "../schemas.ts";
+import { clusterIdSchema, countSchema, MAX_TABLES, tableIdSchema, tableNameSchema } from "../schemas.ts";
+import { backupMomentSchema } from "./backup-moment.ts";
 
 /** The feature level from which tables can be archived, and closed for a restore. */
 export const BACKUP_LEVEL = 3;
@@ -54,8 +55,9 @@ const namedBackupStateSchema = z.object({
   id: backupIdSchema,
   name: backupNameSchema,
   state: z.enum(["pending", "ready", "failed"]),
-  /** Present once the backup is ready. */
+  /** Present once its moment is fixed. */
   timeMs: countSchema.optional(),
+  /** Present once it is ready. */
   sizeBytes: countSchema.optional(),
   /** Why it failed, or what it waits for. */
   problem: problemSchema.optional(),
@@ -84,14 +86,18 @@ const wantedBackupSchema = z.object({
   tables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
   /** Retention keeps a held backup, however old it is. */
   isHeld: z.boolean(),
-  /** The moment of one that was ready before. It must not be taken again. */
+  /** Without `moment`: the time of one that was taken before. It must not be taken again. */
   timeMs: countSchema.optional(),
+  /** From feature level 4 on, until the backup is ready or has failed. */
+  moment: backupMomentSchema.optional(),
+  /** The manager has recorded no moment, and the archiver must not choose one. */
+  lacksMoment: z.literal(true).optional(),
 });
 export type WantedBackup = z.infer<typeof wantedBackupSchema>;
 
 export const backupReportReplySchema = z.object({
   epoch: countSchema,
-  /** All that are pending or held. Absent while the manager cannot know them all, and nothing is pruned then. */
+  /** All that are held, or have not failed. Absent while the manager cannot know them all, and nothing is pruned then. */
   wanted: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
   /** Given instead of `wanted`: those that the manager knows so far, so that they are taken meanwhile. */
   wantedSoFar: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
@@ -143,17 +149,38 @@ export type BackupSpec = z.infer<typeof backupSpecSchema>;
 export const backupRequestSchema = wantedBackupSchema.pick({ id: true, name: true, tables: true });
 export type BackupRequest = z.infer<typeof backupRequestSchema>;
 
-/** All held backups. One that is missing is released. */
-export const holdBackupsRequestSchema = z.object({ backups: z.array(backupRequestSchema).max(MAX_NAMED_BACKUPS) });
+/** `timeMs` is the moment that the holder knows, which restored metadata may lack. */
+const heldBackupSchema = wantedBackupSchema.pick({ id: true, name: true, tables: true, timeMs: true });
+export type HeldBackup = z.infer<typeof heldBackupSchema>;
 
-export const namedBackupSchema = z.object({
-  ...wantedBackupSchema.shape,
+/** All held backups. One that is missing is released. */
+export const holdBackupsRequestSchema = z.object({ backups: z.array(heldBackupSchema).max(MAX_NAMED_BACKUPS) });
+
+/** A request in the metadata. */
+export const storedBackupSchema = z.object({
+  ...wantedBackupSchema.omit({ lacksMoment: true }).shape,
   ...namedBackupStateSchema.shape,
   requestedMs: countSchema,
   /** When it became ready or failed. */
   finishedMs: countSchema.optional(),
+  /** When the leaders' log positions were recorded. No write that begins later is in the backup. */
+  recordedMs: countSchema.optional(),
+  /** The tables that a backup of all tables lacks, because they were being restored. */
+  omittedTables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
 });
+export type StoredBackup = z.infer<typeof storedBackupSchema>;
+
+export const namedBackupSchema = storedBackupSchema.omit({ moment: true });
 export type NamedBackup = z.infer<typeof namedBackupSchema>;
+
+export const deleteBackupRequestSchema = z.object({ name: backupNameSchema });
+
+export const deleteBackupReplySchema = z.object({
+  clusterId: clusterIdSchema,
+  /** The request that was removed. The manager forgets a finished one after an hour, while the archive still has it. */
+  backup: namedBackupSchema.optional(),
+});
+export type DeleteBackupReply = z.infer<typeof deleteBackupReplySchema>;
 
 export const namedBackupsReplySchema = z.object({
   /** Oldest first. */

@@ -1,0 +1,81 @@
+/**
+ * Finds entries in a table's archived log by term and index, and gives their CRCs, which a walk along the chains needs.
+ * It also finds entries that a failover has voided since they were archived.
+ */
+
+import { crc32 } from "node:zlib";
+import { comparePositions, type SlotPosition } from "../../node/meta/api/backup-moment.ts";
+import type { ObjectStore, StoreCall } from "../store/object-store.ts";
+import { LOG_MARGIN_MS } from "./chains.ts";
+import type { LogPosition } from "./core/chain.ts";
+import type { MomentPlace } from "./core/named-place.ts";
+import { readObject } from "./documents.ts";
+import { listLogsBackwards, readLogHeader } from "./log-reader.ts";
+import { entriesOfRun, type LogHeader, unpackLog } from "./objects.ts";
+import { readAhead } from "./read-ahead.ts";
+
+/** The positions are nearly always in the newest two objects. */
+const HEADERS_AHEAD = 4;
+
+class PositionSearch {
+  /** By slot. */
+  readonly found: (LogPosition | undefined)[];
+  readonly #wanted: readonly SlotPosition[];
+
+  constructor(wanted: readonly SlotPosition[]) {
+    this.#wanted = wanted;
+    this.found = wanted.map(() => undefined);
+  }
+
+  /** Returns whether the object's body has a position that is still missing. */
+  takeHeader({ slots, runs }: LogHeader): boolean {
+    for (const [slot, { position, sinceMs }] of slots.entries()) if (sinceMs > 0) this.#offer(slot, position);
+    for (const { slot, previous, last } of runs) for (const position of [previous, last]) this.#offer(slot, position);
+    return runs.some((run) => this.#offsetIn(run) !== undefined);
+  }
+
+  takeBody(key: string, { header, runs }: { readonly header: LogHeader; readonly runs: readonly Buffer[] }): void {
+    for (const [at, run] of header.runs.entries()) {
+      const offset = this.#offsetIn(run);
+      if (offset === undefined) continue;
+      const [entry] = entriesOfRun({ key, bytes: runs[at] as Buffer }).drop(offset);
+      const position = { term: run.last.term, index: run.previous.index + 1 + offset };
+      if (entry !== undefined) this.#offer(run.slot, { ...position, crc: crc32(entry) });
+    }
+  }
+
+  #offer(slot: number, position: LogPosition): void {
+    const wanted = this.#wanted[slot];
+    if (wanted !== undefined && comparePositions(wanted, position) === 0) this.found[slot] ??= position;
+  }
+
+  #offsetIn({ slot, previous, last }: LogHeader["runs"][number]): number | undefined {
+    const wanted = this.#wanted[slot];
+    if (this.found[slot] !== undefined || wanted?.term !== last.term) return undefined;
+    return previous.index < wanted.index && wanted.index < last.index ? wanted.index - previous.index - 1 : undefined;
+  }
+}
+
+/**
+ * Searches from `place.logKey` back to the time at which the positions were the ends of their logs.
+ * @returns by slot, undefined for an entry that the archive does not have.
+ * @throws OperatingError ArchiveDamaged, ArchiveTooNew, or an error of the store.
+ */
+export async function findPositions(
+  store: ObjectStore,
+  { folder, logKey, timeMs, positions }: MomentPlace & { readonly positions: readonly SlotPosition[] },
+  call?: StoreCall,
+): Promise<(LogPosition | undefined)[]> {
+  const search = new PositionSearch(positions);
+  const logs = listLogsBackwards(store, folder, { ...call, from: logKey });
+  const headers = readAhead(logs, HEADERS_AHEAD, async (log) => ({
+    log,
+    header: await readLogHeader(store, log.key, call),
+  }));
+  for await (const { log, header } of headers) {
+    if (header !== undefined && search.takeHeader(header))
+      search.takeBody(log.key, await unpackLog(await readObject(store, log.key, call)));
+    if (!search.found.includes(undefined) || log.timeMs < timeMs - LOG_MARGIN_MS) break;
+  }
+  return search.found;
+}

@@ -1,0 +1,61 @@
+/**
+ * The moment of a named backup, as the leaders stated it: where each slot's log ended. The metadata holds it until the
+ * archive has the backup (docs/formats/metadata.md, "Named backups").
+ *
+ * Grammar of `positions`: base64 of (term varint · index varint) for each slot.
+ * Example: slot 0 at term 1 and index 300, and slot 1 at term 2 and index 5 = `01 ac 02  02 05` = "AawCAgU=".
+ */
+
+import { z } from "zod";
+import { ByteReader } from "../../base/bytes/byte-reader.ts";
+import { ByteWriter } from "../../base/bytes/byte-writer.ts";
+import { OperatingError } from "../../base/errors.ts";
+import { countSchema, MAX_TABLES, tableIdSchema, tableNameSchema } from "../schemas.ts";
+
+/** The feature level from which a named backup is recorded as log positions. */
+export const BACKUP_POSITIONS_LEVEL = 4;
+
+/** Identifies an entry, because a slot never uses one term and index twice. Both are 0 before the first entry. */
+export interface SlotPosition {
+  readonly term: number;
+  readonly index: number;
+}
+
+const recordedTableSchema = z.object({
+  /** Another table can get the name, and after a restore of the metadata also the id, but not the hash seed. */
+  id: tableIdSchema,
+  hashSeed: z.string().regex(/^[0-9a-f]{16}$/),
+  name: tableNameSchema,
+  positions: z.base64(),
+});
+export type RecordedTable = z.infer<typeof recordedTableSchema>;
+
+export const backupMomentSchema = z.object({
+  /** By the slowest of the leaders' clocks, so that no key counts as expired that its leader still served. */
+  timeMs: countSchema,
+  tables: z.array(recordedTableSchema).max(MAX_TABLES),
+});
+export type BackupMoment = z.infer<typeof backupMomentSchema>;
+
+export function encodePositions(positions: readonly SlotPosition[]): string {
+  const out = new ByteWriter();
+  for (const { term, index } of positions) {
+    out.varint(term);
+    out.varint(index);
+  }
+  return out.written().toString("base64");
+}
+
+/** @throws OperatingError `BadPositions`. */
+export function decodePositions(text: string): SlotPosition[] {
+  const fault = (problem: string) => new OperatingError("BadPositions", `a backup's log positions have ${problem}`);
+  const input = new ByteReader(fault, Buffer.from(text, "base64"));
+  const positions: SlotPosition[] = [];
+  while (input.remaining > 0) positions.push({ term: input.varint(), index: input.varint() });
+  return positions;
+}
+
+/** Negative if `a` was written before `b`. */
+export function comparePositions(a: SlotPosition, b: SlotPosition): number {
+  return a.term - b.term || a.index - b.index;
+}
