@@ -15,6 +15,7 @@ import {
   type Stamp,
   settingsFolder,
   settingsKey,
+  slotFolder,
   tableFolder,
   tableKey,
 } from "./names.ts";
@@ -134,6 +135,16 @@ export function readNamedBackup(store: ObjectStore, key: string, call?: StoreCal
   return readDocument(store, { key, schema: namedBackupSchema }, call);
 }
 
+/** Oldest first. */
+export async function listBasesOfSlot(
+  store: ObjectStore,
+  { table, slot }: { readonly table: string; readonly slot: number },
+  call?: StoreCall,
+): Promise<ListedBase[]> {
+  const stamps = (await store.listFolders(slotFolder(table, slot), call)).flatMap((one) => parseStamp(one) ?? []);
+  return stamps.map((stamp) => ({ slot, timeMs: stamp.timeMs, folder: baseFolder(table, slot, stamp) }));
+}
+
 /** The base copies of the table in this folder: by slot, and each slot's oldest first. It does not list their parts. */
 export async function listBases(
   store: ObjectStore,
@@ -143,10 +154,7 @@ export async function listBases(
   const names = (await store.listFolders(basesFolder(table), call)).filter((name) => /^\d{5}$/.test(name));
   const listSlot = async (name: string): Promise<[number, ListedBase[]]> => {
     const slot = Number(name);
-    const stamps = (await store.listFolders(`${basesFolder(table)}${name}/`, call)).flatMap(
-      (one) => parseStamp(one) ?? [],
-    );
-    return [slot, stamps.map((stamp) => ({ slot, timeMs: stamp.timeMs, folder: baseFolder(table, slot, stamp) }))];
+    return [slot, await listBasesOfSlot(store, { table, slot }, call)];
   };
   return new Map(await Array.fromAsync(readAhead(names, SMALL_READS, listSlot)));
 }

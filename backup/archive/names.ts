@@ -2,6 +2,7 @@
  * The key of every object of an archive (docs/formats/archive.md). Numbers are padded, so keys sort by time.
  *
  *   <cluster>/backups/<name>.json
+ *   <cluster>/checks/<number>-<run>
  *   <cluster>/<table id>-<hash seed>/table.json
  *   <cluster>/<table id>-<hash seed>/settings/<time>-<run>.json
  *   <cluster>/<table id>-<hash seed>/base/<slot>/<time>-<run>/<part>
@@ -43,6 +44,14 @@ export function namedBackupKey(clusterId: string, name: string): string {
   return `${namedBackupsFolder(clusterId)}${name}.json`;
 }
 
+export function checksFolder(clusterId: string): string {
+  return `${clusterId}/checks/`;
+}
+
+export function checkRecordKey(clusterId: string, stamp: Stamp): string {
+  return `${checksFolder(clusterId)}${stampName(stamp)}`;
+}
+
 export function tableFolder(clusterId: string, table: { readonly id: number; readonly hashSeed: string }): string {
   return `${clusterId}/${table.id}-${table.hashSeed}/`;
 }
@@ -76,9 +85,13 @@ export function basesFolder(table: string): string {
   return `${table}base/`;
 }
 
+export function slotFolder(table: string, slot: number): string {
+  return `${basesFolder(table)}${padded(slot, 5)}/`;
+}
+
 /** `stamp.timeMs` is the time of the copy: the earliest moment that it can restore. */
 export function baseFolder(table: string, slot: number, stamp: Stamp): string {
-  return `${basesFolder(table)}${padded(slot, 5)}/${stampName(stamp)}/`;
+  return `${slotFolder(table, slot)}${stampName(stamp)}/`;
 }
 
 export function basePartKey(base: string, part: number): string {

@@ -6,12 +6,14 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type CatalogTable, nameSome, readNewestLog } from "./catalog.ts";
+import { skipIdleLogs } from "./checks/idle-logs.ts";
+import { confirmParts } from "./confirm-moment.ts";
 import { momentsOf, type StoredBase, sortForWalk } from "./core/chain.ts";
 import { type CheckedBase, type CheckedLog, CoverageWalk, type Gap } from "./core/coverage.ts";
 import { type MomentPlace, placeOf } from "./core/named-place.ts";
 import { covers, formatSpans, formatTime, intersect, type Spans, subtract } from "./core/spans.ts";
 import { type ListedBase, listBases, orDamage, readBase, readObject, SMALL_READS } from "./documents.ts";
-import { listLogsBackwards } from "./log-reader.ts";
+import { listLogsBackwards, readLogHeader } from "./log-reader.ts";
 import { baseDoneKey, basePartKey, basesFolder, logFolder, namedBackupKey } from "./names.ts";
 import { checkLog, checkPart } from "./object-checks.ts";
 import { type NamedBackup, unpackLogHeader } from "./objects.ts";
@@ -40,6 +42,10 @@ export interface VerifyOptions extends CatalogTable, StoreCall {
   /** The named backups of its cluster. */
   readonly backups: readonly NamedBackup[];
   readonly onRead: (sizeBytes: number) => void;
+  /** The moments to judge. Default: the windows of the newest log object, without what retention removes meanwhile. */
+  readonly windows?: Spans;
+  /** Reads only these parts and log objects whole, and judges the others by listings and headers. Default: it reads all. */
+  readonly onlyBodiesOf?: ReadonlySet<string>;
 }
 
 interface NamedWalk {
@@ -93,10 +99,12 @@ class TableCheck {
           isStarted: false,
         })),
     );
-    let windows: Spans = newest?.header.windows ?? [];
+    let windows: Spans = this.#options.windows ?? newest?.header.windows ?? [];
     if (newest !== undefined) await this.#walkLogs(newest.key, { walk, windows, named });
-    const { log: latest } = await readNewestLog(this.#store, folder, this.#call);
-    windows = subtract(windows, [{ fromMs: 0, untilMs: (latest?.header.windows[0]?.fromMs ?? 0) - 1 }]);
+    if (this.#options.windows === undefined) {
+      const { log: latest } = await readNewestLog(this.#store, folder, this.#call);
+      windows = subtract(windows, [{ fromMs: 0, untilMs: (latest?.header.windows[0]?.fromMs ?? 0) - 1 }]);
+    }
     this.#reportAbsentBases(windows[0]?.fromMs ?? Number.POSITIVE_INFINITY);
     this.#reportGaps(walk.gaps.filter(({ moments }) => intersect(moments, windows).length > 0));
     const verdicts = (await Array.fromAsync(named, (one) => this.#judge(one))).flat();
@@ -145,14 +153,16 @@ class TableCheck {
     };
     const problems: ArchiveProblem[] = [];
     let entryCount = 0;
-    for await (const result of readAhead(Array(copy.partCount).keys(), PARALLEL_READS, (part) =>
-      orDamage(check(part)),
-    )) {
+    const parts = [...Array(copy.partCount).keys()].filter((part) => this.#readsBody(basePartKey(folder, part)));
+    for await (const result of readAhead(parts, PARALLEL_READS, (part) => orDamage(check(part)))) {
       if (result instanceof OperatingError) problems.push(problemOf(result));
       else entryCount += result;
     }
     const key = baseDoneKey(folder);
-    if (problems.length === 0 && entryCount !== copy.entryCount) {
+    if (parts.length < copy.partCount) {
+      const damage = await orDamage(confirmParts(this.#store, base, this.#call));
+      if (damage instanceof OperatingError) problems.push(problemOf(damage));
+    } else if (problems.length === 0 && entryCount !== copy.entryCount) {
       problems.push({ key, problem: `it counts ${copy.entryCount} entries, and the parts have ${entryCount}` });
     }
     if (problems.length > 0 && (await this.#store.get(key, this.#call)) === undefined) return undefined;
@@ -160,7 +170,17 @@ class TableCheck {
     return { ...base, isIntact: problems.length === 0 };
   }
 
+  #readsBody(key: string): boolean {
+    return this.#options.onlyBodiesOf?.has(key) ?? true;
+  }
+
   async #readLog(key: string): Promise<CheckedLog | undefined> {
+    if (!this.#readsBody(key)) {
+      const header = await orDamage(readLogHeader(this.#store, key, this.#call));
+      if (!(header instanceof OperatingError)) return header && { key, header, crcs: "unread" };
+      this.#report(problemOf(header));
+      return undefined;
+    }
     const bytes = await this.#store.get(key, this.#call);
     if (bytes === undefined) return undefined;
     this.#options.onRead(bytes.length);
@@ -175,7 +195,10 @@ class TableCheck {
     from: string,
     { walk, windows, named }: { readonly walk: CoverageWalk; readonly windows: Spans; readonly named: NamedWalk[] },
   ): Promise<void> {
-    const logs = listLogsBackwards(this.#store, this.#options.folder, { ...this.#call, from });
+    const { folder, onlyBodiesOf } = this.#options;
+    const all = listLogsBackwards(this.#store, folder, { ...this.#call, from });
+    const kept = onlyBodiesOf?.union(new Set(named.map(({ place }) => place.logKey)));
+    const logs = kept === undefined ? all : skipIdleLogs(this.#store, all, { ...this.#call, kept });
     const starting = Map.groupBy(named, ({ place }) => place.logKey);
     let open: NamedWalk[] = [];
     for await (const log of readAhead(logs, PARALLEL_READS, ({ key }) => this.#readLog(key))) {

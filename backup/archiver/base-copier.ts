@@ -42,6 +42,11 @@ export class BaseCopier {
     this.#context = context;
   }
 
+  /** Makes the copies up to this time again, whatever the schedule says. */
+  replaceCopies(timeMs: number): void {
+    this.#dueMs = Math.max(this.#dueMs, timeMs + 1);
+  }
+
   /** Copies each slot that is due, or tries to. True where it has completed a copy. */
   async round(signal: AbortSignal): Promise<boolean> {
     const { log, logger, table, clock } = this.#context;

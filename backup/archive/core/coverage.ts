@@ -15,8 +15,8 @@ export interface CheckedBase extends StoredBase {
 export interface CheckedLog {
   readonly key: string;
   readonly header: LogHeader;
-  /** For each run, the CRCs of its entries. Undefined if the body is damaged. */
-  readonly crcs: readonly (readonly number[])[] | undefined;
+  /** For each run, the CRCs of its entries. Undefined if the body is damaged. A body that was not read counts as intact. */
+  readonly crcs: readonly (readonly number[])[] | "unread" | undefined;
 }
 
 /** An entry that the archive does not have, and the moments that need it. */
@@ -28,8 +28,10 @@ export interface Gap {
   readonly moments: Spans;
 }
 
-function crcIn(run: LogRun, crcs: readonly number[], { index }: LogPosition): number | undefined {
-  return crcs[index - run.previous.index - 1];
+type RunCrcs = readonly number[] | "unread";
+
+function hasEntry(run: LogRun, crcs: RunCrcs, { index, crc }: LogPosition): boolean {
+  return crcs === "unread" || crcs[index - run.previous.index - 1] === crc;
 }
 
 function* basesUpTo(sorted: readonly CheckedBase[], index: number): Generator<CheckedBase> {
@@ -84,15 +86,15 @@ export class CoverageWalk {
       if (following.length === 0) continue;
       this.#open[run.slot] = walks.filter((walk) => !following.includes(walk));
       for (const walk of following) {
-        const moments = this.#cross(walk, run, crcs?.[at]);
+        const moments = this.#cross(walk, run, crcs === "unread" ? crcs : crcs?.[at]);
         this.#arrive({ slot: run.slot, needed: run.previous, beforeKey: key, moments });
       }
     }
   }
 
   /** Returns the moments that go on before the run. */
-  #cross({ slot, needed, moments }: Gap, run: LogRun, crcs: readonly number[] | undefined): Spans {
-    if (crcs === undefined || crcIn(run, crcs, needed) !== needed.crc) {
+  #cross({ slot, needed, moments }: Gap, run: LogRun, crcs: RunCrcs | undefined): Spans {
+    if (crcs === undefined || !hasEntry(run, crcs, needed)) {
       this.#lost = unite(this.#lost, moments);
       return [];
     }
@@ -101,7 +103,7 @@ export class CoverageWalk {
       const { position } = base.copy;
       if (position.index <= run.previous.index) break;
       if (!liesBefore(base, run, needed)) continue;
-      left = this.#end(left, { ...base, isIntact: base.isIntact && crcIn(run, crcs, position) === position.crc });
+      left = this.#end(left, { ...base, isIntact: base.isIntact && hasEntry(run, crcs, position) });
     }
     return left;
   }

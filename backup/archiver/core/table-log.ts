@@ -13,6 +13,7 @@ import { ENTRY_HEADER_BYTES, EntryHeader, readHeader, viewOf } from "../../../no
 import type { RestorableWindow } from "../../../node/meta/api/backup-api.ts";
 import type { SlotAnswer } from "../../../node/wire/replication/archive.ts";
 import type { LogPosition } from "../../../node/wire/replication/binlog-sync.ts";
+import { type Spans, subtract, unite } from "../../archive/core/spans.ts";
 import { ENTRY_PREFIX_BYTES, type LogHeader, type LogRun, type SlotCheckpoint } from "../../archive/objects.ts";
 import { SlotChain } from "./slot-chain.ts";
 
@@ -95,6 +96,16 @@ export class TableLog {
     if (state !== "all") return;
     chain.timeMs = Math.max(chain.timeMs, nowMs - 1);
     chain.caughtUpCount++;
+  }
+
+  /** What the last log object promised, as revised since. */
+  get windows(): Spans {
+    return this.#windows;
+  }
+
+  /** Changes what the next log object promises about the past. If the open window loses its end, restart the chains too. */
+  reviseWindows({ lost, regained }: { readonly lost: Spans; readonly regained: Spans }): void {
+    this.#windows = unite(subtract(this.#windows, lost), regained);
   }
 
   /** The moments that a log object would cover now. */

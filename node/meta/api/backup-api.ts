@@ -19,6 +19,8 @@ export const MAX_NAMED_BACKUPS = 1024;
 /** A report has the newest windows of each table. */
 export const MAX_REPORTED_WINDOWS = 8;
 export const MAX_PROBLEM_LENGTH = 1024;
+/** The reason of a table's problem while the archiver repairs what its checks have found. */
+export const ARCHIVE_DAMAGED = "ArchiveDamaged";
 const MAX_REASON_LENGTH = 64;
 
 /** The rule for names of Kubernetes objects. The name is part of an object's key. */
@@ -48,8 +50,20 @@ const tableBackupSchema = z.object({
   /** While base copies are being made. */
   copy: z.object({ doneSlots: countSchema, totalSlots: countSchema, copiedBytes: countSchema }).optional(),
   problem: problemSchema.optional(),
+  /** When the archiver last found objects of the table missing or damaged, and what that has cost. Since 0.4.0. */
+  damage: z.object({ foundMs: countSchema, message: z.string().max(MAX_PROBLEM_LENGTH) }).optional(),
 });
 export type TableBackup = z.infer<typeof tableBackupSchema>;
+
+/** The periodic check of the whole archive. Since 0.4.0. */
+const backupCheckSchema = z.object({
+  /** The last one that has finished. */
+  last: z.object({ timeMs: countSchema, result: z.enum(["Passed", "Failed"]) }).optional(),
+  runningSinceMs: countSchema.optional(),
+  /** The check is overdue unless one finishes by this time. */
+  deadlineMs: countSchema,
+});
+export type BackupCheck = z.infer<typeof backupCheckSchema>;
 
 const namedBackupStateSchema = z.object({
   id: backupIdSchema,
@@ -74,6 +88,8 @@ export const backupReportSchema = z.object({
   problem: problemSchema.optional(),
   /** One for each backup that the last reply wanted. */
   backups: z.array(namedBackupStateSchema).max(MAX_NAMED_BACKUPS),
+  /** Absent without `verifyPeriodHours`. */
+  check: backupCheckSchema.optional(),
   /** Since the process started. */
   uploadedBytes: countSchema,
 });
@@ -101,6 +117,11 @@ export const backupReportReplySchema = z.object({
   wanted: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
   /** Given instead of `wanted`: those that the manager knows so far, so that they are taken meanwhile. */
   wantedSoFar: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
+  /** For an archiver that has no table yet: where each table's windows ended in the last report for its URL. */
+  reported: z
+    .array(z.object({ id: tableIdSchema, untilMs: countSchema }))
+    .max(MAX_TABLES)
+    .optional(),
 });
 export type BackupReportReply = z.infer<typeof backupReportReplySchema>;
 
@@ -204,6 +225,10 @@ export const backupStatusSchema = z.object({
   restorableUntilMs: countSchema.optional(),
   /** The oldest of the tables' `lastBaseCopyMs`. */
   lastBaseCopyMs: countSchema.optional(),
+  /** Absent without `verifyPeriodHours`. */
+  check: backupCheckSchema.optional(),
+  /** The newest of the tables' `damage.foundMs`. */
+  lastDamageMs: countSchema.optional(),
   /** Archiver processes that have reported in the last seconds. */
   archiverCount: countSchema,
   /** When the last report arrived. */

@@ -1,0 +1,75 @@
+/**
+ * Leaves out the log objects that an idle table has stored. A restore does not need them: they have no entries, and a later
+ * object has the same checkpoint and covers their moments. An idle table stores 2,880 of them a day.
+ */
+
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { ObjectStore, StoreCall } from "../../store/object-store.ts";
+import { isSamePosition } from "../core/chain.ts";
+import { orDamage } from "../documents.ts";
+import { type ListedLog, readLogHeader } from "../log-reader.ts";
+import { parseStamp } from "../names.ts";
+import type { LogHeader } from "../objects.ts";
+
+const MAX_STRETCH = 4096;
+/** A shorter stretch is cheaper to read than to bisect. */
+const MIN_STRETCH = 12;
+
+interface SkipOptions extends StoreCall {
+  /** Keys that are never left out. */
+  readonly kept?: ReadonlySet<string> | undefined;
+}
+
+function isSameCheckpoint(a: LogHeader, b: LogHeader): boolean {
+  if (a.windows.length !== b.windows.length || a.slots.length !== b.slots.length) return false;
+  return a.slots.every(({ position, sinceMs }, slot) => {
+    const other = b.slots[slot];
+    return other?.sinceMs === sinceMs && isSamePosition(position, other.position);
+  });
+}
+
+/** @param stretch consecutive objects of one archiver process. */
+async function* thinOut(
+  store: ObjectStore,
+  stretch: readonly ListedLog[],
+  { kept, signal }: SkipOptions,
+): AsyncGenerator<ListedLog> {
+  const headerAt = async (at: number): Promise<LogHeader | undefined> => {
+    const header = await orDamage(readLogHeader(store, (stretch[at] as ListedLog).key, { signal }));
+    return header instanceof OperatingError ? undefined : header;
+  };
+  /** Yields what is needed after `first`, up to and with `last`. */
+  async function* bisect(first: number, last: number, ends: (LogHeader | undefined)[]): AsyncGenerator<ListedLog> {
+    const [a, b] = ends;
+    const logs = stretch.slice(first + 1, last + 1);
+    if (a && b && isSameCheckpoint(a, b)) yield* logs.filter((log) => log === logs.at(-1) || kept?.has(log.key));
+    else if (logs.length < MIN_STRETCH) yield* logs;
+    else {
+      const middle = (first + last) >>> 1;
+      const header = await headerAt(middle);
+      yield* bisect(first, middle, [a, header]);
+      yield* bisect(middle, last, [header, b]);
+    }
+  }
+  if (stretch.length < MIN_STRETCH) return yield* stretch;
+  yield stretch[0] as ListedLog;
+  yield* bisect(0, stretch.length - 1, [await headerAt(0), await headerAt(stretch.length - 1)]);
+}
+
+/** `logs` may be in either order. Of a stretch without entries it yields both ends. */
+export async function* skipIdleLogs(
+  store: ObjectStore,
+  logs: AsyncIterable<ListedLog>,
+  options: SkipOptions = {},
+): AsyncGenerator<ListedLog> {
+  let stretch: ListedLog[] = [];
+  for await (const log of logs) {
+    const [first = log] = stretch;
+    if (stretch.length === MAX_STRETCH || parseStamp(first.key)?.run !== parseStamp(log.key)?.run) {
+      yield* thinOut(store, stretch, options);
+      stretch = [];
+    }
+    stretch.push(log);
+  }
+  yield* thinOut(store, stretch, options);
+}

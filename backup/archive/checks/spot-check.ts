@@ -1,0 +1,118 @@
+/**
+ * Looks at a few objects at both ends of what a table promises: two LIST and about six GET requests, whatever its size.
+ * That finds what a lifecycle rule, a replaced volume or a deleted folder does. A single missing object needs object-scan.ts.
+ */
+
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { ObjectStore, StoreCall } from "../../store/object-store.ts";
+import { unpackDocument } from "../container.ts";
+import { startsOf } from "../core/continuity.ts";
+import { latestBaseMs, type MomentPlace } from "../core/named-place.ts";
+import { formatTime } from "../core/spans.ts";
+import { type ListedBase, listBasesOfSlot, missingObject, orDamage, readBase, readObject } from "../documents.ts";
+import { listLogs, readLogHeader } from "../log-reader.ts";
+import { baseDoneKey, basePartKey, basesFolder, logFolder, tableKey } from "../names.ts";
+import { archivedTableSchema, type LogHeader } from "../objects.ts";
+import { type ArchiveProblem, problemOf } from "../verify-table.ts";
+
+export interface Suspicion extends ArchiveProblem {
+  /** False if retention may explain it. Only a walk over the log can tell then. */
+  readonly isCertain: boolean;
+}
+
+export async function hasObject(store: ObjectStore, key: string, call: StoreCall): Promise<boolean> {
+  return (await store.get(key, { ...call, maxBytes: 1 })) !== undefined;
+}
+
+export class SpotCheck {
+  readonly suspicions: Suspicion[] = [];
+  /** Objects that it has seen. A caller can watch these, which is cheaper than another check. */
+  readonly seenKeys = new Set<string>();
+  readonly #store: ObjectStore;
+  readonly #folder: string;
+  /** Chooses the slot and the part. Callers count it up. */
+  readonly #round: number;
+  readonly #call: StoreCall;
+
+  constructor(store: ObjectStore, options: StoreCall & { readonly folder: string; readonly round: number }) {
+    this.#store = store;
+    this.#folder = options.folder;
+    this.#round = options.round;
+    this.#call = { signal: options.signal };
+  }
+
+  async checkDescription(): Promise<void> {
+    const key = tableKey(this.#folder);
+    const reading = readObject(this.#store, key, this.#call);
+    const table = await orDamage(reading.then((object) => unpackDocument(archivedTableSchema, object)));
+    if (table instanceof OperatingError) this.suspicions.push({ ...problemOf(table), isCertain: true });
+    else this.seenKeys.add(key);
+  }
+
+  /** @param replacedBeforeMs older base copies are being made again, so the newest ones may be missing. */
+  async checkWindows(newest: LogHeader, replacedBeforeMs: number): Promise<void> {
+    const slot = this.#round % newest.slots.length;
+    const baseMs = newest.slots[slot]?.base.timeMs ?? 0;
+    const listed = await listBasesOfSlot(this.#store, { table: this.#folder, slot }, this.#call);
+    if (baseMs > replacedBeforeMs) {
+      const candidates = listed.filter(({ timeMs }) => timeMs === baseMs);
+      await this.#checkCopy(candidates, { slot, timeMs: baseMs, isCertain: true });
+    }
+    const fromMs = newest.windows[0]?.fromMs;
+    if (fromMs === undefined) return;
+    const candidates = listed.filter(({ timeMs }) => timeMs <= fromMs);
+    const copyMs = await this.#checkCopy(candidates, { slot, timeMs: fromMs, isCertain: false });
+    if (copyMs !== undefined) await this.#checkOldestLog({ fromMs, copyMs });
+  }
+
+  /** For a named backup. */
+  async checkMoment(place: MomentPlace): Promise<void> {
+    const { timeMs, logKey, ends } = place;
+    const header = (await orDamage(readLogHeader(this.#store, logKey, this.#call))) ?? missingObject(logKey);
+    if (header instanceof OperatingError) return void this.suspicions.push({ ...problemOf(header), isCertain: false });
+    const slot = this.#round % header.slots.length;
+    const baseMs = ends?.[slot]?.baseMs ?? header.slots[slot]?.base.timeMs ?? 0;
+    const latestMs = latestBaseMs(place, slot);
+    const listed = await listBasesOfSlot(this.#store, { table: this.#folder, slot }, this.#call);
+    const candidates = listed.filter((one) => one.timeMs <= latestMs && (baseMs > latestMs || one.timeMs >= baseMs));
+    await this.#checkCopy(candidates, { slot, timeMs, isCertain: false });
+  }
+
+  /** Checks the newest complete one of `candidates`, and returns its time. */
+  async #checkCopy(
+    candidates: readonly ListedBase[],
+    { slot, timeMs, isCertain }: { readonly slot: number; readonly timeMs: number; readonly isCertain: boolean },
+  ): Promise<number | undefined> {
+    for (const listed of candidates.toReversed()) {
+      if (this.seenKeys.has(baseDoneKey(listed.folder))) return listed.timeMs;
+      const base = await orDamage(readBase(this.#store, listed, this.#call));
+      if (base === undefined || base instanceof OperatingError) continue;
+      this.seenKeys.add(baseDoneKey(listed.folder));
+      if (base.copy.partCount === 0) return listed.timeMs;
+      const key = basePartKey(listed.folder, this.#round % base.copy.partCount);
+      if (await hasObject(this.#store, key, this.#call)) this.seenKeys.add(key);
+      else this.suspicions.push({ key, problem: "it is missing", isCertain });
+      return listed.timeMs;
+    }
+    const key = `${basesFolder(this.#folder)} (slot ${slot}, ${formatTime(timeMs)})`;
+    this.suspicions.push({ key, problem: "the base copy is missing", isCertain });
+    return undefined;
+  }
+
+  /** The log must begin before the copy that serves the start of the windows, or directly after all copies. */
+  async #checkOldestLog({ fromMs, copyMs }: { readonly fromMs: number; readonly copyMs: number }): Promise<void> {
+    for await (const { key, timeMs } of listLogs(this.#store, this.#folder, { ...this.#call, pageSize: 2 })) {
+      this.seenKeys.add(key);
+      const header = timeMs <= copyMs ? undefined : await orDamage(readLogHeader(this.#store, key, this.#call));
+      if (header === undefined || header instanceof OperatingError) return;
+      const starts = startsOf(header);
+      const isCut = header.slots.some(
+        ({ base }, slot) => base.timeMs > fromMs || (base.timeMs > 0 && (starts[slot] ?? 0) > base.index),
+      );
+      if (isCut) this.suspicions.push({ key, problem: "the log objects before it are missing", isCertain: false });
+      return;
+    }
+    const key = `${logFolder(this.#folder)} (${formatTime(fromMs)})`;
+    this.suspicions.push({ key, problem: "all log objects are missing", isCertain: true });
+  }
+}
