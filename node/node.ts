@@ -309,7 +309,9 @@ class PikaNode implements RunningNode {
         ...(diskWatermarkBytes === 0 ? {} : { watermarkBytes: diskWatermarkBytes }),
         hashKeyOf: (table) => hashKeyOf(topology(), table),
         hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
-        isArchived: (table) => topology()?.tables.get(table)?.isArchived === true,
+        isArchived: (table) =>
+          topology()?.tables.get(table)?.isArchived === true ||
+          this.#member?.peering?.replication.archiveEnds.findFormerSeed(table) !== undefined,
         hasOrderedKeys: (table) => topology()?.tables.get(table)?.orderedKeys === true,
         level: () => topology()?.featureLevel ?? 1,
       },

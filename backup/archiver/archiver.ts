@@ -21,6 +21,7 @@ import type { ObjectStore } from "../store/object-store.ts";
 import { createArchiverStore } from "./archiver-store.ts";
 import { NamedBackups } from "./named-backups.ts";
 import type { NodeLinks } from "./node-links.ts";
+import { OrderlyStop } from "./orderly-stop.ts";
 import { Retrier } from "./retrier.ts";
 import { TableArchiver } from "./table-archiver.ts";
 import type { ArchiverContext } from "./table-context.ts";
@@ -67,6 +68,7 @@ export class Archiver {
   readonly #deps: ArchiverDeps;
   readonly #context: ArchiverContext;
   readonly #backups: NamedBackups;
+  readonly #stop: OrderlyStop;
   readonly #reports: Retrier;
   readonly #pruning: Retrier;
   readonly #pruneMemory = new PruneMemory();
@@ -94,6 +96,8 @@ export class Archiver {
       spareParts: [],
     };
     this.#backups = new NamedBackups(this.#context);
+    this.#stop = new OrderlyStop({ clock, links, tables: () => [...this.#tables.values()].map((one) => one.archiver) });
+    links.onEnding = (ending) => this.#stop.readLast(ending).catch(this.#failed.reject);
     this.#reports = new Retrier(deps, { during: "report to the manager" });
     this.#pruning = new Retrier(deps, { during: "retention" }, PRUNE_RETRY_MS);
   }
@@ -118,13 +122,18 @@ export class Archiver {
     };
   }
 
-  /** Archives until the signal aborts, and then stores the last entries. */
+  /** Archives until the signal aborts and the nodes that stop too have gone, and then stores the last entries. */
   async run(signal: AbortSignal): Promise<void> {
     const ended = new AbortController();
-    const running = AbortSignal.any([signal, ended.signal]);
+    const running = ended.signal;
     setMaxListeners(0, running);
     try {
-      await Promise.race([this.#followManager(running), this.#applyRetention(running), this.#failed.promise]);
+      await Promise.race([
+        this.#stop.outlastNodes(signal, running),
+        this.#followManager(running),
+        this.#applyRetention(running),
+        this.#failed.promise,
+      ]);
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
@@ -145,6 +154,7 @@ export class Archiver {
       await this.#reports.run(signal, async () => {
         this.#wanted = undefined;
         const { epoch, wanted, wantedSoFar } = await manager.reportBackup(this.report, signal);
+        this.#stop.noteManagerHeard();
         const topology = epoch === this.#topology?.epoch ? this.#topology : await manager.topology();
         signal.throwIfAborted();
         if (topology !== this.#topology) onTopology(topology);

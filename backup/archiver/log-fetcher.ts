@@ -32,6 +32,8 @@ interface Poll {
   /** Counts refusals, and so chooses the replica to ask. */
   refusals: number;
   leader: NodeId | undefined;
+  /** The node that answered at `answeredMs`. */
+  lastLeader: NodeId | undefined;
   followers: NodeId[];
   /** Monotonic times. `answeredMs` is when the last request that the leader answered was made. */
   dueMs: number;
@@ -54,6 +56,7 @@ export class LogFetcher {
       step: chain === undefined ? "restart" : "next",
       refusals: 0,
       leader: undefined,
+      lastLeader: undefined,
       followers: [],
       dueMs: never,
       answeredMs: never,
@@ -82,6 +85,12 @@ export class LogFetcher {
   /** Whether every slot's leader has answered a request that was made after this monotonic time. */
   hasHeardAllSince(timeMs: number): boolean {
     return this.#polls.every(({ answeredMs }) => answeredMs > timeMs);
+  }
+
+  /** The last node that answered as the slot's leader, and the monotonic time at which it was asked. */
+  findLastLeader(slot: number): { readonly node: NodeId; readonly answeredMs: number } | undefined {
+    const { lastLeader, answeredMs } = this.#polls[slot] as Poll;
+    return lastLeader && { node: lastLeader, answeredMs };
   }
 
   /** The next round asks for all slots. */
@@ -157,7 +166,8 @@ export class LogFetcher {
       return true;
     }
     this.#append(poll, answer);
-    if (step !== "followers") Object.assign(poll, { leader: node, answeredMs: askedMs, refusals: 0, failure: "" });
+    if (step !== "followers")
+      Object.assign(poll, { leader: node, lastLeader: node, answeredMs: askedMs, refusals: 0, failure: "" });
     if (entries.length > 0 || state === "more") poll.writtenMs = askedMs;
     poll.dueMs = askedMs + (askedMs - poll.writtenMs < ACTIVE_MS ? 0 : IDLE_POLL_MS);
     poll.step = "next";

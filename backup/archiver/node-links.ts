@@ -9,8 +9,15 @@ import type { NodeId } from "../../node/meta/ids.ts";
 import type { Channel } from "../../node/replication/channel.ts";
 import { Gate } from "../../node/replication/gate.ts";
 import { type HandlersOf, MESSAGES } from "../../node/wire/messages.ts";
-import { ARCHIVE_VERSION } from "../../node/wire/protocol-version.ts";
-import type { ArchiveCopy, ArchiveEntries, ArchiveFetch, ArchiveKeep } from "../../node/wire/replication/archive.ts";
+import { ARCHIVE_END_VERSION, ARCHIVE_VERSION } from "../../node/wire/protocol-version.ts";
+import {
+  ALL_TABLES,
+  type ArchiveCopy,
+  type ArchiveEnding,
+  type ArchiveEntries,
+  type ArchiveFetch,
+  type ArchiveKeep,
+} from "../../node/wire/replication/archive.ts";
 import type { SnapshotAbort, SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../../node/wire/replication/snapshot.ts";
 
 const REQUESTS_PER_NODE = 2;
@@ -60,14 +67,27 @@ interface Link {
   readonly requests: Map<number, Replies>;
   readonly fetches: Gate;
   readonly copies: Gate;
+  isStopping: boolean;
+}
+
+/** A node acknowledges no more writes to a table, or to ALL_TABLES, and waits for the archiver. */
+export interface NodeEnding {
+  readonly node: NodeId;
+  readonly table: number;
+  /** Tells the node that the archiver is still reading. */
+  readonly hold: () => void;
+  readonly release: () => void;
 }
 
 export class NodeLinks {
   /** Grows with each new link. A node that has restarted has forgotten what to keep. */
   openedCount = 0;
+  onEnding: (ending: NodeEnding) => void = ({ release }) => release();
   readonly #clock: Clock;
   readonly #explain: (node: NodeId) => string | undefined;
   readonly #links = new Map<NodeId, Link>();
+  /** The `openedCount` of each node's newest link. */
+  readonly #openings = new Map<NodeId, number>();
   #lastId = 0;
 
   /** @param explain says why there is no link to a node. */
@@ -85,14 +105,16 @@ export class NodeLinks {
     snapshotEnd: (channel, id, end) => this.#replies(channel, id)?.push({ kind: "end", end }),
     snapshotAbort: (channel, id, { text }: SnapshotAbort) =>
       this.#replies(channel, id)?.fail(new OperatingError("CopyRefused", text)),
+    archiveEnding: (channel, id, notice) => this.#noteEnding(channel, id, notice),
     // A node that stops waits for this.
     goodbye: (channel) => channel.send("goodbyeReply", 0, {}),
   };
 
   onOpen(channel: Channel): void {
     const gates = { fetches: new Gate(REQUESTS_PER_NODE), copies: new Gate(REQUESTS_PER_NODE) };
-    this.#links.set(channel.peer as NodeId, { channel, requests: new Map(), ...gates });
-    this.openedCount++;
+    this.#links.set(channel.peer as NodeId, { channel, requests: new Map(), ...gates, isStopping: false });
+    this.#openings.set(channel.peer as NodeId, ++this.openedCount);
+    if (this.reportsEnds(channel.peer as NodeId)) channel.send("archiveHold", 0, {});
   }
 
   onClose(channel: Channel): void {
@@ -103,6 +125,25 @@ export class NodeLinks {
   }
 
   onDrain(): void {}
+
+  get linkedNodes(): ReadonlySet<NodeId> {
+    return new Set(this.#links.keys());
+  }
+
+  get hasStoppingNode(): boolean {
+    return this.#links.values().some(({ isStopping }) => isStopping);
+  }
+
+  /** Whether the node is linked, and says when its logs end. */
+  reportsEnds(node: NodeId): boolean {
+    const channel = this.#links.get(node)?.channel;
+    return channel !== undefined && (channel.version ?? ARCHIVE_END_VERSION) >= ARCHIVE_END_VERSION;
+  }
+
+  /** Whether a link to the node was opened since `openedCount` had this value. */
+  wasOpenedAfter(node: NodeId, openedCount: number): boolean {
+    return (this.#openings.get(node) ?? 0) > openedCount;
+  }
 
   async fetch(node: NodeId, ask: ArchiveFetch, signal: AbortSignal): Promise<ArchiveEntries> {
     const link = this.#link(node);
@@ -145,6 +186,15 @@ export class NodeLinks {
   keep(node: NodeId, keep: ArchiveKeep): void {
     const channel = this.#links.get(node)?.channel;
     if (channel !== undefined && servesArchivers(channel)) channel.send("archiveKeep", 0, keep);
+  }
+
+  #noteEnding(channel: Channel, id: number, { table, isFinal }: ArchiveEnding): void {
+    const node = channel.peer as NodeId;
+    const link = this.#links.get(node);
+    if (link?.channel !== channel) return;
+    link.isStopping ||= table === ALL_TABLES;
+    const hold = (): void => channel.send("archiveHold", 0, {});
+    if (isFinal) this.onEnding({ node, table, hold, release: () => channel.send("archiveRelease", id, {}) });
   }
 
   #link(node: NodeId): Link {

@@ -3,7 +3,7 @@
 import { setMaxListeners } from "node:events";
 import { delay } from "../../node/base/clock.ts";
 import { MAX_REPORTED_WINDOWS, type TableBackup } from "../../node/meta/api/backup-api.ts";
-import type { NodeId } from "../../node/meta/ids.ts";
+import type { NodeId, TableId } from "../../node/meta/ids.ts";
 import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { MAX_ARCHIVE_SLOTS } from "../../node/wire/replication/archive.ts";
 import type { MomentPlace } from "../archive/chains.ts";
@@ -12,6 +12,7 @@ import { tableFolder } from "../archive/names.ts";
 import { BaseCopier } from "./base-copier.ts";
 import { TableLog } from "./core/table-log.ts";
 import { LogFetcher } from "./log-fetcher.ts";
+import { LogFollower } from "./log-follower.ts";
 import { LogUploader, type StoredLog } from "./log-uploader.ts";
 import { type ArchiverContext, nodesOfSlot, type TableContext } from "./table-context.ts";
 
@@ -24,6 +25,7 @@ export class TableArchiver {
   readonly #copier: BaseCopier;
   /** Made once the archive's state is known. */
   #fetcher: LogFetcher | undefined;
+  #follower: LogFollower | undefined;
 
   constructor(table: TopologyTable, context: ArchiverContext) {
     const folder = tableFolder(context.topology().clusterId, table);
@@ -31,6 +33,10 @@ export class TableArchiver {
     this.#context = { ...context, table, wireTable, folder, log: new TableLog(table.slots) };
     this.#uploader = new LogUploader(this.#context);
     this.#copier = new BaseCopier(this.#context);
+  }
+
+  get id(): TableId {
+    return this.#context.table.id;
   }
 
   get name(): string {
@@ -44,6 +50,10 @@ export class TableArchiver {
   /** Whether it has read what the store holds of the table. */
   get isResumed(): boolean {
     return this.#fetcher !== undefined;
+  }
+
+  get isStoreFailing(): boolean {
+    return this.#uploader.problem !== undefined;
   }
 
   get stored(): StoredLog | undefined {
@@ -78,7 +88,8 @@ export class TableArchiver {
       await this.#uploader.resume(stop);
       const fetcher = new LogFetcher(this.#context);
       this.#fetcher = fetcher;
-      const fetching = this.#fetch(fetcher, { stop, giveUp }).catch(unlessStopped);
+      this.#follower = new LogFollower(this.#context, fetcher);
+      const fetching = this.#follower.run({ stop, giveUp }).catch(unlessStopped);
       const tasks = [fetching, this.#upload(fetching, giveUp), this.#copy(stop), this.#keep(stop)];
       await Promise.all(tasks.map((task) => task.catch(unlessStopped)));
     } catch (error) {
@@ -118,6 +129,11 @@ export class TableArchiver {
     await confirmMoment(store, { ...moment, folder }, { signal });
   }
 
+  /** See LogFollower. It does nothing before the table is resumed. */
+  async readLast(node: NodeId, isStoreFailing: () => boolean): Promise<void> {
+    await this.#follower?.readLast(node, isStoreFailing);
+  }
+
   /** Resolves when the newest log object promises no moment before `horizonMs`. */
   async clip(horizonMs: number, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#context;
@@ -125,22 +141,6 @@ export class TableArchiver {
     while (this.stored?.header.windows.some(({ fromMs }) => fromMs < horizonMs)) {
       this.#uploader.hurry();
       await delay(clock, ROUND_PAUSE_MS, signal);
-    }
-  }
-
-  async #fetch(fetcher: LogFetcher, { stop, giveUp }: { stop: AbortSignal; giveUp: AbortSignal }): Promise<void> {
-    const { clock, log, backlog } = this.#context;
-    while (!stop.aborted) {
-      if (!(await fetcher.round(giveUp))) await delay(clock, ROUND_PAUSE_MS, stop).catch(() => undefined);
-    }
-    fetcher.hurry();
-    await fetcher.round(giveUp);
-    // Clients may still be writing, so this goes only as far as the leaders were just now.
-    const lastMs = log.most((chain) => chain.nowMs);
-    for (let hasMore = true; hasMore && log.least((chain) => chain.timeMs) < lastMs; ) {
-      await delay(clock, 1, giveUp);
-      fetcher.hurry();
-      hasMore = (await fetcher.round(giveUp)) || backlog.sizeBytes >= backlog.limitBytes;
     }
   }
 

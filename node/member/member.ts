@@ -210,6 +210,7 @@ export class Member {
       stop: async () => {
         if (this.#node.hasFailed()) return;
         peering.replication.cleanStop.announce();
+        peering.replication.archiveEnds.announceStop();
         await manager.relieve();
       },
     });

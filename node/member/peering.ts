@@ -22,6 +22,7 @@ import type { FollowingStatus } from "../replication/streams/follower.ts";
 import type { FollowerProgressSource } from "../replication/streams/follower-waits.ts";
 import { Freshness } from "../replication/streams/freshness.ts";
 import type { FollowerLag } from "../replication/streams/leader.ts";
+import { ALL_TABLES } from "../wire/replication/archive.ts";
 
 /** How often a node that starts looks whether its peers have greeted it. */
 const GREETING_LOOK_MS = 5;
@@ -130,7 +131,7 @@ export class Peering implements Service {
     await this.#deps.calls.answerer.stop();
     await this.replication.cleanStop.drain();
     await this.replication.stop();
-    await this.replication.cleanStop.finish();
+    await Promise.all([this.replication.cleanStop.finish(), this.replication.archiveEnds.finish(ALL_TABLES)]);
     await this.#pool.stop();
     await this.#server.stop();
   }

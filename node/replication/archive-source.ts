@@ -21,6 +21,7 @@ import { Gate } from "./gate.ts";
 import { previousCrcOf } from "./log-view.ts";
 import type { ReplicaFinder } from "./shown-replicas.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
+import type { ArchiveEnds } from "./stop/archive-ends.ts";
 
 /** One answer ends after this many bytes of entries, or after reading this many slots' logs: a few milliseconds of work. */
 const ANSWER_BYTES = 512 * 1024;
@@ -35,10 +36,12 @@ const UNKNOWN: SlotAnswer = { ...REFUSED, state: "unknown" };
 export class ArchiveSource {
   readonly #host: ReplicaFinder;
   readonly #topology: () => Topology | undefined;
+  readonly #ends: Pick<ArchiveEnds, "findFormerSeed"> | undefined;
   readonly #copies = new Map<Channel, Map<number, SnapshotSender>>();
   readonly #gate = new Gate(MAX_COPIES);
 
-  constructor(host: ReplicaFinder, topology: () => Topology | undefined) {
+  constructor(host: ReplicaFinder, topology: () => Topology | undefined, ends?: Pick<ArchiveEnds, "findFormerSeed">) {
+    this.#ends = ends;
     this.#host = host;
     this.#topology = topology;
   }
@@ -76,7 +79,7 @@ export class ArchiveSource {
 
   #isArchived({ table, hashSeed }: ArchiveTable): boolean {
     const known = this.#topology()?.tables.get(table);
-    return known?.isArchived === true && known.hashSeed === hashSeed.toString("hex");
+    return (known?.isArchived ? known.hashSeed : this.#ends?.findFormerSeed(table)) === hashSeed.toString("hex");
   }
 
   #answer(channel: Channel, id: number, ask: ArchiveFetch): void {
@@ -87,7 +90,7 @@ export class ArchiveSource {
     let leftReads = ANSWER_READS;
     for (const { slot, known } of ask.slots) {
       const log = isArchived ? this.#host.find(ask.table, slot) : undefined;
-      const mayAnswer = log !== undefined && (log.isServing || (ask.acceptsFollower && log.role === "follower"));
+      const mayAnswer = log !== undefined && (log.isServing || (ask.acceptsFollower && log.role !== "recovering"));
       const answer = mayAnswer ? readSlot(log, known, leftBytes) : REFUSED;
       if (answer instanceof Promise) {
         if (slots.length > 0) break;

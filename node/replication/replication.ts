@@ -36,6 +36,7 @@ import { RemovedReplicas } from "./replicas/removed-replicas.ts";
 import { ReplicaRoles } from "./replicas/replica-roles.ts";
 import { SuspectReplicas } from "./replicas/suspect-replicas.ts";
 import { ShownReplicas } from "./shown-replicas.ts";
+import { ArchiveEnds } from "./stop/archive-ends.ts";
 import { CleanStop } from "./stop/clean-stop.ts";
 import { StopRecords } from "./stop/stop-records.ts";
 import { ReplicationFollower } from "./streams/follower.ts";
@@ -78,6 +79,7 @@ export class Replication {
   readonly suspects: SuspectReplicas;
   readonly intact: IntactReplicas;
   readonly cleanStop: CleanStop;
+  readonly archiveEnds: ArchiveEnds;
   readonly candidacies: Candidacies;
   readonly consensus: Consensus;
   readonly #deps: ReplicationDeps;
@@ -138,7 +140,8 @@ export class Replication {
     this.cleanStop = new CleanStop({ ...deps, leader, follower, own });
     this.#asker = asker;
     this.#answerer = new PositionAnswerer({ host: shown, follower, source, logger, isSuspect, onPromised: recheck });
-    this.#archive = new ArchiveSource(shown, () => source.current());
+    this.archiveEnds = new ArchiveEnds(deps);
+    this.#archive = new ArchiveSource(shown, () => source.current(), this.archiveEnds);
     this.#applies = new ApplyCalls(clock, follower);
     this.#handOvers = new HandOvers({ ...deps, leader, follower, grants, applies: this.#applies });
     const fitness = { isUnfit: () => judgeFitness({ disk: deps.disk?.report, clock: clocks.report }) !== FIT };
@@ -159,6 +162,7 @@ export class Replication {
       candidacies,
       consensus,
       removed: this.#removed,
+      archiveEnds: this.archiveEnds,
       onCarriedOut: this.#carriedOut,
     });
   }
@@ -188,6 +192,9 @@ export class Replication {
         archiveEntries: (): void => {
           throw protocolError("entries for an archiver");
         },
+        archiveEnding: (): void => {
+          throw protocolError("a notice for an archiver");
+        },
       },
       listeners: [follower, grants, this.#asker, this.#applies, this.#histories, consensus, this.cleanStop.dialled],
     };
@@ -209,12 +216,13 @@ export class Replication {
         ...this.cleanStop.accepted.handlers,
         ...consensus.handlers,
         ...archive.handlers,
+        ...this.archiveEnds.handlers,
         snapshotAck: (channel: Channel, id: number, ack: SnapshotAck) =>
           senderOn(channel).snapshotAck(channel, id, ack),
         snapshotAbort: (channel: Channel, id: number, abort: SnapshotAbort) =>
           senderOn(channel).snapshotAbort(channel, id, abort),
       },
-      listeners: [leader, consensus, archive, this.cleanStop.accepted],
+      listeners: [leader, consensus, archive, this.archiveEnds, this.cleanStop.accepted],
     };
   }
 
@@ -222,7 +230,9 @@ export class Replication {
     const { source, manager, host } = this.#deps;
     const apply = () => {
       const topology = source.current();
-      if (topology !== undefined) this.grants.apply(topology);
+      if (topology === undefined) return;
+      this.archiveEnds.apply(topology);
+      this.grants.apply(topology);
     };
     this.#subscriptions = [
       source.onChange(apply),

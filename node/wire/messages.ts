@@ -14,7 +14,13 @@ import { challengeCodec, handshakeRefusedCodec, helloCodec, proofCodec } from ".
 import { grantSetCodec, heartbeatCodec, heartbeatReplyCodec } from "./heartbeat.ts";
 import { emptyCodec, type MessageCodec } from "./message-codec.ts";
 import { applyAskCodec } from "./replication/apply.ts";
-import { archiveCopyCodec, archiveEntriesCodec, archiveFetchCodec, archiveKeepCodec } from "./replication/archive.ts";
+import {
+  archiveCopyCodec,
+  archiveEndingCodec,
+  archiveEntriesCodec,
+  archiveFetchCodec,
+  archiveKeepCodec,
+} from "./replication/archive.ts";
 import {
   binlogSyncAckCodec,
   binlogSyncCodec,
@@ -113,6 +119,9 @@ export const MESSAGES = {
   archiveEntries: { type: 0x59, sentBy: "acceptor", codec: archiveEntriesCodec },
   archiveCopy: { type: 0x5a, sentBy: "dialer", codec: archiveCopyCodec },
   archiveKeep: { type: 0x5b, sentBy: "dialer", codec: archiveKeepCodec },
+  archiveHold: { type: 0x5c, sentBy: "dialer", codec: emptyCodec },
+  archiveEnding: { type: 0x5d, sentBy: "acceptor", codec: archiveEndingCodec },
+  archiveRelease: { type: 0x5e, sentBy: "dialer", codec: emptyCodec },
   busMessage: { type: 0x70, sentBy: "dialer", codec: busMessageCodec },
   busAnswer: { type: 0x71, sentBy: "acceptor", codec: rawCodec },
   busBack: { type: 0x78, sentBy: "acceptor", codec: busMessageCodec },

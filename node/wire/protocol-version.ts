@@ -26,7 +26,7 @@ const HISTORY = [
   {
     version: 8,
     change:
-      "HeartbeatReply has the sender's clock; Stopping, FinalPositions, FinalPositionsKept; HistoryAsk, HistoryAnswer",
+      "HeartbeatReply has the sender's clock; Stopping, FinalPositions, FinalPositionsKept; HistoryAsk, HistoryAnswer; ArchiveHold, ArchiveEnding, ArchiveRelease",
   },
 ] as const;
 
@@ -58,6 +58,9 @@ export const STOP_NOTICE_VERSION: number = HISTORY[7].version;
 
 /** From this version on a leader tells the history of its slot. */
 export const HISTORY_VERSION: number = HISTORY[7].version;
+
+/** From this version on a node lets an archiver read its last entries before it stops or drops a table. */
+export const ARCHIVE_END_VERSION: number = HISTORY[7].version;
 
 /** The oldest version that this program still speaks. */
 export const OLDEST_PROTOCOL_VERSION: number = HISTORY[2].version;

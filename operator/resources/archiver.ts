@@ -8,10 +8,12 @@ import { managerUrls } from "./addresses.ts";
 import { backupTemplateOf, withArchive } from "./archive-access.ts";
 import { labelsOf, nameOf, PORTS, secretNames, selectorOf } from "./child-names.ts";
 import { childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
+import { handlesDisruptions } from "./disruptions.ts";
 import { DEPLOYMENTS, SERVICE_ACCOUNTS } from "./kinds.ts";
 import {
   asArguments,
   httpProbe,
+  LEAVING_SECONDS,
   LIVENESS,
   type PodParts,
   type PodPlace,
@@ -22,6 +24,9 @@ import {
   TLS_FOLDER,
   tlsMount,
 } from "./pods.ts";
+
+/** The pods of a namespace are deleted within some seconds, and the archiver must still run when the nodes get their signals. */
+const ORDERLY_STOP = { graceSeconds: 60, preStopSeconds: LEAVING_SECONDS + 5 };
 
 export function archiverChildren(place: PodPlace, backup: BackupSpec, credentialsHash: string): PlannedChild[] {
   const { name, spec } = place;
@@ -64,6 +69,6 @@ function partsOf(place: PodPlace, { schedule, retentionDays }: BackupSpec): PodP
     },
     mounts: [{ name: "secret", mountPath: SECRET_FILES, readOnly: true }, ...tls.mounts],
     volumes: [secretVolume("secret", secretNames.cluster(place.name)), ...tls.volumes],
-    graceSeconds: 30,
+    ...(handlesDisruptions(place) ? ORDERLY_STOP : { graceSeconds: 30 }),
   };
 }

@@ -54,8 +54,8 @@ export interface PodParts {
     readonly mounts: PodParts["mounts"];
   };
   readonly graceSeconds: number;
-  /** Clients find it by a Service: it goes on for a moment after it was taken out of that, before it is asked to stop. */
-  readonly isServing?: boolean;
+  /** How long the process runs on after its pod was deleted, before it gets SIGTERM. It is part of the grace period. */
+  readonly preStopSeconds?: number;
   /** The main container's memory if the user's template names none. Absent means no limit. */
   readonly memoryBytes?: number | undefined;
   /** Where its pods must be, if anywhere. */
@@ -81,7 +81,7 @@ export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts & { rea
 export type PodPlace = Pick<
   ClusterBlueprint,
   "namespace" | "name" | "spec" | "image" | "clusterDomain" | "omitsUserIds"
->;
+> & { readonly version?: string | undefined };
 
 export function restrictedPod(
   blueprint: PodPlace,
@@ -124,14 +124,14 @@ export function restrictedPod(
 }
 
 /**
- * So long Kubernetes' proxies have to learn that a pod is ending: until then they send it new connections, and it would refuse
- * them. It is part of the time that the pod has to end in.
+ * The time that Kubernetes' proxies get to learn that a node's pod is ending. Until then they send it new connections, which it
+ * would refuse.
  */
-const LEAVING_SECONDS = 5;
+export const LEAVING_SECONDS = 5;
 
-function lifecycleOf({ template, graceSeconds, isServing }: PodParts): Fields | undefined {
-  const hasTime = (template?.terminationGracePeriodSeconds ?? graceSeconds) >= 2 * LEAVING_SECONDS;
-  return isServing && hasTime ? { preStop: { sleep: { seconds: LEAVING_SECONDS } } } : undefined;
+function lifecycleOf({ template, graceSeconds, preStopSeconds: seconds }: PodParts): Fields | undefined {
+  const hasTime = seconds !== undefined && (template?.terminationGracePeriodSeconds ?? graceSeconds) >= 2 * seconds;
+  return hasTime ? { preStop: { sleep: { seconds } } } : undefined;
 }
 
 function mainContainer(parts: PodParts): Fields {

@@ -43,6 +43,7 @@ import {
   clientTlsParts,
   httpProbe,
   httpsProbe,
+  LEAVING_SECONDS,
   LIVENESS,
   podTemplate,
   READINESS,
@@ -137,7 +138,7 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
     ],
     volumes: [secretVolume("secret", secretNames.cluster(name)), ...tls.volumes, ...forClients.volumes],
     graceSeconds: 60,
-    isServing: true,
+    preStopSeconds: LEAVING_SECONDS,
     memoryBytes: blueprint.nodeMemoryBytes,
     ...(zone === "" ? {} : { zone }),
   });

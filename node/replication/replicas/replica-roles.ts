@@ -10,14 +10,15 @@
  *    its slot is created after that.
  * 5. A dropped replica's data go beside later topologies, since each takes a synced write, and clients
  *    of a slot that is handed over would wait for all of them. Only a new replica of the same slot waits for that.
+ * 6. The replicas of a deleted table end at once, and are kept until the archiver has read them (archive-ends.ts).
  */
 
 import { assert } from "../../base/assert.ts";
 import { type BackoffOptions, backoffMs } from "../../base/backoff.ts";
-import type { Clock, Timer } from "../../base/clock.ts";
+import { type Clock, nextTurn, type Timer } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import type { NodeId } from "../../meta/ids.ts";
+import type { NodeId, TableId } from "../../meta/ids.ts";
 import { displacedIds } from "../../meta/topology/displaced-tables.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
@@ -34,6 +35,7 @@ import {
   wantedReplicas,
 } from "../core/replica-roles.ts";
 import type { Candidacies, CandidateWish } from "../leadership/candidacies.ts";
+import type { ArchiveEnds } from "../stop/archive-ends.ts";
 import type { ReplicationFollower } from "../streams/follower.ts";
 import type { ReplicationLeader } from "../streams/leader.ts";
 import type { RemovedReplicas } from "./removed-replicas.ts";
@@ -49,6 +51,8 @@ export interface ReplicaRolesDeps {
   readonly consensus?: Pick<Consensus, "isInUse" | "release" | "adopt">;
   /** Absent where no replica can have lost writes. */
   readonly removed?: Pick<RemovedReplicas, "isKept" | "needsComparison" | "compare">;
+  /** Absent where no table can be archived. */
+  readonly archiveEnds?: Pick<ArchiveEnds, "awaitsArchiver" | "finish">;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly random: () => number;
@@ -247,7 +251,7 @@ export class ReplicaRoles {
   }
 
   async #drop(plan: RolePlan): Promise<void> {
-    const { host, leader, follower, logger } = this.#deps;
+    const { host, leader, follower, logger, archiveEnds } = this.#deps;
     const ended = plan.drop.filter((replica) => !this.#dropping.has(replica));
     if (ended.length === 0) return;
     for (const { table, slot } of ended) {
@@ -256,9 +260,26 @@ export class ReplicaRoles {
       assert(leader.followersOf({ table, slot }) === undefined, "a replica stops leading before it is dropped");
     }
     logger.info({ count: ended.length }, "dropping replicas that are no longer assigned to this node");
-    const dropped = host.drop(ended);
+    for (const [table, replicas] of Map.groupBy(ended, (replica) => replica.table)) {
+      if (archiveEnds?.awaitsArchiver(table)) this.#dropBeside(replicas, this.#dropArchived(table, replicas));
+    }
+    const others = ended.filter((replica) => !this.#dropping.has(replica));
+    if (others.length === 0) return;
+    const dropped = host.drop(others);
     if (plan.create.some(({ table, slot }) => host.find(table, slot) !== undefined)) await dropped;
-    else this.#dropBeside(ended, dropped);
+    else this.#dropBeside(others, dropped);
+  }
+
+  async #dropArchived(table: TableId, replicas: readonly PresentReplica[]): Promise<void> {
+    const { host, archiveEnds } = this.#deps;
+    for (const { slot } of replicas) {
+      const log = host.find(table, slot);
+      log?.becomeFollower(log.term);
+    }
+    // The log shows the entries of this turn only after it.
+    await nextTurn();
+    await archiveEnds?.finish(table);
+    await host.drop(replicas);
   }
 
   #dropBeside(replicas: readonly PresentReplica[], dropped: Promise<void>): void {

@@ -1,6 +1,6 @@
 /**
  * ArchiveFetch, ArchiveEntries, ArchiveCopy, ArchiveKeep: how an archiver reads a table (docs/formats/peer-wire.md).
- * A node keeps no state between two fetches.
+ * A node keeps no state between two fetches. ArchiveEnding says that logs end. ArchiveHold and ArchiveRelease have no fields.
  *
  * Example: keep the log of slot 3 of table 1 from index 9 on =
  * `00 00 00 01  01 02 03 04 05 06 07 08  01  00 03  00 00 00 00 00 00 00 09`, where the table's hash seed is 01…08.
@@ -17,6 +17,7 @@ import {
   record,
   TABLE_ID,
   U16,
+  U32,
   U64,
   type ValueOf,
 } from "../layout.ts";
@@ -73,3 +74,15 @@ export const archiveKeepCodec = joined(
   record({ slots: list(record({ slot: U16, fromIndex: U64 }), MAX_ARCHIVE_SLOTS) }),
 );
 export type ArchiveKeep = ValueOf<typeof archiveKeepCodec>;
+
+/** In place of a table's id: the node stops. */
+export const ALL_TABLES = 0;
+/** The longest time for which a node keeps a final log for an archiver. */
+export const ARCHIVE_END_MS = 10_000;
+
+export const archiveEndingCodec = record({
+  table: U32,
+  /** The node acknowledges no more writes, and waits for an ArchiveRelease with this message's id. */
+  isFinal: BOOLEAN,
+});
+export type ArchiveEnding = ValueOf<typeof archiveEndingCodec>;

@@ -5,14 +5,12 @@ import { join } from "node:path";
 import { hostPort } from "../../../node/base/network/host-port.ts";
 import { restoreCertificateArgs } from "../local/client-certificates.ts";
 import type { LocalPlan, LocalTable } from "../local/plan.ts";
-import { managerUrls } from "../local/processes.ts";
+import { ARCHIVER_GROUP, managerUrls, RESTORE_GROUP } from "../local/processes.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
 import type { ProcessSpec } from "../local/supervisor.ts";
 import type { LocalBackup, LocalRestore, LocalStore } from "./backup-plan.ts";
 
 export const ARCHIVER = "archiver";
-/** Above the nodes', so the archiver is stopped first and can store the last writes. */
-const GROUP = 2;
 /** Done, or failed in a way that another attempt cannot fix. */
 const FINAL_RESTORE_CODES = [0, 2];
 
@@ -49,7 +47,7 @@ export function specifyArchiver(plan: LocalPlan, backup: LocalBackup, state: Sta
     "retention-days": retentionDays,
   };
   const args = ["backup", "run", ...storeArgs(store, caFileOf(ARCHIVER, state)), ...toArgs(flags)];
-  return { name: ARCHIVER, group: GROUP, args, variables: store.variables, ca: store.ca };
+  return { name: ARCHIVER, group: ARCHIVER_GROUP, args, variables: store.variables, ca: store.ca };
 }
 
 export function specifyRestore(
@@ -64,7 +62,7 @@ export function specifyRestore(
   const url = `${isTls ? "rediss" : "redis"}://${target.name}@${hostPort(plan.host, plan.nodes[0]?.clientPort ?? 0)}`;
   return {
     name,
-    group: GROUP,
+    group: RESTORE_GROUP,
     args: [
       "restore",
       "--once",

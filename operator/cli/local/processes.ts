@@ -10,7 +10,10 @@ import type { StateDirectory } from "./state-directory.ts";
 import type { ProcessSpec } from "./supervisor.ts";
 
 const MANAGER_GROUP = 0;
-const NODE_GROUP = 1;
+/** The archiver stops after the nodes, so that it stores their last writes. */
+export const ARCHIVER_GROUP = 1;
+const NODE_GROUP = 2;
+export const RESTORE_GROUP = 3;
 
 export function managerUrls({ host, managerPorts }: LocalPlan): string[] {
   return managerPorts.map((port) => `http://${hostPort(host, port)}`);

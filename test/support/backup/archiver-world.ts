@@ -19,6 +19,7 @@ import { replicaId } from "../../../node/meta/ids.ts";
 import type { Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { ArchiveSource } from "../../../node/replication/archive-source.ts";
 import { previousCrcOf } from "../../../node/replication/log-view.ts";
+import { ArchiveEnds } from "../../../node/replication/stop/archive-ends.ts";
 import type { LogPosition } from "../../../node/wire/replication/binlog-sync.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { MemoryLink } from "../replication/memory-network.ts";
@@ -45,6 +46,8 @@ export interface RunningArchiver {
   readonly links: MemoryLink[];
   readonly nodeLinks: NodeLinks;
   stop(): Promise<void>;
+  /** Resolves when it has ended. The caller lets the time pass. */
+  signalStop(): Promise<void>;
   /** Nothing that it does from now on reaches the store or a node. */
   kill(): void;
 }
@@ -65,8 +68,10 @@ export class ArchiverWorld {
   epoch = 1;
   featureLevel = 3;
   readonly #prng: Prng;
+  readonly #ends = NODES.map(() => new ArchiveEnds({ clock: this.clock, logger: silentLogger }));
   readonly #sources = this.machines.map(
-    (machine) => new ArchiveSource({ find: (...slot) => machine.host.find(...slot) }, () => this.topology),
+    (machine, node) =>
+      new ArchiveSource({ find: (...slot) => machine.host.find(...slot) }, () => this.topology, this.#ends[node]),
   );
   #term = 1;
   #runCount = 0;
@@ -123,6 +128,10 @@ export class ArchiverWorld {
     return present(this.machines[node], "a machine");
   }
 
+  endsOf(node: number): ArchiveEnds {
+    return present(this.#ends[node], "a node");
+  }
+
   startArchiver({ retentionMs = 7 * DAY_MS, copyEveryMs = DAY_MS } = {}): RunningArchiver {
     const clock = this.#clockAt(() => this.offsetsMs.archiver);
     let isAlive = true;
@@ -158,6 +167,10 @@ export class ArchiverWorld {
         stopping.abort();
         await this.finish(ended);
         running.kill();
+      },
+      signalStop: () => {
+        stopping.abort();
+        return ended;
       },
       kill: () => {
         isAlive = false;
@@ -343,9 +356,14 @@ export class ArchiverWorld {
       onClose: part.onClose.bind(part),
       onDrain: part.onDrain.bind(part),
     });
+    const [source, ends] = [side(node + 1, this.#sources[node] as ArchiveSource), this.endsOf(node)];
+    const onClose: ArchiveSource["onClose"] = (channel) => {
+      source.onClose(channel);
+      ends.onClose(channel);
+    };
     const sides = {
       dialer: side(9, running.nodeLinks),
-      acceptor: side(node + 1, this.#sources[node] as ArchiveSource),
+      acceptor: { ...source, handlers: { ...source.handlers, ...ends.handlers }, onClose },
     };
     running.links[node] = new MemoryLink(sides, this.clock, this.#prng);
     running.links[node].open();

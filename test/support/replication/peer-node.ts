@@ -38,6 +38,7 @@ export const IGNORED_BY_DIALER = {
   busAnswer: ignore,
   busBack: ignore,
   goodbye: ignore,
+  archiveEnding: ignore,
   binlogSync: ignore,
   binlogSyncRefused: ignore,
   finalPositionsKept: ignore,
@@ -76,6 +77,8 @@ export const IGNORED_BY_ACCEPTOR = {
   archiveFetch: ignore,
   archiveCopy: ignore,
   archiveKeep: ignore,
+  archiveHold: ignore,
+  archiveRelease: ignore,
 };
 
 export interface PeerNodeOptions {

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { type TableId, tableId } from "../../../../node/meta/ids.ts";
 import {
   archiveCopyCodec,
+  archiveEndingCodec,
   archiveEntriesCodec,
   archiveFetchCodec,
   archiveKeepCodec,
@@ -62,4 +63,11 @@ describeCodec({
   codec: archiveKeepCodec,
   golden: { message: { ...TABLE, slots: [{ slot: 3, fromIndex: 9 }] }, hex: `${TABLE_HEX} 01 0003 0000000000000009` },
   arbitrary: fc.record({ ...anyTable, slots: few(fc.record({ slot: anyU16, fromIndex: anyU64 })) }),
+});
+
+describeCodec({
+  name: "archive ending",
+  codec: archiveEndingCodec,
+  golden: { message: { table: 7, isFinal: true }, hex: "00000007 01" },
+  arbitrary: fc.record({ table: anyU32, isFinal: fc.boolean() }),
 });

@@ -95,12 +95,12 @@ test("the archiver is restarted only when its settings, credentials or CA change
   expect(supervisor.names()).toEqual([]);
 });
 
-test("the archiver is stopped before the nodes", async () => {
+test("the archiver is stopped after the nodes", async () => {
   const { backups, supervisor, stopped } = setUp();
   supervisor.ensure([{ name: "node-0", group: 1, args: [] }]);
   await backups.runArchiver(planOf(FILES));
   await supervisor.stop();
-  expect(stopped).toEqual(["archiver", "node-0"]);
+  expect(stopped).toEqual(["node-0", "archiver"]);
 });
 
 test("a restore is retried after a passing failure, and after a permanent one only by the next apply", async () => {

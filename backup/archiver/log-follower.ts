@@ -1,0 +1,213 @@
+/**
+ * Follows one table's log to its end: polls the leaders, reads what is left on a node that stops or drops the table, and
+ * extends the window over the last write once no replica is left (docs/decisions/0062-archiving-at-a-stop.md).
+ *
+ * Invariants
+ * 1. Only one request at a time may advance a slot's chain.
+ * 2. A window passes a leader's last answer only if every slot of the table has ended and is archived to its end.
+ */
+
+import { delay } from "../../node/base/clock.ts";
+import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import type { NodeId } from "../../node/meta/ids.ts";
+import type { SlotAssignment } from "../../node/meta/topology/topology.ts";
+import { Gate } from "../../node/replication/gate.ts";
+import { MAX_ARCHIVE_SLOTS, type SlotAnswer } from "../../node/wire/replication/archive.ts";
+import type { LogPosition } from "../../node/wire/replication/binlog-sync.ts";
+import type { LogFetcher } from "./log-fetcher.ts";
+import { nameOfNode, type TableContext } from "./table-context.ts";
+
+const ROUND_PAUSE_MS = 200;
+const POLL_MS = 20;
+/** Nodes learn of a table's deletion at about the same time as the archiver. */
+const DELETION_MS = 5000;
+
+/** A node whose logs were read after it had called them final. */
+interface EndedNode {
+  /** `NodeLinks.openedCount` at that time, and the nodes that were linked. */
+  readonly openedCount: number;
+  readonly linked: ReadonlySet<NodeId>;
+  /** The slots whose logs it could not show. */
+  readonly refused: ReadonlySet<number>;
+}
+
+export class LogFollower {
+  readonly #context: TableContext;
+  readonly #fetcher: LogFetcher;
+  readonly #requests = new Gate(1);
+  readonly #finished = new AbortController();
+  readonly #ended = new Map<NodeId, EndedNode>();
+  /** The newest end of each slot's log that a node has shown and the chain has not reached. */
+  readonly #missed = new Map<number, LogPosition>();
+  /** From the last topology that had the table. */
+  #assignments: readonly SlotAssignment[] = [];
+
+  constructor(context: TableContext, fetcher: LogFetcher) {
+    this.#context = context;
+    this.#fetcher = fetcher;
+  }
+
+  /** Fetches until `stop` aborts, and then what has been written by that time, unless `giveUp` aborts first. */
+  async run({ stop, giveUp }: { readonly stop: AbortSignal; readonly giveUp: AbortSignal }): Promise<void> {
+    const { clock, log, backlog } = this.#context;
+    try {
+      while (!stop.aborted) {
+        if (!(await this.#round(giveUp))) await delay(clock, ROUND_PAUSE_MS, stop).catch(() => undefined);
+      }
+      await this.#awaitDeletion(giveUp);
+      this.#fetcher.hurry();
+      await this.#round(giveUp);
+      // Clients may still be writing, so this goes only as far as the leaders were just now.
+      const lastMs = log.most((chain) => chain.nowMs);
+      for (let hasMore = true; hasMore && log.least((chain) => chain.timeMs) < lastMs; ) {
+        await delay(clock, 1, giveUp);
+        this.#fetcher.hurry();
+        hasMore = (await this.#round(giveUp)) || backlog.sizeBytes >= backlog.limitBytes;
+      }
+    } finally {
+      this.#finished.abort();
+    }
+  }
+
+  /**
+   * Reads the logs of a node that acknowledges no more writes to this table. Never rejects.
+   * @param isStoreFailing says that a full backlog will not shrink soon.
+   */
+  async readLast(node: NodeId, isStoreFailing: () => boolean): Promise<void> {
+    const { clock, links, logger, table } = this.#context;
+    const { signal } = this.#finished;
+    const noticedMs = clock.monotonicMs();
+    const ended = { openedCount: links.openedCount, linked: links.linkedNodes, refused: new Set<number>() };
+    try {
+      this.#fetcher.hurry();
+      await this.#round(signal);
+      // A slot that was handed over is read from its new leader.
+      const slots = this.#listSlotsOn(node).filter((slot) => {
+        const leader = this.#fetcher.findLastLeader(slot);
+        return leader === undefined || leader.node === node || leader.answeredMs < noticedMs;
+      });
+      const ends = new Map<number, LogPosition>();
+      while (slots.length > 0) {
+        for (const { state, from } of await this.#ask(node, slots, () => [])) {
+          const slot = slots.shift() as number;
+          if (state === "refused") ended.refused.add(slot);
+          else ends.set(slot, from);
+        }
+      }
+      await this.#readUpTo(node, ends, isStoreFailing);
+      this.#ended.set(node, ended);
+      this.#extendWindow();
+    } catch (error) {
+      if (signal.aborted) return;
+      const fields = { table: table.name, node: nameOfNode(this.#context, node), reason: messageOf(error) };
+      logger.warn(fields, "cannot read the last log entries of a node, so the archive may lack them");
+    }
+  }
+
+  #round(signal: AbortSignal): Promise<boolean> {
+    this.#assignments = this.#findAssignments() ?? this.#assignments;
+    return this.#requests.run(() => this.#fetcher.round(signal));
+  }
+
+  #findAssignments(): readonly SlotAssignment[] | undefined {
+    const { table, topology } = this.#context;
+    const { tables, assignments } = topology();
+    return tables.get(table.id)?.hashSeed === table.hashSeed ? assignments.get(table.id) : undefined;
+  }
+
+  #listSlotsOn(node: NodeId): number[] {
+    return this.#assignments.flatMap(({ replicas }, slot) => (replicas.some((one) => one.node === node) ? slot : []));
+  }
+
+  /** The nodes of a deleted table keep their logs until `readLast` has run for them. */
+  async #awaitDeletion(signal: AbortSignal): Promise<void> {
+    const { clock, links } = this.#context;
+    if (this.#findAssignments() !== undefined) return;
+    const nodes = [...new Set(this.#assignments.flatMap(({ replicas }) => replicas.map(({ node }) => node)))];
+    const isAwaited = (node: NodeId): boolean => links.reportsEnds(node) && this.#findEnded(node) === undefined;
+    const untilMs = clock.monotonicMs() + DELETION_MS;
+    while (nodes.some(isAwaited) && clock.monotonicMs() < untilMs) await delay(clock, POLL_MS, signal);
+  }
+
+  /** The node answers the first of the slots, and at least one. */
+  async #ask(
+    node: NodeId,
+    slots: readonly number[],
+    knownOf: (slot: number) => readonly LogPosition[],
+  ): Promise<readonly SlotAnswer[]> {
+    const { links, wireTable } = this.#context;
+    const { signal } = this.#finished;
+    const asked = slots.slice(0, MAX_ARCHIVE_SLOTS).map((slot) => ({ slot, known: knownOf(slot) }));
+    const answer = await links.fetch(node, { ...wireTable, acceptsFollower: true, slots: asked }, signal);
+    signal.throwIfAborted();
+    return answer.slots.slice(0, asked.length);
+  }
+
+  /** A log that ends in a later term may rewind a chain, as a new leader's does. Takes the slots out of `ends`. */
+  async #readUpTo(node: NodeId, ends: Map<number, LogPosition>, isStoreFailing: () => boolean): Promise<void> {
+    const { clock, log, backlog } = this.#context;
+    const listBehind = (): number[] => [...ends].flatMap(([slot, end]) => (this.#lacks(slot, end) ? slot : []));
+    const readSome = async (): Promise<void> => {
+      const slots = listBehind();
+      if (slots.length === 0) return;
+      for (const [at, answer] of (await this.#ask(node, slots, (slot) => log.chains[slot]?.known ?? [])).entries()) {
+        const slot = slots[at] as number;
+        if (answer.entries.length > 0) {
+          const before = log.pendingBytes;
+          try {
+            log.append(slot, answer);
+          } finally {
+            backlog.sizeBytes += log.pendingBytes - before;
+          }
+        } else {
+          const [end, missed] = [ends.get(slot) as LogPosition, this.#missed.get(slot)];
+          if (missed === undefined || isAhead(end, missed)) this.#missed.set(slot, end);
+          ends.delete(slot);
+        }
+      }
+    };
+    while (listBehind().length > 0) {
+      if (backlog.sizeBytes < backlog.limitBytes) await this.#requests.run(readSome);
+      else if (isStoreFailing()) throw new OperatingError("StoreSlow", "the store fails, and the backlog is full");
+      else await delay(clock, POLL_MS, this.#finished.signal);
+    }
+  }
+
+  #lacks(slot: number, end: LogPosition | undefined): boolean {
+    const chain = this.#context.log.chains[slot];
+    return chain !== undefined && end !== undefined && isAhead(end, chain.position);
+  }
+
+  /** Undefined also for a node that has been linked again, since it may have restarted. */
+  #findEnded(node: NodeId): EndedNode | undefined {
+    const ended = this.#ended.get(node);
+    return ended && !this.#context.links.wasOpenedAfter(node, ended.openedCount) ? ended : undefined;
+  }
+
+  /** Whether the chain has every write that a replica has acknowledged, and none of them takes another one. */
+  #hasEnded(slot: number, { replicas }: SlotAssignment): boolean {
+    const { log, links } = this.#context;
+    if (log.chains[slot] === undefined || this.#lacks(slot, this.#missed.get(slot))) return false;
+    if (replicas.every(({ node }) => this.#findEnded(node)?.refused.has(slot) === false)) return true;
+    const leader = this.#fetcher.findLastLeader(slot);
+    const last = leader && this.#findEnded(leader.node);
+    if (last === undefined || last.refused.has(slot)) return false;
+    const wasDown = (node: NodeId): boolean => !last.linked.has(node) && !links.wasOpenedAfter(node, last.openedCount);
+    return replicas.every(({ node }) => this.#findEnded(node) !== undefined || wasDown(node));
+  }
+
+  /** A window ends at the earliest slot's time. Without this, it would end where the first node stopped. */
+  #extendWindow(): void {
+    const { log } = this.#context;
+    const assignments = this.#assignments;
+    if (assignments.length === 0 || !assignments.every((assignment, slot) => this.#hasEnded(slot, assignment))) return;
+    // A chain's time is 1 ms before its last entry.
+    const lastMs = log.most((chain) => chain.timeMs) + 1;
+    for (const chain of log.chains) if (chain !== undefined) chain.timeMs = lastMs;
+    log.lastEntryMs = Math.max(log.lastEntryMs, lastMs);
+  }
+}
+
+function isAhead(a: LogPosition, b: LogPosition): boolean {
+  return a.term > b.term || (a.term === b.term && a.index > b.index);
+}

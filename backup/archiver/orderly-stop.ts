@@ -1,0 +1,73 @@
+/**
+ * The archiver's side of a stop of the cluster: it reads the last entries of each node that stops, and outlasts those nodes
+ * when it is told to stop itself (docs/decisions/0062-archiving-at-a-stop.md). Every wait has a limit.
+ */
+
+import { once } from "node:events";
+import { type Clock, delay, every } from "../../node/base/clock.ts";
+import { BACKUP_REPORT_INTERVAL_MS } from "../../node/meta/api/backup-api.ts";
+import { ALL_TABLES, ARCHIVE_END_MS } from "../../node/wire/replication/archive.ts";
+import type { NodeEnding, NodeLinks } from "./node-links.ts";
+import type { TableArchiver } from "./table-archiver.ts";
+
+const HOLD_MS = 500;
+const POLL_MS = 50;
+/** How long an archiver that stops waits for a node to say that it stops too. */
+const SIGNAL_SKEW_MS = 2000;
+/** The same if the managers are gone, which suggests that the whole cluster stops. */
+const UNMANAGED_SKEW_MS = 8000;
+const MANAGER_SILENCE_MS = 1.5 * BACKUP_REPORT_INTERVAL_MS;
+/** With the pod's preStop hook and the last upload, this stays within its grace period. */
+const STAY_LIMIT_MS = 35_000;
+
+export interface OrderlyStopDeps {
+  readonly clock: Clock;
+  readonly links: NodeLinks;
+  /** Also those that are storing their last entries. */
+  readonly tables: () => readonly TableArchiver[];
+}
+
+export class OrderlyStop {
+  readonly #deps: OrderlyStopDeps;
+  #managerHeardMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: OrderlyStopDeps) {
+    this.#deps = deps;
+  }
+
+  noteManagerHeard(): void {
+    this.#managerHeardMs = this.#deps.clock.monotonicMs();
+  }
+
+  /** Keeps the node waiting until its last entries are read. It does not wait for the store. */
+  async readLast({ node, table, hold, release }: NodeEnding): Promise<void> {
+    const { clock, tables } = this.#deps;
+    const untilMs = clock.monotonicMs() + ARCHIVE_END_MS;
+    const isStoreFailing = (): boolean => tables().some((one) => one.isStoreFailing);
+    const read = async (one: TableArchiver): Promise<void> => {
+      while (!one.isResumed && !one.isStoreFailing && clock.monotonicMs() < untilMs) await delay(clock, POLL_MS);
+      await one.readLast(node, isStoreFailing);
+    };
+    const holding = every(clock, HOLD_MS, hold);
+    try {
+      await Promise.all(tables().flatMap((one) => (table === ALL_TABLES || table === one.id ? read(one) : [])));
+    } finally {
+      holding.cancel();
+      release();
+    }
+  }
+
+  /** Resolves once `stop` has aborted, and no node is stopping or likely to stop. */
+  async outlastNodes(stop: AbortSignal, signal: AbortSignal): Promise<void> {
+    const { clock, links, tables } = this.#deps;
+    if (!stop.aborted) await once(stop, "abort", { signal });
+    const startMs = clock.monotonicMs();
+    for (let lastStopMs = startMs; links.linkedNodes.size > 0 && tables().length > 0; ) {
+      const nowMs = clock.monotonicMs();
+      if (links.hasStoppingNode) lastStopMs = nowMs;
+      const skewMs = nowMs - this.#managerHeardMs < MANAGER_SILENCE_MS ? SIGNAL_SKEW_MS : UNMANAGED_SKEW_MS;
+      if (nowMs - lastStopMs >= skewMs || nowMs - startMs >= STAY_LIMIT_MS) return;
+      await delay(clock, POLL_MS, signal);
+    }
+  }
+}

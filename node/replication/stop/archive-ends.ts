@@ -1,0 +1,137 @@
+/**
+ * Lets archivers read the last entries of logs that end: this node stops, a table is deleted, or a table is no longer
+ * archived (docs/decisions/0062-archiving-at-a-stop.md).
+ *
+ * Invariants
+ * 1. An end is called final only when this node acknowledges no more writes to those logs.
+ * 2. Every wait has a limit, and nothing waits where no archiver is linked.
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import type { TableId } from "../../meta/ids.ts";
+import type { Topology } from "../../meta/topology/topology.ts";
+import { ALL_TABLES, ARCHIVE_END_MS, type ArchiveEnding } from "../../wire/replication/archive.ts";
+import type { Channel } from "../channel.ts";
+import { waitForProgress } from "../streams/follower-waits.ts";
+
+/** An archiver that reads repeats ArchiveHold much more often. One that hangs or is cut off is given up after this time. */
+const SILENCE_MS = 3000;
+/** How long the log of a table stays readable after it has lost its mark. An archiver notices that within a second. */
+const FORMER_MS = 30_000;
+
+interface Ending {
+  readonly notice: ArchiveEnding;
+  /** The archivers that have not sent ArchiveRelease. */
+  readonly awaited: Set<Channel>;
+}
+
+export class ArchiveEnds {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** The monotonic time of each archiver's last ArchiveHold. */
+  readonly #archivers = new Map<Channel, number>();
+  /** By the id of their messages. */
+  readonly #endings = new Map<number, Ending>();
+  readonly #former = new Map<TableId, { readonly hashSeed: string; readonly untilMs: number }>();
+  readonly #listeners = new Set<() => void>();
+  #topology: Topology | undefined;
+  #isStopping = false;
+  #lastId = 0;
+
+  constructor(deps: { readonly clock: Clock; readonly logger: Logger }) {
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+  }
+
+  readonly handlers = {
+    archiveHold: (channel: Channel): void => {
+      const isNew = !this.#archivers.has(channel);
+      this.#archivers.set(channel, this.#clock.monotonicMs());
+      if (!isNew) return;
+      if (this.#isStopping) this.#announceOn(channel);
+      for (const [id, { notice, awaited }] of this.#endings) {
+        awaited.add(channel);
+        channel.send("archiveEnding", id, notice);
+      }
+    },
+    archiveRelease: (channel: Channel, id: number): void => {
+      this.#endings.get(id)?.awaited.delete(channel);
+      this.#notify();
+    },
+  };
+
+  onOpen(): void {}
+
+  onClose(channel: Channel): void {
+    if (!this.#archivers.delete(channel)) return;
+    for (const { awaited } of this.#endings.values()) awaited.delete(channel);
+    this.#notify();
+  }
+
+  onDrain(): void {}
+
+  /** Must see each topology before the replicas get their roles from it. */
+  apply(topology: Topology): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [id, { untilMs }] of this.#former) if (untilMs <= nowMs) this.#former.delete(id);
+    for (const { id, hashSeed, isArchived } of this.#topology?.tables.values() ?? []) {
+      if (isArchived && !topology.tables.get(id)?.isArchived)
+        this.#former.set(id, { hashSeed, untilMs: nowMs + FORMER_MS });
+    }
+    // The first writes of a restore are no state that the archive should end with.
+    for (const id of this.#former.keys()) if (topology.tables.get(id)?.isRestoring) this.#former.delete(id);
+    this.#topology = topology;
+  }
+
+  /** The hash seed of a table that was archived until a moment ago, and whose log is still kept and served. */
+  findFormerSeed(table: TableId): string | undefined {
+    const former = this.#former.get(table);
+    return former !== undefined && former.untilMs > this.#clock.monotonicMs() ? former.hashSeed : undefined;
+  }
+
+  /** Whether the table was deleted a moment ago, and an archiver may lack its last entries. */
+  awaitsArchiver(table: TableId): boolean {
+    return this.#archivers.size > 0 && !this.#topology?.tables.has(table) && this.findFormerSeed(table) !== undefined;
+  }
+
+  /** Tells the archivers that this node stops, so that one which stops too stays for its last entries. */
+  announceStop(): void {
+    this.#isStopping = true;
+    for (const channel of this.#archivers.keys()) this.#announceOn(channel);
+  }
+
+  /** Resolves when each archiver has read the table's logs to their ends, or has had its time. Never rejects. */
+  async finish(table: TableId | typeof ALL_TABLES): Promise<void> {
+    const clock = this.#clock;
+    const id = ++this.#lastId;
+    const notice = { table, isFinal: true };
+    const awaited = new Set(this.#archivers.keys());
+    this.#endings.set(id, { notice, awaited });
+    for (const channel of awaited) channel.send("archiveEnding", id, notice);
+    const startMs = clock.monotonicMs();
+    while (awaited.size > 0) {
+      const heardMs = Math.max(startMs, ...awaited.values().map((channel) => this.#archivers.get(channel) ?? 0));
+      const timeoutMs = Math.min(startMs + ARCHIVE_END_MS, heardMs + SILENCE_MS) - clock.monotonicMs();
+      if (timeoutMs <= 0) break;
+      await waitForProgress(() => awaited.size === 0, { timeoutMs }, { source: this, clock });
+    }
+    this.#endings.delete(id);
+    if (awaited.size === 0) return;
+    const fields = table === ALL_TABLES ? {} : { table };
+    this.#logger.warn(fields, "the archiver did not read the last log entries in time, so the archive may lack them");
+  }
+
+  onProgress(changed: () => void): () => void {
+    this.#listeners.add(changed);
+    return () => this.#listeners.delete(changed);
+  }
+
+  #announceOn(channel: Channel): void {
+    channel.send("archiveEnding", 0, { table: ALL_TABLES, isFinal: false });
+  }
+
+  #notify(): void {
+    for (const changed of [...this.#listeners]) changed();
+  }
+}

@@ -1,0 +1,103 @@
+/** The end of a table's log: nodes that stop, a deleted table, and an archiver that stops with them. */
+
+import { expect, test } from "vitest";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { ALL_TABLES } from "../../../node/wire/replication/archive.ts";
+import { ArchiverWorld, ORDERS } from "../../support/backup/archiver-world.ts";
+
+async function startWorld() {
+  const world = await ArchiverWorld.create();
+  await world.write();
+  const running = world.startArchiver();
+  await world.archived();
+  return { world, running };
+}
+
+/** As a node that stops: it serves no client any more, and waits for the archiver. */
+async function stopNode(world: ArchiverWorld, node: number): Promise<void> {
+  for (const slot of world.slots) world.machine(node).replica(slot).setFenced(true);
+  await world.finish(world.endsOf(node).finish(ALL_TABLES));
+  world.cut(node);
+}
+
+test.each([[[0, 1, 2]], [[2, 1, 0]]])(
+  "the last window has a write that only the leader has, if the nodes stop in the order %j",
+  async (order) => {
+    const { world, running } = await startWorld();
+    const before = order.slice(0, order.indexOf(world.leader));
+    for (const node of before) await stopNode(world, node);
+    const lastMs = await world.write(3, { isReplicated: false });
+    for (const node of order.slice(before.length)) await stopNode(world, node);
+    await running.stop();
+    expect(await world.restore(lastMs)).toEqual(await world.current());
+  },
+);
+
+test("an archiver that is told to stop first stays for as long as a node is stopping", async () => {
+  const { world, running } = await startWorld();
+  const stopped = running.signalStop();
+  await world.clock.advanceAsync(1000);
+  world.endsOf(0).announceStop();
+  const untilMs = world.clock.wallMs() + 20_000;
+  await world.until(() => world.clock.wallMs() > untilMs);
+  const lastMs = await world.write();
+  for (const node of [0, 1, 2]) await stopNode(world, node);
+  await world.finish(stopped);
+  expect(await world.restore(lastMs)).toEqual(await world.current());
+});
+
+test("an archiver does not stay for ever for a node that never ends its stop", async () => {
+  const { world, running } = await startWorld();
+  world.endsOf(0).announceStop();
+  const lastMs = await world.write();
+  await running.stop();
+  expect(await world.restore(lastMs)).toEqual(await world.current());
+});
+
+test("the window does not pass the last write while a follower may still become the leader", async () => {
+  const { world, running } = await startWorld();
+  const lastMs = await world.write();
+  for (const node of [0, 1]) await stopNode(world, node);
+  await running.stop();
+  await expect(world.restore(lastMs)).rejects.toThrow("a window with");
+});
+
+test("a node that was down all along does not keep the last write out of the window", async () => {
+  const { world, running } = await startWorld();
+  world.cut(2);
+  const lastMs = await world.write();
+  for (const node of [0, 1]) await stopNode(world, node);
+  await running.stop();
+  expect(await world.restore(lastMs)).toEqual(await world.current());
+});
+
+test("nodes stop while the store is down, and their last writes are stored afterwards", async () => {
+  const { world, running } = await startWorld();
+  world.store.before = () => {
+    throw new OperatingError("StoreUnavailable", "the store answers 503");
+  };
+  const lastMs = await world.write();
+  for (const node of [0, 1, 2]) await stopNode(world, node);
+  world.store.before = () => undefined;
+  await running.stop();
+  expect(await world.restore(lastMs)).toEqual(await world.current());
+});
+
+test.each([
+  ["deleted", undefined],
+  ["no longer archived", { ...ORDERS, isArchived: undefined }],
+])("a table that is %s right after a write has that write in its window", async (_what, table) => {
+  const { world, running } = await startWorld();
+  for (const node of [0, 1, 2]) world.endsOf(node).apply(world.topology);
+  const lastMs = await world.write();
+  world.table = table;
+  world.epoch++;
+  for (const node of [0, 1, 2]) world.endsOf(node).apply(world.topology);
+  if (table === undefined) {
+    for (const slot of world.slots) world.machine(0).replica(slot).setFenced(true);
+    await world.finish(Promise.all([0, 1, 2].map((node) => world.endsOf(node).finish(ORDERS.id))));
+  }
+  await world.until(() => running.archiver.report.tables.length === 0);
+  await running.stop();
+  expect(await world.restore(lastMs)).toEqual(await world.current());
+});

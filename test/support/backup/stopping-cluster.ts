@@ -1,0 +1,131 @@
+/** Three nodes, a manager and an archiver as processes, with writers that remember what was acknowledged. */
+
+import { Redis } from "ioredis";
+import { present } from "../../../node/base/assert.ts";
+import { delay, SystemClock } from "../../../node/base/clock.ts";
+import { putClusterRequest, putTableRequest } from "../managers/managers.ts";
+import { PIKA, run } from "../processes/local-cluster.ts";
+import type { PikaProcess } from "../processes/pika-process.ts";
+import { ProcessCluster } from "../processes/process-cluster.ts";
+import { waitFor } from "../wait-for.ts";
+
+export const NODES = ["node-0", "node-1", "node-2"];
+const TABLES = {
+  carts: { slots: 8, replicas: 2, leaders: "Spread" },
+  ledger: { slots: 8, replicas: 3, leaders: "Spread", consistency: "Consistent" },
+} as const;
+export type TableName = keyof typeof TABLES;
+const TABLE_NAMES = Object.keys(TABLES) as TableName[];
+/** Each has a connection of its own, so that a slot without a leader holds up no other. */
+const WRITERS_PER_NODE = 6;
+const clock = new SystemClock();
+
+export class StoppingCluster {
+  readonly cluster = new ProcessCluster();
+  /** The last acknowledged value of each counter, by table. */
+  readonly acknowledged = new Map(TABLE_NAMES.map((table) => [table, new Map<string, number>()]));
+  readonly #target = new ProcessCluster();
+  readonly #url = `file://${this.cluster.dataOf("archive")}`;
+  readonly #writers = new Set<Redis>();
+  #archiver: PikaProcess | undefined;
+  #generation = 0;
+
+  get archiver(): PikaProcess {
+    return present(this.#archiver, "an archiver");
+  }
+
+  /** Starts what does not run, and resolves when both tables are written and archived. */
+  async start(): Promise<void> {
+    const { cluster } = this;
+    const isNew = cluster.members.length === 0;
+    const hasEnded = (name: string): boolean => isNew || cluster.member(name).process.hasEnded;
+    const target = isNew && this.#target.startAlone(PIKA);
+    if (hasEnded("manager")) await cluster.startManager();
+    for (const name of NODES.filter(hasEnded)) await cluster.startNode({ name });
+    if (this.#archiver?.hasEnded ?? true) {
+      const access = ["--managers", cluster.manager.httpUrl, "--secret-file", cluster.secretFile];
+      this.#archiver = cluster.start([
+        ["backup", "run", "--url", this.#url, "--host", "127.0.0.1", "--http-port", "0"],
+        access,
+      ]);
+    }
+    await this.archiveOnly(TABLE_NAMES);
+    for (const name of TABLE_NAMES) await cluster.ask((client) => client.putTable(name, putTableRequest(TABLES[name])));
+    await cluster.whenReady();
+    await this.#startWriters();
+    const nowMs = clock.wallMs();
+    await cluster.whenStatus("windows that reach the present", ({ backup }) =>
+      TABLE_NAMES.every(
+        (name) => (backup?.tables.find((one) => one.name === name)?.windows.at(-1)?.untilMs ?? 0) > nowMs,
+      ),
+    );
+    await target;
+  }
+
+  async archiveOnly(tables: readonly TableName[]): Promise<void> {
+    const { owner, spec } = putClusterRequest(NODES.length);
+    const request = { owner, generation: ++this.#generation, spec: { ...spec, backup: { tables: [...tables] } } };
+    await this.cluster.ask((client) => client.putCluster(request));
+  }
+
+  /** Sends SIGTERM to each group once the one before has ended, or has had `skewMs`. Resolves with the exit codes. */
+  async stopInOrder(groups: readonly (readonly string[])[], skewMs: number): Promise<(number | string)[]> {
+    const ends: Promise<number | string>[] = [];
+    for (const group of groups) {
+      const own = group.map((name) => (name === "archiver" ? this.archiver : this.cluster.member(name).process).stop());
+      ends.push(...own);
+      await Promise.race([Promise.all(own), delay(clock, skewMs)]);
+    }
+    return await Promise.all(ends);
+  }
+
+  /** The counters whose last acknowledged value a restore of the latest moment lacks. */
+  async listMissing(table: TableName, acknowledged = this.acknowledged.get(table)): Promise<string[]> {
+    const wanted = [...present(acknowledged, "counters")];
+    await this.#target.atAlone((redis) => redis.flushall());
+    const target = `redis://127.0.0.1:${this.#target.portOf("alone")}`;
+    const { code, stderr } = await run(PIKA, ["restore", "--url", this.#url, "--table", table, target]);
+    if (code !== 0) return [`pika restore exits with ${code}: ${stderr}`];
+    const values = await this.#target.atAlone((redis) => redis.mget(wanted.map(([key]) => key)));
+    return wanted.flatMap(([key, value], at) =>
+      Number(values[at]) >= value ? [] : `${key} is ${values[at]}, not ${value}`,
+    );
+  }
+
+  async remove(): Promise<void> {
+    this.#stopWriters();
+    await Promise.all([this.cluster.remove(), this.#target.remove()]);
+  }
+
+  #stopWriters(): void {
+    for (const redis of this.#writers) redis.disconnect();
+    this.#writers.clear();
+  }
+
+  async #startWriters(): Promise<void> {
+    this.#stopWriters();
+    for (const [table, counters] of this.acknowledged) {
+      counters.clear();
+      for (const node of NODES) {
+        const login = { username: table, password: "any", enableReadyCheck: false, retryStrategy: null };
+        for (let writer = 0; writer < WRITERS_PER_NODE; writer++) {
+          const redis = new Redis({ host: "127.0.0.1", port: this.cluster.portOf(node), ...login });
+          this.#writers.add(redis.on("error", () => undefined));
+          void this.#write(redis, `${node}:${writer}`, counters);
+        }
+      }
+    }
+    const count = NODES.length * WRITERS_PER_NODE;
+    await waitFor(() => this.acknowledged.values().every(({ size }) => size === count), {
+      what: "a write to each counter",
+    });
+  }
+
+  async #write(redis: Redis, key: string, counters: Map<string, number>): Promise<void> {
+    while (redis.status !== "end" && this.#writers.has(redis)) {
+      const value = await redis.incr(key).catch(() => undefined);
+      if (value !== undefined) counters.set(key, value);
+      await delay(clock, 20);
+    }
+  }
+}

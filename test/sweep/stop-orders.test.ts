@@ -1,0 +1,68 @@
+/** Every order in which the processes of a cluster can get SIGTERM under writers, and the other ends of a table's log. */
+
+import { afterAll, beforeEach, expect, test } from "vitest";
+import { NODES, StoppingCluster } from "../support/backup/stopping-cluster.ts";
+
+const world = new StoppingCluster();
+const SKEW_MS = 1000;
+const GAVE_UP = "the archiver did not read the last log entries in time";
+const [A, M] = [["archiver"], ["manager"]];
+const ONE_BY_ONE = NODES.map((node) => [node]);
+
+beforeEach(() => world.start());
+afterAll(() => world.remove());
+
+const listTables = async () =>
+  (await world.cluster.ask((client) => client.status())).backup?.tables.map(({ name }) => name);
+
+test.each(
+  [
+    [[...A, ...M, ...NODES]],
+    [A, M, NODES],
+    [A, NODES, M],
+    [M, A, NODES],
+    [M, NODES, A],
+    [NODES, A, M],
+    [NODES, M, A],
+    [[...A, ...M], ...ONE_BY_ONE],
+    [A, ...ONE_BY_ONE, M],
+    [M, ...ONE_BY_ONE, A],
+  ].map((groups) => ({ groups, order: groups.map((group) => group.join(" ")).join(", then ") })),
+)("$order", async ({ groups }) => {
+  expect(await world.stopInOrder(groups, SKEW_MS)).toEqual([0, 0, 0, 0, 0]);
+  expect([await world.listMissing("carts"), await world.listMissing("ledger")]).toEqual([[], []]);
+});
+
+test("nodes that stop long after each other, while the manager fails their slots over", async () => {
+  expect(await world.stopInOrder([...ONE_BY_ONE, A, M], 60_000)).toEqual([0, 0, 0, 0, 0]);
+  expect([await world.listMissing("carts"), await world.listMissing("ledger")]).toEqual([[], []]);
+});
+
+test("a table that is no longer archived has all that was acknowledged before", async () => {
+  const before = new Map(world.acknowledged.get("carts"));
+  await world.archiveOnly(["ledger"]);
+  await expect.poll(() => world.listMissing("carts", before)).toEqual([]);
+});
+
+test("deleted tables have all that was acknowledged, and a restore takes the last table of each name", async () => {
+  for (const name of ["carts", "ledger"]) {
+    await world.cluster.ask((client) => client.deleteTable(name, { owner: "test", generation: 1 }));
+  }
+  await expect.poll(listTables).toEqual([]);
+  await expect.poll(() => world.listMissing("carts")).toEqual([]);
+  await expect.poll(() => world.listMissing("ledger")).toEqual([]);
+  for (const { process } of world.cluster.nodes) expect(process.output).not.toContain(GAVE_UP);
+});
+
+test("a node stops while the archiver hangs, and says what may be missing", async () => {
+  world.archiver.signal("SIGSTOP");
+  const { process } = world.cluster.member("node-0");
+  expect(await process.stop()).toBe(0);
+  world.archiver.signal("SIGCONT");
+  expect(process.output).toContain(GAVE_UP);
+});
+
+test("the archiver stops alone, and a node then waits for nobody", async () => {
+  expect(await world.stopInOrder([A, ["node-0"]], 60_000)).toEqual([0, 0]);
+  expect(world.cluster.member("node-0").process.output).not.toContain(GAVE_UP);
+});
