@@ -12,6 +12,7 @@ import { restoreExitCodeOf } from "../backup/restore/exit-codes.ts";
 import { SystemClock } from "../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../node/base/errors.ts";
 import { installNameResolver } from "../node/base/network/lookup-hook.ts";
+import { readProxies } from "../node/base/network/proxy-choice.ts";
 import { type OptionTable, readOptions } from "../node/base/options.ts";
 import { measurePlace } from "../node/base/process/place.ts";
 import { escapeOutput } from "../node/base/text/escape-controls.ts";
@@ -82,11 +83,6 @@ function detach(args: readonly string[], logFile: string): number {
 
 function connect(access: ManagerAccess) {
   return connectManagers(access, clock);
-}
-
-function readProxies(environment: NodeJS.ProcessEnv) {
-  const read = (name: string): string => environment[name] || environment[name.toLowerCase()] || "";
-  return { HTTPS_PROXY: read("HTTPS_PROXY"), HTTP_PROXY: read("HTTP_PROXY"), NO_PROXY: read("NO_PROXY") };
 }
 
 async function main(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
@@ -164,7 +160,7 @@ function listProcesses(version: string, environment: NodeJS.ProcessEnv): Process
       options: managerOptions,
       run: async (layers, signal) => {
         const { runManager } = await import("../operator/manager-process.ts");
-        const noProxy = readProxies(environment).NO_PROXY;
+        const noProxy = readProxies(environment).NO_PROXY ?? "";
         await runManager(readOptions(managerOptions, layers), { signal, programVersion: version, noProxy });
       },
     },
@@ -215,7 +211,7 @@ function listProcesses(version: string, environment: NodeJS.ProcessEnv): Process
       options: archiverOptions,
       run: async (layers, signal) => {
         const { runArchiver } = await import("../backup/archiver/archiver-process.ts");
-        await runArchiver(readOptions(archiverOptions, layers), { signal });
+        await runArchiver(readOptions(archiverOptions, layers), { signal, proxies: readProxies(environment) });
       },
     },
   ];

@@ -1,7 +1,6 @@
 /** `pika backup run` as a process: the composition of store, links to the nodes, manager client, log and metrics. */
 
 import { randomBytes } from "node:crypto";
-import { Cron } from "croner";
 import { SecretFile } from "../../node/base/auth/cluster-secret.ts";
 import { type Clock, SystemClock } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
@@ -9,7 +8,9 @@ import { type Service, stopAll } from "../../node/base/lifecycle.ts";
 import { createLogger, type Logger } from "../../node/base/log.ts";
 import { Metrics } from "../../node/base/metrics.ts";
 import { AdminHttp } from "../../node/base/network/admin-http.ts";
+import type { ProxyEnvironment } from "../../node/base/network/proxy-choice.ts";
 import type { OptionValues } from "../../node/base/options.ts";
+import { parseSchedule, type Schedule } from "../../node/base/time/cron-schedule.ts";
 import { InnerTls } from "../../node/base/tls/inner-tls.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import type { Topology } from "../../node/meta/topology/topology.ts";
@@ -29,11 +30,11 @@ const FINISH_MS = 10_000;
 /** Archives until the signal aborts. @throws OperatingError when it cannot start. */
 export async function runArchiver(
   options: OptionValues<typeof archiverOptions>,
-  deps: { readonly signal: AbortSignal },
+  deps: { readonly signal: AbortSignal; readonly proxies: ProxyEnvironment },
 ): Promise<void> {
   if (options.managers.length === 0)
     throw new OperatingError("InvalidOption", "give the managers' URLs with --managers");
-  const nextCopyMs = parseSchedule(options.schedule);
+  const nextCopyMs = readSchedule(options.schedule);
   const clock = new SystemClock();
   const logger = createLogger({ level: options.logLevel, fields: { process: "archiver" } });
   const secret = new SecretFile(options.secretFile, { clock, logger });
@@ -43,7 +44,7 @@ export async function runArchiver(
     started.push(service);
     await service.start();
   };
-  const store = await openStore(options, { clock });
+  const store = await openStore({ ...options, proxies: deps.proxies }, { clock });
   let manager: ManagerClient | undefined;
   try {
     await start(secret);
@@ -75,13 +76,11 @@ export async function runArchiver(
   }
 }
 
-function parseSchedule(expression: string): (timeMs: number) => number {
+function readSchedule(expression: string): Schedule {
   try {
-    const cron = new Cron(expression, { utcOffset: 0 });
-    cron.nextRun();
-    return (timeMs) => cron.nextRun(new Date(timeMs))?.getTime() ?? Number.POSITIVE_INFINITY;
+    return parseSchedule(expression);
   } catch (error) {
-    const text = `--schedule is ${JSON.stringify(expression)}: ${messageOf(error)}; give a cron expression such as "0 3 * * *"`;
+    const text = `--schedule ${JSON.stringify(expression)} ${messageOf(error)}`;
     throw new OperatingError("InvalidOption", text, { cause: error });
   }
 }

@@ -5,6 +5,7 @@
 
 import { once } from "node:events";
 import { OperatingError } from "../../node/base/errors.ts";
+import { STORE_FLAGS } from "../api/v1alpha1/archive-location.ts";
 import type { Stdio } from "../cli/cluster-finder.ts";
 import { splitLines } from "../cli/text-lines.ts";
 import type { ClusterLink } from "./cluster-link.ts";
@@ -81,7 +82,7 @@ function toFailedRun(error: unknown): { exitCode: number; stderr: string } {
   throw error;
 }
 
-const ARCHIVE_FLAGS = ["--url", "--endpoint", "--region", "--ca-file"];
+const ARCHIVE_FLAGS = STORE_FLAGS.map((flag) => `--${flag}`);
 
 /** Runs `pika backup list` or `verify` beside the archiver, and returns its exit code. @param words those after `backup`. */
 export async function runInArchiver(link: ClusterLink, words: readonly string[], stdio: Stdio): Promise<number> {

@@ -1,6 +1,12 @@
 /** What a pod needs to reach an archive: flags, credentials and volumes. The archiver and restores share it. Pure. */
 
-import { type ArchiveLocation, CREDENTIAL_KEYS, OPTIONAL_CREDENTIAL_KEYS } from "../api/v1alpha1/backup.ts";
+import { type ArchiveLocation, storeFlagsOf } from "../api/v1alpha1/archive-location.ts";
+import {
+  type BackupSpec,
+  CREDENTIAL_KEYS,
+  encryptionFlagsOf,
+  OPTIONAL_CREDENTIAL_KEYS,
+} from "../api/v1alpha1/backup.ts";
 import { CREDENTIALS_HASH } from "./child-names.ts";
 import { asArguments, type PodParts, type PodPlace, secretVolume, type UserTemplate } from "./pods.ts";
 
@@ -8,19 +14,23 @@ const CA_FOLDER = "/etc/pika/archive-ca";
 const VOLUME_FOLDER = "/archive";
 
 export interface ArchiveAccess {
-  readonly location: ArchiveLocation;
+  readonly location: ArchiveLocation & Pick<BackupSpec, "serverSideEncryption">;
   /** Changes when the Secrets of the location do. */
   readonly credentialsHash: string;
+  /** Entries of `env` beside those of the pod's template. */
+  readonly proxyVariables?: NonNullable<PodParts["env"]>;
 }
 
 /** `parts` with access to the archive. Variables of the user's template give way to ours of the same name. */
-export function withArchive(parts: PodParts, { location, credentialsHash }: ArchiveAccess): PodParts {
-  const { url, endpoint, region, credentialsSecretRef, caSecretRef, volumeClaimName } = location;
+export function withArchive(
+  parts: PodParts,
+  { location, credentialsHash, proxyVariables = [] }: ArchiveAccess,
+): PodParts {
+  const { credentialsSecretRef, caSecretRef, volumeClaimName } = location;
+  const url = location.url.replace(/^file:\/\//, `file://${VOLUME_FOLDER}`);
   const flags = {
-    url: url.replace(/^file:\/\//, `file://${VOLUME_FOLDER}`),
-    endpoint,
-    region,
-    "ca-file": caSecretRef && `${CA_FOLDER}/ca.crt`,
+    ...storeFlagsOf({ ...location, url }, caSecretRef && `${CA_FOLDER}/ca.crt`),
+    ...(parts.role === "archiver" ? encryptionFlagsOf(location) : {}),
   };
   const env = credentialsSecretRef ? credentialVariables(credentialsSecretRef.name) : [];
   const ownEnv = parts.template?.env?.filter(({ name }) => !env.some((variable) => variable.name === name));
@@ -40,7 +50,7 @@ export function withArchive(parts: PodParts, { location, credentialsHash }: Arch
     annotations: { [CREDENTIALS_HASH]: credentialsHash },
     // Kubernetes would replace $(NAME) in a user's text with that variable, which may be a credential.
     args: [...parts.args, ...asArguments(flags)].map((text) => text.replaceAll("$", () => "$$")),
-    env,
+    env: [...env, ...proxyVariables],
     mounts,
     volumes,
   };

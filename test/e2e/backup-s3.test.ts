@@ -3,9 +3,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Redis } from "ioredis";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { isProxyVariable } from "../../node/base/network/proxy-choice.ts";
 import { type S3Proxy, startS3Proxy } from "../support/backup/s3-proxy.ts";
-import { hasS3Server, type S3Server, startS3Server } from "../support/backup/s3-server.ts";
+import { hasS3Server, S3_DOMAIN, type S3Server, startS3Server } from "../support/backup/s3-server.ts";
+import { startForwardProxy } from "../support/network/forward-proxy.ts";
 import { eventually, LocalClusterProcess, PIKA } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
@@ -23,7 +25,7 @@ describe.runIf(hasS3Server())("backup to S3", () => {
   let transferring: Promise<void>;
   let isOver = false;
 
-  function manifest({ url = s3.location().url, secret = s3.env.AWS_SECRET_ACCESS_KEY } = {}): string {
+  function manifest({ url = s3.location().url, secret = s3.env.AWS_SECRET_ACCESS_KEY, more = {} } = {}): string {
     const table = (name: string, spec: object) => ({
       ...{ apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name } },
       spec: { clusterRef: { name: "archived" }, ...spec },
@@ -32,7 +34,7 @@ describe.runIf(hasS3Server())("backup to S3", () => {
     const documents = [
       {
         ...{ apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", metadata: { name: "archived" } },
-        spec: { nodes: { replicas: 4 }, backup: { url, ...access, tables: ["bank"] } },
+        spec: { nodes: { replicas: 4 }, backup: { url, ...access, tables: ["bank"], ...more } },
       },
       {
         ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "s3" } },
@@ -92,6 +94,7 @@ describe.runIf(hasS3Server())("backup to S3", () => {
   beforeAll(async () => {
     s3 = await startS3Server();
     for (const [name, value] of Object.entries(s3.env)) vi.stubEnv(name, value);
+    for (const name of Object.keys(process.env).filter(isProxyVariable)) vi.stubEnv(name, undefined);
     proxy = await startS3Proxy(s3.port);
     cluster = await LocalClusterProcess.create("archived", 4);
     const up = await cluster.up(manifest({ secret: "wrong" }));
@@ -166,5 +169,27 @@ describe.runIf(hasS3Server())("backup to S3", () => {
     expect((await cluster.ask()).backup?.tables[0]?.windows).toHaveLength(1);
     const verified = await cluster.pika("backup", "verify");
     expect(verified, verified.stdout).toMatchObject({ code: 0 });
+  });
+
+  test("the archiver and a restore reach a virtual host through the manifest's proxy", {
+    timeout: LIMIT_MS,
+  }, async () => {
+    const forward = await startForwardProxy({ login: "me:secret" });
+    onTestFinished(forward.close);
+    const encryptions = new Set<unknown>();
+    proxy.setRule(({ method, headers }) => {
+      if (method === "PUT" && headers.host?.includes(S3_DOMAIN))
+        encryptions.add(headers["x-amz-server-side-encryption"]);
+      return undefined;
+    });
+    // Only the proxy knows this host.
+    const endpoint = proxy.endpoint.replace("127.0.0.1", S3_DOMAIN);
+    const podTemplate = { env: [{ name: "http_proxy", value: forward.url.replace("//", "//me:secret@") }] };
+    const settings = { addressingStyle: "VirtualHost", serverSideEncryption: { algorithm: "AES256" } };
+    await cluster.apply(manifest({ more: { endpoint, podTemplate, ...settings, schedule: "0 0/6 * * *" } }));
+    await waitFor(() => encryptions.size > 0, { what: "a put through the proxy", timeoutMs: 60_000 });
+    await expectRestored(Date.now());
+    expect(new Set(forward.asked)).toEqual(new Set([`archive.${new URL(endpoint).host}`]));
+    expect([...encryptions]).toEqual(["AES256"]);
   });
 });

@@ -8,7 +8,7 @@
 import { BlockList, isIP } from "node:net";
 import { OperatingError } from "../errors.ts";
 
-export const PROXY_VARIABLES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"] as const;
+const PROXY_VARIABLES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"] as const;
 
 /** HTTPS_PROXY and the others, by their names in upper case. */
 export type ProxyEnvironment = Readonly<Partial<Record<(typeof PROXY_VARIABLES)[number], string>>>;

@@ -3,20 +3,24 @@
  * A constraint between fields is checked twice, by the API server in CEL and here for local manifests, with one message.
  */
 
-import { Cron } from "croner";
 import { z } from "zod";
+import { messageOf } from "../../../node/base/errors.ts";
+import { isProxyVariable } from "../../../node/base/network/proxy-choice.ts";
 import { NO_ZONE_FAULT, parseTime, TIME_PATTERNS } from "../../../node/base/text/typed-time.ts";
+import { needsExpansion, parseSchedule, UNSUPPORTED_SCHEDULES } from "../../../node/base/time/cron-schedule.ts";
 import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import {
-  ATOMIC_LIST,
-  nameRef,
-  quantity,
-  resourceName,
-  secretKeyRef,
-  type ValidationRule,
-  withRules,
-} from "./fields.ts";
+  type ArchiveLocation,
+  accessFields,
+  archiveUrl,
+  checkLocation,
+  describeScheme,
+  faultRules,
+  LOCATION_RULES,
+  schemeRule,
+} from "./archive-location.ts";
+import { ATOMIC_LIST, nameRef, quantity, resourceName, withRules } from "./fields.ts";
 import { podTemplate } from "./pod-template.ts";
 
 /** The first version whose image has `pika backup run` and `pika restore`, and whose managers know the fields. */
@@ -27,110 +31,65 @@ export const EXPIRIES_SINCE = "0.4.0";
 export const CREDENTIAL_KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] as const;
 export const OPTIONAL_CREDENTIAL_KEYS = ["AWS_SESSION_TOKEN"] as const;
 
-const url = z
-  .string()
-  .max(1024)
-  .regex(
-    /^(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*(\/[^?#\s]*)?|file:\/\/\/[^?#\s]*)$/,
-    "must be s3://bucket/prefix or file:///directory",
-  );
+const CRON_FORM = 'must be a cron expression of five fields, such as "0 3 * * *", or a name such as @hourly or @daily';
+const CRON_PATTERN =
+  /^[ \t]*(@(hourly|daily|midnight|weekly|monthly|yearly|annually)|[-0-9A-Za-z*?,/#]+([ \t]+[-0-9A-Za-z*?,/#]+){4})[ \t]*$/;
 
-const access = {
-  endpoint: z
-    .string()
-    .max(512)
-    .regex(/^https?:\/\/[^/?#@\s]+(\/[^?#\s]*)?$/, "must be a URL without credentials, such as https://s3.example.com")
-    .optional()
-    .describe("URL of an S3 server other than AWS."),
-  region: z
-    .string()
-    .max(64)
-    .regex(/^[A-Za-z0-9][-A-Za-z0-9_]*$/, "must be a region such as eu-central-1")
-    .optional()
-    .describe("Region of the bucket. Defaults to that of the AWS SDK's configuration."),
-  credentialsSecretRef: nameRef
-    .optional()
-    .describe(
-      "Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. If unset, the AWS SDK's credential chain is used, for example with podTemplate.serviceAccountName.",
-    ),
-  caSecretRef: secretKeyRef.optional().describe("CA certificates in PEM that verify the endpoint."),
-  volumeClaimName: z
-    .string()
-    .max(253)
-    .regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/, "must be the name of a PersistentVolumeClaim")
-    .optional()
-    .describe("PersistentVolumeClaim that holds a file:// archive. The URL's path is a directory of that volume."),
-};
-
-const location = z.object({ url: url.optional(), ...access });
-/** Where an archive is, and how to get in. */
-export type ArchiveLocation = z.infer<typeof location> & { readonly url: string };
-
-/** A field that is allowed only with a URL of one scheme. */
-const SCHEME_OF_FIELD = {
-  endpoint: "s3",
-  region: "s3",
-  credentialsSecretRef: "s3",
-  caSecretRef: "s3",
-  volumeClaimName: "file",
-} as const satisfies Record<keyof typeof access, string>;
-
-function describeScheme(scheme: string): string {
-  return `is allowed only if url begins with ${scheme}://: remove it, or set such a url`;
+function describeScheduleForm({ input }: { readonly input?: unknown }): string {
+  return UNSUPPORTED_SCHEDULES.find(({ pattern }) => pattern.test(String(input)))?.problem ?? CRON_FORM;
 }
-
-const LEAVES_VOLUME = "may not have '..' in its path";
-
-function checkLocation(value: z.infer<typeof location>, context: z.RefinementCtx): void {
-  for (const [field, scheme] of Object.entries(SCHEME_OF_FIELD)) {
-    if (value[field as keyof typeof access] === undefined || value.url?.startsWith(`${scheme}://`)) continue;
-    context.addIssue({ code: "custom", path: [field], message: describeScheme(scheme) });
-  }
-  if (value.url?.split("/").includes("..")) context.addIssue({ code: "custom", path: ["url"], message: LEAVES_VOLUME });
-}
-
-const LOCATION_RULES: readonly ValidationRule[] = [
-  ...Object.entries(SCHEME_OF_FIELD).map(([field, scheme]) => ({
-    rule: `!has(self.${field}) || (has(self.url) && self.url.startsWith('${scheme}://'))`,
-    message: `${field} ${describeScheme(scheme)}`,
-  })),
-  { rule: "!has(self.url) || !(self.url + '/').contains('/../')", message: `url ${LEAVES_VOLUME}` },
-  // Not for a local cluster, where the path is a directory of the machine.
-  {
-    rule: "!has(self.url) || !self.url.startsWith('file://') || has(self.volumeClaimName)",
-    message: "a file:// url needs volumeClaimName, the PersistentVolumeClaim that holds the directory",
-  },
-];
-
-const CRON_FORM =
-  'must be a cron expression of five fields, such as "0 3 * * *", or @hourly, @daily, @weekly or @monthly';
-const CRON_PATTERN = /^(@(hourly|daily|weekly|monthly)|[-0-9A-Za-z*?,/#]+( +[-0-9A-Za-z*?,/#]+){4})$/;
 
 function checkSchedule(schedule: string, context: z.RefinementCtx): void {
   if (!CRON_PATTERN.test(schedule)) return;
   try {
-    if (new Cron(schedule, { utcOffset: 0 }).nextRun(new Date(0)) !== null) return;
+    if (Number.isFinite(parseSchedule(schedule)(0))) return;
     context.addIssue({ code: "custom", message: "names a day that does not exist, so it would never run" });
   } catch (error) {
-    const cause = (error as Error).message.replace(/^CronPattern: /, "");
-    context.addIssue({ code: "custom", message: `is not a valid cron expression: ${cause}` });
+    context.addIssue({ code: "custom", message: messageOf(error) });
   }
 }
+
+const KEY_NEEDS_KMS = "is allowed only with the algorithm aws:kms or aws:kms:dsse";
+
+const serverSideEncryption = z
+  .strictObject({
+    algorithm: z
+      .enum(["AES256", "aws:kms", "aws:kms:dsse"])
+      .describe("AES256 uses the store's own keys, and the others a key of KMS."),
+    kmsKeyID: z
+      .string()
+      .max(2048)
+      .regex(/^[!-~]+$/, "must be the ID, alias or ARN of a KMS key")
+      .optional()
+      .describe("ID, alias or ARN of the KMS key. Defaults to the store's default key."),
+  })
+  .refine(({ algorithm, kmsKeyID }) => kmsKeyID === undefined || algorithm !== "AES256", {
+    message: KEY_NEEDS_KMS,
+    path: ["kmsKeyID"],
+  })
+  .meta(
+    withRules([{ rule: "!has(self.kmsKeyID) || self.algorithm != 'AES256'", message: `kmsKeyID ${KEY_NEEDS_KMS}` }]),
+  );
 
 /** Names of tables in the cluster, which are not always those of the PikaTables. */
 export const tableNames = z.array(resourceName).min(1).max(MAX_TABLES).meta(ATOMIC_LIST);
 
 export const backupSpec = z
   .strictObject({
-    url: url.describe("Where the archive is: s3://bucket/prefix, or file:///directory with volumeClaimName."),
-    ...access,
+    url: archiveUrl.describe("Where the archive is: s3://bucket/prefix, or file:///directory with volumeClaimName."),
+    ...accessFields,
+    serverSideEncryption: serverSideEncryption
+      .optional()
+      .describe("Asks the store to encrypt each new object. Defaults to the bucket's setting. Needs version 0.4.0."),
     schedule: z
       .string()
       .max(128)
-      .regex(CRON_PATTERN, CRON_FORM)
+      .regex(CRON_PATTERN, { error: describeScheduleForm })
       .superRefine(checkSchedule)
       .optional()
-      .describe("When base copies are made, as a cron expression in UTC. Defaults to @daily."),
+      .describe(
+        "When base copies are made, as a cron expression in UTC, with the syntax of a CronJob except @every. Defaults to @daily.",
+      ),
     retentionDays: z
       .int()
       .min(1)
@@ -141,11 +100,37 @@ export const backupSpec = z
     podTemplate: podTemplate.optional().describe("Settings for the archiver's pod."),
   })
   .superRefine(checkLocation)
-  .meta(withRules(LOCATION_RULES))
+  .refine(({ url, serverSideEncryption }) => serverSideEncryption === undefined || url.startsWith("s3://"), {
+    message: describeScheme("s3"),
+    path: ["serverSideEncryption"],
+  })
+  .meta(
+    withRules([
+      ...LOCATION_RULES,
+      schemeRule("serverSideEncryption", "s3"),
+      ...faultRules("schedule", UNSUPPORTED_SCHEDULES),
+    ]),
+  )
   .describe(
     "Continuous backup: an archiver stores base copies and the log of the tables. Needs version 0.3.0 and feature level 3.",
   );
 export type BackupSpec = z.infer<typeof backupSpec>;
+
+/** The archiver's flags for `serverSideEncryption`. A reader needs none. */
+export function encryptionFlagsOf({
+  serverSideEncryption: encryption,
+}: Pick<BackupSpec, "serverSideEncryption">): Record<string, string | undefined> {
+  return { "sse-algorithm": encryption?.algorithm, "sse-kms-key-id": encryption?.kmsKeyID };
+}
+
+/** The first setting that programs before `STORE_SETTINGS_SINCE` would refuse to start with, as a message names it. */
+export function findNewStoreSetting(
+  spec: Pick<BackupSpec, "addressingStyle" | "serverSideEncryption" | "schedule">,
+): string | undefined {
+  if (spec.addressingStyle !== undefined) return "addressingStyle";
+  if (spec.serverSideEncryption !== undefined) return "serverSideEncryption";
+  return spec.schedule !== undefined && needsExpansion(spec.schedule) ? `schedule "${spec.schedule}"` : undefined;
+}
 
 const ONE_MOMENT = "at most one of time and backup may be set: remove one";
 
@@ -170,12 +155,12 @@ const restoreTime = z
 
 export const restoreSpec = z
   .strictObject({
-    url: url
+    url: archiveUrl
       .optional()
       .describe(
         "Where the archive is: s3://bucket/prefix or file:///directory. Defaults to the cluster's spec.backup.",
       ),
-    ...access,
+    ...accessFields,
     table: resourceName.optional().describe("Name of the table in the archive. Defaults to this table's name."),
     time: restoreTime
       .optional()
@@ -258,4 +243,17 @@ export const NO_ARCHIVE_FAULT = "is missing, and the cluster has no spec.backup:
 /** The archive that a restore reads; undefined if neither it nor its cluster names one (`NO_ARCHIVE_FAULT`). */
 export function archiveOfRestore(restore: RestoreSpec, backup: BackupSpec | undefined): ArchiveLocation | undefined {
   return restore.url === undefined ? backup : { ...restore, url: restore.url };
+}
+
+type PodSettings = { readonly podTemplate?: z.infer<typeof podTemplate> | undefined };
+
+/**
+ * The entries of `env` that set the proxy for a cluster's archiver and restores. A PikaTable cannot set variables, so a
+ * cluster without `spec.backup` restores through the proxy of its nodes.
+ */
+export function findProxyVariables(cluster: {
+  readonly backup?: PodSettings | undefined;
+  readonly nodes: PodSettings;
+}) {
+  return ((cluster.backup ?? cluster.nodes).podTemplate?.env ?? []).filter(({ name }) => isProxyVariable(name));
 }

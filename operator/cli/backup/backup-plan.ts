@@ -4,16 +4,21 @@
  */
 
 import { createHash } from "node:crypto";
+import { z } from "zod";
+import { isProxyVariable } from "../../../node/base/network/proxy-choice.ts";
 import { BACKUP_LEVEL, type BackupRequest, MAX_NAMED_BACKUPS } from "../../../node/meta/api/backup-api.ts";
+import type { ArchiveLocation, StoreSettings } from "../../api/v1alpha1/archive-location.ts";
 import {
-  type ArchiveLocation,
   archiveOfRestore,
   CREDENTIAL_KEYS,
+  encryptionFlagsOf,
+  findProxyVariables,
   flagsOfRestore,
   NO_ARCHIVE_FAULT,
   OPTIONAL_CREDENTIAL_KEYS,
 } from "../../api/v1alpha1/backup.ts";
 import { findHeldBelow } from "../../api/v1alpha1/cluster/held-level.ts";
+import { secretKeyRef } from "../../api/v1alpha1/fields.ts";
 import type { Located, Manifest, ManifestProblem } from "../../api/v1alpha1/manifest.ts";
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../../api/v1alpha1/pika-table.ts";
@@ -21,18 +26,18 @@ import { secretValue } from "../../api/v1alpha1/secret.ts";
 import type { Variables } from "../local/supervisor.ts";
 
 /** "" is not set. */
-export interface LocalStore {
-  readonly url: string;
+export interface LocalStore extends StoreSettings {
   readonly endpoint: string;
   readonly region: string;
   /** PEM text. */
   readonly ca: string;
-  /** The changes to the environment that make the S3 client use the Secret's credentials. None without a Secret. */
+  /** The changes to the environment that give the S3 client the manifests' credentials and proxy. */
   readonly variables: Variables;
 }
 
 export interface LocalBackup {
   readonly store: LocalStore;
+  readonly encryptionFlags: Readonly<Record<string, string | undefined>>;
   readonly schedule: string | undefined;
   readonly retentionDays: number | undefined;
   readonly tables: string[] | undefined;
@@ -62,8 +67,12 @@ export function planBackup(
 ): { readonly backup: LocalBackup | undefined; readonly problems: readonly ManifestProblem[] } {
   const problems = findBackupProblems(cluster.object, manifest);
   const { backup } = cluster.object.spec;
+  const proxies = resolveProxies(cluster.object, manifest, (field, message) => {
+    if (backup || manifest.tables.some(({ object }) => object.spec.restore))
+      problems.push(cluster.problem(["spec", backup ? "backup" : "nodes", "podTemplate", field], message));
+  });
   if (backup === undefined) return { backup, problems };
-  const store = resolveStore(backup, manifest, (field, message) => {
+  const store = resolveStore(backup, { ...manifest, proxies }, (field, message) => {
     problems.push(cluster.problem(["spec", "backup", field], message));
   });
   const held = manifest.backups.map(({ object: { metadata, spec } }) => ({
@@ -77,7 +86,15 @@ export function planBackup(
   }));
   const { schedule, retentionDays, tables } = backup;
   return {
-    backup: { store, schedule, retentionDays, tables, httpPort: portBase + ARCHIVER_PORT_OFFSET, held },
+    backup: {
+      store,
+      encryptionFlags: encryptionFlagsOf(backup),
+      schedule,
+      retentionDays,
+      tables,
+      httpPort: portBase + ARCHIVER_PORT_OFFSET,
+      held,
+    },
     problems,
   };
 }
@@ -113,7 +130,9 @@ export function planRestore(
   const archive = archiveOfRestore(restore, cluster.spec.backup);
   if (archive === undefined) return refuse(["url"], NO_ARCHIVE_FAULT);
   const problems: ManifestProblem[] = [];
-  const store = resolveStore(archive, manifest, (field, message) => {
+  // The faults of the proxy variables are reported at the cluster.
+  const proxies = resolveProxies(cluster, manifest, () => undefined);
+  const store = resolveStore(archive, { ...manifest, proxies }, (field, message) => {
     // The faults of the cluster's archive are reported at the cluster.
     if (restore.url !== undefined) problems.push(table.problem(["spec", "restore", field], message));
   });
@@ -130,12 +149,49 @@ export function planRestore(
   };
 }
 
-function resolveStore(location: ArchiveLocation, { secrets }: Manifest, report: Report): LocalStore {
-  const { url, endpoint = "", region = "", credentialsSecretRef: credentials, caSecretRef: caRef } = location;
-  const find = (name: string, key: string) => {
-    const secret = secrets.findLast(({ object }) => object.metadata.name === name)?.object;
-    return (secret && secretValue(secret, key)?.trim()) || undefined;
-  };
+type Secrets = Manifest["secrets"];
+
+function findSecretValue(secrets: Secrets, name: string, key: string): string | undefined {
+  const secret = secrets.findLast(({ object }) => object.metadata.name === name)?.object;
+  return (secret && secretValue(secret, key)?.trim()) || undefined;
+}
+
+const variableSource = z.union([
+  z.object({ valueFrom: z.object({ secretKeyRef: secretKeyRef.extend({ optional: z.boolean().optional() }) }) }),
+  z.strictObject({ name: z.string(), value: z.string().default("") }),
+]);
+
+/** A variable of the pod template replaces that of the shell, in upper and in lower case. */
+function resolveProxies({ spec }: PikaCluster, { secrets }: Manifest, report: Report): Variables {
+  const variables: Record<string, string | undefined> = {};
+  for (const entry of findProxyVariables(spec)) {
+    const source = variableSource.safeParse(entry).data;
+    const ref = source && "valueFrom" in source ? source.valueFrom.secretKeyRef : undefined;
+    const value = source && "value" in source ? source.value : ref && findSecretValue(secrets, ref.name, ref.key);
+    if (value !== undefined) {
+      variables[entry.name.toLowerCase()] = undefined;
+      variables[entry.name.toUpperCase()] = value;
+    } else if (!ref?.optional) {
+      report("env", `${entry.name} needs a value, or a secretKeyRef to a Secret with that key in these files`);
+    }
+  }
+  return variables;
+}
+
+function resolveStore(
+  location: ArchiveLocation,
+  { secrets, proxies }: { readonly secrets: Secrets; readonly proxies: Variables },
+  report: Report,
+): LocalStore {
+  const {
+    url,
+    endpoint = "",
+    region = "",
+    addressingStyle,
+    credentialsSecretRef: credentials,
+    caSecretRef: caRef,
+  } = location;
+  const find = (name: string, key: string) => findSecretValue(secrets, name, key);
   const need = (field: string, name: string, key: string) => {
     const value = find(name, key);
     if (value === undefined) report(field, `there is no Secret ${name} with a value for ${key} in these files`);
@@ -144,14 +200,27 @@ function resolveStore(location: ArchiveLocation, { secrets }: Manifest, report: 
   const ca = caRef ? need("caSecretRef", caRef.name, caRef.key) : "";
   if (ca !== "" && !ca.includes("-----BEGIN CERTIFICATE-----"))
     report("caSecretRef", `the value of ${caRef?.key} in the Secret ${caRef?.name} is not a certificate in PEM`);
-  if (credentials === undefined) return { url, endpoint, region, ca, variables: {} };
+  const store = { url, endpoint, region, addressingStyle, ca };
+  if (credentials === undefined) return { ...store, variables: proxies };
   const variables = Object.fromEntries([
     // The SDK prefers a profile to keys in the environment.
     ["AWS_PROFILE", undefined],
     ...CREDENTIAL_KEYS.map((key) => [key, need("credentialsSecretRef", credentials.name, key)]),
     ...OPTIONAL_CREDENTIAL_KEYS.map((key) => [key, find(credentials.name, key)]),
   ]);
-  return { url, endpoint, region, ca, variables };
+  return { ...store, variables: { ...proxies, ...variables } };
+}
+
+/** A pod template that only sets a proxy is not ignored. */
+function withoutProxy(backup: PikaCluster["spec"]["backup"]): object | undefined {
+  if (backup?.podTemplate === undefined) return backup;
+  const {
+    podTemplate: { env = [], ...others },
+    ...rest
+  } = backup;
+  return env.length > 0 && env.every(({ name }) => isProxyVariable(name)) && Object.keys(others).length === 0
+    ? rest
+    : backup;
 }
 
 /** The fields of backups and restores that were set, and have no meaning for local processes. */
@@ -162,7 +231,7 @@ export function listIgnoredFields({ spec }: PikaCluster, { tables }: Manifest): 
       .map((field) => `${path}.${field}`);
   return [
     ...new Set([
-      ...setIn("spec.backup", spec.backup),
+      ...setIn("spec.backup", withoutProxy(spec.backup)),
       ...tables.flatMap(({ object }) => setIn("spec.restore", object.spec.restore)),
     ]),
   ];

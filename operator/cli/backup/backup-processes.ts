@@ -3,6 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { hostPort } from "../../../node/base/network/host-port.ts";
+import { storeFlagsOf } from "../../api/v1alpha1/archive-location.ts";
 import { restoreCertificateArgs } from "../local/client-certificates.ts";
 import type { LocalPlan, LocalTable } from "../local/plan.ts";
 import { ARCHIVER_GROUP, managerUrls, RESTORE_GROUP } from "../local/processes.ts";
@@ -32,8 +33,8 @@ function toArgs(flags: Readonly<Record<string, string | number | undefined>>): s
   return Object.entries(flags).flatMap(([flag, value = ""]) => (value === "" ? [] : [`--${flag}`, `${value}`]));
 }
 
-function storeArgs({ url, endpoint, region, ca }: LocalStore, caFile: string): string[] {
-  return toArgs({ url, endpoint, region, "ca-file": ca && caFile });
+function storeArgs(store: LocalStore, caFile: string): string[] {
+  return toArgs(storeFlagsOf(store, store.ca && caFile));
 }
 
 export function specifyArchiver(plan: LocalPlan, backup: LocalBackup, state: StateDirectory): BackupProcess {
@@ -45,6 +46,7 @@ export function specifyArchiver(plan: LocalPlan, backup: LocalBackup, state: Sta
     "http-port": httpPort,
     schedule,
     "retention-days": retentionDays,
+    ...backup.encryptionFlags,
   };
   const args = ["backup", "run", ...storeArgs(store, caFileOf(ARCHIVER, state)), ...toArgs(flags)];
   return { name: ARCHIVER, group: ARCHIVER_GROUP, args, variables: store.variables, ca: store.ca };

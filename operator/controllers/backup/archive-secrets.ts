@@ -1,7 +1,8 @@
 /** Reads the Secrets that open an archive, and checks them before a pod is started with them. */
 
 import { sha256 } from "../../../node/base/auth/mac.ts";
-import { type ArchiveLocation, CREDENTIAL_KEYS, OPTIONAL_CREDENTIAL_KEYS } from "../../api/v1alpha1/backup.ts";
+import type { ArchiveLocation } from "../../api/v1alpha1/archive-location.ts";
+import { CREDENTIAL_KEYS, OPTIONAL_CREDENTIAL_KEYS } from "../../api/v1alpha1/backup.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { SecretReader } from "../../kube/secret-reader.ts";
 import { type Unfinished, waitFor } from "../core/task.ts";

@@ -5,7 +5,8 @@
  */
 
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
-import { BACKUP_SINCE, type BackupSpec } from "../../api/v1alpha1/backup.ts";
+import { STORE_SETTINGS_SINCE } from "../../api/v1alpha1/archive-location.ts";
+import { BACKUP_SINCE, type BackupSpec, findNewStoreSetting } from "../../api/v1alpha1/backup.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import { controllerUidOf, keyOf } from "../../kube/core/api-object.ts";
 import { archiverChildren } from "../../resources/archiver.ts";
@@ -75,6 +76,11 @@ async function run(
   if (!blueprint || !runtime.isLeading) return undefined;
   if (!runsAtLeast(blueprint, BACKUP_SINCE)) {
     const message = `spec.backup needs version ${BACKUP_SINCE}, and the cluster runs ${blueprint.version}: set spec.version`;
+    return waitFor("NotSupported", message);
+  }
+  const setting = runsAtLeast(blueprint, STORE_SETTINGS_SINCE) ? undefined : findNewStoreSetting(backup);
+  if (setting !== undefined) {
+    const message = `spec.backup.${setting} needs version ${STORE_SETTINGS_SINCE}, and the cluster runs ${blueprint.version}: set spec.version`;
     return waitFor("NotSupported", message);
   }
   const store = caches.children.get(DEPLOYMENTS.plural);

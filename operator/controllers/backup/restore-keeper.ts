@@ -4,13 +4,15 @@
  */
 
 import { X509Certificate } from "node:crypto";
-import { archiveOfRestore, type RestoreSpec } from "../../api/v1alpha1/backup.ts";
+import { STORE_SETTINGS_SINCE } from "../../api/v1alpha1/archive-location.ts";
+import { archiveOfRestore, findProxyVariables, type RestoreSpec } from "../../api/v1alpha1/backup.ts";
 import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import type { ChildCall } from "../../kube/child-writer.ts";
 import { controllerUidOf, objectKey, type Resource } from "../../kube/core/api-object.ts";
 import { SECRETS } from "../../kube/secret-reader.ts";
 import { secretNames, TABLE_LABEL } from "../../resources/child-names.ts";
+import { runsAtLeast } from "../../resources/cluster-blueprint.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import { JOBS, PIKA_TABLES } from "../../resources/kinds.ts";
 import { restoreJob, restoreJobName, type TargetTls } from "../../resources/restore-job.ts";
@@ -106,6 +108,8 @@ class RestoreKeeper {
     const image = ofCluster?.image || cluster?.status?.images?.pika;
     if (!ofCluster || !location || !image) return undefined;
     const field = restore.url === undefined ? "spec.backup" : "spec.restore";
+    const version = cluster?.status?.version;
+    const usesProxy = version !== undefined && runsAtLeast({ version }, STORE_SETTINGS_SINCE);
     const credentialsHash = await hashArchiveSecrets(location, { owner: live, field, secrets: caches.secrets, signal });
     if (typeof credentialsHash !== "string") return credentialsHash;
     const uncertified = await this.#checkClientCertificate(restore, ofCluster.tls.clientCertificates !== undefined);
@@ -122,6 +126,8 @@ class RestoreKeeper {
       objectName: live.metadata.name ?? "",
       tableName: tableNameOf(live),
       password: spec.passwordSecretRef,
+      // With spec.backup, the pod has all variables of its template already.
+      proxyVariables: usesProxy && !ofCluster.backup ? findProxyVariables(ofCluster) : [],
     };
     const wanted = restoreJob(place, { ...table, restore, location, credentialsHash, tls: await this.#readTls() });
     const step = planJob(this.#facts(), wanted, nowMs);

@@ -140,3 +140,16 @@ test.each([
   const job = jobOf({ backup: S3, service: { type, announce: { type: "NodePort" } } }, {});
   expect(argsOf(job)).toContain(`@${host}.cluster.local:6379 `);
 });
+
+test("the archiver and a restore get the addressing style and the proxy, and only the archiver the encryption", () => {
+  const proxy = { name: "HTTPS_PROXY", valueFrom: { secretKeyRef: { name: "proxy", key: "url" } } };
+  const serverSideEncryption = { algorithm: "aws:kms", kmsKeyID: "alias/k" };
+  const backup = { ...S3, addressingStyle: "VirtualHost", serverSideEncryption, podTemplate: { env: [proxy] } };
+  const [archiver, job] = [deploymentOf({ backup }), jobOf({ backup }, {})];
+  expect(argsOf(archiver)).toMatch(
+    / --addressing-style VirtualHost --sse-algorithm aws:kms --sse-kms-key-id alias\/k$/,
+  );
+  expect(argsOf(job)).toMatch(/ --addressing-style VirtualHost$/);
+  const others = [jobOf({ backup }, S3), jobOf({}, S3, { proxyVariables: [proxy] })];
+  for (const workload of [archiver, job, ...others]) expect(podOf(workload).containers[0].env).toContainEqual(proxy);
+});

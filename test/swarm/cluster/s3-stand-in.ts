@@ -7,8 +7,9 @@ import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import { TestAuthority } from "../../support/network/certificates.ts";
+import { startForwardProxy } from "../../support/network/forward-proxy.ts";
 import { ARCHIVE } from "../plan/fields.ts";
-import { secret } from "../plan/setup.ts";
+import { type Spec, secret, valueAt } from "../plan/setup.ts";
 
 type Objects = Map<string, { readonly bytes: Buffer; readonly time: string }>;
 
@@ -24,9 +25,28 @@ function list(objects: Objects, query: URLSearchParams): string {
   return `<ListBucketResult><Name>archive</Name><IsTruncated>false</IsTruncated><KeyCount>${new Set(entries).size}</KeyCount>${[...new Set(entries)].join("")}</ListBucketResult>`;
 }
 
+export const S3_HOSTS = [ARCHIVE.s3Host, `archive.${ARCHIVE.s3Host}`] as const;
+
+const isPathStyle = ({ headers }: IncomingMessage) => headers.host?.startsWith(`${ARCHIVE.s3Host}:`);
+
+/** Whether a put has the addressing style and the encryption that the cluster's spec asks for. */
+function followsSpec(request: IncomingMessage, cluster: Spec): boolean {
+  const { headers } = request;
+  return (
+    isPathStyle(request) === (valueAt(cluster, "backup.addressingStyle") !== "VirtualHost") &&
+    headers["x-amz-server-side-encryption"] === valueAt(cluster, "backup.serverSideEncryption.algorithm") &&
+    headers["x-amz-server-side-encryption-aws-kms-key-id"] === valueAt(cluster, "backup.serverSideEncryption.kmsKeyID")
+  );
+}
+
 async function serve(objects: Objects, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { pathname, searchParams } = new URL(request.url ?? "", "https://127.0.0.1");
-  const key = decodeURIComponent(pathname.split("/").slice(2).join("/"));
+  const key = decodeURIComponent(
+    pathname
+      .split("/")
+      .slice(isPathStyle(request) ? 2 : 1)
+      .join("/"),
+  );
   const body = Buffer.concat(await request.toArray());
   if (request.method === "PUT") objects.set(key, { bytes: body, time: new Date().toISOString() });
   if (request.method === "DELETE") objects.delete(key);
@@ -47,13 +67,19 @@ export function s3Secret(identity: { readonly ca: string; readonly cert: string;
   });
 }
 
-/** Serves until the process ends. @returns its Secret. */
-export async function startS3StandIn(): Promise<object> {
-  const identity = await (await TestAuthority.create("swarm")).identity("s3");
+/** Serves until the process ends, and so does a proxy that leads to it. @returns its Secret. */
+export async function startS3StandIn(clusterSpec: () => Spec): Promise<object> {
+  const identity = await (await TestAuthority.create("swarm")).identity("s3", { names: S3_HOSTS });
   const objects: Objects = new Map();
   const server = createServer({ cert: identity.cert, key: identity.key }, (request, response) => {
+    if (request.method === "PUT" && !followsSpec(request, clusterSpec())) {
+      return void request
+        .resume()
+        .once("end", () => response.writeHead(403).end("<Error><Code>AccessDenied</Code></Error>"));
+    }
     serve(objects, request, response).catch(() => response.destroy());
   });
   await once(server.listen(ARCHIVE.s3Port, "127.0.0.1"), "listening");
+  await startForwardProxy({ port: ARCHIVE.proxyPort });
   return s3Secret(identity);
 }

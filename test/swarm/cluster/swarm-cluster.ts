@@ -4,11 +4,22 @@
  */
 
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { present } from "../../../node/base/assert.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
+import { isProxyVariable } from "../../../node/base/network/proxy-choice.ts";
 import { isRunning } from "../../../node/base/process/process-mark.ts";
 import { type ClusterRecord, StateDirectory } from "../../../operator/cli/local/state-directory.ts";
 import { connectManagers } from "../../../operator/connect-managers.ts";
@@ -24,7 +35,7 @@ import { Firewall } from "./firewall.ts";
 import { Machine } from "./machine.ts";
 import { MACHINES_VARIABLE } from "./machine-state.ts";
 import { MANAGER_PORT } from "./ports.ts";
-import { startS3StandIn } from "./s3-stand-in.ts";
+import { S3_HOSTS, startS3StandIn } from "./s3-stand-in.ts";
 
 export const MANAGER = "manager-0";
 const ALL_NODES = ["node-0", "node-1", "node-2", "node-3"];
@@ -89,7 +100,10 @@ export class SwarmCluster {
     for (const name of [...ALL_NODES, MANAGER]) this.#machines.set(name, new Machine("/run/machines", name));
     for (const name of ALL_NODES) this.#disks.set(name, new SmallDisk(`/run/disks/${name}`, DISK_MIB));
     this.firewall.start([...ALL_NODES, MANAGER]);
-    this.#secrets.push(await startS3StandIn());
+    writeFileSync("/run/hosts", `${readFileSync("/etc/hosts", "utf8")}\n127.0.0.1 ${S3_HOSTS.join(" ")}\n`);
+    execFileSync("mount", ["--bind", "/run/hosts", "/etc/hosts"]);
+    for (const name of Object.keys(process.env).filter(isProxyVariable)) delete process.env[name];
+    this.#secrets.push(await startS3StandIn(() => forVersion(this.setup, this.#program.version).cluster));
     process.env.AWS_EC2_METADATA_DISABLED = "true";
     this.up();
   }

@@ -20,6 +20,8 @@ const NOT_EDITED: Readonly<Record<string, RegExp>> = {
     /^(clusterRef|tableName|slots|distribution|splitKeys|restore|nodes\.storage\.storageClassName)\b/,
   "a restore needs one archive for the whole seed":
     /^backup\.(url|endpoint|region|credentialsSecretRef|caSecretRef|volumeClaimName)\b/,
+  "the S3 server refuses the puts of an archiver with other settings":
+    /^backup\.(addressingStyle|serverSideEncryption)\b/,
 };
 
 /** A pod template has no effect outside Kubernetes, and counts as one field. */

@@ -4,7 +4,7 @@
  */
 
 import type { Dice } from "./dice.ts";
-import { applyEdit, CLUSTER, nodeName, PASSWORDS, type Setup, type Spec, USER, ZONES } from "./setup.ts";
+import { applyEdit, CLUSTER, nodeName, PASSWORDS, type Setup, type Spec, USER, valueAt, ZONES } from "./setup.ts";
 
 export interface FieldContext {
   /** The name of the PikaTable or the PikaCluster. */
@@ -38,7 +38,9 @@ export const DATABASES = [0, 0, 0, 5] as const;
 /** The directory and the S3 server that the sealed script has. */
 export const ARCHIVE = {
   directory: "/run/archive",
+  s3Host: "s3.swarm.test",
   s3Port: 9000,
+  proxyPort: 9001,
   s3Secret: "s3",
 } as const;
 
@@ -55,7 +57,7 @@ const EVICTION_POLICIES = ["allkeys", "volatile"].flatMap((keys) =>
 const DIRECTORY_LOCATION = { url: `file://${ARCHIVE.directory}`, volumeClaimName: "archive" };
 const S3_LOCATION = {
   url: "s3://archive/pika",
-  endpoint: `https://127.0.0.1:${ARCHIVE.s3Port}`,
+  endpoint: `https://${ARCHIVE.s3Host}:${ARCHIVE.s3Port}`,
   region: "us-east-1",
   credentialsSecretRef: { name: ARCHIVE.s3Secret },
   caSecretRef: { name: ARCHIVE.s3Secret, key: "ca.crt" },
@@ -65,6 +67,21 @@ const S3_LOCATION = {
 function backupField(name: string, share: number, draw: Field["draw"]): Field {
   return { path: `backup.${name}`, share, draw: (dice, context) => context.spec.backup && draw(dice, context) };
 }
+
+/** A row that applies only to a backup in S3. The S3 server refuses the puts that do not follow it. */
+function bucketField(name: string, draw: Field["draw"]): Field {
+  const hasBucket = ({ spec }: FieldContext) => valueAt(spec, "backup.endpoint") !== undefined;
+  const field = backupField(name, 0.7, (dice, context) => (hasBucket(context) ? draw(dice, context) : undefined));
+  return { ...field, edits: 0, since: "0.4.0" };
+}
+
+const addressingStyle = oneOf("VirtualHost", "Path");
+const encryption = oneOf(
+  { algorithm: "AES256" },
+  { algorithm: "aws:kms", kmsKeyID: "alias/swarm" },
+  { algorithm: "aws:kms:dsse" },
+);
+const PROXY_TEMPLATE = { env: [{ name: "https_proxy", value: `http://127.0.0.1:${ARCHIVE.proxyPort}` }] };
 
 export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "featureLevel", share: 0.12, edits: 0, draw: oneOf("3") },
@@ -94,7 +111,9 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   backupField("schedule", 0.5, oneOf("* * * * *", "@daily", "0 3 * * *")),
   backupField("retentionDays", 0.5, oneOf(1, 7)),
   backupField("tables", 0.3, (dice, { tables }) => (tables.length > 0 ? dice.subset(tables) : undefined)),
-  backupField("podTemplate", 0.2, oneOf(POD_TEMPLATE)),
+  backupField("podTemplate", 0.4, oneOf(POD_TEMPLATE, PROXY_TEMPLATE)),
+  bucketField("addressingStyle", addressingStyle),
+  bucketField("serverSideEncryption", encryption),
 ];
 
 export const TABLE_FIELDS: readonly Field[] = [
@@ -165,7 +184,11 @@ export function drawRestore(dice: Dice, source: string, backup: Spec): Spec {
   return {
     table: source,
     ...(dice.chance(0.5) ? { time: PLACEHOLDERS.time } : { backup: BACKUP_NAME }),
-    ...dice.maybe(backup.endpoint === undefined ? DIRECTORY_LOCATION : S3_LOCATION),
+    ...dice.maybe(
+      backup.endpoint === undefined
+        ? DIRECTORY_LOCATION
+        : { ...S3_LOCATION, ...dice.maybe({ addressingStyle: addressingStyle(dice) }, 0.7) },
+    ),
     ...dice.maybe({ clusterID: PLACEHOLDERS.clusterID }),
     ...dice.maybe({ expiries: dice.pick(["Keep", "Shift", "Drop"]) }, 0.7),
     ...dice.maybe({ scratch: { size: "1Gi", ...storageClass } }, 0.3),

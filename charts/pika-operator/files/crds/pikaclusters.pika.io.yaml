@@ -970,6 +970,8 @@ spec:
                       message: "endpoint is allowed only if url begins with s3://: remove it, or set such a url"
                     - rule: "!has(self.region) || (has(self.url) && self.url.startsWith('s3://'))"
                       message: "region is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.addressingStyle) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "addressingStyle is allowed only if url begins with s3://: remove it, or set such a url"
                     - rule: "!has(self.credentialsSecretRef) || (has(self.url) && self.url.startsWith('s3://'))"
                       message: "credentialsSecretRef is allowed only if url begins with s3://: remove it, or set such a url"
                     - rule: "!has(self.caSecretRef) || (has(self.url) && self.url.startsWith('s3://'))"
@@ -978,14 +980,24 @@ spec:
                       message: "volumeClaimName is allowed only if url begins with file://: remove it, or set such a url"
                     - rule: "!has(self.url) || !(self.url + '/').contains('/../')"
                       message: url may not have '..' in its path
+                    - rule: "!has(self.url) || !self.url.matches(r'[?#]')"
+                      message: "url may not contain '?' or '#', which end the path of a URL: in a file:// url, write %3F and %23"
+                    - rule: "!has(self.url) || !self.url.matches(r'[\\t\\n\\r\\f]| $')"
+                      message: url may not contain a tab or a line break, or end with a space
                     - rule: "!has(self.url) || !self.url.startsWith('file://') || has(self.volumeClaimName)"
                       message: a file:// url needs volumeClaimName, the PersistentVolumeClaim that holds the directory
+                    - rule: "!has(self.serverSideEncryption) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "serverSideEncryption is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.schedule) || !self.schedule.matches(r'^ *@every')"
+                      message: 'schedule may not use @every, which names no times of day: write them, such as "0 */6 * * *" for every six hours'
+                    - rule: "!has(self.schedule) || !self.schedule.matches(r'TZ=')"
+                      message: "schedule may not name a time zone: write the times in UTC"
                   properties:
                     url:
                       type: string
                       description: "Where the archive is: s3://bucket/prefix, or file:///directory with volumeClaimName."
                       maxLength: 1024
-                      pattern: ^(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*(\/[^?#\s]*)?|file:\/\/\/[^?#\s]*)$
+                      pattern: ^(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*|(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*|file:\/\/)\/( *[^?#\s])*)$
                     endpoint:
                       type: string
                       description: URL of an S3 server other than AWS.
@@ -996,6 +1008,12 @@ spec:
                       description: Region of the bucket. Defaults to that of the AWS SDK's configuration.
                       maxLength: 64
                       pattern: ^[A-Za-z0-9][-A-Za-z0-9_]*$
+                    addressingStyle:
+                      type: string
+                      description: Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one. Needs version 0.4.0.
+                      enum:
+                        - VirtualHost
+                        - Path
                     credentialsSecretRef:
                       type: object
                       description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. If unset, the AWS SDK's credential chain is used, for example with podTemplate.serviceAccountName.
@@ -1029,11 +1047,32 @@ spec:
                       description: PersistentVolumeClaim that holds a file:// archive. The URL's path is a directory of that volume.
                       maxLength: 253
                       pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    serverSideEncryption:
+                      type: object
+                      description: Asks the store to encrypt each new object. Defaults to the bucket's setting. Needs version 0.4.0.
+                      required:
+                        - algorithm
+                      x-kubernetes-validations:
+                        - rule: "!has(self.kmsKeyID) || self.algorithm != 'AES256'"
+                          message: kmsKeyID is allowed only with the algorithm aws:kms or aws:kms:dsse
+                      properties:
+                        algorithm:
+                          type: string
+                          description: AES256 uses the store's own keys, and the others a key of KMS.
+                          enum:
+                            - AES256
+                            - aws:kms
+                            - aws:kms:dsse
+                        kmsKeyID:
+                          type: string
+                          description: ID, alias or ARN of the KMS key. Defaults to the store's default key.
+                          maxLength: 2048
+                          pattern: ^[!-~]+$
                     schedule:
                       type: string
-                      description: When base copies are made, as a cron expression in UTC. Defaults to @daily.
+                      description: When base copies are made, as a cron expression in UTC, with the syntax of a CronJob except @every. Defaults to @daily.
                       maxLength: 128
-                      pattern: ^(@(hourly|daily|weekly|monthly)|[-0-9A-Za-z*?,/#]+( +[-0-9A-Za-z*?,/#]+){4})$
+                      pattern: ^[ \t]*(@(hourly|daily|midnight|weekly|monthly|yearly|annually)|[-0-9A-Za-z*?,/#]+([ \t]+[-0-9A-Za-z*?,/#]+){4})[ \t]*$
                     retentionDays:
                       type: integer
                       description: How many days back a table can be restored. Defaults to 7.

@@ -386,6 +386,8 @@ spec:
                       message: "endpoint is allowed only if url begins with s3://: remove it, or set such a url"
                     - rule: "!has(self.region) || (has(self.url) && self.url.startsWith('s3://'))"
                       message: "region is allowed only if url begins with s3://: remove it, or set such a url"
+                    - rule: "!has(self.addressingStyle) || (has(self.url) && self.url.startsWith('s3://'))"
+                      message: "addressingStyle is allowed only if url begins with s3://: remove it, or set such a url"
                     - rule: "!has(self.credentialsSecretRef) || (has(self.url) && self.url.startsWith('s3://'))"
                       message: "credentialsSecretRef is allowed only if url begins with s3://: remove it, or set such a url"
                     - rule: "!has(self.caSecretRef) || (has(self.url) && self.url.startsWith('s3://'))"
@@ -394,6 +396,10 @@ spec:
                       message: "volumeClaimName is allowed only if url begins with file://: remove it, or set such a url"
                     - rule: "!has(self.url) || !(self.url + '/').contains('/../')"
                       message: url may not have '..' in its path
+                    - rule: "!has(self.url) || !self.url.matches(r'[?#]')"
+                      message: "url may not contain '?' or '#', which end the path of a URL: in a file:// url, write %3F and %23"
+                    - rule: "!has(self.url) || !self.url.matches(r'[\\t\\n\\r\\f]| $')"
+                      message: url may not contain a tab or a line break, or end with a space
                     - rule: "!has(self.url) || !self.url.startsWith('file://') || has(self.volumeClaimName)"
                       message: a file:// url needs volumeClaimName, the PersistentVolumeClaim that holds the directory
                     - rule: "!(has(self.time) && has(self.backup))"
@@ -403,7 +409,7 @@ spec:
                       type: string
                       description: "Where the archive is: s3://bucket/prefix or file:///directory. Defaults to the cluster's spec.backup."
                       maxLength: 1024
-                      pattern: ^(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*(\/[^?#\s]*)?|file:\/\/\/[^?#\s]*)$
+                      pattern: ^(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*|(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*|file:\/\/)\/( *[^?#\s])*)$
                     endpoint:
                       type: string
                       description: URL of an S3 server other than AWS.
@@ -414,6 +420,12 @@ spec:
                       description: Region of the bucket. Defaults to that of the AWS SDK's configuration.
                       maxLength: 64
                       pattern: ^[A-Za-z0-9][-A-Za-z0-9_]*$
+                    addressingStyle:
+                      type: string
+                      description: Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one. Needs version 0.4.0.
+                      enum:
+                        - VirtualHost
+                        - Path
                     credentialsSecretRef:
                       type: object
                       description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. If unset, the AWS SDK's credential chain is used, for example with podTemplate.serviceAccountName.

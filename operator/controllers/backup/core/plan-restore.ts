@@ -8,6 +8,7 @@ import type { V1Job } from "@kubernetes/client-node";
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
 import type { RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { STORE_SETTINGS_SINCE } from "../../../api/v1alpha1/archive-location.ts";
 import {
   archiveOfRestore,
   EXPIRIES_SINCE,
@@ -80,8 +81,14 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
     return fail("InvalidSpec", `${problem}: set the cluster's spec.version, or remove the field`);
   }
   const parsed = specInForce(cluster);
-  const lacksArchive = parsed && isRestoreDue(observation, known) && !archiveOfRestore(spec.restore, parsed.backup);
-  return lacksArchive ? fail("InvalidSpec", `spec.restore.url ${NO_ARCHIVE_FAULT}`) : undefined;
+  if (!parsed || !isRestoreDue(observation, known)) return undefined;
+  const archive = archiveOfRestore(spec.restore, parsed.backup);
+  if (!archive) return fail("InvalidSpec", `spec.restore.url ${NO_ARCHIVE_FAULT}`);
+  if (archive.addressingStyle && version !== undefined && !runsAtLeast({ version }, STORE_SETTINGS_SINCE)) {
+    const problem = `the archive's addressingStyle needs version ${STORE_SETTINGS_SINCE}, and the cluster runs ${version}`;
+    return fail("InvalidSpec", `${problem}: set the cluster's spec.version`);
+  }
+  return undefined;
 }
 
 /** Whether an existing table is not what this restore makes. A PikaTable that is created again adopts its own result. */

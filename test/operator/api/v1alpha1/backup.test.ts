@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { archiveOfRestore } from "../../../../operator/api/v1alpha1/backup.ts";
+import { archiveOfRestore, findNewStoreSetting, findProxyVariables } from "../../../../operator/api/v1alpha1/backup.ts";
 import { formatProblem, readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
 
 function problemsOf(kind: string, spec: string, name = "demo"): string[] {
@@ -21,6 +21,19 @@ test.each([
   ['{url: "s3://b", schedule: "2026-12-27T09:30:00"}', /^spec.backup.schedule: .*five fields/],
   ['{url: "s3://b", schedule: "61 * * * *"}', /^spec.backup.schedule: .*not a valid cron expression: .*minute/],
   ['{url: "s3://b", schedule: "0 0 31 2 *"}', /^spec.backup.schedule: .*would never run/],
+  ['{url: "s3://b", schedule: "0 0/6 * * *"}', undefined],
+  ['{url: "s3://b", schedule: "@yearly"}', undefined],
+  ['{url: "s3://b", schedule: " 0\\t3 ? * * "}', undefined],
+  ['{url: "s3://b", schedule: "@every 6h"}', /^spec.backup.schedule: .*may not use @every/],
+  ['{url: "s3://b", schedule: "TZ=UTC 0 3 * * *"}', /^spec.backup.schedule: .*time zone/],
+  ['{url: "s3://b/my backups/100% ü"}', undefined],
+  ['{url: "file:///my backups/%23"}', undefined],
+  ['{url: "file:///a#1"}', /^spec.backup.url: .*write %3F and %23/],
+  ['{url: "s3://b/p "}', /^spec.backup.url: .*end with a space/],
+  ['{url: "file:///a", addressingStyle: Path}', /^spec.backup.addressingStyle: .*only if url begins with s3:/],
+  ['{url: "s3://b", serverSideEncryption: {algorithm: "aws:kms", kmsKeyID: alias/k}}', undefined],
+  ['{url: "s3://b", serverSideEncryption: {algorithm: AES256, kmsKeyID: k}}', /kmsKeyID: .*only with the algorithm/],
+  ['{url: "file:///a", serverSideEncryption: {algorithm: AES256}}', /^spec.backup.serverSideEncryption: .*s3:/],
   ['{url: "s3://b", retention: 7}', /^spec.backup.retention: is not a field .* retentionDays/],
 ])("spec.backup: %s", (backup, problem) => {
   expect(problemsOf("PikaCluster", `{nodes: {}, backup: ${backup}}`)).toEqual(
@@ -52,4 +65,20 @@ test("a restore with a url of its own gets none of the cluster's credentials", (
   expect(archiveOfRestore({}, backup)).toEqual(backup);
   expect(archiveOfRestore({ url: "s3://other" }, backup)).toEqual({ url: "s3://other" });
   expect(archiveOfRestore({}, undefined)).toBeUndefined();
+});
+
+test.each([
+  [{ schedule: "*/30 1-5 ? JAN,JUL MON" }, undefined],
+  [{ schedule: "0 0/6 * * *" }, 'schedule "0 0/6 * * *"'],
+  [{ addressingStyle: "Path" }, "addressingStyle"],
+  [{ serverSideEncryption: { algorithm: "AES256" } }, "serverSideEncryption"],
+] as const)("of %j, version 0.3.0 would refuse %s", (backup, setting) => {
+  expect(findNewStoreSetting(backup)).toBe(setting);
+});
+
+test("only a cluster without spec.backup takes the proxy of its nodes, and no other variable", () => {
+  const proxy = { name: "https_proxy", value: "p" };
+  const nodes = { podTemplate: { env: [proxy, { name: "NODE_OPTIONS", value: "x" }] } };
+  expect(findProxyVariables({ nodes })).toEqual([proxy]);
+  expect(findProxyVariables({ nodes, backup: {} })).toEqual([]);
 });

@@ -28,7 +28,7 @@ async function run(line: string): Promise<Record<string, unknown>> {
   const program = createProgram({
     version: "0",
     processes: [],
-    environment: { PIKA_TARGET_PASSWORD: "pw" },
+    environment: { PIKA_TARGET_PASSWORD: "pw", no_proxy: "near" },
     listBackups: note("query"),
     verifyBackups: async () => false,
     runRestore: note("request"),
@@ -51,8 +51,25 @@ test("without --url the archive and its credentials are those of the stopped loc
     variables: { AWS_ACCESS_KEY_ID: "id" },
   });
   expect(await run("backup list --url file:///a")).toEqual({
-    query: { location: { url: "file:///a", endpoint: "", region: "", caFile: "" }, isJson: false },
+    query: {
+      location: { url: "file:///a", endpoint: "", region: "", caFile: "", proxies: { NO_PROXY: "near" } },
+      isJson: false,
+    },
   });
+});
+
+test("the addressing style and the proxy are those of the local cluster too", async () => {
+  const env = "[{name: https_proxy, valueFrom: {secretKeyRef: {name: s, key: url}}}, {name: OTHER, value: x}]";
+  const cluster = clusterText(`backup: {url: s3://b/p, addressingStyle: VirtualHost, podTemplate: {env: ${env}}}`);
+  keep("demo", cluster + secretText("s", { url: "http://127.0.0.1:1" }));
+  const seen = await run("backup list");
+  expect(seen.query).toMatchObject({ location: { addressingStyle: "VirtualHost" } });
+  expect(seen.variables).toStrictEqual({ HTTPS_PROXY: "http://127.0.0.1:1", https_proxy: undefined });
+  expect((await run("restore --table t --dry-run --addressing-style Path")).request).toMatchObject({
+    addressingStyle: "Path",
+  });
+  keep("demo", cluster);
+  expect((await run("backup list")).said).toMatch(/podTemplate.env.*https_proxy needs a value/);
 });
 
 test("says how to name an archive where it finds none, or several", async () => {

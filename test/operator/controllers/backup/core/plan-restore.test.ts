@@ -3,6 +3,7 @@ import type { RestoreProgress, RestoreStatus } from "../../../../../node/meta/ap
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import {
+  findRestoreFault,
   isJobSpent,
   isRestoreDue,
   type Job,
@@ -94,6 +95,15 @@ test.each<[string, Scene, string]>([
 ])("what the managers get for %s", (_what, scene, expected) => {
   const { desired, unfinished } = planTable(seen(scene), hashPassword);
   expect(desired ? (desired.spec.restore ? "closed" : "open") : unfinished?.reason).toBe(expected);
+});
+
+test.each([
+  ["0.3.0", "InvalidSpec"],
+  ["0.4.0", undefined],
+])("a restore with an addressing style in a cluster of %s is refused as %s", (version, reason) => {
+  const observation = seen({ restore: { url: "s3://bucket", addressingStyle: "Path" } });
+  const cluster = observation.cluster && { ...observation.cluster, status: { ...observation.cluster.status, version } };
+  expect(findRestoreFault({ ...observation, cluster }, undefined)?.reason).toBe(reason);
 });
 
 test("the managers or the status alone keep a restore from running again, and its Job stays for a while", () => {

@@ -1,0 +1,137 @@
+/**
+ * The fields that say where an archive is and how to reach it, and the flags that they become. Every resource that names
+ * an archive has these fields, and every process that opens one gets these flags.
+ * A constraint between fields is checked twice, by the API server in CEL and here for local manifests, with one message.
+ */
+
+import { z } from "zod";
+import { nameRef, secretKeyRef, type ValidationRule } from "./fields.ts";
+
+/** The first version whose programs have the flags for `addressingStyle` and `serverSideEncryption`, and use a proxy. */
+export const STORE_SETTINGS_SINCE = "0.4.0";
+export const ADDRESSING_STYLES = ["VirtualHost", "Path"] as const;
+
+/** What a URL may not contain, with the cause. Each pattern is also valid in CEL. */
+const URL_FAULTS = [
+  {
+    pattern: /[?#]/,
+    problem: "may not contain '?' or '#', which end the path of a URL: in a file:// url, write %3F and %23",
+  },
+  { pattern: /[\t\n\r\f]| $/, problem: "may not contain a tab or a line break, or end with a space" },
+] as const;
+
+function describeUrlFault({ input }: { readonly input?: unknown }): string {
+  const fault = URL_FAULTS.find(({ pattern }) => pattern.test(String(input)));
+  return fault?.problem ?? "must be s3://bucket/prefix or file:///directory";
+}
+
+export const archiveUrl = z
+  .string()
+  .max(1024)
+  .regex(/^(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*|(s3:\/\/[A-Za-z0-9][-A-Za-z0-9._]*|file:\/\/)\/( *[^?#\s])*)$/, {
+    error: describeUrlFault,
+  });
+
+export const accessFields = {
+  endpoint: z
+    .string()
+    .max(512)
+    .regex(/^https?:\/\/[^/?#@\s]+(\/[^?#\s]*)?$/, "must be a URL without credentials, such as https://s3.example.com")
+    .optional()
+    .describe("URL of an S3 server other than AWS."),
+  region: z
+    .string()
+    .max(64)
+    .regex(/^[A-Za-z0-9][-A-Za-z0-9_]*$/, "must be a region such as eu-central-1")
+    .optional()
+    .describe("Region of the bucket. Defaults to that of the AWS SDK's configuration."),
+  addressingStyle: z
+    .enum(ADDRESSING_STYLES)
+    .optional()
+    .describe(
+      "Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one. Needs version 0.4.0.",
+    ),
+  credentialsSecretRef: nameRef
+    .optional()
+    .describe(
+      "Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. If unset, the AWS SDK's credential chain is used, for example with podTemplate.serviceAccountName.",
+    ),
+  caSecretRef: secretKeyRef.optional().describe("CA certificates in PEM that verify the endpoint."),
+  volumeClaimName: z
+    .string()
+    .max(253)
+    .regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/, "must be the name of a PersistentVolumeClaim")
+    .optional()
+    .describe("PersistentVolumeClaim that holds a file:// archive. The URL's path is a directory of that volume."),
+};
+
+const location = z.object({ url: archiveUrl.optional(), ...accessFields });
+/** Where an archive is, and how to get in. */
+export type ArchiveLocation = z.infer<typeof location> & { readonly url: string };
+
+/** A field that is allowed only with a URL of one scheme. */
+const SCHEME_OF_FIELD = {
+  endpoint: "s3",
+  region: "s3",
+  addressingStyle: "s3",
+  credentialsSecretRef: "s3",
+  caSecretRef: "s3",
+  volumeClaimName: "file",
+} as const satisfies Record<keyof typeof accessFields, string>;
+
+export function describeScheme(scheme: string): string {
+  return `is allowed only if url begins with ${scheme}://: remove it, or set such a url`;
+}
+
+export function schemeRule(field: string, scheme: string): ValidationRule {
+  return {
+    rule: `!has(self.${field}) || (has(self.url) && self.url.startsWith('${scheme}://'))`,
+    message: `${field} ${describeScheme(scheme)}`,
+  };
+}
+
+const LEAVES_VOLUME = "may not have '..' in its path";
+
+export function checkLocation(value: z.infer<typeof location>, context: z.RefinementCtx): void {
+  for (const [field, scheme] of Object.entries(SCHEME_OF_FIELD)) {
+    if (value[field as keyof typeof accessFields] === undefined || value.url?.startsWith(`${scheme}://`)) continue;
+    context.addIssue({ code: "custom", path: [field], message: describeScheme(scheme) });
+  }
+  if (value.url?.split("/").includes("..")) context.addIssue({ code: "custom", path: ["url"], message: LEAVES_VOLUME });
+}
+
+/** The API server's own message for a pattern names no cause, so these rules add one. */
+export function faultRules(
+  field: string,
+  faults: readonly { readonly pattern: RegExp; readonly problem: string }[],
+): ValidationRule[] {
+  return faults.map(({ pattern, problem }) => ({
+    rule: `!has(self.${field}) || !self.${field}.matches(r'${pattern.source}')`,
+    message: `${field} ${problem}`,
+  }));
+}
+
+export const LOCATION_RULES: readonly ValidationRule[] = [
+  ...Object.entries(SCHEME_OF_FIELD).map(([field, scheme]) => schemeRule(field, scheme)),
+  { rule: "!has(self.url) || !(self.url + '/').contains('/../')", message: `url ${LEAVES_VOLUME}` },
+  ...faultRules("url", URL_FAULTS),
+  // Not for a local cluster, where the path is a directory of the machine.
+  {
+    rule: "!has(self.url) || !self.url.startsWith('file://') || has(self.volumeClaimName)",
+    message: "a file:// url needs volumeClaimName, the PersistentVolumeClaim that holds the directory",
+  },
+];
+
+/** The flags, without their dashes, that every verb which reads an archive has. */
+export const STORE_FLAGS = ["url", "endpoint", "region", "addressing-style", "ca-file"] as const;
+
+/** The fields that reach a process as they are. */
+export type StoreSettings = Pick<ArchiveLocation, "url" | "endpoint" | "region" | "addressingStyle">;
+
+/** @param caFile where the process finds the value of `caSecretRef`, if that is set. */
+export function storeFlagsOf(
+  { url, endpoint, region, addressingStyle }: StoreSettings,
+  caFile: string | undefined,
+): Record<(typeof STORE_FLAGS)[number], string | undefined> {
+  return { url, endpoint, region, "addressing-style": addressingStyle, "ca-file": caFile };
+}
