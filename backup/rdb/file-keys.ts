@@ -28,12 +28,12 @@ import { isWorkKey } from "../writer/work-keys.ts";
 import { DamagedFile, FileCursor } from "./file-cursor.ts";
 import { type KeyRecord, RecordReader } from "./file-records.ts";
 import type { FileSurvey } from "./file-survey.ts";
-import type { InputFile } from "./input-file.ts";
+import type { ImportedFile } from "./input-file.ts";
 import { readFileStream } from "./stream-reader.ts";
 import { readValuePieces } from "./value-pieces.ts";
 
 export interface FileDatabase {
-  readonly file: InputFile;
+  readonly file: ImportedFile;
   readonly survey: FileSurvey;
   readonly database: number;
 }

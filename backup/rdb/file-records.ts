@@ -6,6 +6,7 @@
 import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../../node/base/steps.ts";
 import { quote } from "../writer/progress.ts";
+import { AOF_REMEDY } from "./append-only.ts";
 import { DamagedFile, damageAt, FileCursor } from "./file-cursor.ts";
 import type { ByteSource } from "./input-file.ts";
 import { OPCODE } from "./opcodes.ts";
@@ -57,16 +58,26 @@ const MAX_LIBRARY_BYTES = 64 * 1024 * 1024;
 const MAX_TEMPLATES = 1_000_000;
 /** The version of the newest files whose types are all known. Types never change their layout, so newer files are tried too. */
 const NEWEST_VERSIONS = { redis: 17, valkey: 81 };
+/** Enough for the mark of a tar archive. */
+const SNIFFED_BYTES = 262;
+const unpackWith = (format: string, command: string) => `it is ${format}, so unpack it first with ${command}`;
+/** By their first bytes, in hex. */
 const OTHER_FILES: readonly (readonly [pattern: RegExp, advice: string])[] = [
-  [/^(1f8b|28b52ffd|fd377a58|425a68|504b0304|04224d18)/, "it is compressed, so unpack it first"],
-  [/^(2a3\d|2354533a)/, "it is an append-only file of commands, so let its server SAVE an RDB file"],
-  [/^66696c6520/, "it is the manifest of an append-only file, so let its server SAVE an RDB file"],
+  [/^1f8b/, unpackWith("compressed with gzip twice", "gunzip")],
+  [/^28b52ffd/, unpackWith("compressed with Zstandard", "zstd -d")],
+  [/^fd377a58/, unpackWith("compressed with xz", "xz -d")],
+  [/^425a68/, unpackWith("compressed with bzip2", "bzip2 -d")],
+  [/^04224d18/, unpackWith("compressed with LZ4", "lz4 -d")],
+  [/^504b0304/, unpackWith("a ZIP archive", "unzip")],
+  [/^.{514}7573746172/, unpackWith("a tar archive", "tar -xf")],
+  [/^(2a3\d|2354533a)/, `it is an append-only file of commands. ${AOF_REMEDY}`],
+  [/^66696c6520/, `it is the manifest of an append-only file, and cannot be read. ${AOF_REMEDY}`],
 ];
 
 /** Example: `REDIS0011`, `VALKEY080`. @throws DamagedFile */
 export function readDialect(file: ByteSource): Dialect {
-  const head = new FileCursor(file, 0).take(Math.min(HEADER_BYTES, file.sizeBytes));
-  const text = head.toString("latin1");
+  const head = new FileCursor(file, 0).take(Math.min(SNIFFED_BYTES, file.sizeBytes));
+  const text = head.toString("latin1", 0, HEADER_BYTES);
   const [, redis, valkey] = /^(?:REDIS(\d{4})|VALKEY(\d{3}))$/.exec(text) ?? [];
   const version = Number(redis ?? valkey);
   if (version > 0) return { isValkey: valkey !== undefined, version };

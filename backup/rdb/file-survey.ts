@@ -3,6 +3,7 @@
  * keys of each database are. The insides of values are checked later, when they are copied.
  */
 
+import { AOF_REMEDY } from "./append-only.ts";
 import { FileChecksum } from "./file-checksum.ts";
 import { DamagedFile, damageAt, FileCursor } from "./file-cursor.ts";
 import { type FileRecord, HEADER_BYTES, RecordReader, readDialect } from "./file-records.ts";
@@ -22,7 +23,7 @@ export interface FileSurvey {
   readonly databases: Map<number, DatabaseSpan>;
   readonly templates: Templates;
   readonly libraries: Map<string, Buffer>;
-  /** The program that wrote it and the time, as far as the file says. */
+  /** The program that wrote it, the time, and whether it is the base of an AOF, as far as the file says. */
   readonly aux: Map<string, string>;
   /** Modules that have saved data outside of keys. */
   readonly modules: Set<string>;
@@ -43,7 +44,7 @@ export interface SurveyDeps {
 const FIRST_VERSION_WITH_CHECKSUM = 5;
 /** Parsed between two turns of the event loop. */
 const STEP_BYTES = 1024 * 1024;
-const KEPT_AUX = ["redis-ver", "valkey-ver", "pika-cluster-ver", "ctime"];
+const KEPT_AUX = ["redis-ver", "valkey-ver", "pika-cluster-ver", "ctime", "aof-base"];
 const MAX_DATABASES = 65_536;
 const MAX_NAMED = 100;
 const LIBRARIES_BYTES = 256 * 1024 * 1024;
@@ -149,7 +150,7 @@ class Surveyor {
     const end = cursor.offset;
     const restBytes = file.sizeBytes - end;
     if (restBytes === 0 || (restBytes === 40 && TRANSFER_MARK.test(cursor.take(40).toString("latin1")))) return;
-    const hint = "if this is an append-only file, they are its later writes";
+    const hint = `if this is an append-only file, they are its later writes. ${AOF_REMEDY}`;
     survey.losses.add(`the ${restBytes} bytes from offset ${end} on, which follow the RDB data; ${hint}`);
   }
 }

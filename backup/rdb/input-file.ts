@@ -12,7 +12,13 @@ export interface ByteSource {
   read(out: Buffer, offset: number): void;
 }
 
-export class InputFile implements ByteSource {
+export interface ImportedFile extends ByteSource {
+  /** @throws OperatingError `Unreadable` if the file has changed since it was opened. */
+  refuseChange(): void;
+  close(): void;
+}
+
+export class InputFile implements ImportedFile {
   readonly sizeBytes: number;
   readonly #path: string;
   readonly #fd: number;
@@ -36,13 +42,8 @@ export class InputFile implements ByteSource {
     this.#modifiedMs = stats.mtimeMs;
     if (stats.isFile()) return;
     this.close();
-    const why = stats.isDirectory()
-      ? "name the RDB file in it"
-      : "the import reads it several times, so save it to a file first";
-    throw new OperatingError(
-      "Unreadable",
-      `${path} is ${stats.isDirectory() ? "a directory" : "not a regular file"}: ${why}`,
-    );
+    const why = "the import reads it several times, so save it to a file first";
+    throw new OperatingError("Unreadable", `${path} is not a regular file: ${why}`);
   }
 
   /** @throws OperatingError `Unreadable` */

@@ -20,12 +20,16 @@ import { Journal, START } from "../import/journal.ts";
 import { preflightTarget } from "../import/preflight.ts";
 import { formatKeys, Progress } from "../writer/progress.ts";
 import type { TargetPlan } from "../writer/values.ts";
+import { findLaterWrites, findRdbFile } from "./append-only.ts";
 import { DamagedFile } from "./file-cursor.ts";
 import { FileKeys } from "./file-keys.ts";
-import { type FileSurvey, surveyFile } from "./file-survey.ts";
-import { InputFile } from "./input-file.ts";
+import { type FileSurvey, type SurveyDeps, surveyFile } from "./file-survey.ts";
+import { type ImportedFile, InputFile } from "./input-file.ts";
+import { isGzip, UnpackedFile } from "./unpacked-file.ts";
 
 const NOTHING_WRITTEN = "Nothing was written to the target";
+/** Offsets in what follows this refer to the unpacked contents. */
+const UNPACKED = "(unpacked)";
 
 /**
  * Returns whether the target has all that the file has. Unless a database is named at either end, each one goes to the
@@ -36,8 +40,10 @@ export async function runFileImport(options: FileImportOptions, deps: ImportDeps
   const { signal } = deps;
   signal.throwIfAborted();
   const address = readAddress("target", options.target);
-  const file = new InputFile(options.path);
-  const job = new FileImport({ options, address, file }, deps);
+  const path = findRdbFile(options.path);
+  const packed = new InputFile(path);
+  const file = isGzip(packed) ? new UnpackedFile(packed) : packed;
+  const job = new FileImport({ options: { ...options, path }, address, file }, deps);
   const abort = () => job.close(signal.reason);
   signal.addEventListener("abort", abort);
   try {
@@ -45,14 +51,14 @@ export async function runFileImport(options: FileImportOptions, deps: ImportDeps
   } finally {
     signal.removeEventListener("abort", abort);
     job.close(new OperatingError("Stopped", "the import has ended"));
-    file.close();
+    for (const one of new Set([file, packed])) one.close();
   }
 }
 
 class FileImport {
   readonly #options: FileImportOptions;
   readonly #address: Address;
-  readonly #file: InputFile;
+  readonly #file: ImportedFile;
   readonly #deps: ImportDeps;
   readonly #patience: Patience;
   /** With the database that the URL names. */
@@ -61,7 +67,7 @@ class FileImport {
   #current: Server | undefined;
 
   constructor(
-    { options, address, file }: { options: FileImportOptions; address: Address; file: InputFile },
+    { options, address, file }: { options: FileImportOptions; address: Address; file: ImportedFile },
     deps: ImportDeps,
   ) {
     this.#options = options;
@@ -82,12 +88,16 @@ class FileImport {
     const source = `${resolve(path)} (${survey.checksum.toString(16)})${database === undefined ? "" : `/${database}`}`;
     const journal = new Journal(`${source} to ${this.#address.label}${isReplacing ? ", replacing" : ""}`, stateFile);
     const { copied, leftOut } = await this.#chooseDatabases(survey, plan);
+    const readLaterWrites = () => findLaterWrites(path, survey.aux.get("aof-base") === "1");
+    const laterAtStart = readLaterWrites();
+    if (laterAtStart !== undefined) output.line(`not copied: ${laterAtStart}`);
     for (const line of leftOut) output.line(line);
     const hasAllKeys = await this.#copyDatabases(copied, { survey, plan, journal });
     const load = () => loadLibraries(this.#target, plan.target, { libraries: survey.libraries, isReplacing });
     const libraries = skipsFunctions ? [] : reportFunctions(await this.#patience.insist(load), output);
     const damage = survey.damage === undefined ? [] : [`whatever is lost because ${path} ${survey.damage}`];
-    const losses = [...journal.losses, ...libraries, ...survey.losses, ...damage];
+    const later = readLaterWrites() ?? laterAtStart ?? [];
+    const losses = [...journal.losses, ...libraries, ...survey.losses, ...damage].concat(later);
     for (const name of survey.modules) output.line(`ignored: what the module '${name}' has saved outside of keys`);
     for (const loss of losses) output.line(`not copied: ${loss}`);
     for (const line of leftOut) output.line(line);
@@ -101,28 +111,32 @@ class FileImport {
   }
 
   async #check(): Promise<FileSurvey> {
-    const { clock, output, signal } = this.#deps;
     const { path, isSalvaging } = this.#options;
-    const total = this.#file.sizeBytes;
-    let done = 0;
-    const onProgress = (offset: number) => {
-      done = offset;
-    };
-    const hideProgress = new Progress(clock, () => ({ phase: "checking the file", unit: "bytes", done, total })).show(
-      output,
-    );
+    const file = this.#file;
+    const unpacked = file instanceof UnpackedFile ? file : undefined;
     try {
-      const survey = await surveyFile(this.#file, { signal, onProgress });
-      this.#file.refuseChange();
+      if (unpacked) await this.#showPhase("unpacking the file", unpacked.packedBytes, (deps) => unpacked.unpack(deps));
+      const survey = await this.#showPhase("checking the file", file.sizeBytes, (deps) => surveyFile(file, deps));
+      file.refuseChange();
+      survey.damage = unpacked?.damage ?? (unpacked && survey.damage ? `${UNPACKED} ${survey.damage}` : survey.damage);
       if (survey.damage === undefined || isSalvaging) return survey;
       const remedy = `Use an intact copy, or pass --salvage to import the ${formatKeys(countKeys(survey))} that can be read`;
       throw new OperatingError("DamagedFile", `${path} ${survey.damage}. ${NOTHING_WRITTEN}. ${remedy}.`);
     } catch (error) {
       if (!(error instanceof DamagedFile)) throw error;
-      throw new OperatingError("DamagedFile", `${path} ${error.message}. ${NOTHING_WRITTEN}.`);
-    } finally {
-      hideProgress();
+      const problem = unpacked?.damage ?? (unpacked ? `${UNPACKED} ${error.message}` : error.message);
+      throw new OperatingError("DamagedFile", `${path} ${problem}. ${NOTHING_WRITTEN}.`);
     }
+  }
+
+  async #showPhase<Result>(phase: string, total: number, work: (deps: SurveyDeps) => Promise<Result>): Promise<Result> {
+    const { clock, output, signal } = this.#deps;
+    let done = 0;
+    const onProgress = (offset: number) => {
+      done = offset;
+    };
+    const hideProgress = new Progress(clock, () => ({ phase, unit: "bytes", done, total })).show(output);
+    return await work({ signal, onProgress }).finally(hideProgress);
   }
 
   async #chooseDatabases({ databases }: FileSurvey, plan: TargetPlan) {

@@ -95,7 +95,10 @@ export function addImport(program: Command, deps: ImportVerbDeps, table?: TableE
     .description(
       `copy keys and functions from an RDB file, Redis, Valkey, Kvrocks or Pika into a table${table ? "" : ", or back"}`,
     )
-    .argument("<source>", "an RDB file, or redis[s]://[user[:password]@]host[:port][/database]")
+    .argument(
+      "<source>",
+      "an RDB file (may be gzipped), an appendonlydir, or redis[s]://[user[:password]@]host[:port][/database]",
+    )
     .argument(table ? "<table>" : "<target>", table?.help ?? "a URL of that form")
     .option("--replace", "overwrite keys and function libraries that exist in the target", false)
     .option("--no-functions", "do not copy function libraries")

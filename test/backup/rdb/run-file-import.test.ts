@@ -2,7 +2,7 @@
 
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { gzipSync } from "node:zlib";
+import { zstdCompressSync } from "node:zlib";
 import { beforeAll, describe, expect, test } from "vitest";
 import {
   makeFolder,
@@ -367,7 +367,7 @@ describe("failures", () => {
   test("what is no RDB file is refused with the reason", async () => {
     const table = await startTable();
     const cases: [string, RegExp][] = [
-      [saveFile(gzipSync(whole)), /is not an RDB file: it is compressed/],
+      [saveFile(zstdCompressSync(whole)), /is not an RDB file: it is compressed with Zstandard, .* zstd -d/],
       [saveFile(Buffer.from("*2\r\n$6\r\nSELECT\r\n")), /is not an RDB file: it is an append-only file/],
       [saveFile(Buffer.from("name,value\n")), /is not an RDB file: offset 0 has no header/],
       [saveFile(Buffer.alloc(0)), /is truncated: it ends at offset 0, in its header/],

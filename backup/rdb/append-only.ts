@@ -1,0 +1,125 @@
+/**
+ * The multi-part append-only file (AOF) of Redis 7 and Valkey: a folder with a manifest, a base file, and incremental files
+ * of commands. An import reads only a base in the RDB format, so it must say when that is not all of the data.
+ *
+ * A manifest has one line for each file, such as `file appendonly.aof.1.base.rdb seq 1 type b`. Type `i` is incremental.
+ */
+
+import { closeSync, constants, fstatSync, openSync, readdirSync, readSync, realpathSync, statSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
+
+export const AOF_REMEDY =
+  "To get all data, start redis-server with --appendonly yes on a copy of the files, and import from that server into an empty table";
+
+const MAX_MANIFEST_BYTES = 1024 * 1024;
+const MAX_IDLE_BYTES = 4096;
+const MANIFEST_LINE = /^file (?:"((?:[^"\\]|\\.)+)"|([^\s"]+)) seq \d+ type ([bhi])(?: |\r?$)/;
+/** All that an incremental file without a write may have: SELECT commands and annotations. */
+const NO_WRITES = /^(?:\*2\r\n\$6\r\nSELECT\r\n\$\d+\r\n\d+\r\n|#[^\r\n]*\r\n)*$/i;
+const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", a: "\x07", b: "\b" };
+
+interface Manifest {
+  readonly base: string | undefined;
+  readonly increments: readonly string[];
+}
+
+/**
+ * The file to read for the source that the user has named. For the folder or the manifest of an AOF, that is its base.
+ * @throws OperatingError `Unreadable`
+ */
+export function findRdbFile(source: string): string {
+  const isFolder = attempt(() => statSync(source).isDirectory()) ?? false;
+  const manifests = isFolder ? listManifests(source) : [readManifest(source)].filter((one) => one !== undefined);
+  const [manifest, another] = manifests;
+  if (manifest === undefined && !isFolder) return source;
+  const refuse = (problem: string) => new OperatingError("Unreadable", `${source} ${problem}`);
+  if (manifest === undefined) {
+    const caution = "A server's dump.rdb has only the writes up to its last save";
+    throw refuse(
+      `is a directory without the manifest of an append-only file: name an RDB file or an appendonlydir. ${caution}`,
+    );
+  }
+  if (another !== undefined) throw refuse("has the manifests of several append-only files: name one of them");
+  if (manifest.base === undefined) throw refuse(`is an append-only file that has only commands. ${AOF_REMEDY}`);
+  const path = join(isFolder ? source : dirname(source), manifest.base);
+  if (attempt(() => statSync(path)) === undefined) throw refuse(`names the base file ${path}, which is missing`);
+  return path;
+}
+
+/**
+ * The writes of an AOF that its base file lacks, as the end of "not copied: …". Undefined if there are none, or if the file
+ * is no base. A running server may add some at any time.
+ * @param isMarkedAsBase whether the file says that it was written as a base.
+ */
+export function findLaterWrites(path: string, isMarkedAsBase: boolean): string | undefined {
+  const places = [path, attempt(() => realpathSync(path)) ?? path];
+  for (const place of places) {
+    const manifest = listManifests(dirname(place)).find(({ base }) => base === basename(place));
+    if (manifest === undefined) continue;
+    const later = manifest.increments.flatMap((name) => {
+      const head = readHead(join(dirname(place), name), MAX_IDLE_BYTES);
+      if (head === undefined) return [`${name} (missing or unreadable)`];
+      return head.sizeBytes <= MAX_IDLE_BYTES && NO_WRITES.test(head.text) ? [] : [`${name} (${head.sizeBytes} bytes)`];
+    });
+    if (later.length === 0) return undefined;
+    return `the writes in ${later.join(", ")}, which follow the base of this append-only file. ${AOF_REMEDY}`;
+  }
+  if (!isMarkedAsBase) return undefined;
+  return `any writes after this file, which is the base of an append-only file whose manifest is not beside it or no longer names it. ${AOF_REMEDY}`;
+}
+
+function listManifests(folder: string): Manifest[] {
+  // The server writes a new manifest under this prefix, and then renames it.
+  const isManifest = (name: string) => name.endsWith(".manifest") && !name.startsWith("temp-");
+  const names = attempt(() => readdirSync(folder)) ?? [];
+  return names.filter(isManifest).flatMap((name) => readManifest(join(folder, name)) ?? []);
+}
+
+/** Undefined for any other file. */
+function readManifest(path: string): Manifest | undefined {
+  const head = readHead(path, MAX_MANIFEST_BYTES);
+  if (head === undefined || head.sizeBytes > MAX_MANIFEST_BYTES) return undefined;
+  const files: { readonly name: string; readonly type: string }[] = [];
+  for (const line of head.text.split("\n").filter((line) => line.trim() !== "" && !line.startsWith("#"))) {
+    const [, quoted, plain, type] = MANIFEST_LINE.exec(line) ?? [];
+    const name = Buffer.from(plain ?? unquote(quoted ?? ""), "latin1").toString();
+    if (type === undefined || name !== basename(name)) return undefined;
+    files.push({ name, type });
+  }
+  if (files.length === 0) return undefined;
+  const increments = files.filter(({ type }) => type === "i").map(({ name }) => name);
+  return { base: files.find(({ type }) => type === "b")?.name, increments };
+}
+
+function unquote(text: string): string {
+  return text.replace(/\\(?:x([0-9a-f]{2})|(.))/gi, (_, hex: string | undefined, mark: string) =>
+    hex === undefined ? (ESCAPES[mark] ?? mark) : String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+}
+
+/** The first bytes of a regular file, one character each. Undefined if it cannot be read. */
+function readHead(path: string, maxBytes: number): { readonly text: string; readonly sizeBytes: number } | undefined {
+  return attempt(() => {
+    // Opening a named pipe would disturb its writer.
+    if (!statSync(path).isFile()) return undefined;
+    const fd = openSync(path, constants.O_RDONLY);
+    try {
+      const { size: sizeBytes } = fstatSync(fd);
+      const bytes = Buffer.alloc(Math.min(sizeBytes, maxBytes));
+      return { text: bytes.toString("latin1", 0, readSync(fd, bytes, 0, bytes.length, 0)), sizeBytes };
+    } finally {
+      closeSync(fd);
+    }
+  });
+}
+
+/** Undefined if the file system refuses. */
+function attempt<Result>(work: () => Result): Result | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if (codeOf(error) === undefined) throw error;
+    return undefined;
+  }
+}

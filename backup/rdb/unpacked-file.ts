@@ -1,0 +1,109 @@
+/**
+ * The contents of a gzip file. An import reads at any offset, so they are unpacked into a temporary file first. That file
+ * has no name, and disappears with the process.
+ */
+
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { finished } from "node:stream/promises";
+import { createGunzip } from "node:zlib";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { readDialect } from "./file-records.ts";
+import type { SurveyDeps } from "./file-survey.ts";
+import type { ByteSource, ImportedFile } from "./input-file.ts";
+import { TemporaryFile } from "./temporary-file.ts";
+
+const STEP_BYTES = 256 * 1024;
+/** Enough to tell what kind of file it is. */
+const HEAD_BYTES = 512;
+
+export function isGzip(file: ByteSource): boolean {
+  const head = Buffer.alloc(Math.min(2, file.sizeBytes));
+  file.read(head, 0);
+  return head.toString("hex") === "1f8b";
+}
+
+export class UnpackedFile implements ImportedFile {
+  sizeBytes = 0;
+  /** Why the contents end early or may be wrong. It continues the name of the file. */
+  damage: string | undefined;
+  readonly #packed: ImportedFile;
+  #file: TemporaryFile | undefined;
+
+  constructor(packed: ImportedFile) {
+    this.#packed = packed;
+  }
+
+  get packedBytes(): number {
+    return this.#packed.sizeBytes;
+  }
+
+  /** @throws OperatingError `NotWritten` or `Unreadable`, DamagedFile if it holds no RDB file, or the signal's reason. */
+  async unpack({ signal, onProgress }: SurveyDeps): Promise<void> {
+    const packed = this.#packed;
+    function* readSteps(): Generator<Buffer> {
+      for (let offset = 0; offset < packed.sizeBytes; offset += STEP_BYTES) {
+        const bytes = Buffer.allocUnsafe(Math.min(STEP_BYTES, packed.sizeBytes - offset));
+        packed.read(bytes, offset);
+        onProgress(offset);
+        yield bytes;
+      }
+    }
+    const source = Readable.from(readSteps(), { highWaterMark: 1 });
+    const gunzip = createGunzip({ chunkSize: STEP_BYTES });
+    // A listener gets all that precedes the damage. An iterator would drop what it has buffered.
+    gunzip.on("data", (bytes: Buffer) => {
+      try {
+        this.#append(bytes);
+      } catch (error) {
+        gunzip.destroy(error as Error);
+      }
+    });
+    source.on("error", (error) => gunzip.destroy(error)).pipe(gunzip);
+    try {
+      await finished(gunzip, { signal, writable: false });
+      const restBytes = packed.sizeBytes - gunzip.bytesWritten;
+      if (restBytes > 0)
+        this.damage = `has ${restBytes} bytes after its gzip data, from offset ${gunzip.bytesWritten} on`;
+    } catch (error) {
+      signal.throwIfAborted();
+      const code = codeOf(error) ?? "";
+      if (code === "NotWritten") throw cannotUnpack(error as OperatingError);
+      if (!code.startsWith("Z_")) throw error;
+      this.damage =
+        code === "Z_BUF_ERROR"
+          ? `is a truncated gzip file: it ends at offset ${packed.sizeBytes}`
+          : `is a damaged gzip file: ${messageOf(error)}, at or after offset ${gunzip.bytesWritten}`;
+    } finally {
+      source.destroy();
+      gunzip.destroy();
+    }
+    packed.refuseChange();
+  }
+
+  read(out: Buffer, offset: number): void {
+    this.#file?.read(out, offset);
+  }
+
+  /** Nobody else can reach the contents. */
+  refuseChange(): void {}
+
+  close(): void {
+    this.#file?.close();
+  }
+
+  #append(bytes: Buffer): void {
+    const offset = this.sizeBytes;
+    this.#file ??= new TemporaryFile(join(tmpdir(), "pika-import")).unlink();
+    this.#file.write(bytes, offset);
+    this.sizeBytes += bytes.length;
+    // Another kind of file is refused before it fills the disk.
+    if (offset < HEAD_BYTES && this.sizeBytes >= HEAD_BYTES) readDialect(this);
+  }
+}
+
+function cannotUnpack({ cause }: OperatingError): OperatingError {
+  const remedy = "set TMPDIR to a directory with room for the unpacked file, or unpack it with gunzip";
+  return new OperatingError("NotWritten", `cannot unpack into ${tmpdir()}: ${messageOf(cause)}; ${remedy}`, { cause });
+}
