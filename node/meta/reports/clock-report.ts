@@ -6,6 +6,9 @@ import { countSchema, MAX_TABLES, tableNameSchema } from "../schemas.ts";
 /** A clock is wrong if it is further than this from the median. A slot's time may be this far ahead of the clock. */
 export const MAX_CLOCK_OFFSET_MS = 5000;
 
+/** A backup fails while its newest time is further ahead than this. One clock judges that, so the limit is wider. */
+export const MAX_ARCHIVE_LEAD_MS = 60_000;
+
 /** With fewer machines, the median does not show which clock is the wrong one. */
 const DECIDING_MACHINES = 3;
 

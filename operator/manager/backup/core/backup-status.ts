@@ -13,6 +13,7 @@ import {
   type TableBackup,
 } from "../../../../node/meta/api/backup-api.ts";
 import type { TableId } from "../../../../node/meta/ids.ts";
+import { MAX_ARCHIVE_LEAD_MS } from "../../../../node/meta/reports/clock-report.ts";
 import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
 import { findLevelProblem } from "./named-backups.ts";
 
@@ -111,8 +112,14 @@ function mergeTables(state: ClusterState, { live, former, nowMs }: BackupView): 
 
 function findLag(windows: readonly RestorableWindow[], nowMs: number): BackupProblem | undefined {
   const untilMs = windows.at(-1)?.untilMs;
-  if (untilMs === undefined || nowMs - untilMs < BEHIND_MS) return undefined;
-  const message = `the newest restorable moment is ${formatTime(untilMs)}; check the archiver's log, its CPU and the speed of the store`;
+  if (untilMs === undefined) return undefined;
+  if (untilMs - nowMs > MAX_ARCHIVE_LEAD_MS) {
+    const message =
+      "its window ends in the future, so a node's clock is or was ahead, or the manager's is behind; check NTP. A restore to a time may be refused meanwhile, but named backups and the latest moment work";
+    return { reason: "ClockWrong", message };
+  }
+  if (nowMs - untilMs < BEHIND_MS) return undefined;
+  const message = `the newest restorable moment is ${formatTime(untilMs)}; check the archiver's log, its CPU, the speed of the store, and the clocks of the nodes and the manager`;
   return { reason: "ArchiveBehind", message };
 }
 

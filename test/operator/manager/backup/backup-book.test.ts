@@ -69,6 +69,17 @@ test("a backup starts, is healthy, falls behind and goes silent, and the cluster
   expect(cluster.status.backup?.problem?.message).toBe("table t: check the credentials");
 });
 
+test("a window that ends in the future is a failure that names the clocks", async () => {
+  const cluster = await ScriptedBackup.start({});
+  const { fromMs = 0, untilMs = 0 } = cluster.archived().windows[0] ?? {};
+  const reportAhead = (leadMs: number) =>
+    cluster.report({ tables: [cluster.archived("t", { windows: [{ fromMs, untilMs: untilMs + leadMs }] })] });
+  await reportAhead(10_000);
+  expect(healthOf(cluster)).toBe("healthy");
+  await reportAhead(3_600_000);
+  expect(healthOf(cluster)).toBe("failing ClockWrong");
+});
+
 test("an archiver that never starts, and a name that is no table, are failures", async () => {
   const cluster = await ScriptedBackup.start({ tables: ["t", "ordres"] });
   expect(healthOf(cluster)).toBe("failing UnknownTable");
