@@ -21,6 +21,7 @@ import {
 } from "../../node/meta/schemas.ts";
 import { INTERNAL_DATABASE } from "../../node/meta/tables/databases.ts";
 import { findFirstKeysFault } from "../../node/meta/tables/split-keys.ts";
+import { MAX_USERS_OF_TABLE, USER_NAME_PATTERN } from "../../node/meta/tables/table-users.ts";
 import { type Layout, list, record, U16, U32, U64, type ValueOf } from "../../node/wire/layout.ts";
 import { POSITION } from "../../node/wire/replication/binlog-sync.ts";
 import type { SnapshotEntry } from "../../node/wire/replication/snapshot.ts";
@@ -42,6 +43,8 @@ const tableFieldsSchema = z.object({
   orderedKeys: z.boolean().default(false),
   /** Exactly in a Range table, oldest first. Ranges do not change yet, so there is one element, from time 0. */
   bounds: z.array(boundsSchema).min(1).optional(),
+  /** The names of the users that ACL SETUSER has made, so that a restore can say which are missing. 0.3.0 stores none. */
+  dynamicUsers: z.array(z.string().regex(USER_NAME_PATTERN)).max(MAX_USERS_OF_TABLE).optional(),
 });
 
 /** table.json. The log replays only with this id, slot count and hash seed. The other fields are for people. */

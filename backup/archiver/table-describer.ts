@@ -6,6 +6,7 @@
 
 import { OperatingError } from "../../node/base/errors.ts";
 import type { ClusterId } from "../../node/meta/ids.ts";
+import { listDynamic } from "../../node/meta/tables/table-users.ts";
 import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { packDocument } from "../archive/container.ts";
 import { isRefusedByLock } from "../archive/deleter.ts";
@@ -25,6 +26,7 @@ function describeTable(clusterId: ClusterId, table: TopologyTable): ArchivedTabl
     distribution: firstKeys === undefined ? "Hash" : "Range",
     orderedKeys: table.orderedKeys === true,
     ...(firstKeys && { bounds: [{ fromMs: 0, firstKeys }] }),
+    dynamicUsers: listDynamic(table.users).map((user) => user.name),
   };
 }
 

@@ -68,7 +68,8 @@ export function listProgress(
 
 export function describeRestore({ state, progress }: RestoreStatus): string {
   const moment = progress?.timeMs === undefined ? "" : ` to ${formatTime(progress.timeMs)}`;
-  if (state === "restored") return `restored${moment}${progress ? `, ${formatCount(progress.keyCount, "key")}` : ""}`;
+  const keys = progress ? `, ${formatCount(progress.keyCount, "key")}` : "";
+  if (state === "restored") return `restored${moment}${keys}; users made by ACL SETUSER are not restored`;
   if (progress === undefined) return "closed to clients, no progress reported yet";
   const { doneSlots, totalSlots, doneBytes, totalBytes, keyCount, bytesPerSecond, secondsLeft, problem } = progress;
   const percent = totalBytes === 0 ? 0 : Math.min(99, Math.floor((100 * doneBytes) / totalBytes));

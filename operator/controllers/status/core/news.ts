@@ -116,7 +116,7 @@ function newsOfEviction(before: ToldTable | undefined, { quota }: ToldTable): Ne
 function newsOfRestore(before: ToldTable | undefined, after: ToldTable): News[] {
   const { time = "the requested moment", completionTime } = after.restore ?? {};
   if (completionTime === undefined || before?.restore?.completionTime !== undefined) return [];
-  const message = `the restore to ${time} completed at ${completionTime}`;
+  const message = `the restore to ${time} completed at ${completionTime}. Users made by ACL SETUSER are not restored: the Job's log names them`;
   return [{ type: "Normal", reason: "Restored", action: "Restore", message }];
 }
 

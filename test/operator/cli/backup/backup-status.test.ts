@@ -70,7 +70,7 @@ test("lists what backups wait for and how far restores are, and leaves failed ba
   ];
   expect(listProgress(named, [{ name: "t" }, { name: "clone", restore: { state: "restored" } }])).toEqual([
     "backup: next: why",
-    "restore: clone: restored",
+    "restore: clone: restored; users made by ACL SETUSER are not restored",
   ]);
 });
 
