@@ -26,8 +26,8 @@ import {
 } from "./documents.ts";
 import { type ListedLog, listLogs, listLogsBackwards, newestLogKeys, readLogHeader } from "./log-reader.ts";
 import { findCoveringLog } from "./moments.ts";
-import { namedBackupKey, parseStamp, tableKey } from "./names.ts";
-import type { LogHeader, NamedBackup } from "./objects.ts";
+import { logKey, logKeyBefore, namedBackupKey, parseStamp, type Stamp, tableKey } from "./names.ts";
+import { type LogHeader, type NamedBackup, packLog } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
 
 /** A younger base copy without done.json may be one that a second archiver is writing. */
@@ -39,6 +39,11 @@ export interface PruneOptions extends StoreCall {
   readonly clusterId: string;
   /** Earlier moments need not stay restorable, once the newest log object no longer names them. */
   readonly horizonMs: number;
+  /**
+   * No restore may begin for a moment before `beforeMs`, but one that has begun keeps its objects until `horizonMs` has passed it.
+   * `level` is the feature level of the object that ends a table's windows.
+   */
+  readonly withdrawal?: { readonly beforeMs: number; readonly level: number };
   readonly nowMs: number;
   /** The named backups that are kept at any age. */
   readonly heldNames: ReadonlySet<string>;
@@ -76,7 +81,7 @@ class Pruner {
 
   /** Deletes the named backups that have expired, and returns the moments of those that remain. */
   async pruneNamedBackups(memory: PruneMemory): Promise<MomentPlace[]> {
-    const { clusterId, heldNames, horizonMs } = this.#options;
+    const { clusterId, heldNames, horizonMs, withdrawal } = this.#options;
     const heldKeys = new Set([...heldNames].map((name) => namedBackupKey(clusterId, name)));
     const keys = await listNamedBackupKeys(this.#store, clusterId, this.#call);
     const read = async (key: string) => ({
@@ -92,7 +97,7 @@ class Pruner {
     const kept: MomentPlace[] = [];
     let isLocked = false;
     for (const { key, backup } of backups.sort((a, b) => a.backup.timeMs - b.backup.timeMs)) {
-      const isExpired = backup.timeMs < horizonMs && !heldKeys.has(key);
+      const isExpired = backup.timeMs < (withdrawal?.beforeMs ?? horizonMs) && !heldKeys.has(key);
       if (isExpired) isLocked ||= await isRefusedByLock(this.deleter.deleteDocument(key));
       // A backup that a lock keeps is still listed, so it must stay restorable.
       if (isExpired && !isLocked) continue;
@@ -135,10 +140,15 @@ class Pruner {
 
   /** Deletes a table that is no longer archived, once all of it is before the horizon. */
   async pruneRetiredTable(folder: string): Promise<PassResult> {
-    const { horizonMs, nowMs } = this.#options;
+    const { horizonMs, nowMs, withdrawal } = this.#options;
     const waitUntil = (advanceMs: number): PassResult => ({ advanceMs, isLocked: false });
     const [newest] = await newestLogKeys(this.#store, folder, { ...this.#call, count: 1 });
     const newestMs = parseStamp(newest ?? "")?.timeMs ?? 0;
+    if (withdrawal !== undefined && newest !== undefined) {
+      const { beforeMs } = withdrawal;
+      if (newestMs >= beforeMs) return waitUntil(newestMs - beforeMs);
+      if (await this.#endWindows({ folder, newest }, withdrawal)) return waitUntil(beforeMs - horizonMs);
+    }
     if (newestMs >= horizonMs) return waitUntil(newestMs - horizonMs);
     const bases = await scanBases(this.#store, folder, this.#call);
     // With table.json alone, a second archiver may just have begun.
@@ -147,6 +157,18 @@ class Pruner {
     const advanceMs = copiedMs - Math.min(horizonMs, nowMs - ABANDONED_AFTER_MS);
     if (advanceMs >= 0) return waitUntil(advanceMs);
     return { advanceMs: Number.POSITIVE_INFINITY, isLocked: await isRefusedByLock(this.#deleteTable(folder, bases)) };
+  }
+
+  /** Stores a last log object without windows, unless the newest has none. Its time postpones the table's deletion. */
+  async #endWindows(
+    { folder, newest }: { readonly folder: string; readonly newest: string },
+    { beforeMs, level }: NonNullable<PruneOptions["withdrawal"]>,
+  ): Promise<boolean> {
+    const header = await this.#readHeader(newest);
+    if (header === undefined || header.windows.length === 0) return false;
+    const key = logKey(folder, { ...(parseStamp(newest) as Stamp), timeMs: beforeMs });
+    await this.#store.put(key, await packLog({ ...header, windows: [], runs: [] }, Buffer.alloc(0), level), this.#call);
+    return true;
   }
 
   async #deleteTable(folder: string, bases: readonly ScannedBase[]): Promise<void> {
@@ -223,6 +245,15 @@ class Pruner {
       for (const base of await this.#basesOfMoment(table, { folder, timeMs, logKey: first.key }))
         need(base.slot, base.timeMs);
       sampled.push(...(await this.#keysAfter(folder, first.key)));
+    }
+    // Restores that have begun may still need the moments between the horizon and the windows.
+    if (horizonMs < (timeMs ?? Number.POSITIVE_INFINITY) && oldest.values().some((oldestMs) => oldestMs > 0)) {
+      const after = logKeyBefore(folder, horizonMs);
+      for await (const { key } of listLogs(this.#store, folder, { ...this.#call, after, pageSize: 2 })) {
+        for (const base of await this.#basesOfMoment(table, { folder, timeMs: horizonMs, logKey: key }))
+          need(base.slot, base.timeMs);
+        break;
+      }
     }
     const needAll = (header: LogHeader | undefined) => {
       for (const [slot, { base }] of header?.slots.entries() ?? []) if (base.timeMs > 0) need(slot, base.timeMs);

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import { readNewestLog } from "../../../backup/archive/catalog.ts";
+import { confirmMoment } from "../../../backup/archive/confirm-moment.ts";
 import { packDocument } from "../../../backup/archive/container.ts";
 import { PruneMemory } from "../../../backup/archive/core/prune-memory.ts";
+import { findMoment } from "../../../backup/archive/moments.ts";
 import { namedBackupKey, settingsKey } from "../../../backup/archive/names.ts";
 import { ABANDONED_AFTER_MS, type PruneOptions, prune } from "../../../backup/archive/prune.ts";
 import { verifyTable } from "../../../backup/archive/verify-table.ts";
@@ -147,6 +149,23 @@ test("deletes the parts of an unfinished copy only when they are a day old", asy
   expect((await pruneAt(archive, 0, { nowMs: archive.nowMs + ABANDONED_AFTER_MS })).deletedObjects).toBe(0);
   expect((await pruneAt(archive, 0, { nowMs: archive.nowMs + ABANDONED_AFTER_MS + 1 })).deletedObjects).toBe(1);
   expect(archive.store.objects.has(part)).toBe(false);
+});
+
+test("a table that is no longer archived loses its windows and backups first, and its objects a grace later", async () => {
+  const { archive, lastMs } = await sixHours();
+  const query = { table: archive.table.name };
+  const moment = await findMoment(archive.store, query);
+  const retired = { archivedFolders: new Set<string>(), nowMs: lastMs + 48 * HOUR_MS };
+  const withdrawal = { beforeMs: lastMs + 9 * HOUR_MS, level: 3 };
+  for (const horizonMs of [0, withdrawal.beforeMs]) {
+    await pruneAt(archive, horizonMs, { ...retired, withdrawal });
+    await expect(findMoment(archive.store, query)).rejects.toMatchObject({ code: "NothingRestorable" });
+    expect(archive.keys(/backups\//)).toEqual([]);
+    await confirmMoment(archive.store, moment);
+  }
+  const later = { ...withdrawal, beforeMs: lastMs + 20 * HOUR_MS };
+  await pruneAt(archive, withdrawal.beforeMs + 1, { ...retired, withdrawal: later });
+  expect(archive.keys(/./)).toEqual([]);
 });
 
 test("keeps a table that is no longer archived whole, then deletes it, and touches nothing else", async () => {
