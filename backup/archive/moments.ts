@@ -14,9 +14,18 @@ import { placeOf } from "./core/named-place.ts";
 import { covers, formatSpans, formatTime, type Spans } from "./core/spans.ts";
 import { listNamedBackupKeys, missingObject, orDamage, readNamedBackup, readTable, SMALL_READS } from "./documents.ts";
 import { listLogs, readLogHeader } from "./log-reader.ts";
+import { LogTimes } from "./log-times.ts";
 import { logKeyBefore, namedBackupKey, tableKey } from "./names.ts";
 import type { LogHeader } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
+import {
+  endsOfCheckpoint,
+  type MomentClock,
+  placeAtLatest,
+  placeAtTime,
+  placeByStore,
+  type TimePlace,
+} from "./time-places.ts";
 
 export interface MomentQuery {
   readonly table: string;
@@ -24,10 +33,14 @@ export interface MomentQuery {
   /** At most one of these two. Neither means the latest moment. */
   readonly timeMs?: number | undefined;
   readonly backup?: string | undefined;
+  /** With `timeMs`. */
+  readonly clock?: MomentClock | undefined;
 }
 
 /** What a journal keeps of a moment. Positions are too large for it, so it names the backup that has them. */
 export interface FixedMoment extends MomentPlace {
+  /** The positions are those of the log object. */
+  readonly isCheckpoint?: true | undefined;
   readonly backup?: string | undefined;
 }
 
@@ -141,8 +154,61 @@ function choose(candidates: readonly Candidate[], { table: name, timeMs }: Momen
   });
 }
 
+interface Search {
+  readonly candidates: readonly Candidate[];
+  readonly query: MomentQuery;
+}
+
+interface Found {
+  readonly chosen: Candidate;
+  readonly place: TimePlace;
+}
+
+async function findByStore(
+  store: ObjectStore,
+  { candidates, query: { table: name, timeMs = 0 } }: Search,
+  call: StoreCall | undefined,
+): Promise<Found> {
+  const found: Found[] = [];
+  for (const chosen of candidates.toSorted((a, b) => b.table.id - a.table.id)) {
+    const [window] = chosen.windows;
+    const place = window && (await placeByStore(store, { folder: chosen.folder, timeMs, fromMs: window.fromMs }, call));
+    if (place !== undefined) found.push({ chosen, place });
+  }
+  const tables = found.map(({ chosen }) => chosen);
+  if (new Set(tables.map(({ table }) => table.clusterId)).size > 1) throw ambiguous(name, tables.map(describe));
+  if (found[0] !== undefined) return found[0];
+  const problem = `by the store's clock, ${formatTime(timeMs)} is not between two log objects that restore table ${name}`;
+  const remedy =
+    "choose another time, or omit --time for the latest moment. A copied archive has the times of its copying";
+  throw new OperatingError("TimeOutsideWindow", `${problem}; ${remedy}`, { data: { timeMs, latestMs: 0 } });
+}
+
+async function findPlace(store: ObjectStore, search: Search, call: StoreCall | undefined): Promise<Found> {
+  const { candidates, query } = search;
+  const { table: name, timeMs: askedMs, clock } = query;
+  if (askedMs !== undefined && clock === "store") return findByStore(store, search, call);
+  if (askedMs !== undefined && clock === undefined) {
+    // A wrong clock may be why the time is outside a table's windows.
+    for (const { folder, windows } of candidates.toSorted((a, b) => b.table.id - a.table.id)) {
+      if (covers(windows, askedMs)) break;
+      const doubt = (await LogTimes.read(store, { folder, timeMs: askedMs }, call))?.findDoubt(name);
+      if (doubt !== undefined) throw doubt;
+    }
+  }
+  const chosen = choose(candidates, query);
+  const { folder, log: newest } = chosen;
+  const timeMs = askedMs ?? endOf(chosen);
+  const start = await findCoveringLog(store, { folder, timeMs }, call);
+  if (start === undefined || newest === undefined) {
+    throw brokenMoment(timeMs, `the log object of that time in ${folder} is missing or damaged`);
+  }
+  const wanted = { folder, name, timeMs, start, newest, clock };
+  return { chosen, place: await (askedMs === undefined ? placeAtLatest : placeAtTime)(store, wanted, call) };
+}
+
 /**
- * @throws OperatingError TableNotInArchive, BackupNotFound, AmbiguousTable, TimeOutsideWindow, NothingRestorable,
+ * @throws OperatingError TableNotInArchive, BackupNotFound, AmbiguousTable, TimeOutsideWindow, NothingRestorable, ClockWrong,
  * ArchiveDamaged, ArchiveTooNew, or an error of the store.
  */
 export async function findMoment(store: ObjectStore, query: MomentQuery, call?: StoreCall): Promise<Moment> {
@@ -156,13 +222,11 @@ export async function findMoment(store: ObjectStore, query: MomentQuery, call?: 
       return { ...one, ...newest, windows: newest.log?.header.windows ?? [] };
     }),
   );
-  const chosen = choose(candidates, query);
-  const { folder, table } = chosen;
-  const timeMs = query.timeMs ?? endOf(chosen);
-  const log = await findCoveringLog(store, { folder, timeMs }, call);
-  if (log === undefined) throw brokenMoment(timeMs, `the log object of that time in ${folder} is missing or damaged`);
+  const { chosen, place } = await findPlace(store, { candidates, query }, call);
+  const { table } = chosen;
   const others = query.timeMs === undefined ? candidates.filter((one) => one !== chosen) : [];
   const notes = [
+    ...place.notes,
     ...others.map((one) =>
       endOf(one) > 0
         ? `an earlier table ${table.name} can be restored by its time: ${describe(one)}`
@@ -170,7 +234,7 @@ export async function findMoment(store: ObjectStore, query: MomentQuery, call?: 
     ),
     ...catalog.damage.map(({ message }) => message),
   ];
-  return { folder, table, timeMs, logKey: log.key, notes };
+  return { ...place, table, notes };
 }
 
 /** The moment that `findMoment` gave earlier. */
@@ -178,6 +242,11 @@ export async function momentAt(store: ObjectStore, place: FixedMoment, call?: St
   const table = await readTable(store, place.folder, call);
   if (table === undefined) throw missingObject(tableKey(place.folder));
   const { folder, timeMs, logKey, backup: name } = place;
+  if (place.isCheckpoint) {
+    const header = await readLogHeader(store, logKey, call);
+    if (header === undefined) throw missingObject(logKey);
+    return { ...place, ends: endsOfCheckpoint(header), table, notes: [] };
+  }
   if (name === undefined) return { folder, timeMs, logKey, table, notes: [] };
   const backup = await readNamedBackup(store, namedBackupKey(table.clusterId, name), call);
   const saved = backup?.tables.find((one) => one.folder === folder && one.log === logKey);

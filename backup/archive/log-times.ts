@@ -1,0 +1,212 @@
+/**
+ * Finds what the archive shows about wrong clocks around a moment, and the log objects that a restore needs because of them
+ * (docs/decisions/0058-restores-and-clocks.md). It does not use this machine's clock.
+ */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import { IDLE_SEAL_MS } from "../../node/meta/api/backup-api.ts";
+import { MAX_CLOCK_OFFSET_MS } from "../../node/meta/reports/clock-report.ts";
+import type { ObjectStore, StoreCall } from "../store/object-store.ts";
+import { ClockEvidence, isStoredBy, leadOf, PACED_OBJECTS, type TimedLog } from "./core/clock-evidence.ts";
+import { formatTime } from "./core/spans.ts";
+import { orDamage, SMALL_READS } from "./documents.ts";
+import { listLogs, listLogsBackwards, readLogHeader } from "./log-reader.ts";
+import { logKeyBefore, parseStamp } from "./names.ts";
+import type { LogHeader } from "./objects.ts";
+import { readAhead } from "./read-ahead.ts";
+
+/** The search after a moment ends when so many objects have shown nothing: nearly three hours of a busy table. */
+const ORDINARY_OBJECTS = 5000;
+const FIRST_SUSPECTS = 64;
+
+export interface HeadedLog extends TimedLog {
+  readonly header: LogHeader;
+}
+
+interface Surroundings {
+  readonly evidence: ClockEvidence;
+  readonly newest: TimedLog;
+  /** The last objects before the moment, and those from it on. Both are oldest first. */
+  readonly earlier: readonly TimedLog[];
+  readonly later: readonly TimedLog[];
+}
+
+async function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
+  const taken: T[] = [];
+  for await (const item of items) if (taken.push(item) === count) break;
+  return taken;
+}
+
+/** The newest log object that is not after `timeMs`, or the newest of all. */
+export async function findLastLog(
+  store: ObjectStore,
+  { folder, timeMs }: { readonly folder: string; readonly timeMs?: number },
+  call?: StoreCall,
+): Promise<TimedLog | undefined> {
+  return (await take(listBefore(store, { folder, timeMs: timeMs === undefined ? undefined : timeMs + 1 }, call), 1))[0];
+}
+
+function listBefore(
+  store: ObjectStore,
+  { folder, timeMs }: { readonly folder: string; readonly timeMs: number | undefined },
+  call: StoreCall | undefined,
+): AsyncIterable<TimedLog> {
+  // This key has the form of a stamp, and sorts after all others of its millisecond.
+  const from =
+    timeMs === undefined ? {} : { from: `${logKeyBefore(folder, Math.max(0, timeMs - 1))}-${"f".repeat(16)}` };
+  return listLogsBackwards(store, folder, { ...call, ...from });
+}
+
+/** Whether every slot has a base copy and an unbroken log up to this checkpoint. */
+export function isComplete({ slots }: LogHeader): boolean {
+  return slots.every(({ sinceMs }) => sinceMs > 0);
+}
+
+export function formatLead(leadMs: number): string {
+  return `${Math.round(Math.abs(leadMs) / 1000)} s ${leadMs > 0 ? "ahead of" : "behind"} the store's clock`;
+}
+
+/** One table's log objects around one time. */
+export class LogTimes {
+  readonly #store: ObjectStore;
+  readonly #place: { readonly folder: string; readonly timeMs: number };
+  readonly #around: Surroundings;
+  readonly #call: StoreCall;
+
+  private constructor(
+    store: ObjectStore,
+    { folder, timeMs, ...around }: Surroundings & { readonly folder: string; readonly timeMs: number },
+    call: StoreCall,
+  ) {
+    this.#store = store;
+    this.#place = { folder, timeMs };
+    this.#around = around;
+    this.#call = call;
+  }
+
+  /** Undefined if the table has no log object. */
+  static async read(
+    store: ObjectStore,
+    place: { readonly folder: string; readonly timeMs: number },
+    call: StoreCall = {},
+  ): Promise<LogTimes | undefined> {
+    const { folder, timeMs } = place;
+    const [[oldest], newest, earlier] = await Promise.all([
+      take(listLogs(store, folder, { ...call, pageSize: 2 }), 1),
+      findLastLog(store, { folder }, call),
+      take(listBefore(store, place, call), PACED_OBJECTS),
+    ]);
+    if (oldest === undefined || newest === undefined) return undefined;
+    const evidence = new ClockEvidence(oldest, newest);
+    const later: TimedLog[] = [];
+    let ordinaryCount = 0;
+    for await (const log of listLogs(store, folder, { ...call, after: logKeyBefore(folder, Math.max(0, timeMs)) })) {
+      const isOdd = evidence.isAhead(log) || isForced(log, later.at(-1));
+      later.push(log);
+      if (!isOdd && ++ordinaryCount === ORDINARY_OBJECTS) break;
+    }
+    return new LogTimes(store, { ...place, evidence, newest, earlier: earlier.reverse(), later }, call);
+  }
+
+  /** What the user should know although the moment can be restored. */
+  get notes(): string[] {
+    const { usualLeadMs } = this.#around.evidence;
+    if (usualLeadMs <= MAX_CLOCK_OFFSET_MS) return [];
+    return [
+      `the table's time is always about ${formatLead(usualLeadMs)}; the moment is by the table's time, so check NTP`,
+    ];
+  }
+
+  /** The listing of an object from the time on. */
+  find(key: string): TimedLog | undefined {
+    return [this.#around.newest, ...this.#around.later].find((log) => log.key === key);
+  }
+
+  isAhead(log: TimedLog): boolean {
+    return this.#around.evidence.isAhead(log);
+  }
+
+  /** The error for a time that means one moment by the table's time and another by the store's clock. */
+  findDoubt(table: string, startKey?: string): OperatingError | undefined {
+    const { evidence, earlier, later } = this.#around;
+    const { timeMs } = this.#place;
+    const log = evidence.findAhead(timeMs, later, startKey) ?? evidence.findBehind(timeMs, earlier);
+    if (log === undefined) return undefined;
+    const leadMs = leadOf(log);
+    const effect = leadMs > 0 ? "could lack earlier writes" : "could include later writes";
+    const problem = `a clock was wrong around ${formatTime(timeMs)}: the time of table ${table} was ${formatLead(leadMs)}, so a restore to that time ${effect}`;
+    const remedy =
+      "pass --clock store to restore what the store had by then, or --clock table if the time is from the table's log (in spec.restore, clock: Store or Table)";
+    return new OperatingError("ClockWrong", `${problem}; ${remedy}`, { data: { timeMs, leadMs, key: log.key } });
+  }
+
+  /** The newest object that the store had at the time, if it is complete and the store has taken another since. */
+  async findStored(): Promise<HeadedLog | undefined> {
+    const { timeMs } = this.#place;
+    const [store, place, call, { later }] = [this.#store, this.#place, this.#call, this.#around];
+    async function* newestFirst(): AsyncGenerator<TimedLog> {
+      yield* later.toReversed();
+      yield* listBefore(store, place, call);
+    }
+    let isFinal = false;
+    for await (const listed of newestFirst()) {
+      if (!isStoredBy(listed, timeMs)) {
+        isFinal = true;
+        continue;
+      }
+      const header = await readLogHeader(store, listed.key, call);
+      return isFinal && header && isComplete(header) ? { ...listed, header } : undefined;
+    }
+    return undefined;
+  }
+
+  /**
+   * The last object after `start` with entries up to the time that `start` lacks. There are such entries if a slot's time has gone
+   * back: its leader's clock was ahead, it logged nothing then, and the next leader began at the right time.
+   */
+  async findLateEntries(start: { readonly key: string; readonly header: LogHeader }): Promise<HeadedLog | undefined> {
+    const { later } = this.#around;
+    const suspects = listSuspects(later.filter(({ key }) => key > start.key));
+    let found: HeadedLog | undefined;
+    for await (const log of readAhead(suspects, SMALL_READS, (one) => this.#readIfLate(one, start.header)))
+      found = log ?? found;
+    // An archiver that catches up needs several objects.
+    for (const listed of later.filter(({ key }) => found !== undefined && key > found.key)) {
+      const log = await this.#readIfLate(listed, start.header);
+      if (log === undefined) break;
+      found = log;
+    }
+    return found;
+  }
+
+  async #readIfLate(log: TimedLog, { slots }: LogHeader): Promise<HeadedLog | undefined> {
+    const header = await orDamage(readLogHeader(this.#store, log.key, this.#call));
+    if (header === undefined || header instanceof OperatingError) return undefined;
+    const isLate = header.runs.some(({ slot, previous, last, firstMs }) => {
+      const { term = 0, index = 0 } = slots[slot]?.position ?? {};
+      return firstMs <= this.#place.timeMs && (previous.index >= index || last.term > term);
+    });
+    return isLate ? { ...log, header } : undefined;
+  }
+}
+
+/** The archiver adds a millisecond to the last key's time if the table's time has not passed that. */
+function isForced(log: TimedLog, previous: TimedLog | undefined): boolean {
+  return previous !== undefined && log.timeMs - previous.timeMs <= 1;
+}
+
+/**
+ * The objects that may be the last with entries from after a step back. Reading all would take hours, so these are the first
+ * ones, the last, and those beside a sign of trouble: a forced time, a pause by either clock, or a new archiver.
+ */
+function listSuspects(logs: readonly TimedLog[]): TimedLog[] {
+  const runs = new Set<string | undefined>();
+  const followsTrouble = logs.map((log, at) => {
+    const [previous = log, runCount] = [logs[at - 1], runs.size];
+    const pauseMs = Math.max(log.timeMs - previous.timeMs, (log.storedMs ?? 0) - (previous.storedMs ?? 0));
+    return runs.add(parseStamp(log.key)?.run).size > runCount || isForced(log, previous) || pauseMs > 2 * IDLE_SEAL_MS;
+  });
+  return logs.filter(
+    (_, at) => at < FIRST_SUSPECTS || followsTrouble[at - 1] || followsTrouble[at] || (followsTrouble[at + 1] ?? true),
+  );
+}

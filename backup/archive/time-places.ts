@@ -1,0 +1,104 @@
+/** Chooses where the restore of one table starts and ends, for a time or the latest moment, whatever its clocks have done. */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import { MAX_ARCHIVE_LEAD_MS } from "../../node/meta/reports/clock-report.ts";
+import type { ObjectStore, StoreCall } from "../store/object-store.ts";
+import { leadOf } from "./core/clock-evidence.ts";
+import type { MomentPlace, SlotEnd } from "./core/named-place.ts";
+import { formatTime } from "./core/spans.ts";
+import { formatLead, type HeadedLog, isComplete, LogTimes } from "./log-times.ts";
+import type { LogHeader } from "./objects.ts";
+
+/** Whose time `--time` is: that of the table's log, or the store's. Without a choice, the two must agree. */
+export type MomentClock = "table" | "store";
+
+export interface TimePlace extends MomentPlace {
+  /** The moment is all that the log object has, and `ends` are its positions. */
+  readonly isCheckpoint?: true | undefined;
+  readonly notes: readonly string[];
+}
+
+interface Log {
+  readonly key: string;
+  readonly header: LogHeader;
+}
+
+interface Wanted {
+  readonly folder: string;
+  /** The table's name, for messages. */
+  readonly name: string;
+  readonly timeMs: number;
+  /** The first log object whose window has the time. */
+  readonly start: Log;
+}
+
+export function endsOfCheckpoint({ slots }: LogHeader): SlotEnd[] {
+  return slots.map(({ position, base }) => ({ position, baseMs: base.timeMs }));
+}
+
+/** Its time decides only which keys had expired, so it is the earlier of the table's and the store's. */
+function placeAtCheckpoint(folder: string, log: HeadedLog, note: string): TimePlace {
+  const timeMs = log.timeMs - Math.max(0, leadOf(log));
+  return { folder, timeMs, logKey: log.key, ends: endsOfCheckpoint(log.header), isCheckpoint: true, notes: [note] };
+}
+
+/** @throws OperatingError ClockWrong. */
+export async function placeAtTime(
+  store: ObjectStore,
+  { folder, name, timeMs, start, clock }: Wanted & { readonly clock?: MomentClock | undefined },
+  call?: StoreCall,
+): Promise<TimePlace> {
+  const times = await LogTimes.read(store, { folder, timeMs }, call);
+  const doubt = clock === undefined ? times?.findDoubt(name, start.key) : undefined;
+  if (doubt !== undefined) throw doubt;
+  const late = await times?.findLateEntries(start);
+  if (late?.header.slots.some(({ sinceMs }) => sinceMs === 0 || sinceMs > timeMs)) {
+    const problem = `a node's clock was ahead, and the log of table ${name} has a gap since then, so ${formatTime(timeMs)} cannot be restored`;
+    throw new OperatingError("ClockWrong", `${problem}; pass --clock store, or restore a named backup`);
+  }
+  return { folder, timeMs, logKey: (late ?? start).key, notes: times?.notes ?? [] };
+}
+
+/** The end of the window. If a clock was ahead, later writes may have earlier times or lie beyond that end, so it takes them all. */
+export async function placeAtLatest(
+  store: ObjectStore,
+  { folder, name, timeMs, start, newest }: Wanted & { readonly newest: Log },
+  call?: StoreCall,
+): Promise<TimePlace> {
+  const times = await LogTimes.read(store, { folder, timeMs }, call);
+  const listed = times?.find(newest.key);
+  const late = await times?.findLateEntries(start);
+  if (listed !== undefined && (late !== undefined || times?.isAhead(listed))) {
+    const cause = `a node's clock was ahead of ${leadOf(listed) > 0 ? `the store's by ${Math.round(leadOf(listed) / 1000)} s` : "the others"}`;
+    if (!isComplete(newest.header)) {
+      const remedy = "wait for its new base copies, or pass --time with --clock store";
+      throw new OperatingError("ClockWrong", `${cause}, and the log of table ${name} has a gap; ${remedy}`);
+    }
+    const place = placeAtCheckpoint(
+      folder,
+      { ...listed, ...newest },
+      `${cause}, so the moment is the newest log object`,
+    );
+    const lateMs = late?.header.runs.reduce((most, { lastMs }) => Math.max(most, lastMs), 0);
+    return { ...place, timeMs: Math.min(place.timeMs, lateMs ?? place.timeMs) };
+  }
+  const isUneven = listed !== undefined && listed.timeMs - timeMs > MAX_ARCHIVE_LEAD_MS;
+  const note = `the moment is the last that all slots have. Some have writes up to ${formatTime(listed?.timeMs ?? 0)}, because others had no leader or a clock was ahead`;
+  return { folder, timeMs, logKey: start.key, notes: isUneven ? [note] : [] };
+}
+
+/**
+ * All that the store had of the table at that time by its own clock.
+ * Undefined if that is not restorable, or if the store has taken nothing since, so that more may be on its way.
+ */
+export async function placeByStore(
+  store: ObjectStore,
+  { folder, timeMs, fromMs }: { readonly folder: string; readonly timeMs: number; readonly fromMs: number },
+  call?: StoreCall,
+): Promise<TimePlace | undefined> {
+  const log = await (await LogTimes.read(store, { folder, timeMs }, call))?.findStored();
+  if (log === undefined || log.timeMs < fromMs) return undefined;
+  const stored = formatTime(log.storedMs ?? 0);
+  const note = `the moment is the log object that the store took at ${stored}, when the table's time was ${formatLead(leadOf(log))}`;
+  return placeAtCheckpoint(folder, log, note);
+}

@@ -1,0 +1,148 @@
+/** A restore under wrong clocks has every write from before its time, or refuses and names the clock. */
+
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { codeOf } from "../../../node/base/errors.ts";
+import { ArchiverWorld, DAY_MS } from "../../support/backup/archiver-world.ts";
+import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
+import { indexesAt, PlannedRestore, restoredIndexes, writeAndStore } from "../../support/backup/planned-restore.ts";
+import { budget } from "../../support/random-budget.ts";
+
+const HOUR_MS = 3_600_000;
+const REFUSAL = { code: "ClockWrong", message: expect.stringMatching(/clock was wrong.*--clock store/) };
+
+async function startWorld(): Promise<ArchiverWorld> {
+  const world = await ArchiverWorld.create();
+  world.startArchiver();
+  await world.archived();
+  await writeAndStore(world);
+  return world;
+}
+
+/** The same objects, all stored a week later. */
+async function copyOf(world: ArchiverWorld): Promise<{ store: MemoryObjectStore }> {
+  const store = new MemoryObjectStore();
+  store.clock = { wallMs: () => world.clock.wallMs() + 7 * DAY_MS };
+  for (const [key, bytes] of world.store.objects) await store.put(key, bytes);
+  return { store };
+}
+
+describe.each([
+  ["a node's clock", false],
+  ["the clock of the machine that also has the archiver and the directory", true],
+])("after %s was an hour ahead", (_, isOneMachine) => {
+  test("a time after 100 later writes is refused, and the store's clock and the latest moment have them", async () => {
+    const world = await startWorld();
+    const beforeMs = await writeAndStore(world);
+    await writeAndStore(world);
+    const setAhead = (leadMs: number) =>
+      Object.assign(world.offsetsMs, { nodes: [leadMs, 0, 0] }, isOneMachine && { archiver: leadMs, store: leadMs });
+    setAhead(HOUR_MS);
+    await writeAndStore(world);
+    setAhead(0);
+    const timeMs = await writeAndStore(world, 100);
+    const lastMs = await writeAndStore(world);
+    await expect(restoredIndexes(world, { timeMs })).rejects.toMatchObject(REFUSAL);
+    expect(await restoredIndexes(world, { timeMs, clock: "store" })).toEqual(indexesAt(world, timeMs));
+    expect(await restoredIndexes(world, { timeMs, clock: "table" })).toEqual(
+      indexesAt(world, beforeMs).map((index) => index + 3),
+    );
+    expect(await restoredIndexes(world, { timeMs: beforeMs })).toEqual(indexesAt(world, beforeMs));
+    const latest = await PlannedRestore.begin(world);
+    expect(await latest.finish()).toEqual(indexesAt(world, lastMs));
+    // Keys that expire within the hour are still alive.
+    expect(latest.plan.moment.timeMs).toBeLessThan(lastMs);
+    await writeAndStore(world);
+    const { ends: _ends, ...journaled } = latest.plan.moment;
+    expect(await restoredIndexes(world, {}, journaled)).toEqual(indexesAt(world, lastMs));
+  });
+});
+
+test("a first start with the clock ahead is named, although the time is outside the window", async () => {
+  const world = await ArchiverWorld.create();
+  world.offsetsMs.nodes[0] = HOUR_MS;
+  world.startArchiver();
+  const timeMs = await writeAndStore(world);
+  await writeAndStore(world);
+  await expect(restoredIndexes(world, { timeMs })).rejects.toMatchObject(REFUSAL);
+  expect(await restoredIndexes(world, { timeMs, clock: "store" })).toEqual(indexesAt(world, timeMs));
+});
+
+test("writes are found behind a window that an idle leader's clock has pushed ahead, also in a copy", async () => {
+  const world = await startWorld();
+  world.offsetsMs.nodes[0] = HOUR_MS;
+  await world.until(() => (world.report?.windows.at(-1)?.untilMs ?? 0) > world.clock.wallMs() + HOUR_MS / 2);
+  await world.failOver(1);
+  const timeMs = await writeAndStore(world, 100);
+  const lastMs = await writeAndStore(world);
+  const copy = await copyOf(world);
+  expect(await restoredIndexes(copy, { timeMs })).toEqual(indexesAt(world, timeMs));
+  for (const archive of [world, copy]) {
+    const latest = await PlannedRestore.begin(archive);
+    expect(await latest.finish()).toEqual(indexesAt(world, lastMs));
+    expect(latest.plan.moment.timeMs).toBeLessThan(lastMs);
+  }
+});
+
+test("a time is refused if the table's time was behind, so that later writes would be restored", async () => {
+  const world = await startWorld();
+  world.offsetsMs.nodes[0] = -HOUR_MS;
+  for (let count = 0; count < 20; count++) await writeAndStore(world);
+  const timeMs = world.clock.wallMs();
+  for (let count = 0; count < 6; count++) await writeAndStore(world);
+  world.offsetsMs.nodes[0] = 0;
+  await writeAndStore(world);
+  await expect(restoredIndexes(world, { timeMs })).rejects.toMatchObject(REFUSAL);
+  expect(await restoredIndexes(world, { timeMs, clock: "store" })).toEqual(indexesAt(world, timeMs));
+});
+
+test("a slow store, a copy and a store whose clock is always a little off cause no refusal", async () => {
+  for (const storeMs of [0, -20_000, HOUR_MS]) {
+    const world = await ArchiverWorld.create();
+    world.offsetsMs.store = storeMs;
+    world.startArchiver();
+    await writeAndStore(world);
+    world.store.before = (operation) => operation === "put" && new Promise<void>((end) => world.clock.after(8000, end));
+    const times = [];
+    for (let count = 0; count < 10; count++) {
+      times.push(await world.write());
+      await world.clock.advanceAsync(4000);
+    }
+    world.store.before = () => undefined;
+    await writeAndStore(world);
+    for (const archive of [world, await copyOf(world)]) {
+      for (const timeMs of times) expect(await restoredIndexes(archive, { timeMs })).toEqual(indexesAt(world, timeMs));
+    }
+  }
+});
+
+test("under any steps of the clocks, no restore succeeds without an earlier write", async () => {
+  const step = fc.oneof(
+    fc.constantFrom("write", "write", "idle", "failOver", "restart"),
+    fc.record({ party: fc.nat(3), offsetMs: fc.constantFrom(0, 0, 600_000, HOUR_MS, 30 * DAY_MS, -HOUR_MS) }),
+  );
+  const property = fc.asyncProperty(fc.array(step, { minLength: 8, maxLength: 16 }), async (story) => {
+    const world = await startWorld();
+    const times: number[] = [];
+    for (const one of story) {
+      if (one === "write") times.push(await writeAndStore(world));
+      else if (one === "idle") await world.clock.advanceAsync(3000);
+      else if (one === "failOver") await world.failOver((world.leader + 1) % 3);
+      else if (one === "restart") {
+        world.archivers[0]?.kill();
+        world.startArchiver();
+      } else if (one.party === 3) world.offsetsMs.archiver = one.offsetMs;
+      else world.offsetsMs.nodes[one.party] = one.offsetMs;
+    }
+    const lastMs = await writeAndStore(world);
+    expect(await restoredIndexes(world)).toEqual(indexesAt(world, lastMs));
+    for (const timeMs of times) {
+      const wanted = indexesAt(world, timeMs);
+      expect(await restoredIndexes(world, { timeMs, clock: "store" })).toEqual(wanted);
+      const result = await restoredIndexes(world, { timeMs }).catch(codeOf);
+      if (!Array.isArray(result)) expect(["ClockWrong", "TimeOutsideWindow"]).toContain(result);
+      else for (const [slot, index] of result.entries()) expect(index).toBeGreaterThanOrEqual(wanted[slot] as number);
+    }
+  });
+  await fc.assert(property, { numRuns: budget(10), endOnFailure: true });
+});
