@@ -8,6 +8,7 @@ import type { BackupProblem } from "../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
 import { MAX_ARCHIVE_SLOTS, type SlotAnswer } from "../../node/wire/replication/archive.ts";
 import type { LogPosition } from "../../node/wire/replication/binlog-sync.ts";
+import { LagTrend } from "./core/lag-trend.ts";
 import { nameOfNode, nodesOfSlot, problem, type TableContext } from "./table-context.ts";
 
 /** A slot that was written within ACTIVE_MS is polled in every round, and others this often. */
@@ -15,7 +16,6 @@ const IDLE_POLL_MS = 1000;
 const ACTIVE_MS = 10_000;
 /** A failover takes less time than this. */
 const UNANSWERED_MS = 15_000;
-const BEHIND_MS = 30_000;
 
 /**
  * What a slot asks for. When its leader cannot continue the chain, the slot goes through the steps in this order.
@@ -46,6 +46,7 @@ export class LogFetcher {
   readonly #context: TableContext;
   readonly #polls: Poll[];
   readonly #startedMs: number;
+  readonly #trend = new LagTrend();
 
   constructor(context: TableContext) {
     this.#context = context;
@@ -66,16 +67,18 @@ export class LogFetcher {
   }
 
   get problem(): BackupProblem | undefined {
-    const { clock, log, backlog, store } = this.#context;
-    const lagMs = log.most((chain) => chain.nowMs) - log.least((chain) => chain.timeMs);
+    const { clock, backlog, store } = this.#context;
     const lateMs = clock.monotonicMs() - UNANSWERED_MS;
     const late = this.#startedMs < lateMs ? this.#polls.filter(({ answeredMs }) => answeredMs < lateMs) : [];
-    if (late.length === 0 && (lagMs < BEHIND_MS || log.least((chain) => chain.timeMs) === 0)) return undefined;
+    const { isFallingBehind } = this.#trend;
+    if (late.length === 0 && !isFallingBehind) return undefined;
     if (backlog.sizeBytes >= backlog.limitBytes) {
       return problem("StoreSlow", `${store.label} takes the log more slowly than clients write it; check the store`);
     }
     const failed = late.find(({ failure }) => failure !== "");
     if (failed === undefined) {
+      // Slots are also late after this process or the store has paused. The next rounds ask for them.
+      if (!isFallingBehind) return undefined;
       return problem("FallingBehind", "clients write faster than the archiver reads the log; give it more CPU");
     }
     const slots = late.length === 1 ? `slot ${failed.slot}` : `slot ${failed.slot} and ${late.length - 1} more`;
@@ -110,6 +113,9 @@ export class LogFetcher {
     });
     const hasMore = (await Promise.all(asked)).includes(true);
     signal.throwIfAborted();
+    // Each slot is compared with its own leader's time, since the leaders' clocks and last answers differ.
+    const lagMs = this.#context.log.most(({ nowMs, timeMs }) => (timeMs === 0 ? 0 : nowMs - timeMs));
+    this.#trend.note(nowMs, lagMs);
     return hasMore;
   }
 

@@ -26,8 +26,10 @@ export class BackupWatch {
         severity: "error",
         text: `the backup is failing: ${status.problem?.message}`,
       });
-    if (!isFailing && this.#isFailing) this.#timeline.note({ kind: "Backup", text: "the backup works again" });
-    this.#isFailing = isFailing;
+    const isHealthy = status.health === "healthy";
+    if (isHealthy && this.#isFailing) this.#timeline.note({ kind: "Backup", text: "the backup works again" });
+    // A backup that is starting again has not recovered yet.
+    this.#isFailing = isFailing || (this.#isFailing && !isHealthy);
     const known = this.#copiedMs;
     this.#copiedMs = new Map();
     for (const { id, name, lastBaseCopyMs = 0 } of status.tables) {

@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { LagTrend } from "../../../../backup/archiver/core/lag-trend.ts";
+
+/** The seconds of two minutes in which it falls behind. */
+function findAlarms(lagSeconds: (second: number) => number): number[] {
+  const trend = new LagTrend();
+  return Array.from({ length: 120 }, (_, second) => second).filter((second) => {
+    trend.note(1000 * second, 1000 * lagSeconds(second));
+    return trend.isFallingBehind;
+  });
+}
+
+test("a lag that shrinks is no alarm, also after a jump", () => {
+  expect(findAlarms((second) => 3600 - second)).toEqual([]);
+  expect(findAlarms((second) => (second < 35 ? 500 : 3600) - second)).toEqual([]);
+});
+
+test("a large lag that grows or stays is an alarm until it shrinks or ends", () => {
+  const span = (alarms: number[]) => [alarms[0], alarms.at(-1)];
+  expect(span(findAlarms((second) => second))).toEqual([50, 119]);
+  expect(span(findAlarms((second) => (second < 45 ? 60 : 0)))).toEqual([20, 44]);
+  expect(span(findAlarms((second) => Math.min(100 + second, 220 - second)))).toEqual([20, 69]);
+});

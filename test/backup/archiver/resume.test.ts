@@ -1,0 +1,54 @@
+/** What the archiver reports after a pause, and during a real stall. */
+
+import { expect, test } from "vitest";
+import { ArchiverWorld } from "../../support/backup/archiver-world.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** The reasons that it reports at any time until the store covers the present. */
+async function reasonsUntilArchived(world: ArchiverWorld): Promise<string[]> {
+  const nowMs = world.clock.wallMs();
+  const reasons = new Set<string>();
+  await world.until(() => {
+    if (world.report?.problem) reasons.add(world.report.problem.reason);
+    return (world.report?.windows.at(-1)?.untilMs ?? 0) >= nowMs;
+  });
+  return [...reasons];
+}
+
+test("a process that was frozen for an hour reports no problem", async () => {
+  const world = await ArchiverWorld.create();
+  world.startArchiver();
+  await world.archived();
+  world.clock.stall(HOUR_MS);
+  expect(await reasonsUntilArchived(world)).toEqual([]);
+});
+
+test("a new process reports no problem while one slot's leader answers before the other's", async () => {
+  const world = await ArchiverWorld.create();
+  const first = world.startArchiver();
+  await world.archived();
+  await first.stop();
+  world.clock.stall(HOUR_MS);
+  const { host } = world.machine(world.leader);
+  const find = host.find.bind(host);
+  const startedMs = world.clock.wallMs() + 5000;
+  host.find = (table, slot) => (slot === 1 && world.clock.wallMs() < startedMs ? undefined : find(table, slot));
+  world.startArchiver();
+  expect(await reasonsUntilArchived(world)).toEqual([]);
+});
+
+test("a log that it never reads to the end is reported, until it does", async () => {
+  const world = await ArchiverWorld.create();
+  const { nodeLinks } = world.startArchiver();
+  await world.archived();
+  const fetch = nodeLinks.fetch.bind(nodeLinks);
+  nodeLinks.fetch = async (...request) => {
+    const reply = await fetch(...request);
+    return { ...reply, slots: reply.slots.map((answer) => ({ ...answer, state: "more" as const })) };
+  };
+  await world.until(() => world.report?.problem);
+  expect(world.report?.problem?.reason).toBe("FallingBehind");
+  nodeLinks.fetch = fetch;
+  await world.until(() => world.report?.problem === undefined);
+});
