@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { createArchiverStore } from "../../../backup/archiver/archiver-store.ts";
 import type { ObjectStore, StoreLocation } from "../../../backup/store/object-store.ts";
 import { openStore } from "../../../backup/store/open-store.ts";
 import { MAX_ATTEMPTS, openS3Store } from "../../../backup/store/s3-store.ts";
@@ -49,6 +50,20 @@ async function expectFailure(calls: readonly (() => Promise<unknown>)[], code: s
 }
 
 function describeSettings(): void {
+  test.each([
+    { status: 403, code: "RetentionPolicyNotMet" },
+    { status: 409, code: "ObjectLockedByBucketPolicy" },
+  ])("a lock that answers $code lets the archiver repeat a PUT whose reply was lost", async (refusal) => {
+    const store = createArchiverStore(await open({ endpoint: proxy.endpoint }), () => {});
+    await store.put("a/b", BYTES);
+    // The first attempt below stands for the one whose reply was lost.
+    proxy.setFault("down", { count: 1 });
+    proxy.setRule(({ method }) => (method === "GET" ? undefined : { ...refusal, message: "locked" }));
+    onTestFinished(() => proxy.setRule(undefined));
+    await store.put("a/b", BYTES);
+    await expectFailure([() => store.put("a/b", BYTES.subarray(1)), () => store.delete("a/b")], "ObjectLocked", "lock");
+  });
+
   test("keeps archives with different prefixes apart, whatever characters these have", async () => {
     const [first, second] = [await open({ url: "s3://archive/a b+ü" }), await open({ url: "s3://archive/a b+ü2" })];
     await second.put("a/b", BYTES);
