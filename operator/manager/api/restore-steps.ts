@@ -32,6 +32,8 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   const refusal = await findRefusal(call, record, step);
   if (refusal !== undefined) return refusal;
   if (step.action === "report" && step.progress) session.backups.noteRestore(record, step.progress);
+  // The table must open with its final count of keys. The last heartbeats have an earlier one, with the journal.
+  if (step.action === "end" && record.table.isRestoring) await waitForHeartbeats(call);
   const change = changeOf(step, Math.round(call.wallMs));
   const next = change ? await session.change((current) => withRestoreStep(current, step.table, change)) : state;
   const changed = next.tables.get(step.table);
@@ -75,7 +77,7 @@ async function findRefusal(call: WaitingCall, record: TableRecord, step: Restore
 /** It counts with heartbeats that arrive after the call, so that it knows of a write or a FLUSHALL just before. */
 async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promise<ApiReply | undefined> {
   const { session } = call;
-  const isFresh = await waitForNodes(call, ({ lastHeardMs }) => lastHeardMs > call.nowMs);
+  const isFresh = await waitForHeartbeats(call);
   const state = session.state ?? call.state;
   const record = state.tables.get(table.id);
   if (record === undefined || record.table.isRestoring) return undefined;
@@ -84,6 +86,11 @@ async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promis
     return fault("RestoreRefused", `table ${table.name} has keys, about ${keys}: restore into a new or empty table`);
   if (isFresh && countSlots(state, record, session.observed).withLeader === table.slots) return undefined;
   return fault("ManagerSettling", `not all slots of table ${table.name} have reported whether they have keys`);
+}
+
+/** Whether every live node has sent a heartbeat after the call in time. */
+function waitForHeartbeats(call: WaitingCall): Promise<boolean> {
+  return waitForNodes(call, ({ lastHeardMs }) => lastHeardMs > call.nowMs);
 }
 
 /** Whether all live nodes came to meet the condition in time. */

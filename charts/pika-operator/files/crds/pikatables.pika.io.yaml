@@ -623,7 +623,7 @@ spec:
                 keys:
                   type: integer
                   format: int64
-                  description: Number of keys, rounded to two significant digits.
+                  description: Number of keys, rounded to two significant digits. Absent during a restore.
                   minimum: 0
                   maximum: 9007199254740991
                 bytes:

@@ -36,7 +36,7 @@ export const tableStatus = z
       .min(0)
       .meta({ format: "int64" })
       .optional()
-      .describe("Number of keys, rounded to two significant digits."),
+      .describe("Number of keys, rounded to two significant digits. Absent during a restore."),
     bytes: z
       .int()
       .min(0)

@@ -62,7 +62,8 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
   const replicas = known?.replicas ?? previous.replicas;
   const slots = known ? slotsOf(known) : slotsUnheard(observation);
   const heard = manager.kind === "Leads" ? tableUsageOf(known, manager.nodes) : undefined;
-  const usage = settleUsage(usageBefore(previous), heard, nowMs);
+  // A count from during a restore would stay for 20 s after the table has opened.
+  const usage = known?.restore?.state === "restoring" ? undefined : settleUsage(usageBefore(previous), heard, nowMs);
   const host = `${spec.clusterRef.name}.${live.metadata.namespace}.svc.${clusterDomain}`;
   return {
     observedGeneration: live.metadata.generation ?? 0,
@@ -85,7 +86,7 @@ function slotsOf({ slots: { total, withLeader, underReplicated, migrating = 0 } 
   return { total, withLeader, underReplicated, migrating, summary: `${withLeader}/${total}` };
 }
 
-/** The last word stays, unless nothing of its suspended cluster runs any more: as the PikaCluster's own status says. */
+/** The last counts stay, unless the PikaCluster's status says that its suspension has stopped all leaders. */
 function slotsUnheard({ live, cluster, manager }: TableObservation): TableStatus["slots"] {
   const { slots } = live.status ?? {};
   if (!slots || !isSuspended(manager) || cluster?.status?.slots?.withLeader !== 0) return slots;

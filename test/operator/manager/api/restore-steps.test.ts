@@ -15,6 +15,11 @@ const step = (cluster: ScriptedBackup, action: RestoreStep["action"], progress?:
   cluster.play.post("/v1/restore", { table: cluster.sent().id, action, progress });
 const refusal = (code: string, text: string) => ({ error: { code, message: expect.stringContaining(text) } });
 
+/** Node 1 sends heartbeats only while the table is closed. */
+function silenceOnceOpen(cluster: ScriptedBackup): void {
+  Object.defineProperty(cluster.play.node(1), "reachesManager", { get: () => cluster.sent().isRestoring === true });
+}
+
 test("spec.restore closes a new table until the end, and never again", async () => {
   const cluster = await ScriptedBackup.start({}, { restore: true });
   expect(cluster.sent().isRestoring).toBe(true);
@@ -101,8 +106,18 @@ test("a silent node keeps BEGIN from counting, and an END from being applied", a
   expect(await step(cluster, "begin")).toMatchObject(refusal("ManagerSettling", "whether they have keys"));
   cluster.play.node(1).reachesManager = true;
   await step(cluster, "begin");
-  cluster.play.node(1).reachesManager = false;
+  silenceOnceOpen(cluster);
   expect(await step(cluster, "end", PROGRESS)).toEqual({ state: "restored", isApplied: false });
+});
+
+test("a table opens with the count of keys that it has at the END", async () => {
+  const cluster = await ScriptedBackup.start(undefined, { restore: true });
+  cluster.play.keysPerSlot = 1;
+  await cluster.play.pass(1000);
+  cluster.play.keysPerSlot = 500;
+  silenceOnceOpen(cluster);
+  await step(cluster, "end", PROGRESS);
+  expect(cluster.table()).toMatchObject({ keys: 1000, restore: { state: "restored" } });
 });
 
 test("progress is shown, and a failure outlives the manager until the restore continues", async () => {

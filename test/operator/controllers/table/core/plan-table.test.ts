@@ -189,6 +189,13 @@ test("the manager is told once, with the password's hash, and takes it over from
     address: "demo.team.svc.cluster.local:6379",
     conditions: expect.arrayContaining([expect.objectContaining({ type: "Ready", status: "True" })]),
   });
+  const seeing = (state: "restoring" | "restored", keys: number, status = {}) => {
+    const manager = { ...observation.manager, tables: [{ ...known, keys, restore: { state } }] };
+    const seen = { ...observation, manager, live: { ...observation.live, status } };
+    return tableStatusOf(seen, plan(seen));
+  };
+  // The journal of a restore is one key, and its count must not outlive the restore.
+  expect(seeing("restored", 5000, seeing("restoring", 1)).keys).toBe(5000);
   const rotated = { ...observation, password: { k: base64("q") } };
   expect(plan(rotated).desired?.spec.passwordHashes).toEqual(["hash of q"]);
 });
