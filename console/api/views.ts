@@ -189,6 +189,8 @@ export interface BackupView {
   /** The times that can be restored, oldest first. */
   readonly windows: readonly { readonly fromMs: number; readonly untilMs: number }[];
   readonly lastBaseCopyMs: number | null;
+  /** The last periodic check of the archive: `pending` before the first has finished, and null if they are off. */
+  readonly check: { readonly timeMs: number; readonly result: "Passed" | "Failed" } | "pending" | null;
   /** While a table's base copy is being made. */
   readonly copy: { readonly doneSlots: number; readonly totalSlots: number } | null;
   /** The newest 20, newest first. */

@@ -9,7 +9,7 @@ import type { ClusterFacts, Rule, RuleInput, TableFacts } from "./facts.ts";
 import { nodeStateOf } from "./node-state.ts";
 import { REASONS, rowOf } from "./reasons.ts";
 import { isRemark } from "./remarks.ts";
-import { findBackupFaults, findFailedBackups } from "./rules/backups.ts";
+import { findArchiveDamage, findBackupFaults, findFailedBackups } from "./rules/backups.ts";
 import { findSlotsAhead, findWrongClocks } from "./rules/clocks.ts";
 import { findMemberCount, findStoreFault, findUnapplied, findUnappliedPasswords } from "./rules/control-plane.ts";
 import { findDamage, findDiskFaults } from "./rules/disks.ts";
@@ -46,6 +46,7 @@ const CLUSTER_RULES: readonly Rule[] = [
   findMemberCount,
   findSlotsAhead,
   findBackupFaults,
+  findArchiveDamage,
   findFailedBackups,
   findMoveBlockers,
   findUnevenNodes,

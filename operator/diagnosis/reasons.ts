@@ -315,6 +315,18 @@ const ROWS = {
     manual: "operations/troubleshoot.md#a-change-does-not-finish",
     meaning: "A node kept its storage engine, for example for lack of disk space.",
   },
+  ArchiveDamaged: {
+    severity: "warning",
+    about: "cluster",
+    manual: "operations/backup-checks.md#after-damage",
+    meaning: "Within the last day, the archiver found objects of the archive missing or damaged.",
+  },
+  BackupCheckOverdue: {
+    severity: "warning",
+    about: "cluster",
+    manual: "operations/backup-checks.md#the-periodic-check",
+    meaning: "No check of the archive has finished for two periods of `verifyPeriodHours`.",
+  },
   BackupFailed: {
     severity: "warning",
     about: "cluster",

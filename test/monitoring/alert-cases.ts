@@ -101,6 +101,13 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
     ],
   },
   PikaBackupGap: gauge("pika_manager_backup_last_gap_timestamp_seconds", 0),
+  PikaBackupDamaged: gauge("pika_manager_backup_last_damage_timestamp_seconds", 0),
+  PikaBackupCheckFailed: gauge("pika_manager_backup_is_check_failed", 0),
+  PikaBackupCheckOverdue: {
+    fires: [{ pika_manager_backup_check_deadline_timestamp_seconds: steady(30) }],
+    afterMinutes: 16,
+    quiet: [0, DAY].map((seconds) => ({ pika_manager_backup_check_deadline_timestamp_seconds: steady(seconds) })),
+  },
   PikaRestoreFailed: gauge("pika_manager_restores_failed_count", 5),
   PikaTableErrors: {
     fires: [

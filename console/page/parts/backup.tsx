@@ -28,7 +28,7 @@ export function Backup({ backup, nowMs, table }: { backup: BackupView | null; no
     );
   }
   const action = { kind: "backUp", name: "", tables: table === undefined ? undefined : [table] } as const;
-  const { lastBaseCopyMs, copy } = backup;
+  const { lastBaseCopyMs, copy, check } = backup;
   const untilMs = backup.windows.at(-1)?.untilMs;
   const ago = (timeMs: number | null) => (timeMs === null ? "None yet" : `${formatSpan(nowMs - timeMs)} ago`);
   return (
@@ -49,6 +49,9 @@ export function Backup({ backup, nowMs, table }: { backup: BackupView | null; no
           <Fact name="Base copy">
             {copy ? `${formatWhole(copy.doneSlots)} of ${formatWhole(copy.totalSlots)} slots` : ago(lastBaseCopyMs)}
           </Fact>
+          {check !== null && (
+            <Fact name="Last check">{check === "pending" ? "None yet" : `${check.result}, ${ago(check.timeMs)}`}</Fact>
+          )}
           {backup.windows.length > 1 && <Fact name="Gaps">{backup.windows.length - 1}</Fact>}
         </dl>
       </div>

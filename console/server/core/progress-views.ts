@@ -1,6 +1,6 @@
 /** Moves and backups as the page shows them, for the cluster or for one table. Pure. */
 
-import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
+import type { BackupStatus, NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import type { MoveSummary, ShownMove } from "../../../node/meta/api/moves-api.ts";
 import { describeMoves } from "../../../operator/cli/steps/move-wait.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
@@ -31,6 +31,7 @@ export function viewClusterBackup({ status: { backup }, backups }: Snapshot, tar
     problem: backup.problem ? renderCommands(backup.problem.message, target) : null,
     windows: fromMs === undefined || untilMs === undefined ? [] : [{ fromMs, untilMs }],
     lastBaseCopyMs: backup.lastBaseCopyMs ?? null,
+    check: viewCheck(backup),
     copy: null,
     named: listNamed(backups, target),
   };
@@ -45,12 +46,17 @@ export function viewTableBackup({ status, backups }: Snapshot, table: string, ta
     problem: problem ? renderCommands(problem.message, target) : null,
     windows,
     lastBaseCopyMs: lastBaseCopyMs ?? null,
+    check: viewCheck(status.backup),
     copy: copy ? { doneSlots: copy.doneSlots, totalSlots: copy.totalSlots } : null,
     named: listNamed(
       backups.filter(({ tables }) => tables?.includes(table) ?? true),
       target,
     ),
   };
+}
+
+function viewCheck({ check }: BackupStatus): BackupView["check"] {
+  return check === undefined ? null : (check.last ?? "pending");
 }
 
 function listNamed(backups: readonly NamedBackup[], target: Target): NamedBackupView[] {

@@ -40,6 +40,14 @@ export function observeBackup(metrics: Metrics, current: () => LeaderSession | u
   ofTime("last_gap", "End of the newest span that cannot be restored", ({ tables }) =>
     tables.flatMap(listLostSpans).reduce((newest, { untilMs }) => Math.max(newest, untilMs), 0),
   );
+  ofTime("last_damage", "When objects of the archive were last found missing or damaged", (one) => one.lastDamageMs);
+  ofTime("last_check", "End of the last periodic check of the archive", ({ check }) => check?.last?.timeMs);
+  ofTime("check_deadline", "Time after which the periodic check is overdue", ({ check }) => check?.deadlineMs);
+  ofStatus(
+    "is_check_failed",
+    "1 if the last periodic check of the archive found damage",
+    ({ check }) => check?.last?.result === "Failed",
+  );
   ofStatus("archivers_count", "Archivers that report", ({ archiverCount }) => archiverCount);
   observe("backup_uploaded_bytes_total", "Bytes that archivers have stored", ({ backups }) => backups.uploadedBytes);
   observe(

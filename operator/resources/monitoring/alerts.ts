@@ -189,6 +189,30 @@ function backupAlerts(select: Select): Alert[] {
       description: "Moments before and after it can be restored. pika status names the table and the span.",
     },
     {
+      name: "PikaBackupDamaged",
+      expr: `time() - (${manager("backup_last_damage_timestamp_seconds")} > 0) < 3600`,
+      severity: "critical",
+      summary: `Objects of the backup of ${THE_CLUSTER} were deleted or damaged.`,
+      description:
+        "The archiver makes new base copies. pika status names an object, and what can no longer be restored.",
+    },
+    {
+      name: "PikaBackupCheckFailed",
+      expr: `${manager("backup_is_check_failed")} > 0`,
+      severity: "warning",
+      summary: `The last check of the backup of ${THE_CLUSTER} found damage.`,
+      description: "pika status shows what can still be restored. The alert ends when a check passes.",
+    },
+    {
+      name: "PikaBackupCheckOverdue",
+      expr: `time() > (${manager("backup_check_deadline_timestamp_seconds")} > 0)`,
+      for: "15m",
+      severity: "warning",
+      summary: `No check of the backup of ${THE_CLUSTER} has finished for two periods.`,
+      description:
+        "Read the archiver's log. If the archive is too large for its period, raise spec.backup.verifyPeriodHours.",
+    },
+    {
       name: "PikaRestoreFailed",
       expr: `${manager("restores_failed_count")} > 0`,
       for: "5m",

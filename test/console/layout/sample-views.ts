@@ -152,6 +152,7 @@ const backup: Overview["backup"] = {
   problem: `the bucket ${LONG_NODE} does not answer`,
   windows: [{ fromMs: NOW_MS - 7 * DAY_MS, untilMs: NOW_MS - DAY_MS }],
   lastBaseCopyMs: NOW_MS - DAY_MS,
+  check: { timeMs: NOW_MS - 3 * DAY_MS, result: "Passed" },
   copy: null,
   named: [{ name: LONG_TABLE, state: "failed", timeMs: null, sizeBytes: 888 * GIB, problem: `no ${LONG_NODE}` }],
 };

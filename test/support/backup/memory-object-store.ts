@@ -13,7 +13,7 @@ export class MemoryObjectStore implements ObjectStore {
   /** Tests may read, damage and delete objects here. */
   readonly objects: Map<string, Buffer>;
   /** Runs before each call. It may throw to fail the call, or return a promise to hold it. */
-  before: (operation: StoreOperation, key: string) => unknown = () => undefined;
+  before: (operation: StoreOperation, key: string, maxBytes?: number) => unknown = () => undefined;
   clock: Pick<Clock, "wallMs"> = new SystemClock();
 
   constructor(objects: Iterable<readonly [string, Buffer]> = []) {
@@ -55,9 +55,9 @@ export class MemoryObjectStore implements ObjectStore {
 
   close(): void {}
 
-  async #begin(operation: StoreOperation, key: string, call: StoreCall | undefined): Promise<void> {
+  async #begin(operation: StoreOperation, key: string, call?: StoreCall & { maxBytes?: number }): Promise<void> {
     call?.signal?.throwIfAborted();
-    await this.before(operation, key);
+    await this.before(operation, key, call?.maxBytes);
     call?.signal?.throwIfAborted();
   }
 }

@@ -158,6 +158,14 @@ export const clusterStatus = z
           .optional()
           .describe("The latest such moment. It is updated once a minute, so the archive is usually further."),
         lastBaseCopyTime: dateTime.optional().describe("Every archived slot has a base copy of this time or later."),
+        lastCheckTime: dateTime.optional().describe("When the last check by spec.backup.verifyPeriodHours finished."),
+        lastCheckResult: z
+          .enum(["Passed", "Failed"])
+          .optional()
+          .describe("Failed if objects were found missing or damaged during that check."),
+        lastDamageTime: dateTime
+          .optional()
+          .describe("When objects of the archive were last found missing or damaged, within the retention."),
       })
       .optional()
       .describe("What the archive can restore. `pika backup list` shows it for each table."),
