@@ -152,7 +152,10 @@ const CREATED: readonly (readonly [what: string, resource: Resource, spec: Spec,
   ["a backup of no table", CLUSTERS, backup({ tables: [] }), "should have at least 1 items"],
   ["a restore of the latest moment", TABLES, restore(), ""],
   ["a restore to a time in another zone", TABLES, restore({ time: "2026-12-27T10:30:00.250+01:00" }), ""],
-  ["a restore to a time without a zone", TABLES, restore({ time: "2026-12-27T09:30:00" }), "restore.time in body"],
+  ["a restore to a time without a zone", TABLES, restore({ time: "2026-12-27T09:30:00" }), "time has no time zone"],
+  ["a restore to a time as people type it", TABLES, restore({ time: "2026-12-27 10:30 +0100", expiries: "Shift" }), ""],
+  ["a restore to a relative time", TABLES, restore({ time: "10m ago" }), "time is relative"],
+  ["a restore to a day that does not exist", TABLES, restore({ time: "2026-02-30T09:30Z" }), "restore.time in body"],
   ["a restore to two moments", TABLES, restore({ time: TIME, backup: "b" }), "at most one of time and backup"],
   ["a restore with a region and no url", TABLES, restore({ region: "r" }), "region is allowed only if url"],
   ["a named backup", BACKUPS, table({ tables: ["orders"] }), ""],
@@ -577,7 +580,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     await change({ time: "2026-12-27T09:29:00Z" });
     await expect(change(null)).rejects.toThrow("spec.restore cannot be removed");
     await report({ phase: "Running", time: "2026-12-27T09:29:00Z" });
-    for (const other of [{ time: TIME }, { time: null }, { table: "other" }, { url: "s3://other" }]) {
+    for (const other of [{ time: TIME }, { time: null }, { table: "other" }, { url: "s3://other" }, { expiries: "Drop" }]) {
       await expect(change(other)).rejects.toThrow("once status.restore.time is set");
     }
     await change({ scratch: { size: "1Gi" } });

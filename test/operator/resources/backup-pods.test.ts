@@ -40,6 +40,15 @@ function jobOf(spec: object, restore: RestoreSpec, more: Partial<RestoreBlueprin
   return restoreJob(place, { ...table, restore, location, credentialsHash: "hash", ...more });
 }
 
+test("a restore gets its time in the form that every version reads, and --expiries only if they change", () => {
+  const argsWith = (restore: RestoreSpec) => argsOf(jobOf({ backup: S3 }, restore));
+  expect(argsWith({ time: "2026-12-27 10:30 +0100", expiries: "Shift" })).toContain(
+    "--time 2026-12-27T09:30:00.000Z --expiries shift",
+  );
+  const unchanged = argsWith({ time: "2026-12-27T10:30:00+01:00", expiries: "Keep" });
+  expect([unchanged.includes("--time 2026-12-27T10:30:00+01:00"), unchanged.includes("--expiries")]).toEqual([true, false]);
+});
+
 test("the archiver gets only flags that it has, and each field of the spec", () => {
   const more = { endpoint: "https://s3.example", region: "r", caSecretRef: { name: "ca", key: "k" } };
   const args = argsOf(deploymentOf({ backup: { ...S3, ...more, schedule: "0 3 * * *", retentionDays: 14 } }));

@@ -106,6 +106,16 @@ test.each([
   expect(findRestoreFault({ ...observation, cluster }, undefined)?.reason).toBe(reason);
 });
 
+test.each([
+  ["Shift", "0.3.0", "InvalidSpec"],
+  ["Keep", "0.3.0", undefined],
+  ["Shift", "0.4.0", undefined],
+])("a restore with expiries %s in a cluster of %s is refused as %s", (expiries, version, reason) => {
+  const observation = seen({ restore: { url: "s3://bucket", expiries } });
+  const cluster = observation.cluster && { ...observation.cluster, status: { ...observation.cluster.status, version } };
+  expect(findRestoreFault({ ...observation, cluster }, undefined)?.reason).toBe(reason);
+});
+
 test("the managers or the status alone keep a restore from running again, and its Job stays for a while", () => {
   const restoring = tableOf("new", { state: "restoring" });
   expect(isRestoreDue(seen(), restoring)).toBe(true);
