@@ -53,6 +53,22 @@ export const START: Position = {
   ...{ copied: 0, kept: 0, gone: 0, present: 0, late: 0, missing: 0, stale: 0, failures: [] },
 };
 
+/**
+ * Where a run begins in a database. Since an earlier run, the target may have been flushed, or deleted and created again
+ * under its name. So copying goes on where it stopped, but the check always covers every key again.
+ */
+export function findStart(resumed: Position | undefined, database: number, isIncomplete: boolean): Position {
+  if (resumed === undefined || database > resumed.database) return { ...START, database, isIncomplete };
+  if (database < resumed.database) return { ...START, database, isIncomplete, pass: "check" };
+  return { ...(resumed.pass === "check" ? restartCheck(resumed) : resumed), isIncomplete };
+}
+
+/** The start of the check. It counts the missing keys again, so only the failures to replace a key stay. */
+export function restartCheck(position: Position): Position {
+  const counts = { present: 0, missing: 0, failures: position.failures.slice(0, position.stale) };
+  return { ...position, pass: "check", ...START_OF_PASS, ...counts };
+}
+
 export class Journal {
   readonly path: string;
   /** Parts of copied values that the target lacks. They are saved at once, because a resumed import skips those keys. */
@@ -80,6 +96,7 @@ export class Journal {
       );
     }
     this.losses = file.losses;
+    this.#position = file.position;
     if (file.job === this.#job) return file.position;
     throw new OperatingError(
       "StateFile",
@@ -88,7 +105,9 @@ export class Journal {
   }
 
   /** A crash leaves the old file or the new one. @throws OperatingError `StateFile` */
-  write(position: Position): void {
+  write(given: Position): void {
+    // While the finished databases are checked again, the file keeps how far the copy had come.
+    const position = given.database < this.#position.database ? this.#position : given;
     this.#position = position;
     try {
       const text = `${JSON.stringify({ version: 1, job: this.#job, position, losses: this.losses })}\n`;

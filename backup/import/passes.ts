@@ -11,7 +11,7 @@ import type { Patience } from "../../operator/redis/patience.ts";
 import { type Server, unlessRefused } from "../../operator/redis/server.ts";
 import type { CopyOutcome, KeyTask } from "../writer/key-writer.ts";
 import { quote } from "../writer/progress.ts";
-import { type Position, START_OF_PASS } from "./journal.ts";
+import { type Position, restartCheck } from "./journal.ts";
 import type { KeyCopier } from "./key-copier.ts";
 import type { KeyPages } from "./key-pages.ts";
 
@@ -85,10 +85,8 @@ export class Passes {
   }
 
   #beginCheck(): void {
-    const { stale, failures } = this.position;
     this.gapCount = 0;
-    const counts = { present: 0, missing: 0, failures: failures.slice(0, stale) };
-    this.position = { ...this.position, pass: "check", ...START_OF_PASS, ...counts };
+    this.position = restartCheck(this.position);
   }
 
   #remember(atMs: number): void {

@@ -11,7 +11,7 @@ import { formatKeys } from "../writer/progress.ts";
 import { RoomWatch } from "../writer/target-room.ts";
 import { copyFunctions } from "./functions.ts";
 import { hasDatabase, importDatabase, inDatabase, introduce, noteLossesIn, reportFunctions } from "./import-steps.ts";
-import { Journal, type Position, START } from "./journal.ts";
+import { findStart, Journal, type Position } from "./journal.ts";
 import { KeyCopier } from "./key-copier.ts";
 import { KeyPages } from "./key-pages.ts";
 import { type Ends, type Plan, preflight } from "./preflight.ts";
@@ -64,12 +64,12 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
     const { copied, leftOut } = await chooseDatabases(first);
     await patience.insist(() => room.begin(resumed !== undefined));
     let isIncomplete = resumed?.isIncomplete ?? false;
-    for (const database of copied.filter((number) => number >= (resumed?.database ?? 0))) {
+    for (const database of copied) {
       const job = database === 0 ? first : await beginJob(database);
       const totalKeys = await introduceEnds(job, output);
       if (database === 0) for (const line of leftOut) output.line(line);
       if (resumed?.database === database) output.line(`resuming from ${journal.path}`);
-      const from: Position = resumed?.database === database ? resumed : { ...START, database, isIncomplete };
+      const from = findStart(resumed, database, isIncomplete);
       if (!(await copyKeys(job, { from, totalKeys, close }, deps))) isIncomplete = true;
       // Either end may have a limit on connections.
       const done = new OperatingError("Stopped", "the database is copied");

@@ -16,7 +16,7 @@ import {
   noteLossesIn,
   reportFunctions,
 } from "../import/import-steps.ts";
-import { Journal, START } from "../import/journal.ts";
+import { findStart, Journal } from "../import/journal.ts";
 import { preflightTarget } from "../import/preflight.ts";
 import { formatKeys, Progress } from "../writer/progress.ts";
 import type { TargetPlan } from "../writer/values.ts";
@@ -163,7 +163,7 @@ class FileImport {
     const { clock, output, signal } = this.#deps;
     const resumed = journal.read();
     let isIncomplete = resumed?.isIncomplete ?? false;
-    for (const database of databases.filter((number) => number >= (resumed?.database ?? 0))) {
+    for (const database of databases) {
       signal.throwIfAborted();
       const target = database === databases[0] ? this.#target : new Server(inDatabase(this.#address, database), clock);
       this.#current = target;
@@ -175,7 +175,7 @@ class FileImport {
       const job = {
         ...{ target, targetFacts: plan.target, journal, patience: this.#patience, pages: keys, copier: keys },
         isReplacing: this.#options.isReplacing,
-        from: resumed?.database === database ? resumed : { ...START, database, isIncomplete },
+        from: findStart(resumed, database, isIncomplete),
         totalKeys: survey.databases.get(database)?.keyCount ?? 0,
         goneText: "had expired or were empty",
         close: (reason: unknown) => this.close(reason),

@@ -156,7 +156,7 @@ test("each database goes to the one of its number, unless a URL names one or the
   });
 });
 
-test("an import of several databases goes on in the one where it was stopped", async () => {
+test("an import of several databases goes on in the one where it was stopped, and checks the earlier ones again", async () => {
   const [redis, table] = await Promise.all([startRedis(), startTable()]);
   await redis.send(
     [0, 3, 7].flatMap((database) => [
@@ -171,10 +171,12 @@ test("an import of several databases goes on in the one where it was stopped", a
   });
   const stateFile = `${makeFolder()}/state.json`;
   expect((await importBetween(redis.url, target, { stateFile, signal: stop.signal })).result).toBe("stopped");
+  // As if the table had been deleted and created again.
+  await table.ask("FLUSHALL");
   const { result, text } = await importBetween(redis.url, target, { stateFile });
-  expect([result, text.match(/^source: \S+\/\d|^source|^resuming/gm)]).toEqual([
+  expect([result, text.match(/^source: \S+\d\/\d|^source|^resuming/gm)]).toEqual([
     true,
-    [`source: ${redis.url}/3`, "resuming", `source: ${redis.url}/7`],
+    ["source", `source: ${redis.url}/3`, "resuming", `source: ${redis.url}/7`],
   ]);
   expect(await table.ask("INFO", "keyspace")).toMatch(/db0:keys=1,.*\r\ndb3:keys=1,.*\r\ndb7:keys=1,/);
 });

@@ -421,6 +421,20 @@ describe("failures", () => {
     ]).toEqual([1, 2500, false]);
   });
 
+  test("an import that was stopped in its check misses no key of a target that was emptied since", async () => {
+    const table = await startTable();
+    const stop = new AbortController();
+    const url = await startProxy(table, (command) => {
+      if (command[0] === "EXISTS" && command[1] === "1100") stop.abort(new Error("stopped"));
+      return command;
+    });
+    const stateFile = join(makeFolder(), "state.json");
+    const path = saveFile(rdbFile(9, strings(1200)));
+    expect((await importFile(path, url, { stateFile, signal: stop.signal })).result).toBe("stopped");
+    await table.ask("FLUSHALL");
+    expect([(await importFile(path, url, { stateFile })).result, await table.ask("DBSIZE")]).toEqual([true, 1200]);
+  });
+
   test("a file that changes during the import stops it, and the output says how far it got", async () => {
     const table = await startTable();
     const path = saveFile(rdbFile(9, strings(1500)));
