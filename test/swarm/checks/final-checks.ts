@@ -2,10 +2,10 @@
 
 import { readSequences } from "../clients/read-sequence.ts";
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
-import { BACKUP_NAME } from "../plan/fields.ts";
 import { type Plan, RESTORED_TABLE, type RestorePlan } from "../plan/plan.ts";
 import { allTableSettings, type Spec, tableSettings, valueAt, withField, withSpec } from "../plan/setup.ts";
 import { compareRestored } from "./checks.ts";
+import { backUpAndDestroy, compareDoomedKeys } from "./doomed-keys.ts";
 import type { Contents } from "./episode.ts";
 import type { Verdict } from "./verdict.ts";
 
@@ -44,8 +44,7 @@ export async function markMoment(
     return backup?.tables.find((table) => table.name === name)?.windows.length ? [] : [`${name} has no window`];
   });
   // A named backup also makes the archive reach the present, which that of an idle table does only every 30 s.
-  const { code, stderr } = await cluster.pika("backup", "create", BACKUP_NAME, "--table", name, "--wait");
-  if (code !== 0) verdict.fail("archive", `pika backup create exits with ${code}: ${stderr}`);
+  await backUpAndDestroy(cluster, tableSettings(cluster.setup, source), verdict);
   const filled = Object.entries(values).reduce<Spec>(
     (all, [field, value]) => (valueAt(all, `restore.${field}`) ? withField(all, `restore.${field}`, value) : all),
     spec,
@@ -67,4 +66,5 @@ async function restore(
     .map((one) => ({ ...one, table: RESTORED_TABLE }));
   for (const [key, numbers] of await readSequences(sequences, cluster.setup, verdict))
     verdict.fail("restore", ...compareRestored(key, wanted.get(key) ?? [], numbers));
+  if (valueAt(spec, "restore.backup")) await compareDoomedKeys(tableSettings(cluster.setup, RESTORED_TABLE), verdict);
 }

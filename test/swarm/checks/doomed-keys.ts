@@ -1,0 +1,57 @@
+/** Keys that are destroyed right after the request for a named backup. A restore of that backup must have them all. */
+
+import { randomUUID } from "node:crypto";
+import type { Decoded } from "../../support/clients/reply-decoder.ts";
+import type { Command } from "../clients/connection.ts";
+import { logIn } from "../clients/connection-kinds.ts";
+import { clientPortOf } from "../cluster/ports.ts";
+import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
+import { BACKUP_NAME, KEY_LETTERS } from "../plan/fields.ts";
+import type { TableSettings } from "../plan/setup.ts";
+import type { Verdict } from "./verdict.ts";
+
+const KEYS = [...KEY_LETTERS].flatMap((letter) => [`${letter}:doomed-0`, `${letter}:doomed-1`]);
+const VALUE = "before";
+
+/** Runs one command for each key, and follows MOVED. */
+function callEach(table: TableSettings, commandOf: (key: string) => Command): Promise<Decoded[]> {
+  const call = async (command: Command, port: number, mayMove: boolean): Promise<Decoded> => {
+    const connection = await logIn(port, { table, database: 0, kinds: [] });
+    try {
+      return await connection.call(...command);
+    } catch (error) {
+      const moved = /^MOVED \d+ .*:(\d+)$/.exec((error as Error).message)?.[1];
+      if (moved === undefined || !mayMove) throw error;
+      return await call(command, Number(moved), false);
+    } finally {
+      connection.close();
+    }
+  };
+  return Array.fromAsync(KEYS, (key) => call(commandOf(key), clientPortOf(0), true));
+}
+
+/** Resolves when the backup is ready. The keys are destroyed as soon as the manager says that its moment is fixed. */
+export async function backUpAndDestroy(cluster: SwarmCluster, table: TableSettings, verdict: Verdict): Promise<void> {
+  const write = (commandOf: (key: string) => Command) =>
+    verdict.demand("archive", () => callEach(table, commandOf).then(() => []));
+  const request = { id: randomUUID(), name: BACKUP_NAME, tables: [table.name] };
+  const awaitBackup = (needsReady: boolean) =>
+    verdict.demand("archive", async () => {
+      const { state, recordedMs, problem } = await cluster.manager.createBackup(request);
+      const isReached = state === "ready" || (!needsReady && recordedMs !== undefined);
+      return isReached ? [] : [`the backup is ${state}: ${problem?.message}`];
+    });
+  await write((key) => ["SET", key, VALUE]);
+  await awaitBackup(false);
+  await write((key) => (key.endsWith("0") ? ["DEL", key] : ["SET", key, "after"]));
+  await awaitBackup(true);
+}
+
+export async function compareDoomedKeys(restored: TableSettings, verdict: Verdict): Promise<void> {
+  await verdict.demand("restore", async () => {
+    const values = await callEach(restored, (key) => ["GET", key]);
+    const wrong = KEYS.flatMap((key, at) => (values[at] === VALUE ? [] : `${key} was restored as ${values[at]}`));
+    verdict.fail("restore", ...wrong);
+    return [];
+  });
+}
