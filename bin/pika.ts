@@ -137,6 +137,7 @@ function createDeps(output: Output, signal: AbortSignal, environment: NodeJS.Pro
       process.stdout.off("error", endWithoutOutput).on("error", () => {});
     },
     listBackups: async (query) => (await import("../backup/cli/list-backups.ts")).listBackups(query, verbDeps),
+    deleteBackup: async (one) => (await import("../backup/cli/delete-backup.ts")).deleteBackup(one, verbDeps),
     verifyBackups: async (query) => (await import("../backup/cli/verify-backups.ts")).verifyBackups(query, verbDeps),
     runRestore: async (request) => {
       const { runRestore } = await import("../backup/restore/run-restore.ts");

@@ -13,6 +13,7 @@ import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type ScannedBase, scanBases } from "./base-scan.ts";
 import { readNewestLog } from "./catalog.ts";
 import { LOG_MARGIN_MS, type MomentPlace, walkChains } from "./chains.ts";
+import { latestBaseMs, placeOf } from "./core/named-place.ts";
 import { keepOnly, type PassResult, PruneMemory, TableMemory } from "./core/prune-memory.ts";
 import { Deleter, isRefusedByLock, type Pruned } from "./deleter.ts";
 import {
@@ -101,7 +102,7 @@ class Pruner {
       if (isExpired) isLocked ||= await isRefusedByLock(this.deleter.deleteDocument(key));
       // A backup that a lock keeps is still listed, so it must stay restorable.
       if (isExpired && !isLocked) continue;
-      kept.push(...backup.tables.map(({ folder, log }) => ({ folder, timeMs: backup.timeMs, logKey: log })));
+      kept.push(...backup.tables.map((saved) => placeOf(backup, saved)));
     }
     memory.isBackupLocked = isLocked;
     return kept;
@@ -212,13 +213,14 @@ class Pruner {
 
   /** One copy for each slot. If a chain is broken, all copies up to the moment, since the archive may be repaired. */
   async #basesOfMoment({ bases, memory }: Table, moment: MomentPlace): Promise<ScannedBase[]> {
-    const earlier = [...bases.values()].flat().filter(({ timeMs }) => timeMs <= moment.timeMs);
+    const earlier = [...bases.values()].flat().filter(({ slot, timeMs }) => timeMs <= latestBaseMs(moment, slot));
     const times =
+      moment.ends?.map(({ baseMs = 0 }) => baseMs) ??
       memory.baseTimes.get(moment.logKey) ??
       (await this.#readHeader(moment.logKey))?.slots.map(({ base }) => base.timeMs);
-    if (times !== undefined) memory.baseTimes.set(moment.logKey, times);
+    if (times !== undefined && moment.ends === undefined) memory.baseTimes.set(moment.logKey, times);
     const named = times?.map((baseMs, slot) =>
-      (bases.get(slot) ?? []).filter(({ timeMs }) => timeMs === baseMs && timeMs <= moment.timeMs),
+      (bases.get(slot) ?? []).filter(({ timeMs }) => timeMs === baseMs && timeMs <= latestBaseMs(moment, slot)),
     );
     if (named?.every((copies) => copies.length > 0)) return named.flat();
     const chains = await orDamage(walkChains(this.#store, moment, this.#call));

@@ -160,7 +160,8 @@ export class Archiver {
         if (topology !== this.#topology) onTopology(topology);
         this.#topology = topology;
         this.#applyTopology(topology);
-        this.#backups.apply(wanted ?? wantedSoFar ?? [], this.#archived());
+        const all = [...this.#tables.values()].map(({ archiver }) => archiver);
+        this.#backups.apply(wanted ?? wantedSoFar ?? [], { archived: this.#archived(), all });
         this.#wanted = wanted;
       });
       await delay(clock, BACKUP_REPORT_INTERVAL_MS, signal);
@@ -222,7 +223,8 @@ export class Archiver {
     const nowMs = clock.wallMs();
     // However long archiving has stalled, each table keeps its newest moment.
     const newestMs = tables.flatMap(({ stored }) => stored?.header.windows.at(-1)?.untilMs ?? []);
-    const horizonMs = Math.max(0, Math.min(nowMs - this.#options.retentionMs, ...newestMs));
+    const pendingMs = wanted.flatMap(({ moment }) => moment?.timeMs ?? []);
+    const horizonMs = Math.max(0, Math.min(nowMs - this.#options.retentionMs, ...newestMs, ...pendingMs));
     await Promise.all(tables.map((table) => table.clip(horizonMs, signal)));
     const deleted = await prune(store, {
       clusterId: this.#context.topology().clusterId,

@@ -1,14 +1,20 @@
 /**
- * Makes the named backups that the manager asks for. A named backup copies nothing: it stores a moment that follows every
- * write acknowledged before the request, once all its tables can be restored to that moment.
+ * Makes the named backups that the manager asks for. A named backup copies nothing: it is a document that says where a
+ * restore ends. It is stored once the objects that it needs were seen in the store.
+ *
+ * From feature level 4 on, the manager has recorded log positions, and the backup has exactly those or fails.
+ * Below it, the archiver chooses the earliest time that it can, which follows every write acknowledged before the request.
  */
 
 import { setMaxListeners } from "node:events";
-import { codeOf } from "../../node/base/errors.ts";
-import type { NamedBackupState, WantedBackup } from "../../node/meta/api/backup-api.ts";
+import { codeOf, messageOf } from "../../node/base/errors.ts";
+import type { BackupProblem, NamedBackupState, WantedBackup } from "../../node/meta/api/backup-api.ts";
+import type { BackupMoment } from "../../node/meta/api/backup-moment.ts";
 import { packDocument, unpackDocument } from "../archive/container.ts";
-import { namedBackupKey } from "../archive/names.ts";
+import { formatTime } from "../archive/core/spans.ts";
+import { namedBackupKey, tableFolder } from "../archive/names.ts";
 import { type NamedBackup, namedBackupSchema } from "../archive/objects.ts";
+import { type SizedTable, saveRecordedTable } from "./recorded-table.ts";
 import { Retrier } from "./retrier.ts";
 import type { TableArchiver } from "./table-archiver.ts";
 import { type ArchiverContext, archiveLevel, problem, problemOf } from "./table-context.ts";
@@ -21,7 +27,15 @@ interface Job {
   /** What the running attempt works on. It begins again when these change. */
   readonly tables: readonly TableArchiver[];
   readonly cancel: AbortController;
+  /** The time that the archiver has chosen. A failure of the store does not move it. */
+  chosenMs?: Promise<number> | undefined;
   outcome?: Outcome | undefined;
+}
+
+export interface RunningTables {
+  readonly archived: readonly TableArchiver[];
+  /** These and the ones that still store their last entries. */
+  readonly all: readonly TableArchiver[];
 }
 
 export class NamedBackups {
@@ -40,7 +54,7 @@ export class NamedBackups {
   }
 
   /** Starts what is new in `wanted`, and forgets what is missing from it. */
-  apply(wanted: readonly WantedBackup[], archived: readonly TableArchiver[]): void {
+  apply(wanted: readonly WantedBackup[], running: RunningTables): void {
     const ids = new Set(wanted.map(({ id }) => id));
     for (const [id, job] of this.#jobs) {
       if (ids.has(id)) continue;
@@ -50,12 +64,18 @@ export class NamedBackups {
     for (const one of wanted) {
       const known = this.#jobs.get(one.id);
       if (known?.outcome !== undefined) continue;
-      const tables = archived.filter(({ name }) => one.tables?.includes(name) ?? true);
-      if (known?.tables.length === tables.length && tables.every((table) => known.tables.includes(table))) continue;
+      const tables = this.#selectTables(one, running);
+      if (known !== undefined && isSameWork(known, one, tables)) continue;
       known?.cancel.abort();
       const retrier = new Retrier(this.#context, { backup: one.name });
       const job: Job = { wanted: one, retrier, tables, cancel: new AbortController() };
       this.#jobs.set(one.id, job);
+      const gone = known?.chosenMs && choosesTime(one) && known.tables.find((table) => !tables.includes(table));
+      if (gone) {
+        const text = `table ${gone.name} was deleted, or removed from spec.backup.tables, before the backup was stored`;
+        job.outcome = { state: "failed", problem: problem("MomentLost", `${text}; restore to a time instead`) };
+        continue;
+      }
       const { signal } = job.cancel;
       setMaxListeners(0, signal);
       // It rejects only when it is cancelled.
@@ -67,22 +87,61 @@ export class NamedBackups {
     for (const job of this.#jobs.values()) job.cancel.abort();
   }
 
+  #selectTables(wanted: WantedBackup, { archived, all }: RunningTables): TableArchiver[] {
+    if (choosesTime(wanted)) return archived.filter(({ name }) => wanted.tables?.includes(name) ?? true);
+    const folders = new Set(wanted.moment?.tables.map((table) => this.#folderOf(table)));
+    return all.filter(({ folder }) => folders.has(folder));
+  }
+
+  #folderOf(table: BackupMoment["tables"][number]): string {
+    return tableFolder(this.#context.topology().clusterId, table);
+  }
+
   async #attempt(job: Job): Promise<void> {
     const { store, topology, logger } = this.#context;
     const { wanted, cancel } = job;
+    const { signal } = cancel;
     const key = namedBackupKey(topology().clusterId, wanted.name);
-    const found = await this.#find(key, job);
-    const lost = problem("BackupMissing", `${store.label} no longer has this backup; delete it, or correct the URL`);
-    // One that was ready before stands for its old moment, so it is never taken again.
-    job.outcome = found ?? (wanted.timeMs === undefined ? undefined : { state: "failed", problem: lost });
-    if (job.outcome !== undefined || findMissing(job) !== undefined) return;
-    const backup = await reachMoment(job);
+    // This comes before the first call to the store, which may be down.
+    if (choosesTime(wanted) && findMissing(job) === undefined) job.chosenMs ??= chooseTime(job);
+    job.chosenMs?.catch(() => undefined);
+    job.outcome = await this.#find(key, job);
+    if (job.outcome !== undefined) return;
+    if (wanted.moment === undefined && wanted.timeMs !== undefined) {
+      // One that was taken before stands for its old moment, so it is never taken again.
+      const text = `${store.label} no longer has this backup; delete it, or correct the URL`;
+      job.outcome = { state: "failed", problem: problem("BackupMissing", text) };
+      return;
+    }
+    const made = wanted.moment
+      ? await this.#reachPositions(job, wanted.moment)
+      : job.chosenMs && (await reachTime(job, await job.chosenMs));
+    if (made === undefined) return;
     // A second archiver may have been faster.
-    const outcome = await this.#find(key, job);
-    if (outcome === undefined)
-      await store.put(key, packDocument(backup, archiveLevel(this.#context)), { signal: cancel.signal });
-    job.outcome = outcome ?? { state: "ready", timeMs: backup.timeMs, sizeBytes: backup.sizeBytes };
+    const outcome = (await this.#find(key, job)) ?? ("reason" in made ? { state: "failed", problem: made } : undefined);
+    if (outcome === undefined) await store.put(key, packDocument(made, archiveLevel(this.#context)), { signal });
+    const { timeMs, sizeBytes } = made as NamedBackup;
+    job.outcome = outcome ?? { state: "ready", timeMs, sizeBytes };
     logger.info({ backup: wanted.name, state: job.outcome.state }, "named backup finished");
+  }
+
+  async #reachPositions(job: Job, { timeMs, tables }: BackupMoment): Promise<NamedBackup | BackupProblem> {
+    const ended = new AbortController();
+    const signal = AbortSignal.any([job.cancel.signal, ended.signal]);
+    setMaxListeners(0, signal);
+    const saving = tables.map((recorded) => {
+      const archiver = job.tables.find(({ folder }) => folder === this.#folderOf(recorded));
+      return saveRecordedTable(this.#context, { recorded, timeMs, archiver, signal });
+    });
+    try {
+      return describeBackup(job, timeMs, await Promise.all(saving));
+    } catch (error) {
+      if (codeOf(error) !== "MomentLost") throw error;
+      const remedy = "no later moment is taken in its place: create another backup, or restore to a time";
+      return problem("MomentLost", `${messageOf(error)}; ${remedy}`);
+    } finally {
+      ended.abort();
+    }
   }
 
   async #find(key: string, { wanted, cancel }: Job): Promise<Outcome | undefined> {
@@ -91,8 +150,10 @@ export class NamedBackups {
     try {
       const { id, timeMs, sizeBytes } = unpackDocument(namedBackupSchema, { key, bytes });
       if (id === wanted.id) return { state: "ready", timeMs, sizeBytes };
-      const taken = `the archive already has a backup named ${wanted.name}, of ${new Date(timeMs).toISOString()}`;
-      return { state: "failed", problem: problem("NameTaken", `${taken}; choose another name`) };
+      const taken = `the archive already has a backup named ${wanted.name}, of ${formatTime(timeMs)}`;
+      const own = wanted.moment ? `. The requested moment was ${formatTime(wanted.moment.timeMs)}` : "";
+      const remedy = `choose another name, or run \`pika backup delete ${wanted.name}\` first`;
+      return { state: "failed", problem: problem("NameTaken", `${taken}; ${remedy}${own}`) };
     } catch (error) {
       if (codeOf(error) === undefined) throw error;
       return { state: "failed", problem: problemOf(error) };
@@ -100,31 +161,50 @@ export class NamedBackups {
   }
 }
 
-async function reachMoment({ wanted, tables, cancel: { signal } }: Job): Promise<NamedBackup> {
-  let timeMs = Math.max(...(await Promise.all(tables.map((table) => table.findCurrentMs(signal)))));
-  for (;;) {
-    const reached = await Promise.all(tables.map(async (table) => ({ table, ...(await table.reach(timeMs, signal)) })));
+function choosesTime({ moment, lacksMoment, timeMs }: WantedBackup): boolean {
+  return moment === undefined && lacksMoment === undefined && timeMs === undefined;
+}
+
+function isSameWork(job: Job, wanted: WantedBackup, tables: readonly TableArchiver[]): boolean {
+  if (job.wanted.timeMs !== wanted.timeMs || job.wanted.lacksMoment !== wanted.lacksMoment) return false;
+  // A table that is created later does not move a time that was chosen.
+  const isEnough = job.chosenMs !== undefined || job.tables.length === tables.length;
+  return isEnough && job.tables.every((table) => tables.includes(table));
+}
+
+function describeBackup({ wanted: { id, name } }: Job, timeMs: number, tables: readonly SizedTable[]): NamedBackup {
+  const sizeBytes = tables.reduce((sum, table) => sum + table.sizeBytes, 0);
+  return { id, name, timeMs, sizeBytes, tables: tables.map(({ saved }) => saved) };
+}
+
+async function chooseTime({ tables, cancel }: Job): Promise<number> {
+  return Math.max(...(await Promise.all(tables.map((table) => table.findCurrentMs(cancel.signal)))));
+}
+
+/** After a gap, or before the first base copy, the time moves to the start of the next window. */
+async function reachTime(job: Job, chosenMs: number): Promise<NamedBackup> {
+  const { signal } = job.cancel;
+  for (let timeMs = chosenMs; ; ) {
+    const reached = await Promise.all(
+      job.tables.map(async (table) => ({ table, ...(await table.reach(timeMs, signal)) })),
+    );
     const fromMs = Math.max(...reached.map((one) => one.fromMs));
     if (fromMs > timeMs) {
       timeMs = fromMs;
       continue;
     }
-    const sizes = reached.flatMap(({ log: { header } }) => [
-      header.logBytes,
-      ...header.slots.map(({ base }) => base.storedBytes),
-    ]);
-    return {
-      id: wanted.id,
-      name: wanted.name,
-      timeMs,
-      sizeBytes: sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0),
-      tables: reached.map(({ table: { name, folder }, log }) => ({ name, folder, log: log.key })),
-    };
+    await Promise.all(reached.map(({ table, log }) => table.confirm({ timeMs, logKey: log.key }, signal)));
+    const tables = reached.map(({ table: { name, folder }, log: { key, header } }) => ({
+      saved: { name, folder, log: key },
+      sizeBytes: header.slots.reduce((sum, { base }) => sum + base.storedBytes, header.logBytes),
+    }));
+    return describeBackup(job, timeMs, tables);
   }
 }
 
 /** Says which table the backup waits for. */
 function findMissing({ wanted, tables }: Job): string | undefined {
+  if (!choosesTime(wanted)) return undefined;
   const name = wanted.tables?.find((one) => !tables.some((table) => table.name === one));
   if (name !== undefined) return `table ${name} is not archived`;
   return tables.length === 0 ? "no table is archived" : undefined;

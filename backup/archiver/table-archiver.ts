@@ -3,12 +3,13 @@
 import { setMaxListeners } from "node:events";
 import { delay } from "../../node/base/clock.ts";
 import { MAX_REPORTED_WINDOWS, type TableBackup } from "../../node/meta/api/backup-api.ts";
+import { comparePositions, type SlotPosition } from "../../node/meta/api/backup-moment.ts";
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
 import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { MAX_ARCHIVE_SLOTS } from "../../node/wire/replication/archive.ts";
 import type { MomentPlace } from "../archive/chains.ts";
 import { confirmMoment } from "../archive/confirm-moment.ts";
-import { tableFolder } from "../archive/names.ts";
+import { parseStamp, tableFolder } from "../archive/names.ts";
 import { BaseCopier } from "./base-copier.ts";
 import { TableLog } from "./core/table-log.ts";
 import { LogFetcher } from "./log-fetcher.ts";
@@ -106,6 +107,26 @@ export class TableArchiver {
     this.#fetcher?.hurry();
     while (!this.#fetcher?.hasHeardAllSince(askedMs)) await delay(clock, ROUND_PAUSE_MS, signal);
     return log.most((chain) => chain.nowMs);
+  }
+
+  /** Waits for a log object in which each slot has a base copy, and has reached its position or never will. */
+  async archiveUpTo(positions: readonly SlotPosition[], signal: AbortSignal): Promise<StoredLog> {
+    const { clock, log } = this.#context;
+    await this.findCurrentMs(signal);
+    const counts = new Map(log.chains.map((chain) => [chain, chain?.caughtUpCount]));
+    const isSettled = (position: SlotPosition, slot: number): boolean => {
+      const chain = log.chains[slot];
+      if (chain === undefined || chain.sinceMs === 0) return false;
+      // If the leader's whole log is here without the position, a failover has voided it.
+      return comparePositions(chain.position, position) >= 0 || chain.caughtUpCount > (counts.get(chain) ?? 0);
+    };
+    while (!positions.every(isSettled)) await delay(clock, ROUND_PAUSE_MS, signal);
+    const { sealedMs } = log;
+    this.#uploader.hurry();
+    for (; ; await delay(clock, ROUND_PAUSE_MS / 2, signal)) {
+      const { stored } = this;
+      if (stored !== undefined && (parseStamp(stored.key)?.timeMs ?? 0) > sealedMs) return stored;
+    }
   }
 
   /** Waits for a log object whose window reaches `timeMs`. That window may begin later, after a gap or a first copy. */

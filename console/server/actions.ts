@@ -154,8 +154,10 @@ async function prepare(action: Action, situation: Situation): Promise<Prepared> 
       const tables = action.tables && [...new Set(action.tables)];
       const backups = status.backup ? (await managers.backups()).backups : [];
       const run = async () => {
-        await managers.createBackup({ id: randomUUID(), name, tables });
-        return `Backup ${name} is requested.`;
+        const { recordedMs } = await managers.createBackup({ id: randomUUID(), name, tables });
+        const later =
+          recordedMs === undefined ? "Later writes may get into it until it is ready" : "No later write gets into it";
+        return `Backup ${name} is requested. ${later}.`;
       };
       return { plan: planBackup({ ...action, tables }, { status, backups }, target), run };
     }

@@ -23,6 +23,7 @@ import type { ClusterId, NodeId, TableId } from "../../node/meta/ids.ts";
 import { judgeFitness } from "../../node/meta/reports/fitness.ts";
 import { type ApiReply, answer, fault, faultOf } from "./api/api-reply.ts";
 import { BackupBook } from "./backup/backup-book.ts";
+import { MomentRecorder } from "./backup/moment-recorder.ts";
 import { ConsensusKeeper } from "./consensus/keeper.ts";
 import { type ClusterState, findTable, isRetired, type Observations, toTopology } from "./core/cluster-state.ts";
 import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/desired-state.ts";
@@ -129,6 +130,7 @@ export class LeaderSession {
   readonly insight: Insight;
   readonly verifyRelay: VerifyRelay;
   readonly backups: BackupBook;
+  readonly moments: MomentRecorder;
   readonly heldQuotas: HeldQuotaBook;
   /** What is observed, as the status shows it. */
   readonly shown: HandOverGrace;
@@ -164,6 +166,12 @@ export class LeaderSession {
       },
       backupOf: (state) => this.backups.status(state),
       loadsOf: (table) => (this.settlingReason === undefined ? this.mover.latestLoadsOf(table) : undefined),
+    });
+    this.moments = new MomentRecorder({
+      ...{ clock: deps.clock, book: this.backups, relay: this.insight.relay },
+      state: () => (this.#isClosed || this.rebuilder.isRunning ? undefined : this.state),
+      change: (change) => this.change(change),
+      isAlive: (node) => this.#isAlive(node),
     });
     this.incidents = new Incidents(deps.clock, (step) => this.#noteIncident(step));
     this.shown = new HandOverGrace(this.observed, deps.clock);
@@ -480,6 +488,7 @@ export class LeaderSession {
         this.#restMs = TICK_SHARE * (clock.monotonicMs() - startMs);
         return next;
       });
+      this.moments.advance();
     } catch (error) {
       this.#failed(error, "planning failed");
     }

@@ -1,4 +1,4 @@
-/** `kubectl pika backup create`: creates a PikaBackup, and can wait until its moment is restorable. */
+/** `kubectl pika backup create`: creates a PikaBackup, and waits until its moment is fixed, or until it can be restored. */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { quote } from "../cli/local/state-directory.ts";
@@ -9,7 +9,12 @@ import { listScopeWords } from "./kube-scope.ts";
 import { awaitOperator } from "./object-wait.ts";
 
 interface BackupObject {
-  readonly status?: { readonly time?: string; readonly size?: string; readonly conditions?: readonly Condition[] };
+  readonly status?: {
+    readonly recordedTime?: string;
+    readonly time?: string;
+    readonly size?: string;
+    readonly conditions?: readonly Condition[];
+  };
 }
 
 export interface BackupOptions {
@@ -42,16 +47,21 @@ export async function createBackup(link: ClusterLink, options: BackupOptions, de
   });
   deps.output.line(`PikaBackup ${name} is created; retention keeps its moment until you delete it`);
   const flags = listScopeWords(kubectl.scope).map(quote).join(" ");
-  if (!options.waits) return deps.output.line(`\`kubectl get pikabackup ${name} ${flags}\` shows when it is ready`);
   let backup: BackupObject = {};
   const poll = async (): Promise<string | undefined> => {
     backup = await kubectl.get<BackupObject>("pikabackups.pika.io", name);
     const [ready, stalled] = [conditionOf(backup, "Ready"), conditionOf(backup, "Stalled")];
     if (stalled?.status === "True")
       throw new OperatingError("BackupFailed", `backup ${name} is stalled: ${describeCondition(stalled)}`);
-    return ready?.status === "True" ? undefined : describeCondition(ready) || "waiting for the operator";
+    const isRecorded = !options.waits && backup.status?.recordedTime !== undefined;
+    return isRecorded || ready?.status === "True" ? undefined : describeCondition(ready) || "waiting for the operator";
   };
-  await awaitOperator({ timeoutMs, lateText: `backup ${name} is not ready, and stays requested`, poll }, deps);
-  const { time, size } = backup.status ?? {};
+  const lack = options.waits ? "is not ready" : "has no moment yet, so later writes may get into it";
+  await awaitOperator({ timeoutMs, lateText: `backup ${name} ${lack}, and stays requested`, poll }, deps);
+  const { recordedTime, time, size } = backup.status ?? {};
+  if (time === undefined) {
+    deps.output.line(`its moment is ${recordedTime}, and no later write gets into it`);
+    return deps.output.line(`\`kubectl get pikabackup ${name} ${flags}\` shows when it is ready`);
+  }
   deps.output.line(`backup ${name} is ready: it restores ${time}${size ? `, from ${size}` : ""}`);
 }

@@ -12,6 +12,7 @@ import { addCertificateOptions, addInspectionVerbs, type InspectionDeps, roleOpt
 import { pointToHelp } from "../cli/program.ts";
 import { addVerb, groupHelp } from "../cli/verb-groups.ts";
 import { createBackup } from "./create-backup.ts";
+import { deleteBackup } from "./delete-backup.ts";
 import type { KubernetesFinder } from "./kubernetes-finder.ts";
 import { runInArchiver, runLostWrites } from "./pod-verbs.ts";
 import { runRestart } from "./restart.ts";
@@ -95,7 +96,7 @@ function addLostWrites(program: Command, finder: KubernetesFinder, deps: PluginD
 }
 
 function addBackup(program: Command, finder: KubernetesFinder, deps: PluginDeps): void {
-  const group = addVerb(program, "backup", "data").description("create, list and verify backups");
+  const group = addVerb(program, "backup", "data").description("create, list, verify and delete backups");
   const create = group
     .command("create")
     .description("create a PikaBackup, which names the present moment in the archive and keeps it")
@@ -109,6 +110,16 @@ function addBackup(program: Command, finder: KubernetesFinder, deps: PluginDeps)
       const { link } = await finder.find(undefined, create);
       await createBackup(link, { name, tables: flags.table ?? [], waits: flags.wait, timeoutMs: flags.timeout }, deps);
     });
+  const remove = group
+    .command("delete")
+    .description("delete a named backup with its PikaBackup, and free its name")
+    .argument("<name>", "name of the backup", parseBackupName)
+    .addOption(timeoutOption());
+  finder.addOptions(remove).action(async (name: string, flags: { timeout: number }) => {
+    deps.setExitCode(
+      await deleteBackup(await finder.find(undefined, remove), { name, timeoutMs: flags.timeout }, deps),
+    );
+  });
   const queries = {
     list: "show the tables, restorable windows and named backups in the cluster's archive",
     verify: "read the cluster's archive and check it; exits with 1 if an object is missing or damaged",

@@ -1,5 +1,5 @@
 /**
- * The questions that a leading manager asks nodes while somebody watches the cluster, and their answers
+ * The questions that a leading manager asks nodes while somebody watches the cluster or a backup is requested, and their answers
  * (docs/formats/metadata.md, "Asking the nodes"). A node polls for questions only after a heartbeat's reply had `isWatched`.
  */
 
@@ -9,6 +9,7 @@ import { countSchema, MAX_TABLES, nodeIdSchema, tableIdSchema } from "../schemas
 import { REDIS_SLOT_COUNT } from "../slot.ts";
 import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../tables/split-keys.ts";
 import { MAX_KEY_BYTES, MAX_SHOWN_KEYS, MAX_SLOW_COMMANDS, slowEntrySchema } from "./insight-api.ts";
+import { MAX_POSITIONS } from "./manager-api.ts";
 
 /** Nodes that know this feature level answer, whatever the cluster's level is. */
 export const INSIGHT_LEVEL = 3;
@@ -27,6 +28,8 @@ const questionSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.enum(["slots", "keys", "slow"]), table: tableIdSchema }),
   // From the size of the whole table, a node finds its share of the sample.
   z.object({ kind: z.literal("sample"), table: tableIdSchema, tableKeys: countSchema, tableBytes: countSchema }),
+  // From feature level 4 on. `round` makes it a new question, so that no earlier answer is taken for it.
+  z.object({ kind: z.literal("positions"), tables: z.array(tableIdSchema).max(MAX_TABLES), round: countSchema }),
 ]);
 export type NodeQuestion = z.infer<typeof questionSchema>;
 export type QuestionOf<Kind extends NodeQuestion["kind"]> = Extract<NodeQuestion, { readonly kind: Kind }>;
@@ -103,12 +106,19 @@ const sampleAnswerSchema = z.object({
   slots: z.array(slotSampleSchema).max(MAX_SAMPLE_SLOTS),
 });
 
+const positionsAnswerSchema = z.object({
+  kind: z.literal("positions"),
+  /** `[table, slot, term, index, the slot's time]` of the slots that it serves. */
+  slots: z.array(z.tuple([tableIdSchema, countSchema, countSchema, countSchema, countSchema])).max(MAX_POSITIONS),
+});
+
 const answerSchema = z.discriminatedUnion("kind", [
   liveAnswerSchema,
   slotsAnswerSchema,
   keysAnswerSchema,
   slowAnswerSchema,
   sampleAnswerSchema,
+  positionsAnswerSchema,
 ]);
 export type NodeAnswer = z.infer<typeof answerSchema>;
 export type AnswerOf<Kind extends NodeAnswer["kind"]> = Extract<NodeAnswer, { readonly kind: Kind }>;

@@ -26,7 +26,10 @@ export const namedBackupSpec = z
 export const namedBackupStatus = z
   .strictObject({
     observedGeneration: z.int().min(0).optional().describe("Generation of the spec that this status reflects."),
-    time: dateTime.optional().describe("The moment that the backup restores."),
+    recordedTime: dateTime
+      .optional()
+      .describe("The backup's moment, as soon as it is fixed. Once this is set, no later write gets into the backup."),
+    time: dateTime.optional().describe("The moment that the backup restores. It is set when the backup is ready."),
     clusterID: z.string().max(64).optional().describe("ID of the cluster in whose archive the backup is."),
     sizeBytes: z
       .int()

@@ -4,6 +4,7 @@ import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { BackupStatus, NamedBackup, RestoreStatus, TableBackup } from "../../../node/meta/api/backup-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { formatCount, type Output } from "../output.ts";
+import { listCaveats } from "./backup-caveats.ts";
 
 /** Older ones are counted; `pika backup list` has them all. */
 const MAX_SHOWN_BACKUPS = 20;
@@ -62,6 +63,7 @@ export function listProgress(
     ...named.flatMap(({ name, state, problem }) =>
       problem && state !== "failed" ? [`backup: ${name}: ${problem.message}`] : [],
     ),
+    ...named.flatMap((one) => listCaveats(one).map((caveat) => `backup: ${one.name}: ${caveat}`)),
     ...tables.flatMap(({ name, restore }) => (restore ? [`restore: ${name}: ${describeRestore(restore)}`] : [])),
   ];
 }

@@ -23,6 +23,8 @@ import {
   parseBackupName,
 } from "./archive-flags.ts";
 import type { NamedBackupSource } from "./create-backup.ts";
+import { addDelete, type DeleteVerbDeps } from "./delete-verb.ts";
+import type { BackupRequests } from "./withdraw-backup.ts";
 
 export interface ArchiveQuery {
   readonly location: ArchiveLocation;
@@ -31,14 +33,14 @@ export interface ArchiveQuery {
   readonly isJson: boolean;
 }
 
-export interface BackupFunctions extends ArchiveDeps {
+export interface BackupFunctions extends Pick<DeleteVerbDeps, "deleteBackup">, ArchiveDeps {
   readonly listBackups: (query: ArchiveQuery) => Promise<void>;
   /** Whether the archive is intact. */
   readonly verifyBackups: (query: ArchiveQuery) => Promise<boolean>;
 }
 
 interface BackupVerbDeps extends BackupFunctions, StepDeps {
-  readonly connectManagers: (access: ManagerAccess) => NamedBackupSource;
+  readonly connectManagers: (access: ManagerAccess) => BackupRequests & NamedBackupSource;
   readonly setExitCode: (code: number) => void;
 }
 
@@ -48,8 +50,11 @@ interface QueryFlags extends ArchiveFlags {
 }
 
 export function addBackup(program: Command, deps: BackupVerbDeps): void {
-  const group = addVerb(program, "backup", "data").description("create, list and verify backups, or run the archiver");
+  const group = addVerb(program, "backup", "data").description(
+    "create, list, verify and delete backups, or run the archiver",
+  );
   addCreate(group, deps);
+  addDelete(group, deps);
   const addQuery = (name: string, description: string) =>
     addArchiveOptions(group.command(name).description(description))
       .option("--table <name>", "only this table")

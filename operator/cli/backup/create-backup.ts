@@ -1,22 +1,43 @@
-/** `pika backup create`: asks the manager for a named backup, and can wait until its moment is restorable. */
+/**
+ * `pika backup create`: asks the manager for a named backup, and waits until its moment is fixed, or until it can be restored.
+ * It ends without an error only if later writes cannot get into the backup. Below feature level 4, it warns instead.
+ */
 
 import { randomUUID } from "node:crypto";
 import { delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { BackupRequest, NamedBackup } from "../../../node/meta/api/backup-api.ts";
+import type { BackupRequest, BackupStatus, NamedBackup, NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
+import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
+import { listCaveats } from "./backup-caveats.ts";
 import { formatTime } from "./backup-status.ts";
 
 export interface NamedBackupSource {
-  status(): Promise<Pick<StatusReply, "backup">>;
+  status(): Promise<Pick<StatusReply, "backup" | "featureLevel">>;
   createBackup(request: BackupRequest): Promise<NamedBackup>;
+  backups(): Promise<Pick<NamedBackupsReply, "backups">>;
+  deleteBackup(name: string): Promise<unknown>;
+}
+
+interface Progress {
+  readonly backup: NamedBackup;
+  readonly archive: BackupStatus | undefined;
+  /** What it waits for. */
+  readonly cause: string | undefined;
+  /** Since the request, and since the managers and the archiver last worked. */
+  readonly waitedMs: number;
+  readonly failingMs: number;
 }
 
 const POLL_MS = 250;
-/** A wait ends when the managers or the archiver have been failing for this long. */
+/** `--wait` ends when the managers or the archiver have been failing for this long. */
 const PATIENCE_MS = 60_000;
+/** Without it, the moment may take this long, which covers a failover. */
+const RECORD_MS = 30_000;
+/** Without it, a working archiver gets this long to store the backup, or to find that its name is taken. */
+const STORE_MS = 10_000;
 const PASSING: readonly unknown[] = ["ManagerUnavailable", "NoLeader", "StoreUnavailable", "ManagerSettling"];
 
 /** @throws OperatingError the manager's refusal, `BackupFailed`, or `BackupPending` if the wait was given up. */
@@ -26,45 +47,85 @@ export async function runCreateBackup(
   deps: StepDeps,
 ): Promise<void> {
   const { name, tables, waits } = options;
-  const { backup: archive } = await source.status();
+  const { output } = deps;
+  const { backup: archive, featureLevel } = await source.status();
   if (archive === undefined)
     throw new OperatingError("NotSupported", "this cluster has no backup: set spec.backup, which needs version 0.3.0");
   const request = { id: randomUUID(), name, ...(tables.length > 0 && { tables: [...new Set(tables)] }) };
-  let backup = await source.createBackup(request);
-  if (waits) backup = await untilFinished(source, request, deps).finally(() => deps.output.status(""));
+  const hasPositions = featureLevel >= BACKUP_POSITIONS_LEVEL;
+  const isOver = ({ backup, archive, waitedMs, failingMs }: Progress): boolean => {
+    if (waits) return failingMs >= PATIENCE_MS;
+    if (hasPositions && backup.recordedMs === undefined) return waitedMs >= RECORD_MS;
+    return archive?.health === "failing" || waitedMs >= STORE_MS;
+  };
+  const first = { backup: await source.createBackup(request), archive };
+  const { backup, cause } = await follow(source, { ...first, isOver }, deps).finally(() => output.status(""));
   if (backup.state === "failed")
-    throw new OperatingError(
-      "BackupFailed",
-      `backup ${name} has failed: ${backup.problem?.message ?? "see the archiver's log"}`,
-    );
+    throw new OperatingError("BackupFailed", `backup ${name} has failed: ${cause ?? "see the archiver's log"}`);
+  const time = formatTime(backup.timeMs);
+  const why = cause ?? "the archiver has not stored it yet";
   if (backup.state === "ready") {
-    deps.output.line(
-      `backup ${name} is ready: it restores ${formatTime(backup.timeMs)}, from ${formatBytes(backup.sizeBytes ?? 0)}`,
+    output.line(`backup ${name} is ready: it restores ${time}, from ${formatBytes(backup.sizeBytes ?? 0)}`);
+  } else if (hasPositions && backup.recordedMs === undefined) {
+    throw await withdraw(source, name, why);
+  } else if (waits) {
+    throw new OperatingError("BackupPending", `backup ${name} is not ready, and stays requested: ${why}`);
+  } else {
+    output.line(`backup ${name} is requested; \`pika status\` shows when it is ready`);
+    output.line(
+      hasPositions
+        ? `its moment is ${time}, and no later write gets into it`
+        : `warning: below feature level ${BACKUP_POSITIONS_LEVEL}, later writes get into it until it is ready`,
     );
-    return;
+    output.line(`warning: ${archive.health === "failing" ? "the backup is failing" : "it is not ready yet"}: ${why}`);
   }
-  deps.output.line(`backup ${name} is requested; \`pika status\` shows when it is ready`);
-  if (archive.health === "failing") deps.output.line(`warning: the backup is failing: ${archive.problem?.message}`);
+  for (const caveat of listCaveats(backup)) output.line(`note: ${caveat}`);
 }
 
-/** The same request again returns its state. */
-async function untilFinished(source: NamedBackupSource, request: BackupRequest, deps: StepDeps): Promise<NamedBackup> {
-  const { clock, output, signal } = deps;
-  for (let wellMs = clock.monotonicMs(); ; await delay(clock, POLL_MS, signal)) {
-    let cause: string | undefined;
+/** A request that stayed would get a later moment than the user expects. */
+async function withdraw(source: NamedBackupSource, name: string, cause: string): Promise<OperatingError> {
+  const fate = await source.deleteBackup(name).then(
+    () => "the request is withdrawn: try again, or pass --wait to take the first possible moment",
+    () => `the request stays and would get a later moment: run \`pika backup delete ${name}\``,
+  );
+  return new OperatingError("BackupFailed", `the moment of backup ${name} cannot be recorded: ${cause}; ${fate}`);
+}
+
+/** Polls until the backup has finished, or until `isOver`. */
+async function follow(
+  source: NamedBackupSource,
+  start: Pick<Progress, "backup" | "archive"> & { readonly isOver: (progress: Progress) => boolean },
+  { clock, output, signal }: StepDeps,
+): Promise<Progress> {
+  const { id, name } = start.backup;
+  const startMs = clock.monotonicMs();
+  let { backup, archive } = start;
+  let outage: string | undefined;
+  for (let wellMs = startMs; ; ) {
+    const nowMs = clock.monotonicMs();
+    const isFailing = archive?.health === "failing" && backup.state === "pending";
+    const isWaitingForArchive = backup.recordedMs !== undefined || backup.problem === undefined;
+    const problem = isFailing && isWaitingForArchive ? archive?.problem : (backup.problem ?? archive?.problem);
+    if (outage === undefined && archive !== undefined && !isFailing) wellMs = nowMs;
+    const cause = outage ?? (archive === undefined && !problem ? "spec.backup was removed" : problem?.message);
+    const progress = { backup, archive, cause, waitedMs: nowMs - startMs, failingMs: nowMs - wellMs };
+    if (backup.state !== "pending" || start.isOver(progress)) return progress;
+    output.status(`waiting for backup ${name}${cause === undefined ? "" : `: ${cause}`}`);
+    await delay(clock, POLL_MS, signal);
     try {
-      const backup = await source.createBackup(request);
-      if (backup.state !== "pending") return backup;
-      const { backup: archive } = await source.status();
-      cause = (archive?.health === "failing" ? archive.problem : (backup.problem ?? archive?.problem))?.message;
-      if (archive !== undefined && archive.health !== "failing") wellMs = clock.monotonicMs();
+      const found = (await source.backups()).backups.find((one) => one.id === id);
+      // Sending the request again would take a later moment.
+      if (found === undefined)
+        throw new OperatingError(
+          "BackupFailed",
+          `the request for backup ${name} was deleted, or lost with the metadata`,
+        );
+      archive = (await source.status()).backup;
+      backup = found;
+      outage = undefined;
     } catch (error) {
       if (!PASSING.includes(codeOf(error))) throw error;
-      cause = messageOf(error);
+      outage = messageOf(error);
     }
-    output.status(`waiting for backup ${request.name}${cause === undefined ? "" : `: ${cause}`}`);
-    if (clock.monotonicMs() - wellMs < PATIENCE_MS) continue;
-    const text = `backup ${request.name} is not ready, and stays requested: ${cause ?? "spec.backup was removed"}`;
-    throw new OperatingError("BackupPending", text);
   }
 }

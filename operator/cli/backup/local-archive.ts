@@ -4,9 +4,19 @@ import { existsSync, readdirSync } from "node:fs";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { formatProblem, readManifest } from "../../api/v1alpha1/manifest.ts";
 import { readFiles } from "../local/manifest-files.ts";
+import { findLocalClusterId } from "../local/members.ts";
 import { StateDirectory } from "../local/state-directory.ts";
 import { type LocalStore, planBackup } from "./backup-plan.ts";
 import { ARCHIVER, caFileOf } from "./backup-processes.ts";
+
+/** The cluster that writes the archive. */
+interface LocalOwner {
+  readonly name: string;
+  /** Undefined if no node has run yet. */
+  readonly id: string | undefined;
+  readonly state: StateDirectory;
+  readonly heldNames: readonly string[];
+}
 
 const GIVE_URL = "name the archive with --url";
 
@@ -14,7 +24,7 @@ const GIVE_URL = "name the archive with --url";
 export function findLocalArchive(
   dataDir: string,
   cluster: string | undefined,
-): LocalStore & { readonly caFile: string } {
+): LocalStore & { readonly caFile: string; readonly cluster: LocalOwner } {
   const known = (existsSync(dataDir) ? readdirSync(dataDir) : []).filter((name) =>
     existsSync(new StateDirectory(dataDir, name).manifestFile),
   );
@@ -37,5 +47,7 @@ export function findLocalArchive(
   const store = planned?.backup?.store;
   if (store === undefined)
     throw new OperatingError("MissingOption", `the local cluster ${name} has no spec.backup: ${GIVE_URL}`);
-  return { ...store, caFile: store.ca && caFileOf(ARCHIVER, state) };
+  const heldNames = manifest.backups.map(({ object }) => object.metadata.name);
+  const owner = { name, id: findLocalClusterId(state.path), state, heldNames };
+  return { ...store, caFile: store.ca && caFileOf(ARCHIVER, state), cluster: owner };
 }

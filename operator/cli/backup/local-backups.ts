@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import { makeDirectory } from "../../../node/base/files/directories.ts";
-import type { BackupRequest, NamedBackup, NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
+import type { BackupRequest, HeldBackup, NamedBackup, NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
 import type { StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { ProcessExit } from "../local/exit-reason.ts";
 import type { LocalPlan } from "../local/plan.ts";
@@ -24,12 +24,13 @@ import {
   specifyRestore,
 } from "./backup-processes.ts";
 import { describeRestore } from "./backup-status.ts";
+import { HeldBackups } from "./held-backups.ts";
 
 export interface BackupManagerPort {
   status(): Promise<StatusReply>;
   tables(): Promise<readonly Pick<TableReply, "name" | "restore">[]>;
   backups(): Promise<NamedBackupsReply>;
-  holdBackups(backups: readonly BackupRequest[]): Promise<NamedBackupsReply>;
+  holdBackups(backups: readonly HeldBackup[]): Promise<NamedBackupsReply>;
 }
 
 export interface LocalBackupsDeps {
@@ -50,10 +51,12 @@ export class LocalBackups {
   readonly #started = new Map<string, BackupProcess>();
   /** Why a restore has given up, by its process. */
   readonly #failures = new Map<string, string>();
+  readonly #held: HeldBackups;
   #holding: Promise<unknown> = Promise.resolve();
 
   constructor(deps: LocalBackupsDeps) {
     this.#deps = deps;
+    this.#held = new HeldBackups(deps.state);
   }
 
   /** Sentences for `pika status`. */
@@ -63,6 +66,7 @@ export class LocalBackups {
 
   /** Starts, restarts or stops the archiver. */
   async runArchiver(plan: LocalPlan): Promise<void> {
+    this.#held.declare(plan.backup?.held ?? []);
     if (plan.backup) await this.#run(specifyArchiver(plan, plan.backup, this.#deps.state));
     else await this.#stop(ARCHIVER);
   }
@@ -107,9 +111,12 @@ export class LocalBackups {
     const idsOf = (all: readonly BackupRequest[]) => all.map(({ id }) => id).toSorted();
     const heldOf = ({ backups }: NamedBackupsReply) => backups.filter(({ isHeld }) => isHeld);
     const result = this.#holding.then(async () => {
+      const held = this.#held.declare(backup.held);
       const known = await manager.backups();
-      const isSame = known.isHeldKnown && isDeepStrictEqual(idsOf(heldOf(known)), idsOf(backup.held));
-      return heldOf(isSame ? known : await manager.holdBackups(backup.held));
+      const isSame = known.isHeldKnown && isDeepStrictEqual(idsOf(heldOf(known)), idsOf(held));
+      const states = heldOf(isSame ? known : await manager.holdBackups(held));
+      this.#held.noteMoments(states);
+      return states;
     });
     this.#holding = result.catch(() => undefined);
     return result;

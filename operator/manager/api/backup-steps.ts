@@ -1,13 +1,21 @@
 /** The calls of the archiver and about named backups (node/meta/api/backup-api.ts). */
 
-import type { BackupReport, BackupRequest, NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
+import type {
+  BackupReport,
+  BackupRequest,
+  DeleteBackupReply,
+  HeldBackup,
+  NamedBackupsReply,
+} from "../../../node/meta/api/backup-api.ts";
 import { describeLostSpan, listLostSpans } from "../backup/core/backup-status.ts";
 import {
   addBackup,
   type BackupRefusal,
+  findHold,
   findLevelProblem,
   findRefusal,
   holdBackups,
+  removeBackup,
 } from "../backup/core/named-backups.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import type { Question } from "./answers.ts";
@@ -29,6 +37,7 @@ export function answerBackups({ session, state }: Pick<Question, "session" | "st
   return answer(reply);
 }
 
+/** The answer has `recordedMs` unless the leaders cannot be asked now. The manager then keeps trying. */
 export async function answerCreateBackup({ session, wallMs }: Question, request: BackupRequest): Promise<ApiReply> {
   let refusal: BackupRefusal | undefined;
   const state = await session.change((current): ClusterState => {
@@ -36,15 +45,32 @@ export async function answerCreateBackup({ session, wallMs }: Question, request:
     return refusal === undefined ? addBackup(current, request, Math.round(wallMs)) : current;
   });
   if (refusal !== undefined) return fault(refusal.code, refusal.message, refusal.path);
-  const created = session.backups.listBackups(state).find(({ id }) => id === request.id);
+  await session.moments.settle(request.id);
+  const created = session.backups.listBackups(session.state ?? state).find(({ id }) => id === request.id);
   return created === undefined ? fault("Busy", "the request was not stored; try again") : answer(created);
 }
 
-export async function answerHoldBackups(question: Question, held: readonly BackupRequest[]): Promise<ApiReply> {
+export async function answerDeleteBackup({ session, state }: Question, name: string): Promise<ApiReply> {
+  // Restored metadata may lack a held backup.
+  if (!session.backups.isHeldKnown(state))
+    return fault("ManagerSettling", "this manager does not know yet which backups are held: try again in a moment");
+  let refusal: BackupRefusal | undefined;
+  let backup: DeleteBackupReply["backup"];
+  const { clusterId } = await session.change((current): ClusterState => {
+    refusal = findHold(current, name);
+    backup = session.backups.listBackups(current).find((one) => one.name === name);
+    return refusal === undefined ? removeBackup(current, name) : current;
+  });
+  if (refusal !== undefined) return fault(refusal.code, refusal.message, refusal.path);
+  return answer({ clusterId, backup } satisfies DeleteBackupReply);
+}
+
+export async function answerHoldBackups(question: Question, held: readonly HeldBackup[]): Promise<ApiReply> {
   const { session, wallMs } = question;
   const tooLow = findLevelProblem(question.state);
   if (tooLow !== undefined) return fault("NotSupported", tooLow.message);
   const state = await session.change((current) => holdBackups(current, held, Math.round(wallMs)));
   session.backups.noteHeldDeclared();
+  session.moments.advance();
   return answerBackups({ session, state });
 }

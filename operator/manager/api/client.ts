@@ -16,6 +16,9 @@ import {
   type BackupReportReply,
   type BackupRequest,
   backupReportReplySchema,
+  type DeleteBackupReply,
+  deleteBackupReplySchema,
+  type HeldBackup,
   type NamedBackup,
   type NamedBackupsReply,
   namedBackupSchema,
@@ -271,13 +274,18 @@ export class ManagerClient {
     return this.#ask({ method: "POST", path: "/v1/backups", body }, namedBackupSchema);
   }
 
+  /** Removes the request for a named backup that is not held. The archive is not changed. */
+  deleteBackup(name: string): Promise<DeleteBackupReply> {
+    return this.#ask({ method: "DELETE", path: "/v1/backups", body: { name } }, deleteBackupReplySchema);
+  }
+
   /** The named backups that are pending, held or recently finished. */
   backups(): Promise<NamedBackupsReply> {
     return this.#ask({ method: "GET", path: "/v1/backups" }, namedBackupsReplySchema);
   }
 
   /** Declares all held backups, and releases the others. */
-  holdBackups(backups: readonly BackupRequest[]): Promise<NamedBackupsReply> {
+  holdBackups(backups: readonly HeldBackup[]): Promise<NamedBackupsReply> {
     return this.#ask({ method: "PUT", path: "/v1/backups/held", body: { backups } }, namedBackupsReplySchema);
   }
 

@@ -6,6 +6,7 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import {
   BACKUP_LEVEL,
+  type BackupProblem,
   type BackupReport,
   type BackupReportReply,
   type BackupStatus,
@@ -13,9 +14,11 @@ import {
   type NamedBackupState,
   type RestoreProgress,
   type RestoreStatus,
+  type WantedBackup,
 } from "../../../node/meta/api/backup-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
+import { lacksMoment } from "./core/backup-moments.ts";
 import { describeBackup, SILENT_MS } from "./core/backup-status.ts";
 import { isDesiredCurrent, markTables, restoreStateOf } from "./core/marks.ts";
 import { findObstacle, listBackups, settleBackups } from "./core/named-backups.ts";
@@ -35,6 +38,8 @@ interface Archiver {
 export class BackupBook {
   /** By all archivers, since this manager was elected. */
   uploadedBytes = 0;
+  /** Why a named backup has no moment yet, by its id. */
+  readonly momentWaits = new Map<string, BackupProblem>();
   readonly #clock: Clock;
   /** The one that reported last comes first. */
   #archivers: Archiver[] = [];
@@ -74,8 +79,11 @@ export class BackupBook {
     const archiver = { report, backups, firstMs: before?.firstMs ?? nowMs, lastMs: nowMs };
     if (this.#expected !== undefined) this.#archivers = [archiver, ...others].slice(0, MAX_ARCHIVERS);
     const wanted = listBackups(state)
-      .filter((one) => one.isHeld || one.state === "pending")
-      .map(({ id, name, tables, isHeld, timeMs }) => ({ id, name, tables, isHeld, timeMs }));
+      .filter((one) => one.isHeld || one.state !== "failed")
+      .map((one): WantedBackup => {
+        const { id, name, tables, isHeld, timeMs, moment } = one;
+        return { id, name, tables, isHeld, timeMs, moment, ...(lacksMoment(state, one) && { lacksMoment: true }) };
+      });
     // An archiver that outlives the backup's removal from the spec must not prune what was held.
     const mayPrune = this.#expected !== undefined && this.isHeldKnown(state);
     return mayPrune ? { epoch: state.epoch, wanted } : { epoch: state.epoch, wantedSoFar: wanted };
@@ -108,12 +116,13 @@ export class BackupBook {
     const running = this.#running;
     const status = this.status(state);
     const general = status?.health === "unknown" ? undefined : status?.problem;
-    return listBackups(state).map((backup) => {
+    return listBackups(state).map(({ moment, ...backup }) => {
       const reported = findReported(running, backup.id);
       if (backup.state === "ready" && reported?.state === "failed")
         return { ...backup, state: "failed", problem: reported.problem };
       if (backup.state !== "pending") return backup;
-      const problem = findObstacle(state, backup) ?? reported?.problem ?? general;
+      const obstacle = moment ? undefined : (findObstacle(state, backup) ?? this.momentWaits.get(backup.id));
+      const problem = obstacle ?? reported?.problem ?? general;
       return problem === undefined ? backup : { ...backup, problem };
     });
   }

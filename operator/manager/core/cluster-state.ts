@@ -4,7 +4,7 @@
  * by identity. `nodes`, `tables` and `assignments` hold the very objects of the topology.
  */
 
-import type { NamedBackup, RestoreProgress } from "../../../node/meta/api/backup-api.ts";
+import type { RestoreProgress, StoredBackup } from "../../../node/meta/api/backup-api.ts";
 import type { ClusterSpec, TableSpec } from "../../../node/meta/api/manager-api.ts";
 import { type ClusterPlacement, DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
@@ -112,7 +112,7 @@ export interface ClusterState {
   /** Epochs and table ids that these metadata never gave. */
   readonly gaps: Gaps;
   /** Requests for named backups, by id. Absent: none. */
-  readonly backups?: ReadonlyMap<string, NamedBackup>;
+  readonly backups?: ReadonlyMap<string, StoredBackup>;
 }
 
 /** What the manager hears from nodes, held in memory only. */

@@ -34,6 +34,7 @@ const TIMES: Readonly<Record<NodeQuestion["kind"], { readonly freshMs: number; r
   slow: { freshMs: 500, waitMs: 300 },
   keys: { freshMs: 2000, waitMs: 1000 },
   sample: { freshMs: STALE_MS - FIRST_WAIT_MS, waitMs: FIRST_WAIT_MS },
+  positions: { freshMs: 0, waitMs: FIRST_WAIT_MS },
 };
 
 interface OpenQuestion {
@@ -115,6 +116,11 @@ export class QuestionRelay {
         answers.set(node, answer.value as AnswerOf<Kind>);
     }
     return answers;
+  }
+
+  /** A number that this relay has not used before. */
+  drawId(): number {
+    return this.#nextId++;
   }
 
   /** The questions that the node has not been sent yet. Waits a while where there are none. */

@@ -6,7 +6,7 @@
 import { z } from "zod";
 import { decodeJson } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { namedBackupSchema, restoreStatusSchema } from "../../../node/meta/api/backup-api.ts";
+import { restoreStatusSchema, storedBackupSchema } from "../../../node/meta/api/backup-api.ts";
 import { clusterEventSchema } from "../../../node/meta/api/insight-api.ts";
 import { machineSchema } from "../../../node/meta/api/machines-api.ts";
 import { clusterSpecSchema, tableSpecSchema } from "../../../node/meta/api/manager-api.ts";
@@ -78,7 +78,7 @@ const RECORDS = {
       .extend({ isFinished: z.literal(true).optional() })
       .optional(),
   }),
-  backup: namedBackupSchema,
+  backup: storedBackupSchema,
   events: z.object({ events: z.array(clusterEventSchema) }),
   member: z.object({ volumeId: startIdSchema, removedId: z.string(), addedId: z.string() }),
   manager: z.object({

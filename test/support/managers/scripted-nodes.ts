@@ -87,15 +87,17 @@ export class ScriptedNodes {
   readonly #nodes: ScriptedNode[] = [];
   #session: LeaderSession | undefined;
   #machines: readonly string[] = [];
+  #machinesLevel = 3;
 
   /** With one table `t` of 16 slots, all in sync. */
   static start(count: number, table: Partial<TableSpec> = {}, cluster: Partial<ClusterSpec> = {}) {
     return ScriptedNodes.#start(new ScriptedNodes(), { count, table, cluster });
   }
 
-  /** The same at feature level 3, with one node on each of the machines. */
-  static onMachines(machines: readonly string[], table: Partial<TableSpec> = {}) {
+  /** The same at feature level 3 or above, with one node on each of the machines. */
+  static onMachines(machines: readonly string[], table: Partial<TableSpec> = {}, level = 3) {
     const play = new ScriptedNodes();
+    play.#machinesLevel = level;
     play.#machines = machines;
     return ScriptedNodes.#start(play, { count: machines.length, table, cluster: {} });
   }
@@ -126,7 +128,7 @@ export class ScriptedNodes {
   }
 
   get #level(): number {
-    return this.#machines.length > 0 ? 3 : 2;
+    return this.#machines.length > 0 ? this.#machinesLevel : 2;
   }
 
   get session(): LeaderSession {

@@ -4,6 +4,7 @@ import type { z } from "zod";
 import { isSameData } from "../../../../node/base/plain-data.ts";
 import {
   type BackupRequest,
+  type HeldBackup,
   MAX_NAMED_BACKUPS,
   type NamedBackup,
   type NamedBackupsReply,
@@ -27,6 +28,9 @@ export interface LiveBackup extends KubeObject {
   readonly status?: BackupStatus;
 }
 
+/** An object's creation time has whole seconds, so a smaller delay is not certain. */
+const PROMPT_MS = 1000;
+
 /** Whether it was taken of an earlier cluster of the name. It stays in that cluster's archive, which nobody prunes. */
 export function isOfOtherCluster({ status }: LiveBackup, cluster: LiveCluster | undefined): boolean {
   return status?.clusterID !== undefined && status.clusterID !== cluster?.status?.clusterID;
@@ -46,12 +50,12 @@ export function planHolds(
   backups: readonly LiveBackup[],
   cluster: LiveCluster,
   known: NamedBackupsReply,
-): BackupRequest[] | undefined {
-  const wanted = listHeld(backups, cluster).map(({ metadata: { uid = "", name = "" }, spec: { tables } }) => ({
-    id: uid,
-    name,
-    ...(tables && { tables }),
-  }));
+): HeldBackup[] | undefined {
+  const wanted = listHeld(backups, cluster).map(({ metadata: { uid = "", name = "" }, spec: { tables }, status }) => {
+    // Restored metadata may lack the moment, and the backup must not get a later one.
+    const time = status?.time ?? status?.recordedTime;
+    return { id: uid, name, ...(tables && { tables }), ...(time && { timeMs: Date.parse(time) }) };
+  });
   const idsOf = (list: readonly BackupRequest[]): string[] => list.map(({ id }) => id).toSorted();
   const isDeclared =
     known.isHeldKnown && isSameData(idsOf(wanted), idsOf(known.backups.filter(({ isHeld }) => isHeld)));
@@ -74,32 +78,39 @@ export function backupStatusOf(observation: BackupObservation): BackupStatus {
   const { conditions: before, observedGeneration: _, ...previous } = live.status ?? {};
   const generation = live.metadata.generation ?? 0;
   const { state, timeMs, sizeBytes = 0 } = known ?? {};
-  const facts =
-    state === "ready" && timeMs !== undefined
-      ? {
-          time: new Date(timeMs).toISOString(),
-          clusterID: cluster?.status?.clusterID,
-          sizeBytes,
-          size: sizeText(sizeBytes),
-        }
-      : previous;
+  const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString();
+  const recorded = { ...previous, ...(time && { recordedTime: time, clusterID: cluster?.status?.clusterID }) };
+  const facts = state === "ready" && time ? { ...recorded, time, sizeBytes, size: sizeText(sizeBytes) } : recorded;
   // A backup is in the archive whether or not its cluster runs. Only the archiver can say that it is lost.
   const unfinished = findFailure(observation) ?? (facts.time === undefined ? findWait(observation) : undefined);
-  const done = { reason: "Ready", message: `the moment ${facts.time} can be restored` } as const;
+  const done = { reason: "Ready", message: describeReady(observation, facts.time) } as const;
   // A first base copy takes as long as the data need.
   const isCopying = findHealth(cluster)?.reason === "FirstBaseCopy";
   const progress = { before, generation, unfinished, nowMs, deadlineMs, progressedMs: isCopying ? nowMs : 0, done };
   return { observedGeneration: generation, ...facts, conditions: progressConditions(progress) };
 }
 
+/** Says how the backup differs from what the object's creation suggests. */
+function describeReady({ live, known }: BackupObservation, time = ""): string {
+  const earlier = live.status?.conditions?.find(({ type, status }) => type === "Ready" && status === "True");
+  if (earlier !== undefined && live.status?.time === time) return earlier.message;
+  const lateMs = Date.parse(time) - Date.parse(live.metadata.creationTimestamp ?? time);
+  const late = `it is ${Math.round(lateMs / 1000)} s after the creation of this PikaBackup`;
+  const omitted = `it lacks the tables that were being restored: ${known?.omittedTables?.slice(0, 20).join(", ")}`;
+  const caveats = [...(lateMs > PROMPT_MS ? [late] : []), ...(known?.omittedTables ? [omitted] : [])];
+  return [`the moment ${time} can be restored`, ...caveats].join("; ");
+}
+
 function findHealth(cluster: LiveCluster | undefined): Condition | undefined {
   return cluster?.status?.conditions?.find(({ type }) => type === BACKUP_HEALTHY);
 }
 
-function findFailure({ live, known }: BackupObservation): Unfinished | undefined {
+function findFailure({ live, cluster, known }: BackupObservation): Unfinished | undefined {
   const parsed = namedBackupSpec.safeParse(live.spec);
   if (!parsed.success) return strangeSpec(parsed.error);
   if (known?.state === "failed") return fail("BackupFailed", known.problem?.message ?? "the archiver's log says why");
+  if (live.status?.time === undefined && cluster?.status?.clusterID !== undefined && isOfOtherCluster(live, cluster))
+    return fail("BackupFailed", "its cluster was deleted before the backup was ready; see `pika backup list`");
   const earlier = live.status?.conditions?.find(({ reason }) => reason === "BackupFailed");
   return earlier && known?.state !== "ready" ? fail("BackupFailed", earlier.message) : undefined;
 }

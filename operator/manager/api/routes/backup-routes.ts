@@ -4,13 +4,21 @@ import {
   backupReportReplySchema,
   backupReportSchema,
   backupRequestSchema,
+  deleteBackupReplySchema,
+  deleteBackupRequestSchema,
   holdBackupsRequestSchema,
   namedBackupSchema,
   namedBackupsReplySchema,
   restoreStepReplySchema,
   restoreStepSchema,
 } from "../../../../node/meta/api/backup-api.ts";
-import { answerBackupReport, answerBackups, answerCreateBackup, answerHoldBackups } from "../backup-steps.ts";
+import {
+  answerBackupReport,
+  answerBackups,
+  answerCreateBackup,
+  answerDeleteBackup,
+  answerHoldBackups,
+} from "../backup-steps.ts";
 import { answerRestoreStep } from "../restore-steps.ts";
 import { type Route, route } from "./route.ts";
 
@@ -35,11 +43,20 @@ export const BACKUP_ROUTES: readonly Route[] = [
   route({
     method: "POST",
     path: "/v1/backups",
-    summary: "Requests a named backup. The same id again returns its state.",
+    summary: "Requests a named backup, and records its moment. The same id again returns its state.",
     body: backupRequestSchema,
     reply: namedBackupSchema,
     readOnly: "refused",
     run: (call, _query, body) => answerCreateBackup(call, body),
+  }),
+  route({
+    method: "DELETE",
+    path: "/v1/backups",
+    summary: "Withdraws or forgets the request for a named backup that is not held. The archive is not changed.",
+    body: deleteBackupRequestSchema,
+    reply: deleteBackupReplySchema,
+    readOnly: "refused",
+    run: (call, _query, body) => answerDeleteBackup(call, body.name),
   }),
   route({
     method: "PUT",

@@ -1,6 +1,6 @@
 /**
  * Requests for named backups, as the metadata stores them. Pure.
- * Invariants: there are at most MAX_NAMED_BACKUPS. A backup that is ready stays ready, and a held one is removed only by its holder.
+ * Invariants: there are at most MAX_NAMED_BACKUPS. A backup keeps its moment, and a held one is removed only by its holder.
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
@@ -8,9 +8,10 @@ import {
   BACKUP_LEVEL,
   type BackupProblem,
   type BackupRequest,
+  type HeldBackup,
   MAX_NAMED_BACKUPS,
-  type NamedBackup,
   type NamedBackupState,
+  type StoredBackup,
 } from "../../../../node/meta/api/backup-api.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
 import { isDesiredCurrent } from "./marks.ts";
@@ -31,7 +32,7 @@ export interface BackupRefusal {
   readonly path?: string | undefined;
 }
 
-export function listBackups({ backups }: ClusterState): NamedBackup[] {
+export function listBackups({ backups }: ClusterState): StoredBackup[] {
   return [...(backups?.values() ?? [])].toSorted((a, b) => a.requestedMs - b.requestedMs || (a.id < b.id ? -1 : 1));
 }
 
@@ -74,7 +75,7 @@ export function findRefusal(state: ClusterState, request: BackupRequest): Backup
   const all = listBackups(state);
   const namesake = all.find((one) => one.name === name && (one.isHeld || one.state !== "failed"));
   if (namesake !== undefined) {
-    const message = `backup ${name} exists already and is ${namesake.state}: choose another name`;
+    const message = `backup ${name} exists already and is ${namesake.state}: choose another name, or delete it first`;
     return { code: "NameInUse", message, path: "name" };
   }
   if (all.filter((one) => !isDisposable(one)).length < MAX_NAMED_BACKUPS) return undefined;
@@ -90,14 +91,30 @@ export function addBackup(state: ClusterState, request: BackupRequest, nowMs: nu
 }
 
 /** Makes `held` the complete list of held backups. */
-export function holdBackups(state: ClusterState, held: readonly BackupRequest[], nowMs: number): ClusterState {
+export function holdBackups(state: ClusterState, held: readonly HeldBackup[], nowMs: number): ClusterState {
   const records = new Map(listBackups(state).flatMap((one) => (one.isHeld ? [] : [[one.id, one] as const])));
   for (const request of held) {
     const known = state.backups?.get(request.id);
     const isKnown = known?.isHeld === true && isSameRequest(known, request);
-    records.set(request.id, isKnown ? known : { ...request, isHeld: true, state: "pending", requestedMs: nowMs });
+    const isBehind = known?.state === "pending" && known.timeMs === undefined && request.timeMs !== undefined;
+    const added = { ...request, isHeld: true, state: "pending", requestedMs: nowMs } as const;
+    records.set(request.id, isKnown && !isBehind ? known : added);
   }
   return withBackups(state, [...records.values()]);
+}
+
+/** Why the request of this name cannot be removed. */
+export function findHold(state: ClusterState, name: string): BackupRefusal | undefined {
+  if (!listBackups(state).some((one) => one.name === name && one.isHeld)) return undefined;
+  return { code: "NameInUse", message: `backup ${name} is held by a PikaBackup: remove that first`, path: "name" };
+}
+
+/** Frees the name. The archiver stops working on a pending request. */
+export function removeBackup(state: ClusterState, name: string): ClusterState {
+  return withBackups(
+    state,
+    listBackups(state).filter((one) => one.name !== name),
+  );
 }
 
 /** Records what the archivers have finished, and fails or forgets old requests. */
@@ -111,14 +128,26 @@ export function settleBackups(
     (one) => !isDisposable(one) || nowMs - (one.finishedMs ?? 0) < KEEP_FINISHED_MS,
   );
   const isEnded = isDesiredCurrent(state) && state.settings.desired?.spec.backup === undefined;
-  const settled = kept.map((one): NamedBackup => {
+  const settled = kept.map((one): StoredBackup => {
     const reported = reportedOf(one.id);
-    const { problem: _problem, ...request } = one;
-    if (reported?.state === "ready" && one.state !== "ready")
-      return { ...request, state: "ready", timeMs: reported.timeMs, sizeBytes: reported.sizeBytes, finishedMs: nowMs };
+    const { problem: _problem, moment: _moment, ...request } = one;
+    if (reported?.state === "ready" && one.state !== "ready") {
+      const { timeMs, sizeBytes } = reported;
+      // The archive had the backup already, or an archiver of 0.3.0 has chosen a time.
+      const { recordedMs: _recordedMs, omittedTables: _omittedTables, ...unrecorded } = request;
+      return {
+        ...(timeMs === one.timeMs ? request : unrecorded),
+        state: "ready",
+        timeMs,
+        sizeBytes,
+        finishedMs: nowMs,
+      };
+    }
+    if (one.state === "ready" && reported?.state === "failed")
+      return { ...request, state: "failed", problem: reported.problem, finishedMs: nowMs };
     if (one.state !== "pending") return one;
-    const fail = (problem: BackupProblem | undefined): NamedBackup => ({
-      ...one,
+    const fail = (problem: BackupProblem | undefined): StoredBackup => ({
+      ...request,
       state: "failed",
       problem,
       finishedMs: nowMs,
@@ -139,13 +168,13 @@ function isSameRequest(a: BackupRequest, b: BackupRequest): boolean {
   return a.name === b.name && isSameData(a.tables, b.tables);
 }
 
-function isDisposable({ isHeld, state }: NamedBackup): boolean {
+function isDisposable({ isHeld, state }: StoredBackup): boolean {
   return !isHeld && state !== "pending";
 }
 
 /** Over the limit, finished requests are dropped first, then pending ones. The same state if nothing differs. */
-function withBackups(state: ClusterState, records: readonly NamedBackup[]): ClusterState {
-  const rank = (one: NamedBackup) => (one.isHeld ? 2 : isDisposable(one) ? 0 : 1);
+function withBackups(state: ClusterState, records: readonly StoredBackup[]): ClusterState {
+  const rank = (one: StoredBackup) => (one.isHeld ? 2 : isDisposable(one) ? 0 : 1);
   const kept = records.toSorted((a, b) => rank(a) - rank(b) || a.requestedMs - b.requestedMs).slice(-MAX_NAMED_BACKUPS);
   const isSame = kept.length === (state.backups?.size ?? 0) && kept.every((one) => state.backups?.get(one.id) === one);
   return isSame ? state : { ...state, backups: new Map(kept.map((one) => [one.id, one])) };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
-import type { BackupStatus, NamedBackup } from "../../../../node/meta/api/backup-api.ts";
+import type { BackupRequest, BackupStatus, NamedBackup } from "../../../../node/meta/api/backup-api.ts";
 import { runCreateBackup } from "../../../../operator/cli/backup/create-backup.ts";
 import { Output } from "../../../../operator/cli/output.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
@@ -9,27 +9,39 @@ const HEALTHY: BackupStatus = { health: "healthy", archiverCount: 1, tables: [],
 const FAILING: BackupStatus = { ...HEALTHY, health: "failing", problem: { reason: "X", message: "wrong credentials" } };
 const READY = { state: "ready", timeMs: 1500, sizeBytes: 2000 } as const;
 
-/** What the verb prints, and its error. @param at the backup's state after so many ms. */
-async function create(backup: BackupStatus | undefined, at: (ms: number) => Partial<NamedBackup>, waits = true) {
+const RECORDED = { recordedMs: 10, timeMs: 1500 };
+
+/** What the verb prints, and its error. @param at the backup's state after so many ms; undefined if it is gone. */
+async function create(
+  backup: BackupStatus | undefined,
+  at: (ms: number) => Partial<NamedBackup> | undefined,
+  { waits = true, featureLevel = 3 } = {},
+) {
   const clock = new VirtualClock();
   const startMs = clock.monotonicMs();
   const lines: string[] = [];
-  const ids = new Set<string>();
+  const requests: BackupRequest[] = [];
   const output = new Output({ isTty: false, columns: 80, write: (text) => lines.push(text) });
+  const list = (): NamedBackup[] => {
+    const state = at(clock.monotonicMs() - startMs);
+    return state ? requests.map((one) => ({ ...one, isHeld: false, state: "pending", requestedMs: 0, ...state })) : [];
+  };
   const done = runCreateBackup(
     {
-      status: async () => ({ backup }),
+      status: async () => ({ backup, featureLevel }),
       createBackup: async (request) => {
-        ids.add(request.id);
-        return { ...request, isHeld: false, state: "pending", requestedMs: 0, ...at(clock.monotonicMs() - startMs) };
+        requests.push(request);
+        return list()[0] as NamedBackup;
       },
+      backups: async () => ({ backups: list() }),
+      deleteBackup: async (name) => lines.push(`deleted ${name}\n`),
     },
     { name: "b", tables: [], waits },
     { clock, output, signal: new AbortController().signal },
   ).catch((error: unknown) => lines.push(`failed: ${messageOf(error)}`));
   await clock.advanceAsync(120_000);
   await done;
-  expect(ids.size).toBeLessThan(2);
+  expect(requests.length).toBeLessThan(2);
   return lines.join("");
 }
 
@@ -38,7 +50,9 @@ test("waits for a long first base copy, and through a change of manager", async 
     if (ms > 1000 && ms < 5000) throw new OperatingError("NoLeader", "no manager leads");
     return ms < 90_000 ? {} : READY;
   });
-  expect(text).toMatch(/no manager leads.*backup b is ready: it restores 1970-01-01T00:00:01.500Z, from 2 KiB\n$/s);
+  expect(text).toMatch(
+    /no manager leads.*backup b is ready: it restores 1970-01-01T00:00:01.500Z, from 2 KiB\nnote: its moment is 1.5 s after its request/s,
+  );
 });
 
 test("gives up on an archiver that keeps failing, and says why", async () => {
@@ -55,11 +69,41 @@ test("fails with the cause of a failed backup", async () => {
 });
 
 test("without --wait it warns of a failing archiver", async () => {
-  expect(await create(FAILING, () => ({}), false)).toMatch(
-    /is requested.*warning: the backup is failing: wrong credentials/s,
+  expect(await create(FAILING, () => ({}), { waits: false })).toMatch(
+    /is requested.*later writes get into it until it is ready.*warning: the backup is failing: wrong credentials/s,
   );
 });
 
 test("names spec.backup where there is none", async () => {
   expect(await create(undefined, () => READY)).toContain("failed: this cluster has no backup: set spec.backup");
+});
+
+test("without --wait it returns once the moment is recorded, also while the store is down", async () => {
+  const text = await create(FAILING, (ms) => (ms < 5000 ? {} : RECORDED), { waits: false, featureLevel: 4 });
+  expect(text).toMatch(
+    /its moment is 1970-01-01T00:00:01.500Z, and no later write gets into it\nwarning: the backup is/,
+  );
+});
+
+test("without --wait it still learns that the archive has the name", async () => {
+  const failed = { state: "failed", problem: { reason: "NameTaken", message: "the name is taken" } } as const;
+  const text = await create(HEALTHY, (ms) => (ms < 2000 ? RECORDED : failed), { waits: false, featureLevel: 4 });
+  expect(text).toContain("failed: backup b has failed: the name is taken");
+});
+
+test("withdraws a request whose moment cannot be recorded", async () => {
+  const waiting = { problem: { reason: "LeaderUnreachable", message: "no leader" } };
+  expect(await create(FAILING, () => waiting, { waits: false, featureLevel: 4 })).toMatch(
+    /deleted b\nfailed: the moment of backup b cannot be recorded: no leader; the request is withdrawn/,
+  );
+});
+
+test("does not send a request again that was deleted meanwhile", async () => {
+  expect(await create(HEALTHY, (ms) => (ms > 0 ? undefined : RECORDED))).toContain("backup b was deleted");
+});
+
+test("says if the moment is late, or a table is left out", async () => {
+  const late = { ...READY, recordedMs: 40_000, omittedTables: ["clone"] };
+  expect(await create(HEALTHY, () => late, { featureLevel: 4 })).toMatch(/40.0 s after its request\n.*restored: clone/);
+  expect(await create(HEALTHY, () => ({ ...READY, ...RECORDED }), { featureLevel: 4 })).not.toContain("note");
 });

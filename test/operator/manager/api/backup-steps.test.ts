@@ -30,7 +30,7 @@ test("a request is taken once, and keeps its state across managers", async () =>
   await cluster.play.pass(600);
   await cluster.play.elect();
   expect(await create(cluster, NIGHTLY)).toMatchObject(READY);
-  expect((await cluster.report()).wanted).toEqual([]);
+  expect((await cluster.report()).wanted).toEqual([{ ...NIGHTLY, isHeld: false, timeMs: 77 }]);
   expect(await create(cluster, { ...NIGHTLY, id: "2" })).toMatchObject(refusal("NameInUse", "is ready"));
   expect(await create(cluster, { ...NIGHTLY, name: "other" })).toMatchObject(refusal("NameInUse", "another request"));
 });
@@ -100,7 +100,9 @@ test("nothing may be pruned until the held backups were declared to the manager 
   expect(cluster.backups).toMatchObject({ isHeldKnown: false, backups: [READY] });
   expect((await hold(cluster, [NIGHTLY])).body).toMatchObject({ isHeldKnown: true, backups: [READY] });
   expect(await cluster.report({ backups: [FAILED] })).toEqual({ epoch, wanted });
-  expect(cluster.backups.backups).toMatchObject([FAILED]);
+  await cluster.play.pass(600);
+  await cluster.play.elect();
+  expect(cluster.backups.backups).toMatchObject([{ ...FAILED, timeMs: 77 }]);
   await hold(cluster, []);
   await cluster.play.elect();
   expect(cluster.backups.backups).toEqual([]);

@@ -81,3 +81,17 @@ test("a ready backup outlives its managers and its cluster, and ends only when t
   const failed = statusOf(backupOf(1, ready), { known: known({ state: "failed" }) });
   expect(saidOf(backupOf(1, failed))).toBe("Stalled=True BackupFailed");
 });
+
+test("a recorded moment shows before the backup is ready, and neither new metadata nor a new cluster replaces it", () => {
+  const status = statusOf(backupOf(1), { known: known({ timeMs: NOW_MS }) });
+  expect([status.recordedTime, status.time]).toEqual([new Date(NOW_MS).toISOString(), undefined]);
+  expect(planHolds([backupOf(1, status)], cluster, { backups: [], isHeldKnown: false })).toEqual([
+    { id: "1", name: "b1", timeMs: NOW_MS },
+  ]);
+  expect(saidOf(backupOf(1, { ...status, clusterID: "f".repeat(32) }))).toBe("Stalled=True BackupFailed");
+});
+
+test("a backup whose moment is later than its creation says so", () => {
+  const { conditions } = statusOf(backupOf(1), { known: known({ state: "ready", timeMs: NOW_MS + 61_000 }) });
+  expect(conditions?.[0]?.message).toContain("it is 60 s after the creation of this PikaBackup");
+});

@@ -1,0 +1,23 @@
+/**
+ * Where the logs of the slots that this node serves end, for a named backup.
+ *
+ * Invariants
+ * 1. Only a serving leader answers. It holds the lease, so no other node has acknowledged a write that it lacks.
+ * 2. All slots are read in one go, so a transaction is before all positions or after all of them.
+ * 3. A position in a consistent table is committed, so no election can void it.
+ */
+
+import type { AnswerOf } from "../../meta/api/insight-relay.ts";
+import type { TableId } from "../../meta/ids.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+
+export function listLogEnds(replicas: Iterable<ReplicaLog>, tables: readonly TableId[]): AnswerOf<"positions"> {
+  const wanted = new Set(tables);
+  const slots: AnswerOf<"positions">["slots"] = [];
+  for (const log of replicas) {
+    if (!wanted.has(log.table) || !log.isServing) continue;
+    const end = log.commitIndex >= log.last.index ? log.last : log.positionAt(log.commitIndex);
+    if (end !== undefined) slots.push([log.table, log.slot, end.term, end.index, Math.floor(log.nowMs)]);
+  }
+  return { kind: "positions", slots };
+}

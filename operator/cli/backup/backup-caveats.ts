@@ -1,0 +1,19 @@
+/** Says how a named backup differs from what its request suggests. */
+
+import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
+import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
+
+/** The manager answers a request within this time, so a moment that was recorded sooner is that of the request. */
+const PROMPT_MS = 3000;
+
+export function listCaveats({ state, requestedMs, recordedMs, timeMs, omittedTables }: NamedBackup): string[] {
+  const caveats: string[] = [];
+  const lateMs = (recordedMs ?? timeMs ?? requestedMs) - requestedMs;
+  if (state !== "failed" && lateMs > (recordedMs === undefined ? 0 : PROMPT_MS)) {
+    const why = recordedMs === undefined ? `, as it was not recorded at feature level ${BACKUP_POSITIONS_LEVEL}` : "";
+    caveats.push(`its moment is ${(lateMs / 1000).toFixed(1)} s after its request${why}`);
+  }
+  if (omittedTables !== undefined)
+    caveats.push(`it lacks the tables that were being restored: ${omittedTables.join(", ")}`);
+  return caveats;
+}

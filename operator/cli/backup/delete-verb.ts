@@ -1,0 +1,85 @@
+/** The command line of `pika backup delete`. */
+
+import { type Command, Option } from "commander";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { collect, findManagers, type ManagerAccess } from "../cluster-flags.ts";
+import type { StepDeps } from "../steps/at-epoch.ts";
+import {
+  type ArchiveDeps,
+  type ArchiveFlags,
+  type ArchiveLocation,
+  addArchiveOptions,
+  findArchive,
+  parseBackupName,
+} from "./archive-flags.ts";
+import { type BackupRequests, withdrawBackup } from "./withdraw-backup.ts";
+
+export interface BackupDeletion {
+  readonly location: ArchiveLocation;
+  readonly name: string;
+  /** Absent: the only cluster that has a backup of this name. */
+  readonly clusterId?: string | undefined;
+  /** Its request was removed, so it is no error if the archive lacks it. */
+  readonly wasRequested: boolean;
+}
+
+export interface DeleteVerbDeps extends ArchiveDeps, StepDeps {
+  readonly connectManagers: (access: ManagerAccess) => BackupRequests;
+  readonly deleteBackup: (deletion: BackupDeletion) => Promise<void>;
+}
+
+interface DeleteFlags extends ArchiveFlags {
+  readonly manager: string[];
+  readonly secretFile?: string;
+  readonly innerTlsDir?: string;
+  readonly ignoreMissing: boolean;
+}
+
+const HELP = `
+With --url and without --manager, no cluster is asked, so even a held backup is deleted.`;
+
+export function addDelete(group: Command, deps: DeleteVerbDeps): void {
+  const command = group
+    .command("delete")
+    .description("delete a named backup and free its name; retention then deletes what only that backup needed")
+    .argument("<name>", "name of the backup", parseBackupName)
+    .option("--ignore-missing", "succeed if the archive has no such backup", false);
+  addArchiveOptions(command)
+    .addOption(
+      new Option("--manager <url>", "manager URLs of a cluster that is not local").argParser(collect).default([]),
+    )
+    .option("--secret-file <file>", "file with the cluster's secret; required with --manager")
+    .option("--inner-tls-dir <dir>", "directory with the internal TLS files, for --manager https://…")
+    .addHelpText("after", HELP)
+    .action(async (name: string, flags: DeleteFlags) => {
+      if (flags.manager.length > 0 && flags.url === undefined)
+        throw new OperatingError("MissingOption", "--manager also needs --url, the cluster's archive");
+      const location = await findArchive(flags, deps);
+      const { clusterId, wasRequested } = await askCluster(name, flags, deps);
+      await deps.deleteBackup({ location, name, clusterId, wasRequested: wasRequested || flags.ignoreMissing });
+    });
+}
+
+async function askCluster(
+  name: string,
+  flags: DeleteFlags,
+  deps: DeleteVerbDeps,
+): Promise<Pick<BackupDeletion, "clusterId" | "wasRequested">> {
+  // Here, --ca-file is for the store.
+  const { caFile: _caFile, ...ofCluster } = flags;
+  const withdraw = (cluster?: string) =>
+    withdrawBackup(deps.connectManagers(findManagers(cluster, ofCluster)), name, deps);
+  const unasked = { clusterId: flags.clusterId, wasRequested: false };
+  if (flags.manager.length > 0) {
+    if (flags.clusterId === undefined) return await withdraw();
+    throw new OperatingError("InvalidOption", "--manager names the cluster, so remove --cluster-id");
+  }
+  if (flags.url !== undefined) return unasked;
+  const local = (await import("./local-archive.ts")).findLocalArchive(flags.dataDir, flags.cluster).cluster;
+  if ((flags.clusterId ?? local.id) !== local.id) return unasked;
+  if (local.heldNames.includes(name)) {
+    const remedy = `remove it from the manifests, and run ${local.state.commandFor("apply")} first`;
+    throw new OperatingError("NameInUse", `backup ${name} is held by a PikaBackup: ${remedy}`);
+  }
+  return local.state.readRecord() === undefined ? { ...unasked, clusterId: local.id } : await withdraw(local.name);
+}

@@ -1,0 +1,73 @@
+/**
+ * Gives the PikaBackups of a local cluster what Kubernetes keeps in an object's uid and status. It is kept in a file of the
+ * state directory.
+ *
+ * Invariants
+ * 1. A PikaBackup that is removed from the manifests and added again is a new request, so it never passes for the old backup.
+ * 2. A moment that was fixed is declared with its backup, so that restored metadata cannot lead to a later one.
+ */
+
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { z } from "zod";
+import { decodeJson } from "../../../node/base/decode.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import type { BackupRequest, HeldBackup, NamedBackup } from "../../../node/meta/api/backup-api.ts";
+import { countSchema } from "../../../node/meta/schemas.ts";
+import type { StateDirectory } from "../local/state-directory.ts";
+
+/** By the id that the plan derives from a PikaBackup's name and tables. */
+const fileSchema = z.record(
+  z.string(),
+  z.object({ isHeld: z.boolean(), releaseCount: countSchema, timeMs: countSchema.optional() }),
+);
+type Entries = z.infer<typeof fileSchema>;
+
+function idOf(plannedId: string, releaseCount: number): string {
+  if (releaseCount === 0) return plannedId;
+  return createHash("sha256").update(`${plannedId} ${releaseCount}`).digest("hex").slice(0, 32);
+}
+
+export class HeldBackups {
+  readonly #state: StateDirectory;
+  readonly #file: string;
+
+  constructor(state: StateDirectory) {
+    this.#state = state;
+    this.#file = join(state.path, "held-backups.json");
+  }
+
+  /** Notes which PikaBackups the manifests have now, and returns what to declare for them. */
+  declare(planned: readonly BackupRequest[]): HeldBackup[] {
+    const entries = this.#update((all) => {
+      for (const [id, { isHeld, releaseCount }] of Object.entries(all)) {
+        if (isHeld && !planned.some((one) => one.id === id))
+          all[id] = { isHeld: false, releaseCount: releaseCount + 1 };
+      }
+      for (const { id } of planned) all[id] = { releaseCount: 0, ...all[id], isHeld: true };
+    });
+    return planned.map((one) => {
+      const { releaseCount = 0, timeMs } = entries[one.id] ?? {};
+      return { ...one, id: idOf(one.id, releaseCount), ...(timeMs !== undefined && { timeMs }) };
+    });
+  }
+
+  noteMoments(backups: readonly NamedBackup[]): void {
+    const times = new Map(backups.map(({ id, timeMs }) => [id, timeMs]));
+    this.#update((all) => {
+      for (const [id, entry] of Object.entries(all)) entry.timeMs ??= times.get(idOf(id, entry.releaseCount));
+    });
+  }
+
+  #update(change: (entries: Entries) => void): Entries {
+    const before = existsSync(this.#file) ? readFileSync(this.#file, "utf8") : "{}";
+    const entries = decodeJson(fileSchema, before);
+    if (!entries.ok)
+      throw new OperatingError("InvalidState", `${this.#file} is damaged: delete it; the backups are kept`);
+    change(entries.value);
+    const after = JSON.stringify(entries.value);
+    if (after !== before) this.#state.replace(this.#file, after);
+    return entries.value;
+  }
+}

@@ -1,0 +1,25 @@
+/** The manager's part of deleting a named backup. It comes before the archive's, so that no archiver stores the backup again. */
+
+import { delay } from "../../../node/base/clock.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { BACKUP_REPORT_INTERVAL_MS, type DeleteBackupReply } from "../../../node/meta/api/backup-api.ts";
+import type { StepDeps } from "../steps/at-epoch.ts";
+
+export interface BackupRequests {
+  deleteBackup(name: string): Promise<DeleteBackupReply>;
+}
+
+/** @throws OperatingError `NameInUse` for a held backup, `NotSupported`, or why no manager answers. */
+export async function withdrawBackup(
+  manager: BackupRequests,
+  name: string,
+  { clock, signal }: StepDeps,
+): Promise<{ readonly clusterId: string; readonly wasRequested: boolean }> {
+  const { clusterId, backup } = await manager.deleteBackup(name).catch((error: unknown) => {
+    if (codeOf(error) !== "MethodNotAllowed") throw error;
+    throw new OperatingError("NotSupported", "deleting a backup needs managers of version 0.4.0: upgrade the cluster");
+  });
+  // The archiver learns of it with its next report, and may be storing the backup just now.
+  if (backup?.state === "pending") await delay(clock, 3 * BACKUP_REPORT_INTERVAL_MS, signal);
+  return { clusterId, wasRequested: backup !== undefined };
+}

@@ -1,0 +1,45 @@
+/** `kubectl pika backup delete`: deletes the PikaBackup, frees the name at the managers, and deletes the backup in the archive. */
+
+import { codeOf, messageOf } from "../../node/base/errors.ts";
+import { withdrawBackup } from "../cli/backup/withdraw-backup.ts";
+import type { Stdio } from "../cli/cluster-finder.ts";
+import type { StepDeps } from "../cli/steps/at-epoch.ts";
+import type { KubernetesCluster } from "./kubernetes-cluster.ts";
+import { awaitOperator } from "./object-wait.ts";
+import { runInArchiver } from "./pod-verbs.ts";
+
+/** Returns the exit code. */
+export async function deleteBackup(
+  cluster: Pick<KubernetesCluster, "link" | "connectManagers">,
+  { name, timeoutMs }: { readonly name: string; readonly timeoutMs: number },
+  deps: StepDeps & { readonly stdio: Stdio },
+): Promise<number> {
+  const { link } = cluster;
+  const manager = await cluster.connectManagers();
+  const object = (await link.listMembers("pikabackups")).find(({ metadata }) => metadata.name === name);
+  // The PikaBackup may be that of an earlier cluster of the name, and its backup is in that cluster's folder.
+  let clusterId = (object?.status as { readonly clusterID?: string } | undefined)?.clusterID;
+  let wasRequested = object !== undefined;
+  let isDeleted = false;
+  const poll = async (): Promise<string | undefined> => {
+    try {
+      const withdrawn = await withdrawBackup(manager, name, deps);
+      clusterId ??= withdrawn.clusterId;
+      wasRequested ||= withdrawn.wasRequested;
+      if (object === undefined || isDeleted) return undefined;
+    } catch (error) {
+      if (codeOf(error) === "ManagerSettling") return messageOf(error);
+      if (codeOf(error) !== "NameInUse") throw error;
+    }
+    // Only now is it known that the managers can do their part.
+    if (object !== undefined && !isDeleted) {
+      await link.kubectl.run(["delete", "pikabackups.pika.io", name, "--ignore-not-found"]);
+      deps.output.line(`PikaBackup ${name} is deleted`);
+      isDeleted = true;
+    }
+    return "waiting for the operator to release it";
+  };
+  await awaitOperator({ timeoutMs, lateText: `backup ${name} is still in the archive`, poll }, deps);
+  const words = ["delete", name, `--cluster-id=${clusterId}`, ...(wasRequested ? ["--ignore-missing"] : [])];
+  return await runInArchiver(link, words, deps.stdio);
+}

@@ -1,0 +1,280 @@
+/** Named backups against real data planes: one that is ready restores exactly the state at its request. */
+
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { latestEntryMs } from "../../../backup/archive/core/named-place.ts";
+import { readNamedBackup } from "../../../backup/archive/documents.ts";
+import { findMoment } from "../../../backup/archive/moments.ts";
+import { basesFolder, namedBackupKey } from "../../../backup/archive/names.ts";
+import { verifyTable } from "../../../backup/archive/verify-table.ts";
+import { ArchiveReader } from "../../../backup/restore/archive-reader.ts";
+import { Cut } from "../../../backup/restore/core/cut.ts";
+import { assert, present } from "../../../node/base/assert.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import { listLogEnds } from "../../../node/member/insight/log-ends.ts";
+import { Output } from "../../../operator/cli/output.ts";
+import { joinLogEnds, makeMoment } from "../../../operator/manager/backup/core/backup-moments.ts";
+import { ArchiverWorld, DAY_MS, ORDERS } from "../../support/backup/archiver-world.ts";
+import { budget } from "../../support/random-budget.ts";
+import { CLUSTER } from "../../support/topology-arbitrary.ts";
+
+const HOUR_MS = 3_600_000;
+const REQUEST = { id: "1", name: "x", isHeld: true };
+const KEY = namedBackupKey(CLUSTER, REQUEST.name);
+
+async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0]) {
+  const world = await ArchiverWorld.create();
+  world.featureLevel = 4;
+  await world.write(20);
+  const running = world.startArchiver(options);
+  await world.archived();
+  return { world, running };
+}
+
+/** Does what the manager does at a request. Returns the positions that the backup must restore. */
+async function request(world: ArchiverWorld) {
+  const answers = world.machines.map(({ host }) => listLogEnds(host.all(), [ORDERS.id]));
+  const moment = makeMoment([ORDERS], joinLogEnds(answers));
+  assert("tables" in moment, "every slot has a leader");
+  world.wanted = [{ ...REQUEST, moment, timeMs: moment.timeMs }];
+  return (await world.current()).positions;
+}
+
+async function finish(world: ArchiverWorld) {
+  const stateOf = () => world.archivers.at(-1)?.archiver.report.backups[0];
+  await world.until(() => (stateOf()?.state ?? "pending") !== "pending");
+  const state = present(stateOf(), "a state");
+  // The manager drops the positions now.
+  world.wanted = [{ ...REQUEST, timeMs: world.wanted?.[0]?.timeMs }];
+  return state;
+}
+
+/** Where a restore ends each slot, after it has checked every entry from the base copy on. `verify` must agree. */
+async function restore(world: ArchiverWorld) {
+  const { store, clock } = world;
+  const output = new Output({ isTty: false, columns: 80, write: () => {} });
+  const reader = new ArchiveReader(store, 1, { clock, output, random: () => 0, signal: new AbortController().signal });
+  const plan = await reader.plan({ table: ORDERS.name, backup: REQUEST.name }, undefined);
+  const spans = plan.slots.map(({ base, last }) => ({ base: base.position, last }));
+  const cut = new Cut(spans, latestEntryMs(plan.moment));
+  for await (const { slot, bodies } of reader.readLog(plan)) {
+    for (const body of bodies) expect(cut.take(slot, body)).toBe("needed");
+  }
+  await Array.fromAsync(reader.readParts(plan.slots));
+  expect(cut.findIncomplete()).toBe(-1);
+  const backups = [present(await readNamedBackup(store, KEY), "the document")];
+  const verdict = await verifyTable(store, { ...plan.moment, backups, onRead: () => {} });
+  expect(verdict.backups).toMatchObject([{ isRestorable: true }]);
+  return plan.slots.map(({ last }, slot) => ({ ...last, index: cut.endOf(slot) }));
+}
+
+async function expectRestores(world: ArchiverWorld, positions: unknown): Promise<void> {
+  expect(await finish(world)).toMatchObject({ state: "ready" });
+  expect(await restore(world)).toEqual(positions);
+}
+
+async function expectLost(world: ArchiverWorld, cause: string): Promise<void> {
+  const problem = { reason: "MomentLost", message: expect.stringContaining(cause) };
+  expect(await finish(world)).toMatchObject({ state: "failed", problem });
+  expect(world.store.objects.has(KEY)).toBe(false);
+}
+
+function failStore(world: ArchiverWorld): () => void {
+  world.store.before = () => {
+    throw new OperatingError("StoreUnavailable", "the store answers 503");
+  };
+  return () => {
+    world.store.before = () => undefined;
+  };
+}
+
+describe("a backup with positions", () => {
+  test.for([0, HOUR_MS, -HOUR_MS])("lacks the writes right after it, with the clock set by %i ms", async (stepMs) => {
+    const { world } = await startWorld();
+    await world.write(5);
+    const positions = await request(world);
+    world.offsetsMs.nodes.fill(stepMs);
+    await world.write(5);
+    await expectRestores(world, positions);
+  });
+
+  test("has the writes from a clock that was ahead", async () => {
+    const { world } = await startWorld();
+    world.offsetsMs.nodes[0] = HOUR_MS;
+    await world.write(5);
+    await world.failOver(1);
+    await world.write(5);
+    const positions = await request(world);
+    await world.write(5);
+    await expectRestores(world, positions);
+  });
+
+  test("is the moment of its request although the archiver and the store were down", async () => {
+    const { world, running } = await startWorld({ copyEveryMs: 5000 });
+    running.kill();
+    const repair = failStore(world);
+    await world.write(5);
+    const positions = await request(world);
+    await world.write(5);
+    world.startArchiver({ copyEveryMs: 5000 });
+    await world.clock.advanceAsync(20_000);
+    repair();
+    await expectRestores(world, positions);
+  });
+
+  test("keeps archived writes that a failover voids, also after newer base copies", async () => {
+    const { world } = await startWorld({ copyEveryMs: 5000 });
+    await world.write(5, { isReplicated: false });
+    const positions = await request(world);
+    const { wanted } = world;
+    world.wanted = [];
+    await world.archived();
+    await world.failOver(1);
+    const laterMs = await world.write(2);
+    await world.until(() => (world.report?.lastBaseCopyMs ?? 0) > laterMs);
+    world.wanted = wanted;
+    await expectRestores(world, positions);
+  });
+
+  test.for([0, 9])("fails if a failover loses its writes first, and %i others follow", async (count) => {
+    const { world, running } = await startWorld();
+    await running.stop();
+    await world.write(5, { isReplicated: false });
+    await request(world);
+    await world.failOver(1);
+    if (count > 0) await world.write(count);
+    world.startArchiver();
+    await expectLost(world, "a failover lost them");
+  });
+
+  test("fails if it lies in a gap of the log", async () => {
+    const { world, running } = await startWorld();
+    await running.stop();
+    await world.write(100);
+    await request(world);
+    await world.write(100);
+    for (const machine of world.machines) await world.finish(machine.dropLog());
+    world.startArchiver();
+    await expectLost(world, "the archive has a gap");
+  });
+
+  test("is served by a later first base copy only if nothing was written in between", async () => {
+    for (const isWritten of [false, true]) {
+      const world = await ArchiverWorld.create();
+      await world.write();
+      const positions = await request(world);
+      if (isWritten) await world.write();
+      await world.clock.advanceAsync(1000);
+      world.startArchiver();
+      await (isWritten ? expectLost(world, "begins later") : expectRestores(world, positions));
+    }
+  });
+
+  test("is not ready while a part of a base copy is missing", async () => {
+    const { world } = await startWorld();
+    const { folder } = await findMoment(world.store, { table: ORDERS.name });
+    const part = [...world.store.objects.keys()].find((key) => key.startsWith(basesFolder(folder)) && /\d$/.test(key));
+    world.store.objects.delete(present(part, "a part"));
+    await request(world);
+    await expectLost(world, "is missing");
+  });
+
+  test("belongs to the table that had the name at its request", async () => {
+    for (const isArchived of [true, false]) {
+      const { world, running } = await startWorld();
+      if (!isArchived) await running.stop();
+      await world.write();
+      if (isArchived) await world.archived();
+      const positions = await request(world);
+      world.table = { ...ORDERS, hashSeed: "f".repeat(16) };
+      world.epoch++;
+      if (!isArchived) world.startArchiver();
+      await (isArchived ? expectRestores(world, positions) : expectLost(world, "the table was deleted"));
+    }
+  });
+
+  test("is kept by the retention while it is held, although its base copies are later than its time", async () => {
+    const world = await ArchiverWorld.create();
+    await world.write();
+    const positions = await request(world);
+    await world.clock.advanceAsync(1000);
+    world.startArchiver({ retentionMs: DAY_MS });
+    await expectRestores(world, positions);
+    const first = new Set(world.store.objects.keys());
+    const seen = new Set<string>();
+    for (let day = 0; day < 5; day++) {
+      await world.write();
+      world.clock.stall(DAY_MS + HOUR_MS);
+      const nowMs = world.clock.wallMs();
+      await world.until(() => (world.report?.lastBaseCopyMs ?? 0) >= nowMs);
+      for (const key of world.store.objects.keys()) if (key.includes("/base/") && !first.has(key)) seen.add(key);
+    }
+    await world.until(() => [...seen].some((key) => !world.store.objects.has(key)));
+    expect(await restore(world)).toEqual(positions);
+  });
+
+  test("is exact or fails under any mix of faults, and fails only if writes were lost", async () => {
+    const steps = fc.array(fc.constantFrom("write", "failOver", "loseTail", "kill", "outage", "clock"), {
+      maxLength: 5,
+    });
+    const property = fc.asyncProperty(fc.nat(), steps, steps, async (seed, before, after) => {
+      const { world } = await startWorld({ copyEveryMs: 4000 });
+      let repair = (): void => {};
+      const play = async (story: readonly string[]) => {
+        for (const [at, step] of story.entries()) {
+          await world.write(1 + ((seed + at) % 9), { isReplicated: step !== "loseTail" });
+          if (step === "failOver" || step === "loseTail") await world.failOver((world.leader + 1) % 3);
+          if (step === "kill") world.archivers[0]?.kill();
+          if (step === "kill") world.startArchiver({ copyEveryMs: 4000 });
+          if (step === "outage") repair = failStore(world);
+          if (step === "clock") world.offsetsMs.nodes[at % 3] = ((seed % 5) - 2) * 10_000;
+          await world.clock.advanceAsync((seed * (at + 1)) % 1500);
+        }
+      };
+      await play(before);
+      await world.write();
+      const positions = await request(world);
+      await play(after);
+      repair();
+      const { state } = await finish(world);
+      if (state === "ready") expect(await restore(world)).toEqual(positions);
+      else expect([...before, ...after]).toContain("loseTail");
+      for (const running of [...world.archivers]) running.kill();
+    });
+    await fc.assert(property, { numRuns: budget(5), endOnFailure: true });
+  });
+});
+
+test("a backup whose moment the manager has not recorded is not taken", async () => {
+  const { world, running } = await startWorld();
+  world.wanted = [{ ...REQUEST, lacksMoment: true }];
+  await world.until(() => running.archiver.report.backups.length > 0);
+  await world.write();
+  await world.archived();
+  await expectRestores(world, await request(world));
+});
+
+describe("below feature level 4", () => {
+  test("the time is fixed while the store is down", async () => {
+    const { world, running } = await startWorld();
+    const repair = failStore(world);
+    world.wanted = [REQUEST];
+    await world.until(() => running.archiver.report.backups.length > 0);
+    await world.clock.advanceAsync(3000);
+    const laterMs = await world.write();
+    repair();
+    expect((await finish(world)).timeMs).toBeLessThan(laterMs);
+  });
+
+  test("a pending backup does not pass to a new table of the same name", async () => {
+    const { world, running } = await startWorld();
+    const repair = failStore(world);
+    world.wanted = [{ ...REQUEST, tables: [ORDERS.name] }];
+    await world.until(() => running.archiver.report.backups.length > 0);
+    world.table = { ...ORDERS, hashSeed: "f".repeat(16) };
+    world.epoch++;
+    await world.clock.advanceAsync(2000);
+    repair();
+    await expectLost(world, "table orders was deleted");
+  });
+});
