@@ -86,15 +86,15 @@ export class ArchiveReader {
     function* listParts(): Generator<PlannedSlot & { readonly part: number }> {
       for (const slot of slots) for (let part = 0; part < slot.base.partCount; part++) yield { ...slot, part };
     }
-    return readAhead(listParts(), PARTS_AHEAD, async ({ folder, base, part }) => {
-      const key = basePartKey(folder, part);
-      const { header, entries } = await unpackPart(await this.#read(key));
-      if (header.slot === base.slot && header.timeMs === base.timeMs && header.part === part) return entries;
-      throw damagedObject(
-        key,
-        `it is part ${header.part} of a base copy of slot ${header.slot}, and belongs elsewhere`,
-      );
-    });
+    return readAhead(listParts(), PARTS_AHEAD, (slot) => this.readPart(slot, slot.part));
+  }
+
+  /** The entries can be walked once. */
+  async readPart({ folder, base }: PlannedSlot, part: number): Promise<Iterable<SnapshotEntry>> {
+    const key = basePartKey(folder, part);
+    const { header, entries } = await unpackPart(await this.#read(key));
+    if (header.slot === base.slot && header.timeMs === base.timeMs && header.part === part) return entries;
+    throw damagedObject(key, `it is part ${header.part} of a base copy of slot ${header.slot}, and belongs elsewhere`);
   }
 
   close(): void {

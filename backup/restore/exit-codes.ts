@@ -4,14 +4,17 @@ import { codeOf } from "../../node/base/errors.ts";
 
 const RETRY = 1;
 const PERMANENT_FAILURE = 2;
+/** All other keys were restored. An import uses the same code. */
+const KEYS_MISSING = 3;
 
 const PERMANENT_CODES = new Set([
   ...["InvalidOption", "BadStoreUrl", "BadStoreEndpoint", "BadStoreRegion", "BadCaFile", "BadObjectKey"],
   ...["TableNotInArchive", "AmbiguousTable", "BackupNotFound", "TimeOutsideWindow", "NothingRestorable"],
   ...["ArchiveDamaged", "ArchiveTooNew", "LogEntryUnknown"],
-  ...["TargetNotEmpty", "OtherRestore", "KeyRefused"],
+  ...["TargetNotEmpty", "OtherRestore", "NothingToAccept", "NoMatchingKeys", "TargetClosed", "CommandDenied"],
 ]);
 
 export function restoreExitCodeOf(error: unknown): number {
+  if (codeOf(error) === "KeyRefused" || codeOf(error) === "KeysEvicted") return KEYS_MISSING;
   return PERMANENT_CODES.has(codeOf(error) ?? "") ? PERMANENT_FAILURE : RETRY;
 }

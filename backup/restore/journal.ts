@@ -13,12 +13,14 @@ import { z } from "zod";
 import { delay } from "../../node/base/clock.ts";
 import { decodeJson } from "../../node/base/decode.ts";
 import { OperatingError } from "../../node/base/errors.ts";
+import { inlineStringOf, type StoredRecord } from "../../node/commands/keys/stored-key.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import { interrupted } from "../../operator/redis/link.ts";
 import type { ImportDeps } from "../../operator/redis/patience.ts";
 import type { Lane } from "../../operator/redis/routed-server.ts";
 import { errorReplyOf } from "../../operator/redis/server.ts";
+import { missingSchema } from "./missing-keys.ts";
 import { notEmptyError, readGate } from "./target-table.ts";
 
 export const JOURNAL_KEY: Buffer = Buffer.from("pika-restore:journal");
@@ -38,12 +40,17 @@ const tallySchema = z.object({
   /** With `--expiries shift`: the time from which the last expiry that was written counts. */
   shiftedFromMs: countSchema.optional(),
   libraryCount: countSchema,
+  /** What the target has refused. The other counts include it. */
+  missing: missingSchema.optional(),
+  /** All slots are done and counted, and only `missing` keeps the table closed. */
+  hasEnded: z.literal(true).optional(),
 });
 export type Tally = z.infer<typeof tallySchema>;
 export const NOTHING_DONE: Tally = { doneSlots: 0, keyCount: 0, lastingCount: 0, expiredCount: 0, libraryCount: 0 };
 
 const entrySchema = z.object({
-  version: z.literal(1),
+  /** 2 if the tally has `missing`, so that 0.3.0 does not resume the restore and call it complete. */
+  version: z.literal([1, 2]),
   id: z.string().regex(/^[0-9a-f]{16}$/),
   /** The options that chose the moment and the expiries. A restore resumes only with the same ones. */
   request: z.string(),
@@ -59,6 +66,15 @@ export interface FoundJournal {
   readonly entry: JournalEntry;
   /** Monotonic. */
   readonly readMs: number;
+}
+
+export function hasJournalName(database: number, key: Buffer): boolean {
+  return key.length === JOURNAL_KEY.length && database === 0 && JOURNAL_KEY.equals(key);
+}
+
+/** Whether an archived record is a journal, and not a user's key of the same name. */
+export function isJournal(database: number, { key, value }: StoredRecord): boolean {
+  return hasJournalName(database, key) && decodeJson(entrySchema, String(inlineStringOf(value) ?? "")).ok;
 }
 
 /** @throws OperatingError `TargetNotEmpty` if the key holds something else. */
@@ -135,7 +151,8 @@ export class Journal {
 
   #encode(owner: string): string {
     const { id, tally } = this;
-    const entry: JournalEntry = { version: 1, id, ...this.#fixed, owner, writeCount: ++this.#writeCount, tally };
+    const version = tally.missing === undefined ? 1 : 2;
+    const entry: JournalEntry = { version, id, ...this.#fixed, owner, writeCount: ++this.#writeCount, tally };
     return JSON.stringify(entry);
   }
 

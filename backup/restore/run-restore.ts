@@ -1,39 +1,53 @@
 /**
  * `pika restore`: finds the moment, closes the target for clients, claims the journal, copies the slots and opens the target.
- * It refuses a target that has keys, unless they are those of the same restore, which it then resumes.
+ * It refuses a target that has keys, unless they are those of the same restore, which it then resumes. If the target refuses
+ * keys, it stays closed with its journal until the user accepts the loss. partial/ restores single keys instead.
  */
 
 import { every } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
-import { formatTypedTime, parseTime, resolveTime, type TypedTime } from "../../node/base/text/typed-time.ts";
+import { formatTypedTime } from "../../node/base/text/typed-time.ts";
 import { MAX_PROBLEM_LENGTH } from "../../node/meta/api/backup-api.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
 import { formatCount } from "../../operator/cli/output.ts";
-import { type Address, readAddress } from "../../operator/redis/address.ts";
 import { interrupted } from "../../operator/redis/link.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { type Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { formatTime } from "../archive/core/spans.ts";
-import { describeLayout, describeRanges, readLayout } from "../archive/table-layout.ts";
-import { openStore } from "../store/open-store.ts";
+import type { FixedMoment } from "../archive/moments.ts";
 import { formatKeys } from "../writer/progress.ts";
 import { describeEvictionRisk, describeFull, parseRoom } from "../writer/target-room.ts";
-import { ArchiveReader, type RestorePlan } from "./archive-reader.ts";
 import { copySlots } from "./copy-slots.ts";
 import { describeExpired, MAX_SHIFT_LOSS_MS } from "./core/expiries.ts";
-import { type FoundJournal, JOURNAL_KEY, Journal, NOTHING_DONE, readJournal } from "./journal.ts";
+import { type FoundJournal, JOURNAL_KEY, Journal, NOTHING_DONE, readJournal, type Tally } from "./journal.ts";
+import { formatContents, listMissing, type Missing } from "./missing-keys.ts";
+import { type OpenSource, RestoreSource } from "./restore-source.ts";
 import { RestoreStatus } from "./restore-status.ts";
-import { abortGate, closeGate, countKeys, type KeyCounts, notEmptyError, readGate, report } from "./target-table.ts";
+import {
+  abortGate,
+  closeGate,
+  countKeys,
+  ENDED,
+  type KeyCounts,
+  notEmptyError,
+  readGate,
+  readTarget,
+  report,
+  tryBriefly,
+} from "./target-table.ts";
 
 const TICK_MS = 1000;
-/** For telling the target why the restore has stopped. */
-const FAREWELL_MS = 5000;
-const ENDED = new OperatingError("Stopped", "the restore has ended");
 
 /** @throws OperatingError, or the signal's reason. See exit-codes.ts. */
 export async function runRestore(request: RestoreRequest, deps: ImportDeps): Promise<void> {
   deps.signal.throwIfAborted();
+  if (request.match?.length || request.database !== undefined) {
+    return await (await import("./partial/run-partial-restore.ts")).runPartialRestore(request, deps);
+  }
+  if (request.replace) {
+    throw new OperatingError("InvalidOption", "--replace needs --match or --database; --match '*' selects every key");
+  }
   const restore = new Restore(request, deps);
   try {
     await restore.run();
@@ -42,52 +56,27 @@ export async function runRestore(request: RestoreRequest, deps: ImportDeps): Pro
   }
 }
 
-function readTarget(request: RestoreRequest): Address | undefined {
-  if (request.targetUrl === undefined) return undefined;
-  const address = readAddress("target", {
-    url: request.targetUrl,
-    passwordVariable: request.targetPassword,
-    passwordFile: request.targetPasswordFile || undefined,
-    caFile: request.targetCaFile || undefined,
-    tlsServerName: request.targetTlsServerName || undefined,
-    certFile: request.targetCertFile,
-    keyFile: request.targetKeyFile,
-  });
-  if (address.database === undefined) return address;
-  throw new OperatingError("InvalidOption", "a restore writes all databases: remove the number from the target's URL");
+interface Ending {
+  readonly moment: Pick<FixedMoment, "timeMs">;
+  readonly tally: Tally;
 }
 
-function readTime(text: string): TypedTime | undefined {
-  if (text === "") return undefined;
-  const time = parseTime(text);
-  if (time.ok) return time.value;
-  throw new OperatingError("InvalidOption", `--time ${JSON.stringify(text)} ${time.message}`);
-}
-
-/** Tries `work` once, on new connections that send no PKRESTORE BEGIN. Undefined if it fails. */
-async function tryBriefly<Result>(
-  known: RoutedServer,
-  work: (lane: Lane) => Promise<Result>,
-): Promise<Result | undefined> {
-  const target = known.clone();
-  const timer = target.clock.after(FAREWELL_MS, () => target.close(ENDED));
-  const lane = target.openLane();
-  const result = await lane.attempt(() => work(lane)).catch(() => undefined);
-  timer.cancel();
-  target.close(ENDED);
-  return result;
+/** The remedy comes first, because the status cuts a long message. */
+function incompleteError(missing: Missing): OperatingError {
+  const remedy =
+    "open the table as it is with 'pika restore --accept-missing' (docs/operations/restore-backup.md#refused-keys)";
+  const message = `the restore is incomplete, because the target has refused ${formatContents(missing)}; fix the cause and restore again, or ${remedy}; the first is ${missing.names[0]}`;
+  return new OperatingError("KeyRefused", message);
 }
 
 class Restore {
   readonly #request: RestoreRequest;
-  readonly #time: TypedTime | undefined;
-  readonly #timeMs: number | undefined;
+  readonly #source: RestoreSource;
   readonly #target: RoutedServer | undefined;
   /** Its signal also aborts at the first failure of anything that runs in the background. */
   readonly #deps: ImportDeps;
   readonly #stop = new AbortController();
   readonly #status: RestoreStatus;
-  #archive: ArchiveReader | undefined;
   #journal: Journal | undefined;
   #hasBegunSlots = false;
   #isFinishing = false;
@@ -96,10 +85,9 @@ class Restore {
     const address = readTarget(request);
     const signal = AbortSignal.any([deps.signal, this.#stop.signal]);
     this.#request = request;
-    this.#time = readTime(request.time);
-    this.#timeMs = this.#time && resolveTime(this.#time, deps.clock.wallMs());
     this.#target = address && new RoutedServer(address, deps.clock);
     this.#deps = { ...deps, signal };
+    this.#source = new RestoreSource(request, this.#deps);
     this.#status = new RestoreStatus(deps.clock);
     // Between the journal's removal and the end there is no way to resume.
     signal.addEventListener("abort", () => this.#isFinishing || this.#target?.close(signal.reason));
@@ -111,13 +99,22 @@ class Restore {
     try {
       const found = lane && (await this.#insist(lane, () => this.#inspect(lane)));
       if (found === "restored") return output.line("the target has been restored before; there is nothing to do");
-      const plan = await this.#plan(found);
+      if (lane !== undefined && this.#request.acceptMissing) return await this.#acceptMissing(lane, found);
+      // A supervisor repeats this command, and must not copy the table each time.
+      if (found?.entry.tally.hasEnded && this.#request.once) return this.#conclude(found.entry);
+      const source = await this.#plan(found);
+      const { moment } = source.plan;
       if (lane === undefined || this.#request.dryRun) return output.line("dry run: nothing was written");
-      const journal = await this.#claim(lane, plan, found);
-      await this.#copy(lane, plan, journal);
+      const journal = await this.#claim(lane, moment, found);
+      this.#chooseStart(journal, lane.target.nowMs());
+      await this.#copy(lane, source, journal);
       await this.#checkRoom(lane);
-      await this.#finish(lane, journal);
-      this.#conclude(plan, journal);
+      if (journal.tally.missing === undefined) await this.#finish(lane, journal);
+      else {
+        journal.tally = { ...journal.tally, hasEnded: true };
+        await this.#insist(lane, () => journal.save(lane));
+      }
+      this.#conclude({ moment, tally: journal.tally });
     } catch (thrown) {
       this.#stop.abort(thrown);
       if (!this.#request.dryRun) await this.#giveUp(signal.reason);
@@ -128,7 +125,7 @@ class Restore {
   close(): void {
     this.#stop.abort(ENDED);
     this.#target?.close(ENDED);
-    this.#archive?.close();
+    this.#source.close();
   }
 
   #insist<Result>(lane: Lane, work: () => Promise<Result>): Promise<Result> {
@@ -138,7 +135,7 @@ class Restore {
   /** The options that choose the moment and the expiries, as text. A relative time stays relative, so the same command resumes. */
   get #choice(): string {
     const { table, backup, expiries = "keep" } = this.#request;
-    const time = this.#time && formatTypedTime(this.#time);
+    const time = this.#source.time && formatTypedTime(this.#source.time);
     return [
       `--table ${table}`,
       ...(time === undefined ? [] : [`--time ${time.includes(" ") ? `"${time}"` : time}`]),
@@ -153,6 +150,7 @@ class Restore {
     if (state === "restored" && this.#request.once) return state;
     if (state === "restoring") await closeGate(lane);
     const found = await readJournal(lane);
+    if (this.#request.acceptMissing) return found;
     if (found === undefined) {
       if ((await countKeys(lane)).all === 0) return undefined;
       // Another restore may have begun just now.
@@ -165,38 +163,27 @@ class Restore {
     throw new OperatingError("OtherRestore", `the target holds an unfinished restore of ${other}; ${remedy}`);
   }
 
-  async #plan(found: FoundJournal | undefined): Promise<RestorePlan> {
-    const { clock, output } = this.#deps;
-    const { table, backup, clusterId, patience } = this.#request;
-    this.#archive = new ArchiveReader(await openStore(this.#request, { clock }), patience, this.#deps);
-    const choice = { table, timeMs: this.#timeMs, backup: backup || undefined, clusterId: clusterId || undefined };
-    output.status("finding the moment and its objects");
-    const plan = await this.#archive.plan(choice, found?.entry.moment).finally(() => output.status(""));
-    const { moment } = plan;
+  async #plan(found: FoundJournal | undefined): Promise<OpenSource> {
+    const { output } = this.#deps;
+    const source = await this.#source.open(found?.entry.moment, this.#target?.ranges);
+    const { plan } = source;
     const baseBytes = plan.slots.reduce((sum, { base }) => sum + base.sizeBytes, 0);
     const logBytes = plan.slots.reduce((sum, slot) => sum + slot.logBytes, 0);
     const largestBytes = Math.max(...plan.slots.map((slot) => slot.base.sizeBytes + slot.logBytes));
     const slots = formatCount(plan.slots.length, "slot");
-    for (const note of moment.notes) output.line(note);
-    const layout = describeLayout(readLayout(moment.table));
-    const shape = layout === undefined ? slots : `${slots}, ${layout}`;
-    output.line(`source: table ${moment.table.name} of cluster ${moment.table.clusterId}, ${shape}`);
-    const splitKeys = this.#target?.ranges?.all.slice(1).map(({ firstKey }) => String(firstKey));
-    if (splitKeys !== undefined) output.line(`target: ${describeRanges(splitKeys)}`);
-    output.line(`moment: ${formatTime(moment.timeMs)}`);
     const scratch = `up to ${formatBytes(logBytes + 2 * largestBytes)} of scratch space`;
     output.line(`size: ${formatBytes(baseBytes)} of base copies, ${formatBytes(logBytes)} of log, ${scratch}`);
     const { doneSlots } = found?.entry.tally ?? NOTHING_DONE;
     if (found !== undefined) output.line(`resuming an unfinished restore, which has done ${doneSlots} of ${slots}`);
     const totals = { totalSlots: plan.slots.length, totalBytes: baseBytes + logBytes };
-    Object.assign(this.#status, { timeMs: moment.timeMs, ...totals });
-    return plan;
+    Object.assign(this.#status, { timeMs: plan.moment.timeMs, ...totals });
+    return source;
   }
 
-  async #claim(lane: Lane, plan: RestorePlan, found: FoundJournal | undefined): Promise<Journal> {
-    const { folder, timeMs, logKey, backup } = plan.moment;
+  async #claim(lane: Lane, moment: FixedMoment, found: FoundJournal | undefined): Promise<Journal> {
+    const { folder, timeMs, logKey, backup } = moment;
     const journal = new Journal(
-      { request: this.#choice, moment: { folder, timeMs, logKey, backup } },
+      { request: found?.entry.request ?? this.#choice, moment: { folder, timeMs, logKey, backup } },
       found,
       this.#deps,
     );
@@ -207,13 +194,34 @@ class Restore {
     await journal.outwaitOwner();
     await this.#insist(lane, () => journal.save(lane));
     if (found === undefined && (await this.#countKeys(lane)).all > 0) throw notEmptyError(lane.target);
-    const lostMs = lane.target.nowMs() - (journal.tally.shiftedFromMs ?? Number.POSITIVE_INFINITY);
-    if (lostMs > MAX_SHIFT_LOSS_MS) {
-      const problem = `the expiries in the finished slots have been running for ${Math.round(lostMs / 1000)} s`;
-      this.#deps.output.line(`${problem}; writing all slots again`);
-      journal.tally = NOTHING_DONE;
-    }
     return journal;
+  }
+
+  /** A resumed restore starts again at the first slot if its finished slots are of no use. */
+  #chooseStart(journal: Journal, nowMs: number): void {
+    const { hasEnded, shiftedFromMs = Number.POSITIVE_INFINITY } = journal.tally;
+    const lostMs = nowMs - shiftedFromMs;
+    if (!hasEnded && lostMs <= MAX_SHIFT_LOSS_MS) return;
+    const problem = hasEnded
+      ? "the target has refused keys in the last run"
+      : `the expiries in the finished slots have been running for ${Math.round(lostMs / 1000)} s`;
+    this.#deps.output.line(`${problem}; writing all slots again`);
+    journal.tally = NOTHING_DONE;
+  }
+
+  async #acceptMissing(lane: Lane, found: FoundJournal | undefined): Promise<void> {
+    const { output } = this.#deps;
+    const missing = found?.entry.tally.hasEnded && found.entry.tally.missing;
+    if (found === undefined || !missing || found.entry.request.split(" ")[1] !== this.#request.table) {
+      const problem = `the target holds no restore of table ${this.#request.table} that has ended with missing keys`;
+      const remedy = found === undefined ? "" : `; it holds one of ${found.entry.request}`;
+      throw new OperatingError("NothingToAccept", `${problem}${remedy}`);
+    }
+    const journal = await this.#claim(lane, found.entry.moment, found);
+    this.#hasBegunSlots = true;
+    this.#showResult(found.entry);
+    await this.#finish(lane, journal);
+    output.line(`opened the table without ${formatContents(missing)}`);
   }
 
   /** Without the journal, which must be there. */
@@ -225,7 +233,7 @@ class Restore {
     });
   }
 
-  async #copy(lane: Lane, plan: RestorePlan, journal: Journal): Promise<void> {
+  async #copy(lane: Lane, source: OpenSource, journal: Journal): Promise<void> {
     const { clock, output } = this.#deps;
     const { target } = lane;
     const [journalLane, reportLane] = [target.openLane(), target.openLane()];
@@ -240,11 +248,11 @@ class Restore {
     const onSlots = () => {
       this.#hasBegunSlots = true;
     };
-    const archive = this.#archive as ArchiveReader;
     try {
       for (let isRepeated = false; ; isRepeated = true) {
-        await copySlots({ ...this.#request, archive, plan, journal, target, status, onSlots, fail }, this.#deps);
-        const missingCount = journal.tally.lastingCount - (await this.#countKeys(lane)).lasting;
+        await copySlots({ ...this.#request, ...source, journal, target, status, onSlots, fail }, this.#deps);
+        const { lastingCount, missing } = journal.tally;
+        const missingCount = lastingCount - (missing?.lastingCount ?? 0) - (await this.#countKeys(lane)).lasting;
         if (missingCount <= 0) break;
         const problem = `the target has lost ${formatKeys(missingCount)} that it had acknowledged`;
         journal.tally = NOTHING_DONE;
@@ -301,21 +309,36 @@ class Restore {
     return isOpen;
   }
 
-  #conclude({ moment }: RestorePlan, { tally }: Journal): void {
+  /** Prints the result, and gives it to the status. */
+  #showResult({ moment, tally }: Ending): void {
     const { output } = this.#deps;
-    const { keyCount, libraryCount } = tally;
-    const noun = libraryCount === 1 ? "library" : "libraries";
-    const libraries = libraryCount === 0 ? "" : ` and ${libraryCount} function ${noun}`;
+    const { doneSlots, missing } = tally;
+    const keyCount = tally.keyCount - (missing?.keyCount ?? 0);
+    const libraryCount = tally.libraryCount - (missing?.libraryCount ?? 0);
+    Object.assign(this.#status, { timeMs: moment.timeMs, keyCount, doneSlots, totalSlots: doneSlots });
     const expired = describeExpired(tally);
     if (expired !== undefined) output.line(expired);
-    output.line(`restored ${formatKeys(keyCount)}${libraries} as of ${formatTime(moment.timeMs)}`);
+    const only = missing === undefined ? "" : "only ";
+    output.line(`restored ${only}${formatContents({ keyCount, libraryCount })} as of ${formatTime(moment.timeMs)}`);
+    for (const line of missing === undefined ? [] : listMissing(missing)) output.line(line);
+  }
+
+  /** @throws OperatingError `KeyRefused` if anything is missing. */
+  #conclude(result: Ending): void {
+    this.#showResult(result);
+    if (result.tally.missing !== undefined) throw incompleteError(result.tally.missing);
   }
 
   /** A target without any restored key is left as it was found, so that another moment can be chosen. */
   async #giveUp(error: unknown): Promise<void> {
     const target = this.#target;
     const journal = this.#journal?.isClaimed ? this.#journal : undefined;
-    if (target === undefined || codeOf(error) === "RestoreRunning" || !(target.isGated || journal)) return;
+    if (
+      target === undefined ||
+      ["RestoreRunning", "NothingToAccept"].includes(codeOf(error) ?? "") ||
+      !(target.isGated || journal)
+    )
+      return;
     let isUndone = codeOf(error) === "TargetNotEmpty";
     await tryBriefly(target, async (lane) => {
       if (target.isGated && !((await readGate(lane)) === "restoring" && (await closeGate(lane)))) return;
@@ -329,7 +352,7 @@ class Restore {
       await report(lane, "REPORT", { ...this.#status.toReport(), problem }).catch(() => {});
       if (journal !== undefined && isUndone) await abortGate(lane);
     });
-    if (journal !== undefined && !isUndone)
+    if (journal !== undefined && !isUndone && codeOf(error) !== "KeyRefused")
       this.#deps.output.line("not finished: run the same command again to resume");
   }
 }

@@ -27,12 +27,12 @@ import { isBatchFull } from "../writer/piece-writer.ts";
 import { type ExpiryMode, retimingOf } from "./core/expiries.ts";
 import { Overwrites } from "./core/overwrites.ts";
 import type { TouchedKeys } from "./core/touched-keys.ts";
-import { JOURNAL_KEY, type Tally } from "./journal.ts";
+import type { Tally } from "./journal.ts";
+import type { KeySink } from "./key-sink.ts";
 import type { LogSpool } from "./log-spool.ts";
 import type { RestoreStatus } from "./restore-status.ts";
 import type { ScratchPlane, ScratchSlot } from "./scratch-plane.ts";
 import { countExpiringFields, readLibraries, readValue, WHOLE_BYTES } from "./stored-value.ts";
-import type { WriteQueue } from "./write-queue.ts";
 
 const MIB = 1024 * 1024;
 /** Opening a plane is slow, so small slots share one until it holds this much. */
@@ -42,7 +42,7 @@ const OVERWRITE_LIMITS = { valueBytes: WHOLE_BYTES, memoryBytes: 32 * MIB };
 const READ_RECORDS = 1000;
 const READ_BYTES = MIB / 2;
 /** The first byte of a snapshot entry's key (docs/formats/keys.md). */
-const KIND = { record: 1, expiry: 3, keyspaceRecord: 5 } as const;
+export const KIND = { record: 1, expiry: 3, keyspaceRecord: 5 } as const;
 /** Where a log entry has its index. */
 const INDEX_AT = 16;
 
@@ -54,14 +54,19 @@ export interface SlotJob {
   readonly endIndex: number;
   /** The slot's share of the progress. */
   readonly sizeBytes: number;
+  /** Selects the log entries to read. Absent: all. A replay needs all. */
+  readonly isRelevant?: (body: Buffer) => boolean;
 }
+
+/** The part of a slot that a partial restore needs, if the relevant log entries need no replay. */
+export type Shortcut = Required<Pick<SlotJob, "parts" | "isRelevant">>;
 
 export interface SlotRestorerDeps {
   readonly table: ArchivedTable;
   readonly timeMs: number;
   readonly directory: string;
   readonly spool: LogSpool;
-  readonly writer: WriteQueue;
+  readonly writer: KeySink;
   readonly status: RestoreStatus;
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -80,6 +85,11 @@ function addRecord(byDatabase: RecordsByDatabase, database: number, record: Stor
   else records.push(record);
 }
 
+export function hashKeyOf({ hashSeed }: ArchivedTable): HashKey {
+  const seed = Buffer.from(hashSeed, "hex");
+  return { k0: seed.readInt32BE(0), k1: seed.readInt32BE(4) };
+}
+
 export class SlotRestorer {
   /** Counts all that was given to the writer. */
   readonly tally: Tally;
@@ -90,17 +100,18 @@ export class SlotRestorer {
   #slotEndBytes = 0;
 
   constructor(from: Tally, deps: SlotRestorerDeps) {
-    const seed = Buffer.from(deps.table.hashSeed, "hex");
     this.tally = { ...from };
     this.#deps = deps;
-    this.#hashKey = { k0: seed.readInt32BE(0), k1: seed.readInt32BE(4) };
+    this.#hashKey = hashKeyOf(deps.table);
   }
 
   /** Resolves when the writer has been given all keys of the slot. */
-  async restore(job: SlotJob): Promise<void> {
+  async restore(whole: SlotJob, shortcut?: Shortcut): Promise<void> {
     const { spool, status } = this.#deps;
-    this.#slotEndBytes = status.doneBytes + job.sizeBytes;
-    const log = (await this.#findOverwrites(job)) ?? (await this.#findTouched(job));
+    this.#slotEndBytes = status.doneBytes + whole.sizeBytes;
+    const narrow = { ...whole, ...shortcut };
+    const log = (await this.#findOverwrites(narrow)) ?? (await this.#findTouched(whole));
+    const job = log instanceof Overwrites ? narrow : whole;
     let scratch = log instanceof Overwrites ? undefined : await this.#beginScratch(job);
     for await (const entries of job.parts) {
       const rest = await this.#writeUntouched(entries, job.base, log);
@@ -127,7 +138,7 @@ export class SlotRestorer {
     await plane?.close();
   }
 
-  async *#readLog({ slot, endIndex }: SlotJob): AsyncGenerator<Buffer[]> {
+  async *#readLog({ slot, endIndex, isRelevant }: SlotJob): AsyncGenerator<Buffer[]> {
     const isKept = (body: Buffer) => readU64(viewOf(body), INDEX_AT) <= endIndex;
     for (const bodies of this.#deps.spool.read(slot)) {
       // Timers must run meanwhile, or the journal's lease would lapse.
@@ -135,7 +146,7 @@ export class SlotRestorer {
       this.#deps.signal.throwIfAborted();
       const kept = isKept(bodies.at(-1) as Buffer) ? bodies : bodies.filter(isKept);
       if (kept.length === 0) return;
-      yield kept;
+      yield isRelevant === undefined ? kept : kept.filter(isRelevant);
     }
   }
 
@@ -252,9 +263,12 @@ export class SlotRestorer {
     const { writer, status, timeMs, nowMs, expiries, closedForMs } = this.#deps;
     const { tally } = this;
     const onSent = (sizeBytes: number) => this.#advance(weight * sizeBytes);
+    const taken = records.filter(
+      (record) => !isRecordExpired(record.value, 0, timeMs) && writer.takes(database, record),
+    );
     if (database === INTERNAL_DATABASE) {
-      for (const library of records.flatMap((record) => [...readLibraries(record, pages)])) {
-        await writer.writeLibrary(library);
+      for (const library of taken.flatMap((record) => [...readLibraries(record, pages)])) {
+        await writer.writeLibrary?.(library);
         tally.libraryCount++;
       }
       return;
@@ -275,12 +289,12 @@ export class SlotRestorer {
       sizeBytes = 0;
       times = readTimes();
     };
-    for (const record of records) {
-      // The archived table may have been the target of a restore at that moment.
-      const isJournal = record.key.length === JOURNAL_KEY.length && database === 0 && JOURNAL_KEY.equals(record.key);
-      if (isJournal || isRecordExpired(record.value, 0, timeMs)) continue;
+    for (const record of taken) {
       if (hasAnyExpiry(record.value, 0)) {
-        if (!this.#noteExpired(record, pages, times.goneUntilMs)) continue;
+        if (!this.#noteExpired(record, pages, times.goneUntilMs)) {
+          writer.noteExpired?.(database, record.key);
+          continue;
+        }
         if (expiries === "shift") tally.shiftedFromMs = times.opensMs;
       }
       const value = readValue(record, pages, times);

@@ -1,9 +1,13 @@
-/** What a restore asks and tells the target table beside its keys: the gate (PKRESTORE), and how many keys it has. */
+/** The target table of a restore, apart from its keys: its address and clock, its gate (PKRESTORE), and its key counts. */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import type { RestoreProgress } from "../../node/meta/api/backup-api.ts";
+import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
+import { type Address, readAddress } from "../../operator/redis/address.ts";
 import type { Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { errorReplyOf, unlessRefused } from "../../operator/redis/server.ts";
+import type { KeyWriterDeps } from "../writer/key-writer.ts";
+import type { TargetPlan } from "../writer/values.ts";
 
 /** `ungated`: the target cannot keep clients out. */
 export type GateState = "none" | "restoring" | "restored" | "ungated";
@@ -16,9 +20,57 @@ export interface KeyCounts {
 
 const NO_GATE = /^(NOTSUPPORTED|ERR unknown command)/;
 
+/** For the last commands of a restore that has stopped. */
+const FAREWELL_MS = 5000;
+
+/** The reason with which connections are closed. */
+export const ENDED: OperatingError = new OperatingError("Stopped", "the restore has ended");
+
+/** A restore does not probe its target, which must be a table. */
+export const TABLE_PLAN: TargetPlan = {
+  target: { product: "Pika cluster", version: "", isSharded: false, info: new Map() },
+  canRestore: true,
+  canRename: true,
+};
+
+/** Undefined for a dry run without a target. */
+export function readTarget(request: RestoreRequest): Address | undefined {
+  if (request.targetUrl === undefined) return undefined;
+  const address = readAddress("target", {
+    url: request.targetUrl,
+    passwordVariable: request.targetPassword,
+    passwordFile: request.targetPasswordFile || undefined,
+    caFile: request.targetCaFile || undefined,
+    tlsServerName: request.targetTlsServerName || undefined,
+    certFile: request.targetCertFile,
+    keyFile: request.targetKeyFile,
+  });
+  if (address.database === undefined) return address;
+  const remedy = "remove the number from the target's URL; --database N restores only one";
+  throw new OperatingError("InvalidOption", `a restore writes all databases: ${remedy}`);
+}
+
+export function clockOf(target: RoutedServer): KeyWriterDeps["clock"] {
+  return { wallMs: () => target.nowMs(), monotonicMs: () => target.clock.monotonicMs() };
+}
+
+/** Tries `work` once, on new connections that send no PKRESTORE BEGIN. Undefined if it fails. */
+export async function tryBriefly<Result>(
+  known: RoutedServer,
+  work: (lane: Lane) => Promise<Result>,
+): Promise<Result | undefined> {
+  const target = known.clone();
+  const timer = target.clock.after(FAREWELL_MS, () => target.close(ENDED));
+  const lane = target.openLane();
+  const result = await lane.attempt(() => work(lane)).catch(() => undefined);
+  timer.cancel();
+  target.close(ENDED);
+  return result;
+}
+
 export function notEmptyError({ address, isGated }: RoutedServer): OperatingError {
   const how = isGated ? "(docs/operations/restore-backup.md#start-over)" : "with FLUSHALL";
-  const remedy = `restore into a new table, or empty this one ${how}`;
+  const remedy = `restore into a new table, or empty this one ${how}; --match restores single keys into a table that has keys`;
   return new OperatingError("TargetNotEmpty", `the target ${address.label} has keys; ${remedy}`);
 }
 

@@ -1,30 +1,29 @@
 /**
- * Runs a restore's writes on several lanes at once, and repeats each until the target has confirmed it. Every write
- * replaces its key. A key that the target refuses ends the restore.
+ * Runs the writes of a restore into a closed table on several lanes at once, and repeats each until the target has confirmed
+ * it. Every write replaces its key. What the target refuses is noted as missing, and stops nothing else.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import type { StoredRecord } from "../../node/commands/keys/stored-key.ts";
 import { interrupted } from "../../operator/redis/link.ts";
 import type { Patience } from "../../operator/redis/patience.ts";
 import { type Lane, type RoutedServer, repliesOf } from "../../operator/redis/routed-server.ts";
 import { itemsOf } from "../../operator/redis/server.ts";
 import { type Channel, confirmingChannel } from "../writer/channel.ts";
 import { KeyWriter, type WholeValue } from "../writer/key-writer.ts";
+import { OversizedPieces } from "../writer/oversized-pieces.ts";
 import { lostPieces } from "../writer/piece-writer.ts";
 import { quote } from "../writer/progress.ts";
-import type { TargetPlan } from "../writer/values.ts";
+import { hasJournalName, isJournal } from "./journal.ts";
+import type { KeySink } from "./key-sink.ts";
+import { addMissing, type Missing, missingKey, missingLibrary } from "./missing-keys.ts";
 import type { LargeValue, Library } from "./stored-value.ts";
+import { clockOf, TABLE_PLAN } from "./target-table.ts";
 
 const LANES = 4;
 /** A piece can be refused because a failover has lost an earlier one. */
 const MAX_REFUSALS = 3;
-/** A restore does not probe its target. It needs the commands of a table, and keeps clients out. */
-const PLAN: TargetPlan = {
-  target: { product: "Pika cluster", version: "", isSharded: false, info: new Map() },
-  canRestore: true,
-  canRename: true,
-  isClosed: true,
-};
+const NAME_IN_USE = "the restore's journal has this name; restore the key with --match once the table is open";
 
 export interface WriteQueueDeps {
   readonly target: RoutedServer;
@@ -33,88 +32,152 @@ export interface WriteQueueDeps {
   readonly permit: () => Promise<void>;
 }
 
-export class WriteQueue {
+interface Refusal {
+  readonly value: WholeValue;
+  readonly error: unknown;
+}
+
+/** One try of a write. It resolves with what the target has refused. */
+type Work = (channel: Channel) => Promise<Missing | undefined>;
+
+export class WriteQueue implements KeySink {
   readonly #deps: WriteQueueDeps;
   /** The lane that has been busy longest comes first. A failure stays in `done`. */
   readonly #lanes: { readonly lane: Lane; done: Promise<void> }[];
+  readonly #oversized = new OversizedPieces();
+  /** What the target has refused of the writes since the last `endSlot`. */
+  #slot: { missing?: Missing | undefined } = {};
 
   constructor(deps: WriteQueueDeps) {
     this.#deps = deps;
     this.#lanes = Array.from({ length: LANES }, () => ({ lane: deps.target.openLane(), done: Promise.resolve() }));
   }
 
-  /** Resolves once the batch is in flight. One call at a time. */
+  /** The archived table may have been the target of a restore at that moment. */
+  takes(database: number, record: StoredRecord): boolean {
+    return !isJournal(database, record);
+  }
+
+  /** Resolves once the batch is in flight. */
   async write(database: number, batch: readonly WholeValue[]): Promise<void> {
-    if (batch.length === 0) return;
+    const values = batch.filter((value) => this.#mayWrite(database, value.key, isLasting(value)));
+    if (values.length === 0) return;
     await this.#begin(database, async (channel) => {
+      const byNode = Map.groupBy(values, ({ key }) => this.#deps.target.leaderOf(key));
       const writer = this.#createWriter(channel, () => {});
-      const writeToNode = async (values: readonly WholeValue[]) => {
-        const outcomes = await writer.writeBatch(values, true).catch((error: unknown) => {
-          if (codeOf(error) !== "Refused") throw error;
-          return [error];
-        });
-        const index = outcomes.findIndex((outcome) => outcome instanceof OperatingError);
-        if (index >= 0) throw refusal(describeKey(database, values[index] as WholeValue), outcomes[index]);
-      };
-      await Promise.all(
-        [...Map.groupBy(batch, ({ key }) => this.#deps.target.leaderOf(key)).values()].map(writeToNode),
-      );
+      const refused = await Promise.all([...byNode.values()].map((ofNode) => writeToNode(writer, ofNode)));
+      return refused
+        .flat()
+        .map(({ value, error }) => missingKey({ database, key: value.key, isLasting: isLasting(value) }, error))
+        .reduce<Missing | undefined>(addMissing, undefined);
     });
   }
 
-  /** Resolves once the target has the value. @param onSent is called with the size of each batch of pieces. */
-  writeLarge(database: number, value: LargeValue, onSent: (sizeBytes: number) => void): Promise<void> {
-    const task = { key: value.key, isReplacing: true, mayBeWritten: false };
-    const work = (channel: Channel) => this.#createWriter(channel, onSent).writePieces(task, value);
-    return this.#writeAlone(database, describeKey(database, value), work);
+  async writeLarge(database: number, value: LargeValue, onSent: (sizeBytes: number) => void): Promise<void> {
+    const { key } = value;
+    const isLasting = (await value.readExpiry()) === undefined;
+    if (!this.#mayWrite(database, key, isLasting)) return;
+    const task = { key, isReplacing: true, mayBeWritten: false };
+    await this.#writeAlone(database, {
+      what: `the key ${quote(key)} of database ${database}`,
+      write: (channel) => this.#createWriter(channel, onSent).writePieces(task, value),
+      toMissing: (error) => missingKey({ database, key, isLasting }, error),
+    });
   }
 
   writeLibrary({ key, name, code }: Library): Promise<void> {
-    return this.#writeAlone(0, `the function library ${JSON.stringify(name)}`, async (channel) => {
-      const list = ["FUNCTION", "LIST", "LIBRARYNAME", name];
-      const [, found] = repliesOf(await channel.send(key, [["FUNCTION", "LOAD", "REPLACE", code]], [list]));
-      if (itemsOf(found).length === 0) throw lostPieces();
+    return this.#writeAlone(0, {
+      what: `the function library ${JSON.stringify(name)}`,
+      async write(channel) {
+        const list = ["FUNCTION", "LIST", "LIBRARYNAME", name];
+        const [, found] = repliesOf(await channel.send(key, [["FUNCTION", "LOAD", "REPLACE", code]], [list]));
+        if (itemsOf(found).length === 0) throw lostPieces();
+      },
+      toMissing: (error) => missingLibrary(name, error),
     });
   }
 
-  /** Resolves once the target has all values that were given so far. */
-  async settled(): Promise<void> {
+  /** Resolves once all writes since the last call have ended, with what the target has refused of them. */
+  async endSlot(): Promise<Missing | undefined> {
+    const slot = this.#slot;
+    this.#slot = {};
+    await this.#settle();
+    return slot.missing;
+  }
+
+  #mayWrite(database: number, key: Buffer, isLasting: boolean): boolean {
+    if (!hasJournalName(database, key)) return true;
+    this.#slot.missing = addMissing(this.#slot.missing, missingKey({ database, key, isLasting }, NAME_IN_USE));
+    return false;
+  }
+
+  async #settle(): Promise<void> {
     await Promise.all(this.#lanes.map(({ done }) => done));
   }
 
-  async #writeAlone(database: number, what: string, work: (channel: Channel) => Promise<unknown>): Promise<void> {
+  async #writeAlone(
+    database: number,
+    job: {
+      readonly what: string;
+      readonly write: (channel: Channel) => Promise<unknown>;
+      readonly toMissing: (error: unknown) => Missing;
+    },
+  ): Promise<void> {
     let refusalCount = 0;
     await this.#begin(database, async (channel) => {
-      await work(channel).catch((error: unknown) => {
-        if (codeOf(error) === "Changed") throw interrupted(`the target has lost a part of ${what}`);
+      try {
+        await job.write(channel);
+        return undefined;
+      } catch (error) {
+        if (codeOf(error) === "Changed") throw interrupted(`the target has lost a part of ${job.what}`);
         if (codeOf(error) !== "Refused") throw error;
-        throw ++refusalCount < MAX_REFUSALS ? interrupted(messageOf(error)) : refusal(what, error);
-      });
+        if (++refusalCount < MAX_REFUSALS) throw interrupted(messageOf(error));
+        return job.toMissing(error);
+      }
     });
-    await this.settled();
+    await this.#settle();
   }
 
-  async #begin(database: number, work: (channel: Channel) => Promise<void>): Promise<void> {
+  async #begin(database: number, work: Work): Promise<void> {
     const { patience, permit } = this.#deps;
+    const slot = this.#slot;
     const oldest = this.#lanes[0] as { readonly lane: Lane; done: Promise<void> };
     const { lane } = oldest;
     await oldest.done;
-    oldest.done = patience.insist(() => lane.attempt(() => work(confirmingChannel(lane, database, permit))));
+    oldest.done = patience
+      .insist(() => lane.attempt(() => work(confirmingChannel(lane, database, permit))))
+      .then((missing) => {
+        slot.missing = addMissing(slot.missing, missing);
+      });
     oldest.done.catch(() => {});
     this.#lanes.push(...this.#lanes.splice(0, 1));
   }
 
   #createWriter(channel: Channel, onSent: (sizeBytes: number) => void): KeyWriter {
-    const { target } = this.#deps;
-    const clock = { wallMs: () => target.nowMs(), monotonicMs: () => target.clock.monotonicMs() };
-    return new KeyWriter(channel, PLAN, { clock, onSent });
+    const deps = { clock: clockOf(this.#deps.target), onSent, oversized: this.#oversized };
+    return new KeyWriter(channel, { ...TABLE_PLAN, isClosed: true }, deps);
   }
 }
 
-function describeKey(database: number, { key }: { readonly key: Buffer }): string {
-  return `the key ${quote(key)} of database ${database}`;
+/** Returns the values that the target refuses. */
+async function writeToNode(writer: KeyWriter, values: readonly WholeValue[]): Promise<Refusal[]> {
+  const outcomes = await writer.writeBatch(values, true).catch((error: unknown) => {
+    if (codeOf(error) !== "Refused") throw error;
+    return values.map(() => error);
+  });
+  const refused = values.flatMap((value, index) => {
+    const error = outcomes[index];
+    return error instanceof OperatingError ? [{ value, error }] : [];
+  });
+  // Strings share an MSET and its refusal, so each is tried alone.
+  const alone: Refusal[] = [];
+  for (const group of Map.groupBy(refused, ({ error }) => error).values()) {
+    if (group.length === 1) alone.push(...group);
+    else for (const { value } of group) alone.push(...(await writeToNode(writer, [value])));
+  }
+  return alone;
 }
 
-function refusal(what: string, cause: unknown): OperatingError {
-  return new OperatingError("KeyRefused", `cannot restore ${what}: ${messageOf(cause)}`, { cause });
+function isLasting({ expiry, endMs }: WholeValue): boolean {
+  return expiry === undefined && !endMs;
 }

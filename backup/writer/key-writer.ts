@@ -8,7 +8,6 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import { MAX_USER_KEY_BYTES } from "../../node/engine/format/key-codec.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import { interrupted } from "../../operator/redis/link.ts";
 import { repliesOf } from "../../operator/redis/routed-server.ts";
@@ -62,6 +61,8 @@ export interface KeyWriterDeps {
 /** Both stay below what a node treats as an expensive command. */
 const MSET_ARGUMENTS = 800;
 const MSET_BYTES = 40 * 1024;
+/** The longest key of a table (docs/reference/limits.md#commands). */
+const MAX_USER_KEY_BYTES = 65_535;
 /** Redis 2.8 has no error code for it. */
 const KEY_EXISTS = /^BUSYKEY|key name is busy/;
 /** Pika 3 keeps an expiry as seconds in 32 bits. */
@@ -146,6 +147,23 @@ export class KeyWriter {
     return this.#oversized.isSuspect(task.key) ? this.#oversized.tryAlone(write) : write();
   }
 
+  /** Writes all pieces of a value, and leaves it unverified where the plan lets it grow. */
+  async build(key: Buffer, value: PiecewiseValue): Promise<PieceWriter> {
+    const { clock, onSent } = this.#deps;
+    const onFailure = (write: FailedWrite) => this.#oversized.note(key, write);
+    const growing = { key, type: value.type, onSent, onFailure, nowMs: () => clock.wallMs() };
+    const writer = new PieceWriter(this.#channel, this.#plan, growing);
+    await writer.begin();
+    return await discardingOnFailure(writer, async () => {
+      if (this.#oversized.isSuspect(key)) await writer.probe();
+      const refusal = this.#oversized.refusalOf(key);
+      if (refusal !== undefined) throw refusal;
+      await value.fill(writer);
+      await writer.flush();
+      return writer;
+    });
+  }
+
   async #writePieces(task: KeyTask, value: PiecewiseValue): Promise<CopyOutcome> {
     const { key, isReplacing } = task;
     if (this.#isTooLong(key)) {
@@ -155,17 +173,8 @@ export class KeyWriter {
       throw new OperatingError("Refused", "this Pika would lose what follows the key's last zero byte");
     }
     if (!isReplacing && (await this.isInTarget(key))) return task.mayBeWritten ? "copied" : "kept";
-    const { clock, onSent } = this.#deps;
-    const onFailure = (write: FailedWrite) => this.#oversized.note(key, write);
-    const growing = { key, type: value.type, onSent, onFailure, nowMs: () => clock.wallMs() };
-    const writer = new PieceWriter(this.#channel, this.#plan, growing);
-    await writer.begin();
-    try {
-      if (this.#oversized.isSuspect(key)) await writer.probe();
-      const refusal = this.#oversized.refusalOf(key);
-      if (refusal !== undefined) throw refusal;
-      await value.fill(writer);
-      await writer.flush();
+    const writer = await this.build(key, value);
+    return await discardingOnFailure(writer, async () => {
       const expiry = await value.readExpiry();
       const leftMs = this.#leftMs(expiry);
       if (leftMs === 0 || (await writer.isGone())) {
@@ -177,10 +186,7 @@ export class KeyWriter {
         task.mayBeWritten = true;
       };
       return (await writer.finish({ leftMs, atMs: this.#wallMs(expiry), isReplacing, onNaming })) ? "copied" : "kept";
-    } catch (error) {
-      if (codeOf(error) !== "Interrupted") await writer.discard();
-      throw error;
-    }
+    });
   }
 
   /** `writeOf` has the index of each value's command, or -1 if it has expired. An MSET costs the target half of its SETs. */
@@ -259,6 +265,16 @@ export class KeyWriter {
   #wallMs(expiry: Expiry): number | undefined {
     if (expiry === undefined || !("wallMs" in expiry) || !this.#takesWallTimes) return undefined;
     return Math.min(expiry.wallMs, Number.MAX_SAFE_INTEGER);
+  }
+}
+
+/** After an interruption the pieces stay, because the target may be out of reach. The next try deletes them. */
+async function discardingOnFailure<Result>(writer: PieceWriter, work: () => Promise<Result>): Promise<Result> {
+  try {
+    return await work();
+  } catch (error) {
+    if (codeOf(error) !== "Interrupted") await writer.discard();
+    throw error;
   }
 }
 

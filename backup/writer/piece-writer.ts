@@ -9,7 +9,7 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import type { Command } from "../../operator/redis/connection.ts";
 import type { Reply } from "../../operator/redis/reply-parser.ts";
-import { repliesOf } from "../../operator/redis/routed-server.ts";
+import { type Result, repliesOf } from "../../operator/redis/routed-server.ts";
 import { isAtLeast } from "../../operator/redis/survey.ts";
 import { type Channel, call } from "./channel.ts";
 import { explainRefusal, FieldExpiryWriter } from "./field-expiries.ts";
@@ -59,6 +59,7 @@ interface Finish {
 }
 
 export function placeValue(key: Buffer, plan: TargetPlan): Placement {
+  if (plan.workKey !== undefined) return { into: plan.workKey };
   if (plan.isClosed) return { into: key };
   const { name, isInSlot } = workKeyOf(key, plan.target.distribution?.ranges);
   return plan.canRename && isInSlot ? { into: name } : { into: key, marker: name };
@@ -166,18 +167,15 @@ export class PieceWriter {
   /** Verifies the flushed value, and gives it its expiry and its name. False if the key exists and may not be replaced. */
   async finish({ leftMs, atMs, isReplacing, onNaming }: Finish): Promise<boolean> {
     const { into } = this;
-    const { key, type, nowMs } = this.#value;
+    const { key, type } = this.#value;
     const send = async (writes: Command[], reads?: Command[]) =>
       repliesOf(await this.#channel.send(into, writes, reads));
-    const checks = [...this.#checks, ...this.#expiries.listChecks()];
+    const checks = this.#listChecks();
     // The length is read first, because a short expiry may delete the key.
     const ending = [[LENGTH_COMMANDS[type], into], this.#toExpiryCommand(leftMs, atMs)];
     const reads = leftMs === undefined ? [] : [["PTTL", into]];
     const replies = await send([...checks.map(({ command }) => command), ...ending], reads);
-    const [length, , ttlMs] = replies.slice(checks.length);
-    const untilMs = nowMs() + EXPIRY_MARGIN_MS;
-    const passes = ({ isRight }: Check, index: number) => isRight(replies[index] as Reply, untilMs);
-    if (!this.#isWhole(length) || ttlMs === -1 || !checks.every(passes)) throw lostPieces();
+    if (!this.#passes(checks, replies) || replies[checks.length + 2] === -1) throw lostPieces();
     onNaming();
     if (this.#marker) await call(this.#channel, ["DEL", this.#marker]);
     if (!this.#hasWorkKey) return true;
@@ -191,6 +189,13 @@ export class PieceWriter {
     return renamed !== 0;
   }
 
+  /** Verifies the flushed value, for a caller that gives it its expiry and its name itself. */
+  async verify(send: (reads: readonly Command[]) => Promise<Result[]>): Promise<void> {
+    const checks = this.#listChecks();
+    const reads = [...checks.map(({ command }) => command), [LENGTH_COMMANDS[this.#value.type], this.into]];
+    if (!this.#passes(checks, repliesOf(await send(reads)))) throw lostPieces();
+  }
+
   async discard(): Promise<void> {
     await call(this.#channel, ["DEL", this.into]);
     if (this.#marker) await call(this.#channel, ["DEL", this.#marker]);
@@ -198,6 +203,17 @@ export class PieceWriter {
 
   get #hasWorkKey(): boolean {
     return this.into !== this.#value.key;
+  }
+
+  #listChecks(): Check[] {
+    return [...this.#checks, ...this.#expiries.listChecks()];
+  }
+
+  /** @param replies those to the checks, and then the value's length. */
+  #passes(checks: readonly Check[], replies: readonly Reply[]): boolean {
+    const untilMs = this.#value.nowMs() + EXPIRY_MARGIN_MS;
+    const isRight = (check: Check, index: number) => check.isRight(replies[index] as Reply, untilMs);
+    return this.#isWhole(replies[checks.length]) && checks.every(isRight);
   }
 
   /** The bytes of the value that a command carries. */

@@ -33,4 +33,6 @@ export interface TargetPlan {
   readonly canRename: boolean;
   /** No client reads the target, and a resumed run replaces every unfinished key. Large values then need no work key. */
   readonly isClosed?: boolean;
+  /** The key under which a large value grows, if the caller chooses it. */
+  readonly workKey?: Buffer;
 }

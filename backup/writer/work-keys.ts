@@ -1,5 +1,5 @@
 /**
- * The temporary keys under which an import builds large values. RENAME needs both keys in one slot. So a work key has a hash
+ * The temporary keys under which an import or a partial restore builds large values. RENAME needs both keys in one slot. So a work key has a hash
  * tag of its key's slot, and in a Range table, where hash tags mean nothing, it begins with the first key of its key's range.
  * A key has the same work key in every run, so that a resumed import finds what it left.
  */
@@ -17,6 +17,10 @@ export interface WorkKey {
 const PREFIX = "pika-import:{";
 const WORK_KEY = /(^|\0)pika-import:\{\d+\}[\w-]{43}$/;
 
+/** A search takes about 16,384 tries. */
+const MAX_SEARCHED_TAG = 1_000_000;
+const MAX_SEARCHED_KEY_BYTES = 1024;
+
 let tagsBySlot: Int32Array | undefined;
 
 /** For each slot, a number whose digits hash to it. */
@@ -31,14 +35,34 @@ function findTags(): Int32Array {
   return tags;
 }
 
-/** @param ranges those of the target, if it is a Range table. */
-export function workKeyOf(key: Buffer, ranges: KeyRanges | undefined): WorkKey {
+/** @param ranges those of the target, if it is a Range table. @param salt gives the key another work key. */
+export function workKeyOf(key: Buffer, ranges: KeyRanges | undefined, salt = ""): WorkKey {
   tagsBySlot ??= findTags();
   const tag = tagsBySlot[redisSlotOf(key, 0, key.length)];
-  const name = Buffer.from(`${PREFIX}${tag}}${hash("sha256", key, "base64url")}`);
+  const name = Buffer.from(`${PREFIX}${tag}}${digestOf(key, salt)}`);
   if (ranges === undefined) return { name, isInSlot: true };
   const prefix = findPrefixWithin(ranges.rangeOf(ranges.slotOf(key, 0, key.length)));
   return prefix === undefined ? { name, isInSlot: false } : { name: Buffer.concat([prefix, name]), isInSlot: true };
+}
+
+/**
+ * A work key that begins with the key itself. A pattern such as `user:*` allows it if it allows the key, and it lies in the key's
+ * range unless a bound extends the key by a zero byte.
+ */
+export function workKeyBeside(key: Buffer, salt: string): Buffer {
+  const slot = redisSlotOf(key, 0, key.length);
+  const digest = digestOf(key, salt);
+  let name = Buffer.concat([key, Buffer.of(0), workKeyOf(key, undefined, salt).name]);
+  // After a brace that starts no hash tag, the work key's own tag does not count. Another number then gives the right slot.
+  const maxTag = key.length <= MAX_SEARCHED_KEY_BYTES ? MAX_SEARCHED_TAG : 0;
+  for (let tag = 0; tag < maxTag && redisSlotOf(name, 0, name.length) !== slot; tag++) {
+    name = Buffer.concat([key, Buffer.from(`\0${PREFIX}${tag}}${digest}`)]);
+  }
+  return name;
+}
+
+function digestOf(key: Buffer, salt: string): string {
+  return hash("sha256", salt === "" ? key : Buffer.concat([Buffer.from(salt), key]), "base64url");
 }
 
 /** @param name a key as latin1. */

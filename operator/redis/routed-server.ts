@@ -26,6 +26,11 @@ const SURVEY_MS = 15_000;
 /** A node that could not be reached is avoided for this many times the duration of the failed try. */
 const UNREACHABLE_FACTOR = 20;
 
+interface Batch {
+  readonly writes: readonly Command[];
+  readonly reads: readonly Command[];
+}
+
 interface LaneLink extends Link {
   database: number;
 }
@@ -43,6 +48,8 @@ export class RoutedServer extends Server {
   noWaitUntilMs = 0;
   /** A Range table's ranges, after a survey. */
   ranges: KeyRanges | undefined;
+  /** Whether the user may not ask for the ranges, so that the table may have some although `ranges` is undefined. */
+  hidesRanges = false;
   readonly #lanes = new Set<Lane>();
   readonly #unreachableUntilMs = new Map<string, number>();
   /** The leaders that can be reached: by range in a Range table, and otherwise by Redis slot. */
@@ -113,7 +120,9 @@ export class RoutedServer extends Server {
     lane.disconnect();
     const [seconds, microseconds] = itemsOf(await lane.call(this.entry, ["TIME"]));
     this.#clockOffsetMs = Math.round(1000 * Number(seconds) + Number(microseconds) / 1000) - this.clock.wallMs();
-    const distribution = parseRanges((await unlessRefused(lane.call(this.entry, ASK_RANGES))) ?? []);
+    const [told = null] = await lane.send(this.entry, [ASK_RANGES], 0);
+    this.hidesRanges = errorReplyOf(told).startsWith("NOPERM");
+    const distribution = parseRanges(told instanceof OperatingError ? [] : told);
     const { leaders, nodes } = distribution ?? (await this.#readHashSlots(lane));
     const direct = new Set(leaders.filter((leader) => leader !== undefined));
     // A single node needs no second address, and the one that it announces may be that inside a container.
@@ -176,28 +185,35 @@ export class Lane {
 
   /** Sends the commands together. Rejects if one is refused. */
   async pipeline(node: ClusterNode, commands: readonly Command[]): Promise<Reply[]> {
-    return repliesOf(await this.#send(node, commands, 0));
+    return repliesOf(await this.send(node, commands, 0));
   }
 
   /**
    * Sends the commands together, and returns a result for each. The `reads` run once a follower has the `writes`, so a failover
    * keeps the writes that they find. A table without a follower that keeps up is not waited for.
    */
-  async replicate(
+  async replicate(node: ClusterNode, batch: Batch, database = 0): Promise<Result[]> {
+    return (await this.confirm(node, batch, database)).results;
+  }
+
+  /** As `replicate`. `isConfirmed` says that no failover can lose the writes: a follower has them, or the table has one node. */
+  async confirm(
     node: ClusterNode,
-    { writes, reads }: { readonly writes: readonly Command[]; readonly reads: readonly Command[] },
-    database = 0,
-  ): Promise<Result[]> {
+    { writes, reads }: Batch,
+    database: number,
+  ): Promise<{ readonly results: Result[]; readonly isConfirmed: boolean }> {
     const { clock } = this.target;
     const startMs = clock.monotonicMs();
     const wait = startMs < this.target.noWaitUntilMs ? [] : [["WAIT", 1, WAIT_MS]];
-    const results = await this.#send(node, [...writes, ...wait, ...reads], database);
-    if (repliesOf(results.splice(writes.length, wait.length))[0] === 0) {
+    const isAlone = this.target.noWaitUntilMs === Number.POSITIVE_INFINITY;
+    const results = await this.send(node, [...writes, ...wait, ...reads], database);
+    const [followerCount] = repliesOf(results.splice(writes.length, wait.length));
+    if (followerCount === 0) {
       if (clock.monotonicMs() - startMs >= WAIT_MS / 2) this.target.noWaitUntilMs = clock.monotonicMs() + NO_WAIT_MS;
       // After a failover, WAIT gives 0 at once to the connections that wrote before it.
       else this.#drop(node, interrupted("the target has failed over"));
     }
-    return results;
+    return { results, isConfirmed: isAlone || Number(followerCount) > 0 };
   }
 
   disconnect(reason: unknown = interrupted("the connection to the target was replaced")): void {
@@ -210,7 +226,8 @@ export class Lane {
     this.#links.delete(nameOf(node));
   }
 
-  async #send(node: ClusterNode, commands: readonly Command[], database: number): Promise<Result[]> {
+  /** Sends the commands together, and returns a result for each. Rejects if the database is refused. */
+  async send(node: ClusterNode, commands: readonly Command[], database: number): Promise<Result[]> {
     const link = this.#linkTo(node);
     await link.ready;
     const { connection } = link;

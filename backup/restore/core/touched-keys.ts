@@ -22,6 +22,15 @@ const LOG_BYTES_PER_BYTE = 32;
 
 export const commandRegistry = new CommandRegistry<never>(dataCommands);
 
+/** The positions of a logged command's keys. Undefined if they are not all named: FLUSHALL, SWAPDB, or the patterns of SORT. */
+export function findNamedKeys(argv: Argv): readonly number[] | undefined {
+  const command = commandRegistry.resolve(argv);
+  if (typeof command === "string") return undefined;
+  const { keys } = command;
+  const positions = findKeyPositions(keys, argv) ?? [];
+  return positions.length === 0 || (keys.kind === "find" && keys.findPrefixes?.(argv).length) ? undefined : positions;
+}
+
 export class TouchedKeys {
   readonly #hashKey: HashKey;
   readonly #bits: Uint8Array;
@@ -49,13 +58,10 @@ export class TouchedKeys {
     return this.#isAll || ((this.#bits[(hash >>> 3) % this.#bits.length] as number) & (1 << (hash & 7))) !== 0;
   }
 
-  /** False where the arguments do not name all keys: FLUSHALL, SWAPDB, or the patterns of SORT. */
+  /** False if the arguments do not name all keys. */
   #noteKeys(argv: Argv): boolean {
-    const command = commandRegistry.resolve(argv);
-    if (typeof command === "string") return false;
-    const { keys } = command;
-    const positions = findKeyPositions(keys, argv) ?? [];
-    if (positions.length === 0 || (keys.kind === "find" && keys.findPrefixes?.(argv).length)) return false;
+    const positions = findNamedKeys(argv);
+    if (positions === undefined) return false;
     for (const position of positions) {
       const hash = hash32(this.#hashKey, argv.buf, argv.start(position), argv.end(position));
       const at = (hash >>> 3) % this.#bits.length;

@@ -1,6 +1,8 @@
 /** The command line of `pika restore`. The code that reads archives is in backup/, above this layer, so the program hands it in. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
+import { collect } from "../cluster-flags.ts";
 import type { Variables } from "../local/supervisor.ts";
 import { parseTimeOption } from "../time-option.ts";
 import { addVerb } from "../verb-groups.ts";
@@ -22,6 +24,13 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly backup: string;
   /** Absent: keep. */
   readonly expiries?: "keep" | "shift" | "drop" | undefined;
+  /** Glob patterns. With any of them, or with `database`, only those keys are restored, and the target stays open. */
+  readonly match?: readonly string[] | undefined;
+  readonly database?: number | undefined;
+  /** Whether such a restore overwrites the keys that the target has. */
+  readonly replace?: boolean | undefined;
+  /** Restore nothing, and open a target whose restore has ended with missing keys. The archive is not read. */
+  readonly acceptMissing?: boolean | undefined;
   readonly dryRun: boolean;
   /** Do nothing if a restore into the target has finished before. */
   readonly once: boolean;
@@ -55,14 +64,16 @@ type RestoreFlags = ArchiveFlags &
 const DEFAULT_PATIENCE_SECONDS = 120;
 
 const RESTORE_HELP = `
-The target table must have no keys. It is named as the user: redis://orders@host:9221, or redis://orders:any@host:9221 if it has no password.
-Exit codes: 0 the table is restored, 1 a failure that may pass, 2 a failure that needs another command or archive.
+Without --match and --database, the target table must have no keys, and is closed to clients meanwhile.
+It is named as the user: redis://orders@host:9221, or redis://orders:any@host:9221 if it has no password.
+Exit codes: 0 the table is restored, 1 a failure that may pass, 2 a failure that needs another command or archive,
+3 the target has refused some keys, and has all others.
 After Ctrl-C or exit code 1, run the same command again to resume.`;
 
 export function addRestore(program: Command, deps: RestoreVerbDeps): void {
   const command = addVerb(program, "restore", "data")
     .description(
-      "restore an archived table into an empty table: at a point in time, a named backup or the latest moment",
+      "restore an archived table into an empty table, or some of its keys into a live one, as of a time or a backup",
     )
     .argument("[target]", "redis[s]://[user[:password]@]host[:port]; optional with --dry-run")
     .requiredOption("--table <name>", "name of the table in the archive")
@@ -82,6 +93,7 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
     )
     .option("--dry-run", "print which moment would be restored, and write nothing", false)
     .option("--once", "do nothing if a restore into the target has finished before", false);
+  addKeyOptions(command);
   addArchiveOptions(command)
     .option("--scratch-dir <dir>", "directory for temporary data (default: the system's)")
     .addOption(
@@ -103,12 +115,16 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
     .action(async (url: string | undefined, flags: RestoreFlags) => {
       if (url === undefined && !flags.dryRun) command.error("error: missing required argument 'target'");
       await deps.runRestore({
-        ...(await findArchive(flags, deps)),
+        ...(await findArchive(flags.acceptMissing ? { url: "", ...flags } : flags, deps)),
         table: flags.table,
         clusterId: flags.clusterId ?? "",
         time: flags.time ?? "",
         backup: flags.backup ?? "",
         expiries: flags.expiries,
+        match: flags.match,
+        database: flags.database,
+        replace: flags.replace,
+        acceptMissing: flags.acceptMissing,
         dryRun: flags.dryRun,
         once: flags.once,
         scratchDir: flags.scratchDir ?? "",
@@ -124,10 +140,28 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
     });
 }
 
+function addKeyOptions(command: Command): void {
+  command
+    .option("--match <pattern>", "restore only the keys that match, as in KEYS; can be repeated", collect)
+    .option("--database <number>", "restore only the keys of this database", parseDatabase)
+    .option("--replace", "with --match or --database: overwrite the keys that the target has")
+    .addOption(
+      new Option(
+        "--accept-missing",
+        "open a target whose restore has ended with exit code 3, without the missing keys",
+      ).conflicts(["match", "database", "replace", "dryRun", "once"]),
+    );
+}
+
 /** Keeps the text, because a restore that resumes compares a relative time as such. */
 function checkTime(text: string): string {
   parseTimeOption(text);
   return text;
+}
+
+function parseDatabase(text: string): number {
+  if (/^\d{1,2}$/.test(text) && Number(text) < INTERNAL_DATABASE) return Number(text);
+  throw new InvalidArgumentError(`expected a number from 0 to ${INTERNAL_DATABASE - 1}.`);
 }
 
 function parseSeconds(text: string): number {

@@ -3,11 +3,9 @@
 import { copyFileSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { restoreExitCodeOf } from "../../../backup/restore/exit-codes.ts";
 import { JOURNAL_KEY } from "../../../backup/restore/journal.ts";
-import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import { markMoment } from "../../support/backup/archived-node.ts";
-import { RestoreBench } from "../../support/backup/restore-bench.ts";
+import { failureOf, RestoreBench } from "../../support/backup/restore-bench.ts";
 import { freePort } from "../../support/free-port.ts";
 import { canMount, SmallDisk } from "../../support/limits/small-disk.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -35,13 +33,6 @@ beforeEach(async () => {
 });
 
 afterEach(() => bench.stop());
-
-function failureOf(restoring: Promise<void>): Promise<string> {
-  return restoring.then(
-    () => "no failure",
-    (error: unknown) => `${restoreExitCodeOf(error)} ${codeOf(error)}: ${messageOf(error)}`,
-  );
-}
 
 /** Holds the write of LAST. Resolves once the journal has the three slots before it. */
 async function holdLastSlot(until: Promise<unknown>): Promise<void> {
@@ -200,11 +191,49 @@ test("a missing or misplaced part is named, and the restore resumes once it is b
   expect(await bench.client.readAll()).toEqual(expected);
 });
 
-test("a key that the target refuses is named", async () => {
-  bench.filter = (text) => text.replace("$7\r\nREPLACE", "$7\r\nUNKNOWN");
-  expect(await failureOf(bench.restore())).toMatch(
-    /^2 KeyRefused: cannot restore the key "{a}list" of database 0: .*syntax/,
-  );
+test("refused keys stop no others, and keep the table closed until their loss is accepted", async () => {
+  const { client, source, target } = bench;
+  let [state, problem]: ["none" | "restoring" | "restored", string | undefined] = ["none", undefined];
+  target.server.restoreGate.useManagers(async ({ action, progress }) => {
+    if (action === "begin" || action === "end") state = action === "begin" ? "restoring" : "restored";
+    if (progress !== undefined) problem = `${progress.keyCount} ${progress.problem?.reason}`;
+    return { state, isApplied: true };
+  });
+  await source.client.run([
+    ["SET", JOURNAL_KEY, "a user's"],
+    ["SELECT", 5],
+    ["MSET", "x", "1", "y", "2"],
+  ]);
+  await source.seal();
+  // The target refuses a RESTORE, an MSET with one of its keys, and a database.
+  bench.filter = (text) =>
+    text
+      .replace("$7\r\nREPLACE", "$7\r\nUNKNOWN")
+      .replace(/MSET(?=\r\n((?!MSET).)*key-7\r\n)/gs, "MSEX")
+      .replace("SELECT\r\n$1\r\n5", "SELECT\r\n$2\r\n-5");
+  const accept = (table = "orders") => failureOf(bench.restore({ acceptMissing: true, url: "", table }));
+  const incomplete =
+    /^3 KeyRefused: the restore is incomplete, because the target has refused 5 keys; .*--accept-missing/;
+  expect(await accept()).toMatch(/^2 NothingToAccept/);
+  expect(await failureOf(bench.restore())).toMatch(incomplete);
+  expect(bench.output).toContain("restored only 199 keys");
+  for (const name of ['"{a}list"', '"key-7"', '"pika-restore:journal"', '"y" in database 5']) {
+    expect(bench.output).toContain(`not restored: ${name}: `);
+  }
+  expect([state, problem]).toEqual(["restoring", "199 KeyRefused"]);
+  // Release 0.3.0 takes only version 1.
+  expect(await client.ask("GET", JOURNAL_KEY)).toMatch(/^{"version":2/);
+  const { entryCount } = target;
+  expect(await failureOf(bench.restore({ once: true }))).toMatch(incomplete);
+  expect(await failureOf(bench.restore({ match: ["x"] }))).toMatch(/^2 TargetClosed/);
+  expect(target.entryCount).toBe(entryCount);
+
+  bench.filter = (text) => text;
+  expect(await failureOf(bench.restore())).toMatch(/^3 KeyRefused: .* refused 1 key; .*"pika-restore:journal"/);
+  expect([await accept("other"), await accept()]).toEqual([expect.stringMatching(/^2 NothingToAccept/), "no failure"]);
+  expect([state, problem]).toEqual(["restored", "203 undefined"]);
+  await bench.restore({ match: ["pika-restore:journal"] });
+  expect(await client.readAll()).toEqual(await source.client.readAll());
 });
 
 test("a scratch directory that cannot be made is named", async () => {

@@ -4,8 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { restoreExitCodeOf } from "../../../backup/restore/exit-codes.ts";
 import { runRestore } from "../../../backup/restore/run-restore.ts";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
+import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import type { RestoreRequest } from "../../../operator/cli/backup/restore-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { LiveNode } from "../nodes/live-node.ts";
@@ -28,6 +30,14 @@ export interface BenchShapes {
   readonly targetSplitKeys?: readonly string[];
 }
 
+/** The exit code, the reason and the message. */
+export function failureOf(restoring: Promise<void>): Promise<string> {
+  return restoring.then(
+    () => "no failure",
+    (error: unknown) => `${restoreExitCodeOf(error)} ${codeOf(error)}: ${messageOf(error)}`,
+  );
+}
+
 export class RestoreBench {
   readonly source: ArchivedNode;
   readonly target: LiveNode;
@@ -38,7 +48,9 @@ export class RestoreBench {
   output = "";
   /** Gets what a restore sends, as latin1, and gives what the target is to get. Undefined breaks the connection. */
   filter: (text: string) => string | undefined | Promise<string | undefined> = (text) => text;
-  readonly #sockets = new Set<Socket>();
+  dropsReplies = false;
+  /** The connections from restores, and those to the target. */
+  readonly #sockets = { near: new Set<Socket>(), far: new Set<Socket>() };
   readonly #proxy = createServer((socket) => void this.#relay(socket));
 
   private constructor(source: ArchivedNode, target: LiveNode) {
@@ -70,8 +82,9 @@ export class RestoreBench {
     return runRestore(request, { clock, output, random: () => 0, signal });
   }
 
-  breakConnections(): void {
-    for (const socket of this.#sockets) socket.destroy();
+  /** With `near`, the target notices nothing, and still gets a chunk that the filter holds. */
+  breakConnections(side?: "near"): void {
+    for (const socket of [...this.#sockets.near, ...(side ? [] : this.#sockets.far)]) socket.destroy();
   }
 
   async stop(): Promise<void> {
@@ -84,12 +97,13 @@ export class RestoreBench {
 
   async #relay(socket: Socket): Promise<void> {
     const upstream = connect({ host: "127.0.0.1", port: this.target.port }).setNoDelay();
-    for (const end of [socket.setNoDelay(), upstream]) this.#sockets.add(end.on("error", () => {}));
-    upstream.pipe(socket);
+    this.#sockets.near.add(socket.setNoDelay().on("error", () => {}));
+    this.#sockets.far.add(upstream.on("error", () => {}));
+    upstream.on("data", (chunk) => this.dropsReplies || socket.write(chunk)).on("end", () => socket.end());
     try {
       for await (const chunk of socket) {
         const text = await this.filter((chunk as Buffer).toString("latin1"));
-        if (text === undefined || socket.destroyed) break;
+        if (text === undefined || upstream.destroyed) break;
         upstream.write(text, "latin1");
       }
     } catch {

@@ -1,0 +1,17 @@
+/** Where the restorer of slots sends keys: a closed table, a live table, or a dry run. Calls come one at a time. */
+
+import type { StoredRecord } from "../../node/commands/keys/stored-key.ts";
+import type { WholeValue } from "../writer/key-writer.ts";
+import type { LargeValue, Library } from "./stored-value.ts";
+
+export interface KeySink {
+  /** Whether to restore a record that existed at the moment. The internal database holds the function libraries. */
+  takes(database: number, record: StoredRecord): boolean;
+  /** Called for a key that it takes, and that has expired since the moment. */
+  noteExpired?(database: number, key: Buffer): void;
+  /** May resolve before the target has the batch. */
+  write(database: number, batch: readonly WholeValue[]): Promise<void>;
+  /** Resolves once the value's pages are no longer needed. @param onSent is called with the size of each batch of pieces. */
+  writeLarge(database: number, value: LargeValue, onSent: (sizeBytes: number) => void): Promise<void>;
+  writeLibrary?(library: Library): Promise<void>;
+}

@@ -1,0 +1,65 @@
+/** The keys and function libraries that the target of a restore has refused. */
+
+import { z } from "zod";
+import { messageOf } from "../../node/base/errors.ts";
+import { countSchema } from "../../node/meta/schemas.ts";
+import { formatKeys, formatNumber, quote } from "../writer/progress.ts";
+
+/** A journal holds the names, and is rewritten every second. */
+const NAMED_COUNT = 20;
+const MAX_REASON_LENGTH = 200;
+
+export const missingSchema = z.object({
+  keyCount: countSchema,
+  /** The keys without an expiry. */
+  lastingCount: countSchema,
+  libraryCount: countSchema,
+  /** The first ones, each with its reason. */
+  names: z.array(z.string()).readonly(),
+});
+export type Missing = z.infer<typeof missingSchema>;
+
+export function missingKey(
+  { database, key, isLasting }: { readonly database: number; readonly key: Buffer; readonly isLasting?: boolean },
+  cause: unknown,
+): Missing {
+  const names = [`${nameKey(database, key)}: ${reasonOf(cause)}`];
+  return { keyCount: 1, lastingCount: isLasting ? 1 : 0, libraryCount: 0, names };
+}
+
+export function missingLibrary(name: string, cause: unknown): Missing {
+  const names = [`function library ${JSON.stringify(name)}: ${reasonOf(cause)}`];
+  return { keyCount: 0, lastingCount: 0, libraryCount: 1, names };
+}
+
+/** Undefined stands for none. */
+export function addMissing(one: Missing | undefined, other: Missing | undefined): Missing | undefined {
+  if (one === undefined || other === undefined) return one ?? other;
+  return {
+    keyCount: one.keyCount + other.keyCount,
+    lastingCount: one.lastingCount + other.lastingCount,
+    libraryCount: one.libraryCount + other.libraryCount,
+    names: one.names.length < NAMED_COUNT ? [...one.names, ...other.names].slice(0, NAMED_COUNT) : one.names,
+  };
+}
+
+/** The lines of the output that name them. */
+export function listMissing({ keyCount, libraryCount, names }: Missing): string[] {
+  const otherCount = keyCount + libraryCount - names.length;
+  const others = otherCount > 0 ? [`and ${formatNumber(otherCount)} more`] : [];
+  return [...names.map((name) => `not restored: ${name}`), ...others];
+}
+
+/** Examples: `5 keys`, `0 keys and 1 function library`. */
+export function formatContents({ keyCount, libraryCount }: Pick<Missing, "keyCount" | "libraryCount">): string {
+  const libraries = ` and ${libraryCount} function ${libraryCount === 1 ? "library" : "libraries"}`;
+  return `${formatKeys(keyCount)}${libraryCount === 0 ? "" : libraries}`;
+}
+
+export function nameKey(database: number, key: Buffer): string {
+  return database === 0 ? quote(key) : `${quote(key)} in database ${database}`;
+}
+
+function reasonOf(cause: unknown): string {
+  return messageOf(cause).slice(0, MAX_REASON_LENGTH);
+}

@@ -1,0 +1,116 @@
+/**
+ * Finds the selected records of one base copy, and the pages of their trees. A copy's entries are sorted by their keys
+ * (docs/formats/keys.md), so a binary search over its parts skips those that cannot hold any.
+ */
+
+import { hash32 } from "../../../node/base/bytes/hash.ts";
+import { KIND_PAGE } from "../../../node/engine/format/key-codec.ts";
+import { recordTreeIds } from "../../../node/engine/format/record-format.ts";
+import type { SnapshotEntry } from "../../../node/shard/replica/replica-log.ts";
+import type { ArchivedTable, BaseCopy } from "../../archive/objects.ts";
+import { hashKeyOf, KIND } from "../slot-restorer.ts";
+import type { Selection } from "./selection.ts";
+
+/** A part has about 4 MiB. */
+const CACHED_PARTS = 6;
+const PARTS_AHEAD = 3;
+const HASH_BYTES = 4;
+const TREE_ID_BYTES = 6;
+
+export class BaseSearch {
+  readonly #base: BaseCopy;
+  readonly #readPart: (part: number) => Promise<Iterable<SnapshotEntry>>;
+  readonly #cache = new Map<number, Promise<SnapshotEntry[]>>();
+  /** By part. */
+  readonly #lastKeys = new Map<number, Buffer>();
+
+  constructor(base: BaseCopy, readPart: (part: number) => Promise<Iterable<SnapshotEntry>>) {
+    this.#base = base;
+    this.#readPart = readPart;
+  }
+
+  /** Yields the records first, and then their pages. */
+  async *find(selection: Selection, table: ArchivedTable): AsyncGenerator<SnapshotEntry[]> {
+    const treeIds: number[] = [];
+    for await (const entries of this.#scan(this.#listRecordPrefixes(selection, table))) {
+      const records = entries.filter(({ key }) => selection.matches(nameOf(key)));
+      for (const { value } of records) treeIds.push(...recordTreeIds(value, 0, value.length));
+      yield records;
+    }
+    yield* this.#scan(treeIds.map((id) => Buffer.concat([Buffer.of(KIND_PAGE), toBytes(id, TREE_ID_BYTES)])));
+  }
+
+  #listRecordPrefixes({ databases, literals }: Selection, table: ArchivedTable): Buffer[] {
+    const keyspaces = this.#base.databases?.states.map(({ keyspace }) => keyspace) ?? [0];
+    const hashKey = hashKeyOf(table);
+    const hashes = literals?.map((key) => toBytes(hash32(hashKey, key, 0, key.length), HASH_BYTES));
+    return databases
+      .flatMap((database) => keyspaces[database] ?? [])
+      .map((keyspace) =>
+        keyspace === 0 ? Buffer.of(KIND.record) : Buffer.of(KIND.keyspaceRecord, ...toBytes(keyspace, 4)),
+      )
+      .flatMap((head) => hashes?.map((hash) => Buffer.concat([head, hash])) ?? [head]);
+  }
+
+  /** The entries whose keys have one of the prefixes, a part at a time. */
+  async *#scan(unsorted: readonly Buffer[]): AsyncGenerator<SnapshotEntry[]> {
+    const prefixes = unsorted.toSorted(Buffer.compare);
+    const { partCount } = this.#base;
+    for (let next = 0, part = 0; next < prefixes.length; part++) {
+      part = await this.#findPart(prefixes[next] as Buffer, part);
+      if (part === partCount) return;
+      const entries = await this.#read(part);
+      const found: SnapshotEntry[] = [];
+      for (const entry of entries) {
+        while (next < prefixes.length && compareStart(entry.key, prefixes[next] as Buffer) > 0) next++;
+        if (next === prefixes.length) break;
+        if (compareStart(entry.key, prefixes[next] as Buffer) === 0) found.push(entry);
+      }
+      // A range that fills a part probably goes on.
+      const aheadCount = found.length === entries.length ? Math.min(PARTS_AHEAD, partCount - part - 1) : 0;
+      for (let ahead = 1; ahead <= aheadCount; ahead++) this.#read(part + ahead).catch(() => {});
+      yield found;
+    }
+  }
+
+  /** The first part from `from` on whose last key is not below the prefix, or the number of parts. It tries `from` first. */
+  async #findPart(prefix: Buffer, from: number): Promise<number> {
+    let [low, high] = [from, this.#base.partCount];
+    for (let part = low; low < high; part = (low + high) >>> 1) {
+      const lastKey = this.#lastKeys.get(part) ?? (await this.#read(part)).at(-1)?.key;
+      if (lastKey !== undefined) this.#lastKeys.set(part, Buffer.from(lastKey));
+      // An empty part says nothing about the parts before it.
+      if (lastKey === undefined || compareStart(lastKey, prefix) >= 0) high = part;
+      else low = part + 1;
+    }
+    return low;
+  }
+
+  #read(part: number): Promise<SnapshotEntry[]> {
+    const entries = this.#cache.get(part) ?? this.#readPart(part).then((all) => [...all]);
+    this.#cache.delete(part);
+    this.#cache.set(part, entries);
+    const [oldest = part] = this.#cache.keys();
+    if (this.#cache.size > CACHED_PARTS) this.#cache.delete(oldest);
+    return entries;
+  }
+}
+
+/** Zero if the key has the prefix, and otherwise the key's order relative to it. */
+function compareStart(key: Buffer, prefix: Buffer): number {
+  for (let at = 0; at < prefix.length; at++) {
+    const difference = (key[at] ?? -1) - (prefix[at] as number);
+    if (difference !== 0) return difference;
+  }
+  return 0;
+}
+
+function nameOf(recordKey: Buffer): Buffer {
+  return recordKey.subarray((recordKey[0] === KIND.record ? 1 : 5) + HASH_BYTES);
+}
+
+function toBytes(value: number, sizeBytes: number): Buffer {
+  const bytes = Buffer.alloc(sizeBytes);
+  bytes.writeUIntBE(value, 0, sizeBytes);
+  return bytes;
+}

@@ -1,0 +1,233 @@
+/**
+ * `pika restore --match` and `--database`: restores some keys into a table that may have others, and that stays open.
+ * It keeps no journal and restores no functions. A second run keeps what the first has written, like any key that exists.
+ */
+
+import { randomBytes } from "node:crypto";
+import { messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import type { RestoreRequest } from "../../../operator/cli/backup/restore-verb.ts";
+import { formatCount } from "../../../operator/cli/output.ts";
+import { type ImportDeps, Patience } from "../../../operator/redis/patience.ts";
+import { type Lane, RoutedServer } from "../../../operator/redis/routed-server.ts";
+import { unlessRefused } from "../../../operator/redis/server.ts";
+import { formatTime } from "../../archive/core/spans.ts";
+import { formatKeys, formatNumber } from "../../writer/progress.ts";
+import { RoomWatch } from "../../writer/target-room.ts";
+import { isWorkKey } from "../../writer/work-keys.ts";
+import type { PlannedSlot } from "../archive-reader.ts";
+import { isJournal, NOTHING_DONE } from "../journal.ts";
+import type { KeySink } from "../key-sink.ts";
+import { type OpenSource, RestoreSource } from "../restore-source.ts";
+import { RestoreStatus } from "../restore-status.ts";
+import { createScratchDirectory, removeScratch } from "../scratch-directory.ts";
+import { SlotRestorer } from "../slot-restorer.ts";
+import { sizeOf, sortLog } from "../sort-log.ts";
+import { ENDED, readGate, readTarget, tryBriefly } from "../target-table.ts";
+import { BaseSearch } from "./base-search.ts";
+import { isError } from "./guarded-write.ts";
+import { LiveWriter } from "./live-writer.ts";
+import { Outcomes } from "./outcomes.ts";
+import { Selection } from "./selection.ts";
+import { WorkKeySet } from "./work-key-set.ts";
+
+interface LiveTarget {
+  readonly lane: Lane;
+  readonly room: RoomWatch;
+  readonly workKeys: WorkKeySet;
+  readonly writer: LiveWriter;
+}
+
+const NEEDED_RULES = "+@read +@write +@transaction +@connection +time";
+
+/** @throws OperatingError, or the signal's reason. See exit-codes.ts. */
+export async function runPartialRestore(request: RestoreRequest, deps: ImportDeps): Promise<void> {
+  if (request.once) throw new OperatingError("InvalidOption", "--once cannot be combined with --match or --database");
+  const stop = new AbortController();
+  const restore = new PartialRestore(request, { ...deps, signal: AbortSignal.any([deps.signal, stop.signal]) });
+  try {
+    await restore.run();
+  } catch (error) {
+    deps.signal.throwIfAborted();
+    throw error;
+  } finally {
+    stop.abort(ENDED);
+    await restore.cleanUp();
+  }
+}
+
+class PartialRestore {
+  readonly #request: RestoreRequest;
+  readonly #deps: ImportDeps;
+  readonly #source: RestoreSource;
+  readonly #selection: Selection;
+  readonly #patience: Patience;
+  readonly #status: RestoreStatus;
+  readonly #outcomes = new Outcomes();
+  /** Undefined in a dry run without a target. */
+  readonly #target: LiveTarget | undefined;
+
+  constructor(request: RestoreRequest, deps: ImportDeps) {
+    const { clock, signal } = deps;
+    const address = readTarget(request);
+    this.#request = request;
+    this.#deps = deps;
+    this.#source = new RestoreSource(request, deps);
+    this.#selection = new Selection(request.match ?? [], request.database);
+    this.#patience = new Patience(request.patience, deps);
+    this.#status = new RestoreStatus(clock);
+    if (address === undefined) return;
+    const lane = new RoutedServer(address, clock).openLane();
+    const room = new RoomWatch(address, clock);
+    const workKeys = new WorkKeySet(lane, request.patience);
+    const writerDeps = { lane, workKeys, patience: this.#patience, outcomes: this.#outcomes };
+    this.#target = { lane, room, workKeys, writer: new LiveWriter(request.replace ?? false, writerDeps) };
+    signal.addEventListener("abort", () => {
+      lane.target.close(signal.reason);
+      room.close(signal.reason);
+    });
+  }
+
+  async run(): Promise<void> {
+    const { output } = this.#deps;
+    const { dryRun } = this.#request;
+    const target = this.#target;
+    if (target !== undefined) await this.#patience.insist(() => inspect(target));
+    const source = await this.#source.open(undefined, target?.lane.target.ranges);
+    const hideProgress = this.#status.progress.show(output);
+    let expiredFieldCount: number;
+    try {
+      expiredFieldCount = await this.#copy(source).finally(hideProgress);
+    } catch (error) {
+      if (!dryRun) {
+        for (const line of this.#outcomes.describe(false)) output.line(line);
+        output.line("not finished: run the same command again to restore the other keys");
+      }
+      throw (await target?.room.explain(error)) ?? error;
+    }
+    for (const line of this.#outcomes.describe(dryRun)) output.line(line);
+    if (expiredFieldCount > 0) {
+      const fields = `${formatNumber(expiredFieldCount)} hash field${expiredFieldCount === 1 ? "" : "s"}`;
+      output.line(`${fields} expired since that moment (--expiries shift or drop restores them)`);
+    }
+    if (dryRun) output.line("dry run: nothing was written");
+    await this.#judge(source.plan.moment.timeMs);
+  }
+
+  /** Deletes the work keys that are left. They expire if that fails. */
+  async cleanUp(): Promise<void> {
+    this.#source.close();
+    if (this.#target === undefined || this.#target.workKeys.isEmpty) return;
+    const { lane, workKeys } = this.#target;
+    await tryBriefly(lane.target, (other) => workKeys.clear(other));
+  }
+
+  /** Returns the number of hash fields that have expired since the moment. */
+  async #copy({ archive, plan }: OpenSource): Promise<number> {
+    const { clock, output } = this.#deps;
+    const [selection, status] = [this.#selection, this.#status];
+    const { table, timeMs } = plan.moment;
+    const slots = new Map(selection.findSlots(table).map((slot) => [slot, plan.slots[slot] as PlannedSlot]));
+    const sum = (all: Iterable<PlannedSlot>, read: (slot: PlannedSlot) => number) =>
+      [...all].reduce((total, slot) => total + read(slot), 0);
+    const [baseBytes, logBytes] = [
+      sum(slots.values(), ({ base }) => base.sizeBytes),
+      sum(plan.slots, (slot) => slot.logBytes),
+    ];
+    const sizes = `up to ${formatBytes(baseBytes)} of base copies, ${formatBytes(logBytes)} of log`;
+    output.line(`reading: ${slots.size} of ${formatCount(plan.slots.length, "slot")}, ${sizes}`);
+    Object.assign(status, { totalSlots: slots.size, totalBytes: sum(slots.values(), sizeOf) });
+    const directory = createScratchDirectory(this.#request.scratchDir, randomBytes(8).toString("hex"));
+    let restorer: SlotRestorer | undefined;
+    try {
+      const isNeeded = (slot: number) => slots.has(slot);
+      const { spool, cut } = await sortLog({ archive, plan, status, directory, isNeeded }, this.#deps);
+      restorer = new SlotRestorer(NOTHING_DONE, {
+        ...{ ...this.#deps, directory, spool, status, table, timeMs, writer: this.#createSink() },
+        ...{ expiries: this.#request.expiries ?? "keep", closedForMs: () => 0 },
+        nowMs: () => this.#target?.lane.target.nowMs() ?? clock.wallMs(),
+      });
+      for (const [slot, planned] of slots) {
+        const { base } = planned;
+        const search = new BaseSearch(base, (part) => archive.readPart(planned, part));
+        await restorer.restore(
+          { slot, base, parts: archive.readParts([planned]), endIndex: cut.endOf(slot), sizeBytes: sizeOf(planned) },
+          { parts: search.find(selection, table), isRelevant: (body) => selection.isChangedBy(body) },
+        );
+        status.doneSlots++;
+      }
+      return restorer.tally.expiredFieldCount ?? 0;
+    } finally {
+      await restorer?.close();
+      removeScratch(directory);
+    }
+  }
+
+  #createSink(): KeySink {
+    const outcomes = this.#outcomes;
+    const writer = this.#target?.writer;
+    const selecting: Pick<KeySink, "takes" | "noteExpired"> = {
+      takes: (database, record) =>
+        this.#selection.matches(record.key) &&
+        !isJournal(database, record) &&
+        !isWorkKey(record.key.toString("latin1")) &&
+        this.#selection.take(database, record.key),
+      noteExpired: (database, key) => outcomes.note("expired", database, key),
+    };
+    if (writer !== undefined && !this.#request.dryRun) {
+      return { ...selecting, write: writer.write.bind(writer), writeLarge: writer.writeLarge.bind(writer) };
+    }
+    const preview = async (database: number, values: readonly { readonly key: Buffer }[]) => {
+      if (writer !== undefined) await writer.preview(database, values);
+      else for (const { key } of values) outcomes.note("restored", database, key);
+    };
+    return { ...selecting, write: preview, writeLarge: (database, value) => preview(database, [value]) };
+  }
+
+  /** @throws OperatingError unless the target has a key for everything that was asked for and has not expired. */
+  async #judge(timeMs: number): Promise<void> {
+    const { match = [], database, dryRun } = this.#request;
+    const { missing } = this.#outcomes;
+    const { unmatched } = this.#selection;
+    const problems: OperatingError[] = [];
+    if (missing !== undefined) {
+      const message = `${formatKeys(missing.keyCount)} ${dryRun ? "would not" : "could not"} be restored`;
+      problems.push(new OperatingError("KeyRefused", message));
+    }
+    const room = !dryRun && this.#outcomes.countOf("restored") > 0 ? this.#target?.room : undefined;
+    for (const loss of room === undefined ? [] : await this.#patience.insist(() => room.findLosses())) {
+      problems.push(new OperatingError("KeysEvicted", `restored keys may be missing, because ${loss}`));
+    }
+    if (unmatched.length > 0) {
+      const where = database === undefined ? "the table" : `database ${database}`;
+      const which =
+        match.length === 0 ? "" : ` that matches ${unmatched.map((text) => JSON.stringify(text)).join(" or ")}`;
+      const remedy = "check the options, or find an earlier moment with 'pika backup history'";
+      problems.push(
+        new OperatingError("NoMatchingKeys", `${where} had no key${which} at ${formatTime(timeMs)}; ${remedy}`),
+      );
+    }
+    const [first] = problems;
+    if (first !== undefined) throw new OperatingError(first.code, problems.map(messageOf).join("; "));
+  }
+}
+
+/** Changes nothing. If the target refused MULTI later, the commands after it would run without a transaction. */
+async function inspect({ lane, room }: LiveTarget): Promise<void> {
+  const { target } = lane;
+  const probes = [["TIME"], ["MULTI"], ["EXEC"], ["UNWATCH"], ["WAIT", 0, 1]];
+  const denial = (
+    await lane.send(target.entry, probes, 0).catch((error: unknown) => {
+      lane.disconnect();
+      throw error;
+    })
+  ).find(isError);
+  if (denial !== undefined) {
+    throw new OperatingError("CommandDenied", `${denial.message}; the user needs the rules ${NEEDED_RULES}`);
+  }
+  if ((await lane.attempt(() => unlessRefused(readGate(lane)))) === "restoring") {
+    const remedy = "let that end first (docs/operations/restore-backup.md#interruptions)";
+    throw new OperatingError("TargetClosed", `the target is closed for a restore of the whole table; ${remedy}`);
+  }
+  await room.begin(false);
+}

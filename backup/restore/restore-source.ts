@@ -1,0 +1,67 @@
+/** The archive that a restore reads, and the moment that its options choose. */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import { parseTime, resolveTime, type TypedTime } from "../../node/base/text/typed-time.ts";
+import type { KeyRanges } from "../../node/meta/tables/key-ranges.ts";
+import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
+import { formatCount } from "../../operator/cli/output.ts";
+import type { ImportDeps } from "../../operator/redis/patience.ts";
+import { formatTime } from "../archive/core/spans.ts";
+import type { FixedMoment } from "../archive/moments.ts";
+import { describeLayout, describeRanges, readLayout } from "../archive/table-layout.ts";
+import { openStore } from "../store/open-store.ts";
+import { ArchiveReader, type RestorePlan } from "./archive-reader.ts";
+
+export interface OpenSource {
+  readonly archive: ArchiveReader;
+  readonly plan: RestorePlan;
+}
+
+export class RestoreSource {
+  /** That of `--time`. */
+  readonly time: TypedTime | undefined;
+  readonly #timeMs: number | undefined;
+  readonly #request: RestoreRequest;
+  readonly #deps: ImportDeps;
+  #archive: ArchiveReader | undefined;
+
+  /** A relative time counts from now. @throws OperatingError `InvalidOption` */
+  constructor(request: RestoreRequest, deps: ImportDeps) {
+    this.time = readTime(request.time);
+    this.#timeMs = this.time && resolveTime(this.time, deps.clock.wallMs());
+    this.#request = request;
+    this.#deps = deps;
+  }
+
+  /** Finds the moment and prints it. @param fixed the moment of a restore that is resumed. */
+  async open(fixed: FixedMoment | undefined, targetRanges: KeyRanges | undefined): Promise<OpenSource> {
+    const { clock, output } = this.#deps;
+    const { table, backup, clusterId, patience } = this.#request;
+    const archive = new ArchiveReader(await openStore(this.#request, { clock }), patience, this.#deps);
+    this.#archive = archive;
+    const choice = { table, timeMs: this.#timeMs, backup: backup || undefined, clusterId: clusterId || undefined };
+    output.status("finding the moment and its objects");
+    const plan = await archive.plan(choice, fixed).finally(() => output.status(""));
+    const { moment } = plan;
+    const slots = formatCount(plan.slots.length, "slot");
+    for (const note of moment.notes) output.line(note);
+    const layout = describeLayout(readLayout(moment.table));
+    const shape = layout === undefined ? slots : `${slots}, ${layout}`;
+    output.line(`source: table ${moment.table.name} of cluster ${moment.table.clusterId}, ${shape}`);
+    const splitKeys = targetRanges?.all.slice(1).map(({ firstKey }) => String(firstKey));
+    if (splitKeys !== undefined) output.line(`target: ${describeRanges(splitKeys)}`);
+    output.line(`moment: ${formatTime(moment.timeMs)}`);
+    return { archive, plan };
+  }
+
+  close(): void {
+    this.#archive?.close();
+  }
+}
+
+function readTime(text: string): TypedTime | undefined {
+  if (text === "") return undefined;
+  const time = parseTime(text);
+  if (time.ok) return time.value;
+  throw new OperatingError("InvalidOption", `--time ${JSON.stringify(text)} ${time.message}`);
+}

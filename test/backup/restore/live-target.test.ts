@@ -1,0 +1,163 @@
+/** A partial restore beside clients: lost replies, late commands, large values, users and quotas. */
+
+import { afterEach, expect, onTestFinished, test } from "vitest";
+import type { Command } from "../../../operator/redis/connection.ts";
+import { failureOf, RestoreBench } from "../../support/backup/restore-bench.ts";
+import { UsersCluster } from "../../support/nodes/users-cluster.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const FAR_MS = 4_000_000_000_000;
+const LARGE: readonly Command[] = [
+  ["HSET", "app:large", ...Array.from({ length: 300 }, (_, i) => [`f${i}`, "v".repeat(4000)]).flat()],
+  ["HPEXPIREAT", "app:large", FAR_MS - 1, "FIELDS", 1, "f7"],
+  ["PEXPIREAT", "app:large", FAR_MS],
+];
+const SMALL: readonly Command[] = [
+  ["MSET", "{t}a", "old", "{t}b", "old", "{t}c", "old"],
+  ["RPUSH", "{t}d", "old"],
+];
+
+let bench: RestoreBench;
+
+afterEach(() => bench.stop());
+
+async function start(commands: readonly Command[], targetSplitKeys?: string[]): Promise<void> {
+  bench = await RestoreBench.start({ sourceSlots: 1, ...(targetSplitKeys && { targetSplitKeys }) });
+  await bench.source.client.run(commands);
+  await bench.source.copy();
+  await bench.source.seal();
+}
+
+/** Calls `act` in place of passing on the first chunk that has the text. */
+function interceptOnce(marker: string, act: (text: string) => Promise<string | undefined>): void {
+  bench.filter = (text) => {
+    if (!text.includes(marker)) return text;
+    bench.filter = (later) => later;
+    return act(text);
+  };
+}
+
+/** The target executes the first chunk that has the text, and `meanwhile` runs before the restore learns of the break. */
+function loseReply(marker: string, meanwhile: () => Promise<void>, change = (text: string) => text): void {
+  interceptOnce(marker, async (text) => {
+    const { entryCount } = bench.target;
+    bench.dropsReplies = true;
+    void waitFor(() => bench.target.entryCount > entryCount).then(async () => {
+      await meanwhile();
+      bench.breakConnections();
+      bench.dropsReplies = false;
+    });
+    return change(text);
+  });
+}
+
+const readKeys = async () => ((await bench.client.ask("KEYS", "*")) as string[]).sort();
+
+test.each([false, true])("after a lost reply, a client's write and delete stay (replace: %s)", async (replace) => {
+  await start(SMALL);
+  await bench.client.run([["SET", "{t}c", "live"]]);
+  loseReply("{t}a\r\n$3\r\nold", () =>
+    bench.client.run([
+      ["SET", "{t}a", "client"],
+      ["DEL", "{t}b"],
+    ]),
+  );
+  await bench.restore({ match: ["{t}*"], replace });
+  expect(await bench.client.ask("MGET", "{t}a", "{t}b", "{t}c")).toEqual(["client", null, replace ? "old" : "live"]);
+  expect(bench.output).toMatch(
+    replace ? /trying again.*restored 4 keys/s : /trying again.*restored 3 keys.*kept 1 key/s,
+  );
+  expect(await readKeys()).toEqual(["{t}a", "{t}c", "{t}d"]);
+});
+
+test("a value that the target refuses in a transaction whose reply is lost is named", async () => {
+  await start(SMALL);
+  const spoil = (text: string) => text.replace(/(RESTORE.*?)old/s, "$1bad");
+  loseReply("RESTORE\r\n$4", async () => void Object.assign(bench, { filter: spoil }), spoil);
+  expect(await failureOf(bench.restore({ match: ["*"] }))).toBe("3 KeyRefused: 1 key could not be restored");
+  expect(bench.output).toMatch(/restored 3 keys.*not restored: "{t}d": .*payload/s);
+});
+
+test("a key that a client creates just before the transaction is kept", async () => {
+  await start(SMALL);
+  interceptOnce("{t}a\r\n$3\r\nold", (text) => bench.client.run([["SET", "{t}a", "client"]]).then(() => text));
+  await bench.restore({ match: ["*"] });
+  expect(await bench.client.ask("MGET", "{t}a", "{t}b")).toEqual(["client", "old"]);
+  expect(bench.output).toMatch(/restored 3 keys.*kept 1 key .*"{t}a"/s);
+});
+
+test("a transaction that arrives after its retry has no effect", async () => {
+  await start(SMALL);
+  const late = Promise.withResolvers<void>();
+  interceptOnce("{t}a\r\n$3\r\nold", async (text) => {
+    bench.breakConnections("near");
+    await late.promise;
+    return text;
+  });
+  await bench.restore({ match: ["*"], replace: true });
+  await bench.client.run([["SET", "{t}a", "client"]]);
+  const countExecs = async () =>
+    /cmdstat_exec:calls=(\d+)/.exec(String(await bench.client.ask("INFO", "commandstats")))?.[1];
+  const before = await countExecs();
+  late.resolve();
+  await waitFor(async () => (await countExecs()) !== before);
+  expect([await bench.client.ask("GET", "{t}a"), await bench.client.ask("DBSIZE")]).toEqual(["client", 4]);
+});
+
+test("a large value appears whole and once, with its expiries", async () => {
+  await start(LARGE, ["app", "b"]);
+  const seen = new Set<unknown>();
+  bench.filter = async (text) => {
+    seen.add(await bench.client.ask("HLEN", "app:large"));
+    for (const key of await readKeys()) seen.add((await bench.client.ask("PTTL", key)) === -1);
+    return text;
+  };
+  await bench.restore({ match: ["app:large"] });
+  expect(seen).toEqual(new Set([0, 300, false]));
+  expect(await bench.client.readAll()).toEqual(await bench.source.client.readAll());
+  loseReply("RENAME", () => bench.client.run([["DEL", "app:large"]]));
+  await bench.restore({ match: ["app:large"], replace: true });
+  expect(bench.output).toMatch(/trying again.*restored 1 key/s);
+  expect(await readKeys()).toEqual([]);
+});
+
+test("a large value starts again if its work key is lost, and Ctrl-C leaves none", async () => {
+  await start(LARGE);
+  interceptOnce("WATCH\r\n$6", async (text) => bench.client.run([["FLUSHALL"]]).then(() => text));
+  await bench.restore({ match: ["app:large"] });
+  expect(await bench.client.ask("HLEN", "app:large")).toBe(300);
+  const stop = new AbortController();
+  interceptOnce("WATCH\r\n$6", async () => void stop.abort(new Error("Ctrl-C")));
+  expect(await failureOf(bench.restore({ match: ["*"], replace: true }, stop.signal))).toContain("Ctrl-C");
+  expect(await readKeys()).toEqual(["app:large"]);
+});
+
+test("a user with key patterns gets the keys that they allow, on several nodes", async () => {
+  await start([
+    ...LARGE,
+    [
+      "MSET",
+      "exact",
+      "1",
+      "app:{",
+      "1",
+      "other",
+      "1",
+      ...Array.from({ length: 40 }, (_, i) => [`app:${i}`, "1"]).flat(),
+    ],
+  ]);
+  const cluster = await new UsersCluster().start();
+  onTestFinished(() => cluster.stop());
+  const restore = (rules: string) => {
+    cluster.setRules("app", rules);
+    return failureOf(
+      bench.restore({ database: 0, targetUrl: `redis://orders_app:pw@127.0.0.1:${cluster.node(0).port}` }),
+    );
+  };
+  expect(await restore("+@all -multi ~*")).toMatch(/^2 CommandDenied: .*'multi'.*needs the rules/);
+  expect(await restore("+@read +@write +@transaction +@connection +time ~app:* ~exact")).toMatch(
+    /^3 KeyRefused: 1 key/,
+  );
+  expect(bench.output).toMatch(/restored 43 keys.*\nnot restored: "other": .*NOPERM/);
+  expect(await (await cluster.owner()).pipeline("DBSIZE", "HLEN app:large")).toEqual([43, 300]);
+});
