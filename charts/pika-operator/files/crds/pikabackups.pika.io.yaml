@@ -108,10 +108,15 @@ spec:
                   description: Generation of the spec that this status reflects.
                   minimum: 0
                   maximum: 9007199254740991
+                recordedTime:
+                  type: string
+                  format: date-time
+                  description: The backup's moment, as soon as it is fixed. Once this is set, no later write gets into the backup.
+                  pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
                 time:
                   type: string
                   format: date-time
-                  description: The moment that the backup restores.
+                  description: The moment that the backup restores. It is set when the backup is ready.
                   pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
                 clusterID:
                   type: string
