@@ -19,12 +19,14 @@ import { tableFolder } from "../archive/names.ts";
 import { prune } from "../archive/prune.ts";
 import type { ObjectStore } from "../store/object-store.ts";
 import { createArchiverStore } from "./archiver-store.ts";
+import { reportWithClock } from "./clock-problem.ts";
 import { NamedBackups } from "./named-backups.ts";
 import type { NodeLinks } from "./node-links.ts";
 import { OrderlyStop } from "./orderly-stop.ts";
+import { Retention } from "./retention.ts";
 import { Retrier } from "./retrier.ts";
 import { TableArchiver } from "./table-archiver.ts";
-import type { ArchiverContext } from "./table-context.ts";
+import { type ArchiverContext, archiveLevel } from "./table-context.ts";
 
 /** Together these bound the archiver's buffers, whatever the size of the tables. One value or entry may exceed them. */
 const BACKLOG_BYTES = 32 * 1024 * 1024;
@@ -71,6 +73,7 @@ export class Archiver {
   readonly #stop: OrderlyStop;
   readonly #reports: Retrier;
   readonly #pruning: Retrier;
+  readonly #retention: Retention;
   readonly #pruneMemory = new PruneMemory();
   /** By folder. One that is stopping stays until it has ended, so that a table never has two. */
   readonly #tables = new Map<string, RunningTable>();
@@ -98,6 +101,7 @@ export class Archiver {
     this.#backups = new NamedBackups(this.#context);
     this.#stop = new OrderlyStop({ clock, links, tables: () => [...this.#tables.values()].map((one) => one.archiver) });
     links.onEnding = (ending) => this.#stop.readLast(ending).catch(this.#failed.reject);
+    this.#retention = new Retention(options.retentionMs, deps);
     this.#reports = new Retrier(deps, { during: "report to the manager" });
     this.#pruning = new Retrier(deps, { during: "retention" }, PRUNE_RETRY_MS);
   }
@@ -115,7 +119,7 @@ export class Archiver {
     return {
       run: this.#options.run,
       url: this.#deps.store.label,
-      tables: this.#archived().map(({ report }) => report),
+      tables: this.#archived().map((table) => reportWithClock(table, this.#deps.clock.wallMs())),
       problem: this.#pruning.problem,
       backups: this.#backups.report,
       uploadedBytes: this.uploadedBytes,
@@ -213,22 +217,19 @@ export class Archiver {
 
   /** False where it cannot know yet what must be kept. */
   async #prune(signal: AbortSignal): Promise<boolean> {
-    const { clock, store, logger } = this.#deps;
+    const { store, logger } = this.#deps;
     const tables = this.#archived();
     const wanted = this.#wanted;
     if (wanted === undefined || this.#tables.size > tables.length || !tables.every(({ isResumed }) => isResumed)) {
       return false;
     }
     setMaxListeners(0, signal);
-    const nowMs = clock.wallMs();
-    // However long archiving has stalled, each table keeps its newest moment.
-    const newestMs = tables.flatMap(({ stored }) => stored?.header.windows.at(-1)?.untilMs ?? []);
     const pendingMs = wanted.flatMap(({ moment }) => moment?.timeMs ?? []);
-    const horizonMs = Math.max(0, Math.min(nowMs - this.#options.retentionMs, ...newestMs, ...pendingMs));
-    await Promise.all(tables.map((table) => table.clip(horizonMs, signal)));
+    const { nowMs, withdrawnMs, horizonMs } = await this.#retention.clip(tables, pendingMs, signal);
     const deleted = await prune(store, {
       clusterId: this.#context.topology().clusterId,
       ...{ horizonMs, nowMs, signal, memory: this.#pruneMemory },
+      withdrawal: { beforeMs: withdrawnMs, level: archiveLevel(this.#context) },
       heldNames: new Set(wanted.filter(({ isHeld }) => isHeld).map(({ name }) => name)),
       archivedFolders: new Set(tables.map(({ folder }) => folder)),
     });

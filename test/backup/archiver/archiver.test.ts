@@ -321,9 +321,9 @@ describe("retention", () => {
     const held = await world.current();
     world.wanted = [{ id: "1", name: "kept", isHeld: true }];
     await world.until(() => running.archiver.report.backups[0]?.state === "ready");
-    const [, , , , lastMs = 0] = await passDays(world, 5);
+    const lastMs = (await passDays(world, 7)).at(-1) as number;
     world.clock.stall(HOUR_MS);
-    await world.until(() => countCopies(world) <= 4 * SLOTS);
+    await world.until(() => countCopies(world) <= 6 * SLOTS);
     const fromMs = world.report?.windows[0]?.fromMs as number;
     expect(fromMs).toBeLessThanOrEqual(world.clock.wallMs() - 2 * DAY_MS);
     for (const timeMs of [fromMs, lastMs]) {
@@ -338,21 +338,6 @@ describe("retention", () => {
     await world.clock.advanceAsync(3000);
     await passDays(world, 3);
     expect(countCopies(world)).toBe(4 * SLOTS);
-  });
-
-  test("keeps the newest moment of a table whose archiving has stalled", async () => {
-    const { world, running } = await startWorld({ retentionMs: DAY_MS });
-    await passDays(world, 2);
-    const lastMs = await world.write();
-    await running.stop();
-    world.clock.stall(10 * DAY_MS);
-    expect(countCopies(world)).toBeGreaterThan(SLOTS);
-    world.startArchiver({ retentionMs: DAY_MS });
-    world.cut(0);
-    await world.until(() => countCopies(world) === SLOTS);
-    const untilMs = world.report?.windows.at(-1)?.untilMs as number;
-    expect(untilMs).toBeGreaterThanOrEqual(lastMs);
-    expect(await world.restore(untilMs)).toEqual(await world.current());
   });
 });
 

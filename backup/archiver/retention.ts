@@ -1,0 +1,93 @@
+/**
+ * Chooses the horizons of each pass of the retention (docs/decisions/0058-restores-and-clocks.md). It counts from the earliest of
+ * three clocks: this machine's, the nodes' and the store's. So it deletes nothing early while one of them is right.
+ */
+
+import type { Clock } from "../../node/base/clock.ts";
+import { OperatingError } from "../../node/base/errors.ts";
+import { leadOf } from "../archive/core/clock-evidence.ts";
+import { orDamage, SMALL_READS } from "../archive/documents.ts";
+import { listLogs, readLogHeader } from "../archive/log-reader.ts";
+import { findLastLog } from "../archive/log-times.ts";
+import { logKeyBefore, parseStamp } from "../archive/names.ts";
+import { readAhead } from "../archive/read-ahead.ts";
+import type { ObjectStore } from "../store/object-store.ts";
+import { type EarlierRetention, GRACE_MS, RetentionTime } from "./core/retention-time.ts";
+import type { TableArchiver } from "./table-archiver.ts";
+
+/** A longer time without a log object is an outage or a leap of the clocks. */
+const LONGEST_PAUSE_MS = 3_600_000;
+
+export interface Horizons {
+  readonly nowMs: number;
+  /** The windows name no earlier moment. */
+  readonly withdrawnMs: number;
+  /** Earlier moments may be deleted. */
+  readonly horizonMs: number;
+}
+
+export class Retention {
+  readonly #retentionMs: number;
+  readonly #clock: Clock;
+  readonly #store: ObjectStore;
+  #time: RetentionTime | undefined;
+
+  constructor(retentionMs: number, { clock, store }: { readonly clock: Clock; readonly store: ObjectStore }) {
+    this.#retentionMs = retentionMs;
+    this.#clock = clock;
+    this.#store = store;
+  }
+
+  /**
+   * Clips the windows of all archived tables, and resolves when the store has them.
+   * @param pendingMs the moments of named backups that are not stored yet.
+   */
+  async clip(tables: readonly TableArchiver[], pendingMs: readonly number[], signal: AbortSignal): Promise<Horizons> {
+    const wallMs = await this.#readClocks(tables, signal);
+    this.#time ??= new RetentionTime(await this.#readEarlier(tables, wallMs, signal), this.#clock.monotonicMs());
+    const nowMs = this.#time.trust(wallMs, this.#clock.monotonicMs());
+    // However long archiving has stalled, each table keeps its newest moment.
+    const newestMs = tables.flatMap(({ stored }) => stored?.header.windows.at(-1)?.untilMs ?? []);
+    const withdrawnMs = Math.max(0, Math.min(nowMs - this.#retentionMs, ...newestMs, ...pendingMs));
+    await Promise.all(tables.map((table) => table.clip(withdrawnMs, signal)));
+    return { nowMs, withdrawnMs, horizonMs: this.#time.noteClipped(withdrawnMs, this.#clock.monotonicMs()) };
+  }
+
+  /** The newest log object of all tables has the nodes' time in its key, and the store's in its listing. */
+  async #readClocks(tables: readonly TableArchiver[], signal: AbortSignal): Promise<number> {
+    const [newest] = tables
+      .flatMap(({ folder, stored }) => (stored ? { folder, timeMs: parseStamp(stored.key)?.timeMs ?? 0 } : []))
+      .toSorted((a, b) => b.timeMs - a.timeMs);
+    if (newest === undefined) return this.#clock.wallMs();
+    const { folder, timeMs } = newest;
+    let leadMs = 0;
+    for await (const log of listLogs(this.#store, folder, {
+      after: logKeyBefore(folder, timeMs),
+      pageSize: 2,
+      signal,
+    })) {
+      leadMs = Math.max(0, leadOf(log));
+      break;
+    }
+    return Math.min(this.#clock.wallMs(), timeMs - leadMs);
+  }
+
+  /** Reads each table's log object of a day ago. Where none has one, nothing is known, and the first day deletes nothing. */
+  async #readEarlier(tables: readonly TableArchiver[], wallMs: number, signal: AbortSignal): Promise<EarlierRetention> {
+    const dayAgoMs = wallMs - GRACE_MS;
+    const read = async ({ folder }: TableArchiver) => {
+      const log = await findLastLog(this.#store, { folder, timeMs: dayAgoMs }, { signal });
+      if (log === undefined) return [];
+      const header = await orDamage(readLogHeader(this.#store, log.key, { signal }));
+      const fromMs = header instanceof OperatingError ? 0 : header?.windows[0]?.fromMs;
+      return [{ timeMs: log.timeMs, fromMs: fromMs ?? Number.POSITIVE_INFINITY }];
+    };
+    const logs = (await Array.fromAsync(readAhead(tables, SMALL_READS, read))).flat();
+    // Without any table, this machine's clock is the only one.
+    if (logs.length === 0) return { trustedMs: tables.length > 0 ? wallMs : 0, horizonMs: 0 };
+    const lastMs = Math.max(...logs.map(({ timeMs }) => timeMs));
+    const trustedMs = dayAgoMs - lastMs > LONGEST_PAUSE_MS ? lastMs : wallMs;
+    const horizonMs = Math.min(trustedMs - GRACE_MS - this.#retentionMs, ...logs.map(({ fromMs }) => fromMs));
+    return { trustedMs, horizonMs };
+  }
+}
