@@ -8,8 +8,8 @@ import { readFile } from "node:fs/promises";
 import { getCACertificates } from "node:tls";
 import { S3Client } from "@aws-sdk/client-s3";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { CredentialFailure, explainCredentialFailure } from "./credential-failures.ts";
 import type { StoreLocation } from "./object-store.ts";
-import { CredentialFailure, explainCredentialFailure } from "./s3-failures.ts";
 import { StoreAgents } from "./store-agents.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;

@@ -4,14 +4,18 @@
  * A server's own text is left out where it could repeat credentials.
  */
 
-import { codeOf, messageOf } from "../../node/base/errors.ts";
-
-export interface S3Failure {
-  readonly code: string;
-  readonly cause: string;
-  readonly remedy: string;
-  readonly isTransient?: true;
-}
+import { CredentialFailure } from "./credential-failures.ts";
+import {
+  explainConnection,
+  explainProxyReply,
+  isOverloaded,
+  KEYS,
+  nameOf,
+  type S3Failure,
+  statusOfWholeReply,
+  textOf,
+  withProxy,
+} from "./request-failures.ts";
 
 /** What was sent. */
 export interface FailedRequest {
@@ -23,20 +27,6 @@ export interface FailedRequest {
   readonly proxy?: string | undefined;
 }
 
-/** Carries a failure through the SDK from the place that knows its cause. */
-export class KnownFailure extends Error {
-  readonly failure: S3Failure;
-
-  constructor(failure: S3Failure) {
-    super(failure.cause);
-    this.failure = failure;
-  }
-}
-
-export class CredentialFailure extends KnownFailure {}
-
-const MAX_TEXT_LENGTH = 200;
-const KEYS = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (on Kubernetes, the Secret of credentialsSecretRef)";
 const WRONG_CREDENTIALS = /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidToken|InvalidSecurity)$/;
 const WRONG_REGION =
   /^(PermanentRedirect|AuthorizationHeaderMalformed|IllegalLocationConstraintException|InvalidRegion(Name)?)$/;
@@ -46,30 +36,6 @@ const PATH_STYLE_REFUSED = /^(SecondLevelDomainForbidden|PathStyleDomainForbidde
 const LOCKED = /^(RetentionPolicyNotMet|ObjectUnderActiveHold|ObjectLocked(ByBucketPolicy)?|FileImmutable)$/i;
 const STYLE = "addressingStyle (--addressing-style)";
 const ENCRYPTION = "serverSideEncryption (--sse-algorithm)";
-const GIVE_CA = "give its CA with --ca-file (on Kubernetes, caSecretRef), and use a host name that it is valid for";
-const CHECK_PROXY = "check HTTPS_PROXY or HTTP_PROXY and the proxy, or add the host to NO_PROXY";
-const UNTRUSTED = /CERT|^UNABLE_TO_(VERIFY|GET_ISSUER)|^INVALID_(CA|PURPOSE)$/;
-const NOT_TLS = /wrong version number|packet length too long/;
-
-/** The HTTP status of the reply that caused the error, if there was a reply. */
-export function statusOf(error: unknown): number | undefined {
-  return (error as { $metadata?: { httpStatusCode?: number } } | undefined)?.$metadata?.httpStatusCode;
-}
-
-function textOf(error: unknown): string {
-  // A host with several addresses fails with an AggregateError, which has no message.
-  const [line] = (messageOf(error) || (codeOf(error) ?? "no reason given")).split("\n");
-  return (line ?? "").replace(/\p{Cc}/gu, " ").slice(0, MAX_TEXT_LENGTH);
-}
-
-/** The error code in a reply; "" if it has none. */
-function nameOf({ name }: Error): string {
-  return /^[\w.:]{1,64}$/.test(name) && !/^(Unknown|Error$)/.test(name) ? name : "";
-}
-
-function isOverloaded(name: string, status: number): boolean {
-  return (status >= 500 && status !== 501) || status === 429 || status === 408 || /^RequestTimeout$|Throttl/.test(name);
-}
 
 /** AWS reports a missing KMS permission as S3's AccessDenied, so only the reply's text tells the two apart. */
 function explainKmsReply(error: Error, status: number, { isPut }: FailedRequest): S3Failure | undefined {
@@ -175,114 +141,7 @@ function explainReply(error: Error, status: number, request: FailedRequest): S3F
   return { code: "StoreFailed", cause: `${cause} (${textOf(error)})`, remedy };
 }
 
-/** @param target the host that the proxy was asked for. */
-export function explainProxyReply(status: number, target: string): S3Failure {
-  if (status === 407) {
-    const remedy = "give the right user and password in HTTPS_PROXY or HTTP_PROXY, as http://user:password@host:port";
-    return { code: "ProxyRefused", cause: "the proxy refuses the login (407)", remedy };
-  }
-  if (status >= 500) {
-    const cause = `the proxy cannot reach ${target} (${status})`;
-    return { code: "StoreUnreachable", cause, remedy: CHECK_PROXY, isTransient: true };
-  }
-  const remedy = "allow the host in the proxy, or add it to NO_PROXY";
-  return { code: "ProxyRefused", cause: `the proxy refuses to connect to ${target} (${status})`, remedy };
-}
-
-/** For a connection to a proxy that failed before the proxy answered. */
-export function explainProxyFailure(error: unknown): S3Failure {
-  if (UNTRUSTED.test(codeOf(error) ?? "")) return describeUntrusted("proxy", error);
-  const reason = NOT_TLS.test(messageOf(error)) ? "it does not speak TLS, so write http:// in its URL" : textOf(error);
-  const cause = `the connection to the proxy failed (${reason})`;
-  return { code: "StoreUnreachable", cause, remedy: CHECK_PROXY, isTransient: true };
-}
-
-function describeUntrusted(party: string, error: unknown): S3Failure {
-  const cause = `the ${party}'s certificate is not trusted (${textOf(error).split(";")[0]})`;
-  return { code: "StoreCertificateUntrusted", cause, remedy: GIVE_CA };
-}
-
-/** The status of a reply that was read to its end. A connection can also break in the body of a good reply. */
-function statusOfWholeReply(error: unknown): number | undefined {
-  const isBroken = codeOf(error)?.startsWith("ECONN") || (error as Error | undefined)?.name === "TimeoutError";
-  return isBroken ? undefined : statusOf(error);
-}
-
-/** For a request without a reply. @param suspects what to check, such as "the endpoint". */
-function explainConnection(error: unknown, suspects: string): S3Failure {
-  if (error instanceof KnownFailure) return error.failure;
-  const code = codeOf(error) ?? "";
-  if (code === "InvalidOption") return { code, cause: "the proxy cannot be used", remedy: messageOf(error) };
-  if (code === "ERR_INVALID_CHAR") {
-    const cause = "the credentials contain a line break or another invalid character";
-    return { code: "StoreCredentialsRefused", cause, remedy: `check ${KEYS}` };
-  }
-  if (UNTRUSTED.test(code)) return describeUntrusted("server", error);
-  if (NOT_TLS.test(messageOf(error))) {
-    const remedy = "check the endpoint's scheme and port";
-    return { code: "BadStoreEndpoint", cause: "the server does not speak TLS", remedy };
-  }
-  const remedy = `check ${suspects}, the network and the server`;
-  if (error instanceof Error && error.name === "TimeoutError" && code === "") {
-    return { code: "StoreTimeout", cause: "the server does not answer in time", remedy, isTransient: true };
-  }
-  return { code: "StoreUnreachable", cause: `the connection failed (${textOf(error)})`, remedy, isTransient: true };
-}
-
-function withProxy(failure: S3Failure, proxy: string | undefined): S3Failure {
-  return proxy === undefined ? failure : { ...failure, cause: `${failure.cause}, through the proxy ${proxy}` };
-}
-
-const STS_REMEDIES: readonly (readonly [code: RegExp, remedy: string])[] = [
-  [
-    /^ExpiredToken/,
-    "renew the token in AWS_WEB_IDENTITY_TOKEN_FILE or AWS_SESSION_TOKEN, and check this machine's clock",
-  ],
-  [
-    /^(InvalidIdentityToken|IDP)/,
-    "check that IAM has an OIDC provider for the token's issuer and audience, and can reach that issuer",
-  ],
-  [
-    /^AccessDenied/,
-    "check the role's ARN, and that its trust policy allows sts:AssumeRoleWithWebIdentity for this ServiceAccount, or sts:AssumeRole for the source credentials",
-  ],
-  [/^(InvalidClientTokenId|SignatureDoesNotMatch)/, "check the source credentials that assume the role"],
-  [/^RegionDisabled/, "activate STS in the bucket's region"],
-];
-
-function explainStsReply(error: Error, status: number): S3Failure {
-  const name = nameOf(error);
-  if (status === 407) return explainProxyReply(status, "STS");
-  const cause = `it answers ${status} ${name}`.trim();
-  if (isOverloaded(name, status)) {
-    return { code: "StoreUnavailable", cause, remedy: "check the health and rate limits of STS", isTransient: true };
-  }
-  const remedy = STS_REMEDIES.find(([code]) => code.test(name))?.[1] ?? "check AWS_ROLE_ARN or the profile's role_arn";
-  // STS could not fetch the issuer's keys, which AWS advises to retry.
-  const retry = name.startsWith("IDPCommunication") ? { isTransient: true as const } : {};
-  return { code: "StoreCredentialsRefused", cause, remedy, ...retry };
-}
-
-/** For what the SDK's credential chain throws. Its other sources wrap their failures, so a bare one is from STS. */
-export function explainCredentialFailure(error: unknown, proxy: string | undefined): S3Failure {
-  if (error instanceof Error && /^(Credentials|Token)ProviderError$/.test(error.name)) {
-    const remedy = `set ${KEYS}, or give the process an IAM role`;
-    return { code: "StoreCredentialsMissing", cause: `no credentials were found (${textOf(error)})`, remedy };
-  }
-  if (error instanceof Error && "syscall" in error && /^(open|read)$/.test(String(error.syscall))) {
-    const cause = `the web identity token cannot be read (${textOf(error)})`;
-    return { code: "StoreCredentialsMissing", cause, remedy: "check AWS_WEB_IDENTITY_TOKEN_FILE and its volume" };
-  }
-  const status = statusOfWholeReply(error);
-  const failure =
-    status === undefined
-      ? explainConnection(error, "the route to STS (AWS_ENDPOINT_URL_STS sets its address)")
-      : explainStsReply(error as Error, status);
-  return withProxy({ ...failure, cause: `STS gave no credentials for the IAM role: ${failure.cause}` }, proxy);
-}
-
 export function explainS3Failure(error: unknown, request: FailedRequest = {}): S3Failure {
-  // A failure of the credential chain has named its own proxy.
   if (error instanceof CredentialFailure) return error.failure;
   const status = statusOfWholeReply(error);
   if (status === undefined || !(error instanceof Error)) {

@@ -18,8 +18,9 @@ import { backoffMs } from "../../node/base/backoff.ts";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { ListCall, ListedObject, ObjectStore, StoreCall } from "./object-store.ts";
+import { statusOf } from "./request-failures.ts";
 import { type BucketClient, type ClientOptions, createBucketClient } from "./s3-client.ts";
-import { explainS3Failure, statusOf } from "./s3-failures.ts";
+import { explainS3Failure } from "./s3-failures.ts";
 import type { BucketAddress } from "./store-address.ts";
 
 export const MAX_ATTEMPTS = 4;

@@ -13,7 +13,7 @@ import { connect as connectTls } from "node:tls";
 import { bareHost, hostPort } from "../../node/base/network/host-port.ts";
 import { Agent, request as requestHttp } from "../../node/base/network/node-http.ts";
 import { chooseProxy, type ProxyEnvironment } from "../../node/base/network/proxy-choice.ts";
-import { explainProxyFailure, explainProxyReply, KnownFailure } from "./s3-failures.ts";
+import { explainProxyFailure, explainProxyReply, KnownFailure } from "./request-failures.ts";
 
 const POOL = { keepAlive: true, maxSockets: 64 };
 

@@ -188,6 +188,7 @@ describe.runIf(hasS3Server())("backup to S3", () => {
     const settings = { addressingStyle: "VirtualHost", serverSideEncryption: { algorithm: "AES256" } };
     await cluster.apply(manifest({ more: { endpoint, podTemplate, ...settings, schedule: "0 0/6 * * *" } }));
     await waitFor(() => encryptions.size > 0, { what: "a put through the proxy", timeoutMs: 60_000 });
+    await cluster.restorable(Date.now());
     await expectRestored(Date.now());
     expect(new Set(forward.asked)).toEqual(new Set([`archive.${new URL(endpoint).host}`]));
     expect([...encryptions]).toEqual(["AES256"]);
