@@ -26,16 +26,18 @@ import { sizeOf, sortLog } from "../sort-log.ts";
 import { ENDED, readGate, readTarget, tryBriefly } from "../target-table.ts";
 import { BaseSearch } from "./base-search.ts";
 import { isError } from "./guarded-write.ts";
-import { LiveWriter } from "./live-writer.ts";
+import { LargeValueWriter } from "./large-value-writer.ts";
+import { LiveTable } from "./live-table.ts";
 import { Outcomes } from "./outcomes.ts";
 import { Selection } from "./selection.ts";
+import { SmallValueWriter } from "./small-value-writer.ts";
 import { WorkKeySet } from "./work-key-set.ts";
 
 interface LiveTarget {
   readonly lane: Lane;
   readonly room: RoomWatch;
   readonly workKeys: WorkKeySet;
-  readonly writer: LiveWriter;
+  readonly table: LiveTable;
 }
 
 const NEEDED_RULES = "+@read +@write +@transaction +@connection +time";
@@ -80,8 +82,8 @@ class PartialRestore {
     const lane = new RoutedServer(address, clock).openLane();
     const room = new RoomWatch(address, clock);
     const workKeys = new WorkKeySet(lane, request.patience);
-    const writerDeps = { lane, workKeys, patience: this.#patience, outcomes: this.#outcomes };
-    this.#target = { lane, room, workKeys, writer: new LiveWriter(request.replace ?? false, writerDeps) };
+    const tableDeps = { lane, workKeys, patience: this.#patience, outcomes: this.#outcomes };
+    this.#target = { lane, room, workKeys, table: new LiveTable(request.replace ?? false, tableDeps) };
     signal.addEventListener("abort", () => {
       lane.target.close(signal.reason);
       room.close(signal.reason);
@@ -165,7 +167,7 @@ class PartialRestore {
 
   #createSink(): KeySink {
     const outcomes = this.#outcomes;
-    const writer = this.#target?.writer;
+    const table = this.#target?.table;
     const selecting: Pick<KeySink, "takes" | "noteExpired"> = {
       takes: (database, record) =>
         this.#selection.matches(record.key) &&
@@ -174,11 +176,12 @@ class PartialRestore {
         this.#selection.take(database, record.key),
       noteExpired: (database, key) => outcomes.note("expired", database, key),
     };
-    if (writer !== undefined && !this.#request.dryRun) {
-      return { ...selecting, write: writer.write.bind(writer), writeLarge: writer.writeLarge.bind(writer) };
+    if (table !== undefined && !this.#request.dryRun) {
+      const [small, large] = [new SmallValueWriter(table), new LargeValueWriter(table)];
+      return { ...selecting, write: small.write.bind(small), writeLarge: large.write.bind(large) };
     }
     const preview = async (database: number, values: readonly { readonly key: Buffer }[]) => {
-      if (writer !== undefined) await writer.preview(database, values);
+      if (table !== undefined) await table.preview(database, values);
       else for (const { key } of values) outcomes.note("restored", database, key);
     };
     return { ...selecting, write: preview, writeLarge: (database, value) => preview(database, [value]) };

@@ -1,6 +1,9 @@
 /** A partial restore beside clients: lost replies, late commands, large values, users and quotas. */
 
 import { afterEach, expect, onTestFinished, test } from "vitest";
+import { SystemClock } from "../../../node/base/clock.ts";
+import { Prng } from "../../../node/base/prng.ts";
+import { Quotas } from "../../../node/quota/quotas.ts";
 import type { Command } from "../../../operator/redis/connection.ts";
 import { failureOf, RestoreBench } from "../../support/backup/restore-bench.ts";
 import { UsersCluster } from "../../support/nodes/users-cluster.ts";
@@ -130,6 +133,21 @@ test("a large value starts again if its work key is lost, and Ctrl-C leaves none
   interceptOnce("WATCH\r\n$6", async () => void stop.abort(new Error("Ctrl-C")));
   expect(await failureOf(bench.restore({ match: ["*"], replace: true }, stop.signal))).toContain("Ctrl-C");
   expect(await readKeys()).toEqual(["app:large"]);
+});
+
+test("a large value that does not fit into the quota stops no other key", async () => {
+  await start([...LARGE, ...SMALL]);
+  const { calls, plane } = bench.target;
+  const world = { calls, shards: plane.executors, engine: plane.engine, random: new Prng(1), fatal() {} };
+  const quotas = new Quotas({ sketchBytes: 0 }, { ...world, clock: new SystemClock() });
+  onTestFinished(() => quotas.stop());
+  await quotas.start();
+  const { topology } = calls.routes;
+  const tables = new Map([...topology.tables].map(([id, one]) => [id, { ...one, quota: { maxBytes: 100_000 } }]));
+  calls.tables.update({ ...topology, tables });
+  expect(await failureOf(bench.restore({ database: 0 }))).toBe("3 KeyRefused: 1 key could not be restored");
+  expect(bench.output).toMatch(/restored 4 keys.*not restored: "app:large": the target has no room for it/s);
+  expect(await readKeys()).toEqual(["{t}a", "{t}b", "{t}c", "{t}d"]);
 });
 
 test("a user with key patterns gets the keys that they allow, on several nodes", async () => {

@@ -1,0 +1,125 @@
+/** A table that clients use, as a partial restore sees it: on one connection to each node, with the steps that its writers share. */
+
+import type { Patience } from "../../../operator/redis/patience.ts";
+import type { Lane, Result } from "../../../operator/redis/routed-server.ts";
+import type { Expiry } from "../../writer/values.ts";
+import { type GuardedOutcome, type GuardedRequest, GuardedWrite, isError, type KeyWrite } from "./guarded-write.ts";
+import type { Outcomes } from "./outcomes.ts";
+import type { WorkKeyForm, WorkKeySet } from "./work-key-set.ts";
+
+export interface LiveTableDeps {
+  readonly lane: Lane;
+  readonly patience: Patience;
+  readonly workKeys: WorkKeySet;
+  readonly outcomes: Outcomes;
+}
+
+/** A key is given up after this many cancelled transactions or lost pieces. */
+export const MAX_TRIES = 20;
+/** Why a key was not restored. */
+export const UNKNOWN =
+  "the reply was lost, and the user may write no work key that would show the outcome; check the key";
+export const UNSTEADY = "the target has cancelled or lost every try to write it";
+/** The errors after which another form of work key may succeed. */
+export const WRONG_WORK_KEY = /^(NOPERM .*to access .*key|CROSSSLOT|ERR key is too long)/;
+
+export class LiveTable {
+  readonly isReplacing: boolean;
+  readonly lane: Lane;
+  readonly patience: Patience;
+  readonly workKeys: WorkKeySet;
+  readonly outcomes: Outcomes;
+
+  constructor(isReplacing: boolean, { lane, patience, workKeys, outcomes }: LiveTableDeps) {
+    this.isReplacing = isReplacing;
+    this.lane = lane;
+    this.patience = patience;
+    this.workKeys = workKeys;
+    this.outcomes = outcomes;
+  }
+
+  /** For a dry run: notes what a restore would do. */
+  async preview(database: number, values: readonly { readonly key: Buffer }[]): Promise<void> {
+    const { outcomes } = this;
+    const counts = await this.#lookUp(database, values);
+    for (const [index, { key }] of values.entries()) {
+      const count = counts[index];
+      if (isError(count)) outcomes.noteRefused(database, key, count);
+      else outcomes.note(count === 0 ? "restored" : this.isReplacing ? "replaced" : "kept", database, key);
+    }
+  }
+
+  /** Notes the keys that are refused or kept, and returns the others. Watching a key that clients write would cancel every try. */
+  async dropSettled<Value extends { readonly key: Buffer }>(
+    database: number,
+    values: readonly Value[],
+  ): Promise<Value[]> {
+    const { outcomes } = this;
+    const counts = await this.#lookUp(database, values);
+    return values.filter(({ key }, index) => {
+      const count = counts[index];
+      if (isError(count)) outcomes.noteRefused(database, key, count);
+      else if (count === 0 || this.isReplacing) return true;
+      else outcomes.note("kept", database, key);
+      return false;
+    });
+  }
+
+  /** The result of EXISTS for each key. If the target refuses the database, that is the result of all. */
+  #lookUp(database: number, values: readonly { readonly key: Buffer }[]): Promise<Result[]> {
+    const { lane } = this;
+    const lookUp = async () => {
+      const results = new Map<Buffer, Result>();
+      for (const [node, keys] of Map.groupBy(
+        values.map(({ key }) => key),
+        (key) => lane.target.leaderOf(key),
+      )) {
+        const counts = await lane.send(
+          node,
+          keys.map((key) => ["EXISTS", key]),
+          database,
+        );
+        for (const [index, key] of keys.entries()) results.set(key, counts[index] as Result);
+      }
+      return values.map(({ key }) => results.get(key) as Result);
+    };
+    return this.insist(lookUp).catch((error: unknown) => {
+      if (isError(error) && error.code === "Refused") return values.map(() => error);
+      throw error;
+    });
+  }
+
+  /** Runs one transaction until its outcome is known. */
+  async commit<Write extends KeyWrite>(
+    request: Pick<GuardedRequest<Write>, "database" | "writes" | "verify">,
+    form: WorkKeyForm | undefined,
+  ): Promise<GuardedOutcome<Write>> {
+    const { lane, workKeys } = this;
+    const name = form && workKeys.createName((request.writes[0] as Write).key, form);
+    if (name !== undefined) workKeys.add(request.database, name);
+    const receipt = name && { name, seconds: workKeys.seconds };
+    const write = new GuardedWrite(lane, { ...request, receipt, isReplacing: this.isReplacing });
+    return await this.insist(() => write.advance());
+  }
+
+  /** What a failure leaves here is deleted the next time, or at the end. */
+  async clearWorkKeys(): Promise<void> {
+    const { lane, workKeys } = this;
+    if (!workKeys.isEmpty) await lane.attempt(() => workKeys.clear()).catch(() => {});
+  }
+
+  /** @param timeMs 0 for never. */
+  hasPassed(timeMs: number): boolean {
+    return timeMs !== 0 && timeMs <= this.lane.target.nowMs();
+  }
+
+  insist<Value>(work: () => Promise<Value>): Promise<Value> {
+    const { lane, patience } = this;
+    return patience.insist(() => lane.attempt(work));
+  }
+}
+
+/** 0 for never. An archive has only times since 1970. */
+export function wallMsOf(expiry: Expiry): number {
+  return expiry !== undefined && "wallMs" in expiry ? Math.min(expiry.wallMs, Number.MAX_SAFE_INTEGER) : 0;
+}
