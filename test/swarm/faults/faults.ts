@@ -2,8 +2,9 @@
 
 import { DISK_FAULTS } from "./disk-faults.ts";
 import { PROCESS_FAULTS } from "./process-faults.ts";
+import { RESTORE_FAULTS } from "./restore-faults.ts";
 import { SPEC_FAULTS } from "./spec-faults.ts";
 
-export const FAULTS = { ...PROCESS_FAULTS, ...DISK_FAULTS, ...SPEC_FAULTS } as const;
+export const FAULTS = { ...PROCESS_FAULTS, ...DISK_FAULTS, ...SPEC_FAULTS, ...RESTORE_FAULTS } as const;
 
 export type FaultName = keyof typeof FAULTS;
