@@ -27,6 +27,9 @@ import {
   type TimePlace,
 } from "./time-places.ts";
 
+/** One of the first log objects after a time usually covers it, so reading further ahead only costs requests. */
+const COVERING_READS = 4;
+
 export interface MomentQuery {
   readonly table: string;
   readonly clusterId?: string | undefined;
@@ -78,7 +81,7 @@ export async function findCoveringLog(
 ): Promise<{ readonly key: string; readonly header: LogHeader } | undefined> {
   const logs = listLogs(store, folder, { ...call, after: logKeyBefore(folder, timeMs) });
   const read = async ({ key }: { key: string }) => ({ key, header: await orDamage(readLogHeader(store, key, call)) });
-  for await (const { key, header } of readAhead(logs, SMALL_READS, read)) {
+  for await (const { key, header } of readAhead(logs, COVERING_READS, read)) {
     if (header instanceof OperatingError || header === undefined) continue;
     if (covers(momentsOf(header), timeMs)) return { key, header };
   }

@@ -134,6 +134,8 @@ class Pruner {
     const beforeMs = Math.min(await this.#logStartOf(table, forWindows), horizonMs, newestMs);
     const isKept = ({ key, timeMs }: ListedLog) =>
       keptLogs.some(({ fromMs, lastKey }) => fromMs <= timeMs && key <= lastKey);
+    const replaced = (await listSettings(this.#store, folder, this.#call)).slice(0, -1);
+    await isRefusedByLock(this.deleter.deleteAll(replaced.filter(({ timeMs }) => timeMs < horizonMs)));
     const isBaseLocked = await isRefusedByLock(this.deleter.deleteBases(complete.filter((base) => !kept.has(base))));
     const isLogLocked = await isRefusedByLock(this.deleter.deleteAll(this.#logsBefore(folder, beforeMs, isKept)));
     return { advanceMs: nextCopyMs(forWindows, newestMs) - horizonMs, isLocked: isBaseLocked || isLogLocked };

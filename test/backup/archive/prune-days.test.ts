@@ -20,7 +20,7 @@ function oldestAgeHours({ archive }: RetentionDays): number {
 }
 
 test("100 idle tables make at most 3,000 LIST and 20,000 GET a day, and on the day of a restart twice that", async () => {
-  const days = new RetentionDays({ slots: 64, retentionDays: 2, sealMs: IDLE_SEAL_MS, copyHours: 24 });
+  const days = new RetentionDays({ slots: 64, retentionDays: 1, graceHours: 24, sealMs: IDLE_SEAL_MS, copyHours: 24 });
   await days.passHours(3 * 24 + 6);
   const steady = await days.passHours(24);
   await days.restart();

@@ -132,6 +132,15 @@ test("keeps the base copy that the horizon needs when a failover has voided a ne
   await archive.expectRestore({ timeMs });
 });
 
+test("deletes the descriptions before the horizon, but never the newest", async () => {
+  const { archive, lastMs } = await sixHours();
+  const keys = [1, 2].map((timeMs) => settingsKey(archive.folder, { timeMs, run: archive.first.run }));
+  for (const key of keys) await archive.store.put(key, packDocument(archive.table));
+  await archive.clip(lastMs);
+  await pruneAt(archive, lastMs);
+  expect(archive.keys(/settings/)).toEqual(keys.slice(1));
+});
+
 test("deletes nothing while the document of a held backup is damaged", async () => {
   const { archive, lastMs } = await sixHours();
   await archive.clip(lastMs);

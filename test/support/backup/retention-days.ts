@@ -13,6 +13,8 @@ export interface TableLife {
   /** The time between two log objects. */
   readonly sealMs: number;
   readonly copyHours: number;
+  /** How long the objects of a moment stay after it has left the windows. */
+  readonly graceHours?: number;
 }
 
 export class RetentionDays {
@@ -21,10 +23,12 @@ export class RetentionDays {
   memory = new PruneMemory();
   readonly #life: TableLife;
   readonly #store: CountingStore;
+  readonly #graceMs: number;
   #hour = 0;
 
   constructor(life: TableLife) {
     this.#life = life;
+    this.#graceMs = (life.graceHours ?? 0) * HOUR_MS;
     this.archive = new ModelArchive({ slots: life.slots });
     this.#store = new CountingStore(this.archive.store);
   }
@@ -65,6 +69,11 @@ export class RetentionDays {
     }
     archive.nowMs = untilMs;
     const sets = { heldNames, archivedFolders: new Set([folder]) };
-    await prune(this.#store, { clusterId: archive.table.clusterId, horizonMs, nowMs: untilMs, memory, ...sets });
+    const times = {
+      nowMs: untilMs,
+      horizonMs: horizonMs - this.#graceMs,
+      withdrawal: { beforeMs: horizonMs, level: 4 },
+    };
+    await prune(this.#store, { clusterId: archive.table.clusterId, memory, ...times, ...sets });
   }
 }
