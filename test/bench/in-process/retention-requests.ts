@@ -13,7 +13,7 @@ const LIVES = {
 for (const [name, life] of Object.entries(LIVES)) {
   const days = new RetentionDays({ ...life, graceHours: 24 });
   await days.passHours((life.retentionDays + 2) * 24 + 6);
-  console.log(`${name}:`, await days.passHours(24));
+  process.stdout.write(`${name}: ${JSON.stringify(await days.passHours(24))}\n`);
   await days.restart();
-  console.log(`${name}, with a restart:`, await days.passHours(24));
+  process.stdout.write(`${name}, with a restart: ${JSON.stringify(await days.passHours(24))}\n`);
 }
