@@ -150,6 +150,17 @@ test("a large value that does not fit into the quota stops no other key", async 
   expect(await readKeys()).toEqual(["{t}a", "{t}b", "{t}c", "{t}d"]);
 });
 
+test.each([{ database: 0 }, {}])(
+  "an element for which the target closes the connection is named: %j",
+  async (options) => {
+    await start([["RPUSH", "huge", "#".repeat(1_100_000)], ...SMALL]);
+    bench.filter = (text) => (text.includes("####") ? undefined : text);
+    expect(await failureOf(bench.restore(options))).toMatch(/^3 KeyRefused/);
+    expect(bench.output).toMatch(/restored (only )?4 keys.*not restored: "huge": the target does not take a piece/s);
+    expect((await readKeys()).filter((key) => key !== "pika-restore:journal")).toHaveLength(4);
+  },
+);
+
 test("a user with key patterns gets the keys that they allow, on several nodes", async () => {
   await start([
     ...LARGE,
