@@ -14,6 +14,13 @@ export const archiverOptions = {
   ...storeOptions,
   schedule: { kind: "text", default: "@daily", help: "cron expression for base copies, in UTC" },
   retentionDays: { kind: "count", default: 7, min: 1, max: 36_500, help: "how many days back can be restored" },
+  verifyPeriodHours: {
+    kind: "count",
+    default: 0,
+    min: 0,
+    max: 8760,
+    help: "read and check the whole archive once in so many hours; 0: never",
+  },
   host: { kind: "text", isHost: true, default: "0.0.0.0", help: "address to listen on; :: for IPv6 and IPv4" },
   httpPort: { kind: "count", default: 9250, min: 0, max: 65_535, help: "HTTP port for healthz, readyz and metrics" },
   logLevel: LOG_LEVEL,

@@ -23,7 +23,8 @@ import { observeArchiver } from "./archiver-metrics.ts";
 import type { archiverOptions } from "./archiver-options.ts";
 import { NodeLinks } from "./node-links.ts";
 
-const DAY_MS = 86_400_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
 /** Less than a supervisor waits before it kills the process. */
 const FINISH_MS = 10_000;
 
@@ -56,6 +57,7 @@ export async function runArchiver(
       {
         run: randomBytes(8).toString("hex"),
         retentionMs: options.retentionDays * DAY_MS,
+        verifyPeriodMs: options.verifyPeriodHours * HOUR_MS,
         finishMs: FINISH_MS,
         nextCopyMs,
       },

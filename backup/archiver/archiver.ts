@@ -19,6 +19,7 @@ import { tableFolder } from "../archive/names.ts";
 import { prune } from "../archive/prune.ts";
 import type { ObjectStore } from "../store/object-store.ts";
 import { createArchiverStore } from "./archiver-store.ts";
+import { ArchiveGuard } from "./checks/archive-guard.ts";
 import { reportWithClock } from "./clock-problem.ts";
 import { NamedBackups } from "./named-backups.ts";
 import type { NodeLinks } from "./node-links.ts";
@@ -40,6 +41,8 @@ export interface ArchiverOptions {
   /** See Stamp. */
   readonly run: string;
   readonly retentionMs: number;
+  /** How often the whole archive is read and checked; 0 for never. */
+  readonly verifyPeriodMs: number;
   /** How long a table that is no longer archived, or an archiver that stops, may take to store the last entries. */
   readonly finishMs: number;
   readonly nextCopyMs: ArchiverContext["nextCopyMs"];
@@ -71,6 +74,7 @@ export class Archiver {
   readonly #context: ArchiverContext;
   readonly #backups: NamedBackups;
   readonly #stop: OrderlyStop;
+  readonly #guard: ArchiveGuard;
   readonly #reports: Retrier;
   readonly #pruning: Retrier;
   readonly #retention: Retention;
@@ -102,6 +106,10 @@ export class Archiver {
     this.#stop = new OrderlyStop({ clock, links, tables: () => [...this.#tables.values()].map((one) => one.archiver) });
     links.onEnding = (ending) => this.#stop.readLast(ending).catch(this.#failed.reject);
     this.#retention = new Retention(options.retentionMs, deps);
+    this.#guard = new ArchiveGuard(options, this.#context, {
+      guards: () => this.#archived().map(({ guard }) => guard),
+      backups: () => this.#backups.report,
+    });
     this.#reports = new Retrier(deps, { during: "report to the manager" });
     this.#pruning = new Retrier(deps, { during: "retention" }, PRUNE_RETRY_MS);
   }
@@ -116,12 +124,14 @@ export class Archiver {
   }
 
   get report(): BackupReport {
+    const { check, backups, problem } = this.#guard.report;
     return {
       run: this.#options.run,
       url: this.#deps.store.label,
       tables: this.#archived().map((table) => reportWithClock(table, this.#deps.clock.wallMs())),
-      problem: this.#pruning.problem,
-      backups: this.#backups.report,
+      problem: this.#pruning.problem ?? problem,
+      backups,
+      check,
       uploadedBytes: this.uploadedBytes,
     };
   }
@@ -136,6 +146,7 @@ export class Archiver {
         this.#stop.outlastNodes(signal, running),
         this.#followManager(running),
         this.#applyRetention(running),
+        this.#guard.run(running),
         this.#failed.promise,
       ]);
     } catch (error) {
@@ -157,7 +168,8 @@ export class Archiver {
     for (;;) {
       await this.#reports.run(signal, async () => {
         this.#wanted = undefined;
-        const { epoch, wanted, wantedSoFar } = await manager.reportBackup(this.report, signal);
+        const { epoch, wanted, wantedSoFar, reported } = await manager.reportBackup(this.report, signal);
+        for (const { id, untilMs } of reported ?? []) this.#guard.shared.reportedMs.set(id, untilMs);
         this.#stop.noteManagerHeard();
         const topology = epoch === this.#topology?.epoch ? this.#topology : await manager.topology();
         signal.throwIfAborted();
@@ -186,7 +198,7 @@ export class Archiver {
       // The retention must not treat it as a table that is no longer archived.
       this.#pruneCancel?.abort();
       logger.info({ table: table.name, folder }, "archiving a table");
-      const archiver = new TableArchiver(table, this.#context);
+      const archiver = new TableArchiver(table, this.#context, this.#guard.shared);
       const stop = new AbortController();
       const giveUp = new AbortController();
       stop.signal.addEventListener("abort", () => clock.after(this.#options.finishMs, () => giveUp.abort()));

@@ -33,6 +33,8 @@ export class BaseCopier {
   readonly #context: TableContext;
   /** Copies from before this time are to be replaced. */
   #dueMs = 0;
+  /** By slot, the time of a copy that is to be replaced. The slots' clocks may differ, so one time would not do. */
+  #replacedMs: readonly (number | undefined)[] = [];
   #scheduled = { afterMs: 0, timeMs: 0 };
   /** A copy's time is part of its keys, so two attempts must not share one. */
   readonly #lastTimesMs = new Map<number, number>();
@@ -42,16 +44,22 @@ export class BaseCopier {
     this.#context = context;
   }
 
-  /** Makes the copies up to this time again, whatever the schedule says. */
-  replaceCopies(timeMs: number): void {
-    this.#dueMs = Math.max(this.#dueMs, timeMs + 1);
+  /** Makes every slot's newest copy again, whatever the schedule says. */
+  replaceCopies(): void {
+    this.#replacedMs = this.#context.log.chains.map((chain) => chain?.base.timeMs);
+  }
+
+  isReplacing(slot: number): boolean {
+    const timeMs = this.#context.log.chains[slot]?.base.timeMs;
+    return timeMs !== undefined && timeMs === this.#replacedMs[slot];
   }
 
   /** Copies each slot that is due, or tries to. True where it has completed a copy. */
   async round(signal: AbortSignal): Promise<boolean> {
     const { log, logger, table, clock } = this.#context;
     this.#updateDue();
-    const isDue = (slot: number) => (log.chains[slot]?.base.timeMs ?? 0) < Math.max(1, this.#dueMs);
+    const isDue = (slot: number) =>
+      (log.chains[slot]?.base.timeMs ?? 0) < Math.max(1, this.#dueMs) || this.isReplacing(slot);
     const due = [...log.chains.keys()].filter(isDue);
     const slots = due.filter((slot) => (log.chains[slot]?.nowMs ?? 0) > 0);
     if (slots.length === 0) return false;

@@ -2,6 +2,7 @@
 
 import { setMaxListeners } from "node:events";
 import { delay } from "../../node/base/clock.ts";
+import { OperatingError } from "../../node/base/errors.ts";
 import { MAX_REPORTED_WINDOWS, type TableBackup } from "../../node/meta/api/backup-api.ts";
 import { comparePositions, type SlotPosition } from "../../node/meta/api/backup-moment.ts";
 import type { NodeId, TableId } from "../../node/meta/ids.ts";
@@ -9,8 +10,10 @@ import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { MAX_ARCHIVE_SLOTS } from "../../node/wire/replication/archive.ts";
 import type { MomentPlace } from "../archive/chains.ts";
 import { confirmMoment } from "../archive/confirm-moment.ts";
+import { orDamage } from "../archive/documents.ts";
 import { parseStamp, tableFolder } from "../archive/names.ts";
 import { BaseCopier } from "./base-copier.ts";
+import { type GuardContext, TableGuard } from "./checks/table-guard.ts";
 import { TableLog } from "./core/table-log.ts";
 import { LogFetcher } from "./log-fetcher.ts";
 import { LogFollower } from "./log-follower.ts";
@@ -21,6 +24,7 @@ const ROUND_PAUSE_MS = 200;
 const KEEP_MS = 5000;
 
 export class TableArchiver {
+  readonly guard: TableGuard;
   readonly #context: TableContext;
   readonly #uploader: LogUploader;
   readonly #copier: BaseCopier;
@@ -28,12 +32,13 @@ export class TableArchiver {
   #fetcher: LogFetcher | undefined;
   #follower: LogFollower | undefined;
 
-  constructor(table: TopologyTable, context: ArchiverContext) {
+  constructor(table: TopologyTable, context: ArchiverContext, guarding: GuardContext) {
     const folder = tableFolder(context.topology().clusterId, table);
     const wireTable = { table: table.id, hashSeed: Buffer.from(table.hashSeed, "hex") };
     this.#context = { ...context, table, wireTable, folder, log: new TableLog(table.slots) };
     this.#uploader = new LogUploader(this.#context);
     this.#copier = new BaseCopier(this.#context);
+    this.guard = new TableGuard(this.#context, { ...guarding, uploader: this.#uploader, copier: this.#copier });
   }
 
   get id(): TableId {
@@ -71,7 +76,8 @@ export class TableArchiver {
       windows: windows.slice(-MAX_REPORTED_WINDOWS),
       lastBaseCopyMs: oldestMs === 0 ? undefined : oldestMs,
       copy: this.#copier.progress,
-      problem: this.#uploader.problem ?? this.#fetcher?.problem ?? this.#copier.problem,
+      problem: this.#uploader.problem ?? this.#fetcher?.problem ?? this.#copier.problem ?? this.guard.problem,
+      ...this.guard.report,
     };
   }
 
@@ -91,7 +97,13 @@ export class TableArchiver {
       this.#fetcher = fetcher;
       this.#follower = new LogFollower(this.#context, fetcher);
       const fetching = this.#follower.run({ stop, giveUp }).catch(unlessStopped);
-      const tasks = [fetching, this.#upload(fetching, giveUp), this.#copy(stop), this.#keep(stop)];
+      const tasks = [
+        fetching,
+        this.#upload(fetching, giveUp),
+        this.#copy(stop),
+        this.#keep(stop),
+        this.guard.run(stop),
+      ];
       await Promise.all(tasks.map((task) => task.catch(unlessStopped)));
     } catch (error) {
       unlessStopped(error);
@@ -143,11 +155,14 @@ export class TableArchiver {
 
   /**
    * Resolves if the store has every object that a restore of this moment needs.
-   * @throws OperatingError ArchiveDamaged if one is missing, or an error of the store.
+   * @throws OperatingError ArchiveDamaged if one is missing, which also starts the repair, or an error of the store.
    */
   async confirm(moment: Omit<MomentPlace, "folder">, signal: AbortSignal): Promise<void> {
     const { store, folder } = this.#context;
-    await confirmMoment(store, { ...moment, folder }, { signal });
+    const damage = await orDamage(confirmMoment(store, { ...moment, folder }, { signal }));
+    if (!(damage instanceof OperatingError)) return;
+    this.guard.suspect([{ key: moment.logKey, problem: "objects that it needs are missing", isCertain: false }]);
+    throw damage;
   }
 
   /** See LogFollower. It does nothing before the table is resumed. */
@@ -174,7 +189,7 @@ export class TableArchiver {
     };
     fetching.then(noteEnd, noteEnd);
     while (isFetching) {
-      if (this.#uploader.isDue) await this.#uploader.upload(signal);
+      if (this.#uploader.isDue) await this.#uploader.upload(signal).then(() => this.guard.noteStored());
       else await delay(clock, ROUND_PAUSE_MS / 2, signal);
     }
     if (log.window !== undefined || log.pendingBytes > 0) await this.#uploader.upload(signal);

@@ -49,12 +49,12 @@ export class SpotCheck {
     else this.seenKeys.add(key);
   }
 
-  /** @param replacedBeforeMs older base copies are being made again, so the newest ones may be missing. */
-  async checkWindows(newest: LogHeader, replacedBeforeMs: number): Promise<void> {
+  /** @param isReplacing whether the slot's newest copy is being made again, and so may be missing. */
+  async checkWindows(newest: LogHeader, isReplacing: (slot: number) => boolean): Promise<void> {
     const slot = this.#round % newest.slots.length;
     const baseMs = newest.slots[slot]?.base.timeMs ?? 0;
     const listed = await listBasesOfSlot(this.#store, { table: this.#folder, slot }, this.#call);
-    if (baseMs > replacedBeforeMs) {
+    if (baseMs > 0 && !isReplacing(slot)) {
       const candidates = listed.filter(({ timeMs }) => timeMs === baseMs);
       await this.#checkCopy(candidates, { slot, timeMs: baseMs, isCertain: true });
     }

@@ -27,6 +27,8 @@ import { podTemplate } from "./pod-template.ts";
 export const BACKUP_SINCE = "0.3.0";
 /** The first version whose `pika restore` has `--expiries`. */
 export const EXPIRIES_SINCE = "0.4.0";
+/** The first version whose archiver has `--verify-period-hours`, and whose `pika backup verify` can ask the managers. */
+export const ARCHIVE_CHECKS_SINCE = "0.4.0";
 /** The keys of the Secret in `credentialsSecretRef`, which are also the variables that the AWS SDK reads. */
 export const CREDENTIAL_KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] as const;
 export const OPTIONAL_CREDENTIAL_KEYS = ["AWS_SESSION_TOKEN"] as const;
@@ -96,6 +98,14 @@ export const backupSpec = z
       .max(36_500)
       .optional()
       .describe("How many days back a table can be restored. Defaults to 7."),
+    verifyPeriodHours: z
+      .int()
+      .min(0)
+      .max(8760)
+      .optional()
+      .describe(
+        "The archiver reads and checks the whole archive once in so many hours, which costs requests and traffic. If unset or 0, it only probes a few objects. Needs version 0.4.0.",
+      ),
     tables: tableNames.optional().describe("Tables to archive, by their names in the cluster. Defaults to all."),
     podTemplate: podTemplate.optional().describe("Settings for the archiver's pod."),
   })

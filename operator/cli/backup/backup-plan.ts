@@ -40,6 +40,7 @@ export interface LocalBackup {
   readonly encryptionFlags: Readonly<Record<string, string | undefined>>;
   readonly schedule: string | undefined;
   readonly retentionDays: number | undefined;
+  readonly verifyPeriodHours: number | undefined;
   readonly tables: string[] | undefined;
   readonly httpPort: number;
   readonly held: readonly BackupRequest[];
@@ -84,13 +85,14 @@ export function planBackup(
     name: metadata.name,
     ...(spec.tables && { tables: spec.tables }),
   }));
-  const { schedule, retentionDays, tables } = backup;
+  const { schedule, retentionDays, verifyPeriodHours, tables } = backup;
   return {
     backup: {
       store,
       encryptionFlags: encryptionFlagsOf(backup),
       schedule,
       retentionDays,
+      verifyPeriodHours,
       tables,
       httpPort: portBase + ARCHIVER_PORT_OFFSET,
       held,

@@ -38,7 +38,7 @@ function storeArgs(store: LocalStore, caFile: string): string[] {
 }
 
 export function specifyArchiver(plan: LocalPlan, backup: LocalBackup, state: StateDirectory): BackupProcess {
-  const { store, schedule, retentionDays, httpPort } = backup;
+  const { store, schedule, retentionDays, verifyPeriodHours, httpPort } = backup;
   const flags = {
     managers: managerUrls(plan).join(","),
     "secret-file": state.secretFile,
@@ -46,6 +46,7 @@ export function specifyArchiver(plan: LocalPlan, backup: LocalBackup, state: Sta
     "http-port": httpPort,
     schedule,
     "retention-days": retentionDays,
+    "verify-period-hours": verifyPeriodHours,
     ...backup.encryptionFlags,
   };
   const args = ["backup", "run", ...storeArgs(store, caFileOf(ARCHIVER, state)), ...toArgs(flags)];

@@ -1,7 +1,13 @@
 /** The part of `pika status` about backups and restores. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import type { BackupStatus, NamedBackup, RestoreStatus, TableBackup } from "../../../node/meta/api/backup-api.ts";
+import type {
+  BackupCheck,
+  BackupStatus,
+  NamedBackup,
+  RestoreStatus,
+  TableBackup,
+} from "../../../node/meta/api/backup-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { formatCount, type Output } from "../output.ts";
 import { listCaveats } from "./backup-caveats.ts";
@@ -21,6 +27,12 @@ export function summarizeBackup({ health, url, restorableFromMs, restorableUntil
       ? []
       : [`restorable from ${formatTime(restorableFromMs)} until ${formatTime(restorableUntilMs)}`];
   return [health === "unknown" ? "not known yet" : health, ...(url ? [url] : []), ...window].join("   ");
+}
+
+/** One line for the head of the status. */
+export function summarizeCheck({ last, runningSinceMs }: BackupCheck): string {
+  const result = last ? `${last.result.toLowerCase()} at ${formatTime(last.timeMs)}` : "none has finished yet";
+  return runningSinceMs === undefined ? result : `${result}   running since ${formatTime(runningSinceMs)}`;
 }
 
 export function printArchive(status: BackupStatus, named: readonly NamedBackup[], output: Output): void {

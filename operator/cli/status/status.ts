@@ -12,7 +12,7 @@ import { describeFinding } from "../../diagnosis/finding.ts";
 import { type NodeStateWord, nodeStateOf } from "../../diagnosis/node-state.ts";
 import { readFindings } from "../../diagnosis/read-findings.ts";
 import { mergeFindings } from "../../diagnosis/remarks.ts";
-import { listProgress, printArchive, summarizeBackup } from "../backup/backup-status.ts";
+import { listProgress, printArchive, summarizeBackup, summarizeCheck } from "../backup/backup-status.ts";
 import type { Output } from "../output.ts";
 import { describeMoves } from "../steps/move-wait.ts";
 import { type CheckCode, checkSlots } from "./check.ts";
@@ -74,6 +74,7 @@ function printHead(status: StatusReply, findings: readonly Finding[], output: Ou
   );
   if (status.moves) output.plainLine(`moves     ${describeMoves(status.moves)}`);
   if (status.backup) output.plainLine(`backup    ${summarizeBackup(status.backup)}`);
+  if (status.backup?.check) output.plainLine(`          archive check: ${summarizeCheck(status.backup.check)}`);
   const effect =
     featureLevel < FAILOVER_LEVEL ? "no failover yet" : `with failover; ${rollbackLimitText(featureLevel)}`;
   output.line(`features  level ${featureLevel}: ${effect}`);

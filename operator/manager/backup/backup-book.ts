@@ -5,6 +5,7 @@
 
 import type { Clock } from "../../../node/base/clock.ts";
 import {
+  ARCHIVE_DAMAGED,
   BACKUP_LEVEL,
   type BackupProblem,
   type BackupReport,
@@ -45,6 +46,8 @@ export class BackupBook {
   #archivers: Archiver[] = [];
   /** Since when a backup is in effect, and whether it was so in the first state that this leader saw. */
   #expected: { readonly sinceMs: number; readonly isInherited: boolean } | undefined;
+  /** Where each table's windows ended in the last report that had them. The next archiver compares its archive with that. */
+  #reported = { url: "", untilMs: new Map<TableId, number>() };
   #hasState = false;
   #isHeldDeclared = false;
   readonly #restores = new Map<TableId, { readonly progress: RestoreProgress; readonly reportedMs: number }>();
@@ -59,8 +62,11 @@ export class BackupBook {
     if (desired?.spec.backup === undefined || featureLevel < BACKUP_LEVEL) {
       this.#expected = undefined;
       this.#archivers = [];
+      this.#reported.untilMs.clear();
     } else this.#expected ??= { sinceMs: this.#clock.monotonicMs(), isInherited: !this.#hasState };
     this.#hasState = true;
+    const { untilMs } = this.#reported;
+    for (const id of untilMs.keys()) if (!state.tables.get(id)?.table.isArchived) untilMs.delete(id);
     for (const id of this.#restores.keys()) if (!state.tables.get(id)?.table.isRestoring) this.#restores.delete(id);
   }
 
@@ -86,7 +92,19 @@ export class BackupBook {
       });
     // An archiver that outlives the backup's removal from the spec must not prune what was held.
     const mayPrune = this.#expected !== undefined && this.isHeldKnown(state);
-    return mayPrune ? { epoch: state.epoch, wanted } : { epoch: state.epoch, wantedSoFar: wanted };
+    return { epoch: state.epoch, ...(mayPrune ? { wanted } : { wantedSoFar: wanted }), ...this.#noteWindows(report) };
+  }
+
+  #noteWindows({ url, tables }: BackupReport): Pick<BackupReportReply, "reported"> {
+    if (url !== this.#reported.url) this.#reported = { url, untilMs: new Map() };
+    const known = this.#reported.untilMs;
+    for (const { id, windows, problem } of tables) {
+      const last = windows.at(-1);
+      if (last !== undefined) known.set(id, last.untilMs);
+      else if (problem?.reason === ARCHIVE_DAMAGED) known.delete(id);
+    }
+    if (tables.length > 0 || known.size === 0) return {};
+    return { reported: [...known].map(([id, untilMs]) => ({ id, untilMs })) };
   }
 
   noteHeldDeclared(): void {

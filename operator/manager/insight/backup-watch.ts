@@ -1,4 +1,4 @@
-/** The events of the archive: base copies that have ended, and a backup that begins to fail or recovers. */
+/** The events of the archive: base copies that have ended, damage, and a backup that begins to fail or recovers. */
 
 import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
@@ -11,6 +11,8 @@ export class BackupWatch {
   readonly #timeline: Timeline;
   /** The time of each table's last base copy; 0 before its first. */
   #copiedMs = new Map<TableId, number>();
+  /** When each table's objects were last found damaged; 0 for never. */
+  #damagedMs = new Map<TableId, number>();
   #isFailing = false;
 
   constructor(timeline: Timeline) {
@@ -30,6 +32,7 @@ export class BackupWatch {
     if (isHealthy && this.#isFailing) this.#timeline.note({ kind: "Backup", text: "the backup works again" });
     // A backup that is starting again has not recovered yet.
     this.#isFailing = isFailing || (this.#isFailing && !isHealthy);
+    this.#watchDamage(status);
     const known = this.#copiedMs;
     this.#copiedMs = new Map();
     for (const { id, name, lastBaseCopyMs = 0 } of status.tables) {
@@ -41,6 +44,24 @@ export class BackupWatch {
         tables: [name],
         joins: { name: "base copy", withinMs: COPIES_MS },
         text: ({ tables }) => `archived a base copy of ${tables}`,
+      });
+    }
+  }
+
+  /** A new manager does not repeat the damage that its first status shows. */
+  #watchDamage({ tables }: BackupStatus): void {
+    const known = this.#damagedMs;
+    this.#damagedMs = new Map();
+    for (const { id, name, damage } of tables) {
+      const knownMs = known.get(id) ?? damage?.foundMs ?? 0;
+      this.#damagedMs.set(id, damage?.foundMs ?? knownMs);
+      if (damage === undefined || damage.foundMs === knownMs) continue;
+      this.#timeline.note({
+        kind: "Backup",
+        severity: "error",
+        tables: [name],
+        joins: { name: "damage", withinMs: COPIES_MS },
+        text: ({ tables }) => `the archive has lost objects of ${tables}: ${damage.message}`,
       });
     }
   }

@@ -955,6 +955,31 @@ spec:
             summary: A span of time is missing from the backup of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }}.
             description: Moments before and after it can be restored. pika status names the table and the span.
             runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikabackupgap
+        - alert: PikaBackupDamaged
+          expr: time() - (max by (namespace, pika_io_cluster) (pika_manager_backup_last_damage_timestamp_seconds) > 0) < 3600 unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+          labels:
+            severity: critical
+          annotations:
+            summary: Objects of the backup of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} were deleted or damaged.
+            description: The archiver makes new base copies. pika status names an object, and what can no longer be restored.
+            runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikabackupdamaged
+        - alert: PikaBackupCheckFailed
+          expr: max by (namespace, pika_io_cluster) (pika_manager_backup_is_check_failed) > 0 unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+          labels:
+            severity: warning
+          annotations:
+            summary: The last check of the backup of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} found damage.
+            description: pika status shows what can still be restored. The alert ends when a check passes.
+            runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikabackupcheckfailed
+        - alert: PikaBackupCheckOverdue
+          expr: time() > (max by (namespace, pika_io_cluster) (pika_manager_backup_check_deadline_timestamp_seconds) > 0) unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: No check of the backup of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} has finished for two periods.
+            description: Read the archiver's log. If the archive is too large for its period, raise spec.backup.verifyPeriodHours.
+            runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikabackupcheckoverdue
         - alert: PikaRestoreFailed
           expr: max by (namespace, pika_io_cluster) (pika_manager_restores_failed_count) > 0 unless on (namespace, pika_io_cluster) pika:cluster_rules:present
           for: 5m

@@ -63,6 +63,8 @@ export class ArchiverWorld {
   readonly history: { readonly timeMs: number; readonly positions: readonly LogPosition[] }[] = [];
   wanted: WantedBackup[] | undefined = [];
   isManagerUp = true;
+  /** Where the manager says that the windows of an earlier archiver ended. */
+  reportedMs = 0;
   table: TopologyTable | undefined = ORDERS;
   leader = 0;
   epoch = 1;
@@ -132,7 +134,7 @@ export class ArchiverWorld {
     return present(this.#ends[node], "a node");
   }
 
-  startArchiver({ retentionMs = 7 * DAY_MS, copyEveryMs = DAY_MS } = {}): RunningArchiver {
+  startArchiver({ retentionMs = 7 * DAY_MS, copyEveryMs = DAY_MS, verifyPeriodMs = 0 } = {}): RunningArchiver {
     const clock = this.#clockAt(() => this.offsetsMs.archiver);
     let isAlive = true;
     const store = new MemoryObjectStore();
@@ -147,6 +149,7 @@ export class ArchiverWorld {
       {
         run: String(++this.#runCount).padStart(16, "0"),
         retentionMs,
+        verifyPeriodMs,
         finishMs: NEVER_MS,
         nextCopyMs: (timeMs) => timeMs + copyEveryMs,
       },
@@ -155,7 +158,14 @@ export class ArchiverWorld {
         manager: {
           topology: () => answer(() => this.topology),
           reportBackup: (report) =>
-            answer(() => backupReportSchema.parse(report) && { epoch: this.epoch, wanted: this.wanted }),
+            answer(
+              () =>
+                backupReportSchema.parse(report) && {
+                  epoch: this.epoch,
+                  wanted: this.wanted,
+                  ...(report.tables.length === 0 && { reported: [{ id: TABLE, untilMs: this.reportedMs }] }),
+                },
+            ),
         },
       },
     );

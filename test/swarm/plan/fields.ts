@@ -110,6 +110,7 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   },
   backupField("schedule", 0.5, oneOf("* * * * *", "@daily", "0 3 * * *")),
   backupField("retentionDays", 0.5, oneOf(1, 7)),
+  { ...backupField("verifyPeriodHours", 0.5, oneOf(0, 1, 168)), since: "0.4.0" },
   backupField("tables", 0.3, (dice, { tables }) => (tables.length > 0 ? dice.subset(tables) : undefined)),
   backupField("podTemplate", 0.4, oneOf(POD_TEMPLATE, PROXY_TEMPLATE)),
   bucketField("addressingStyle", addressingStyle),

@@ -1078,6 +1078,11 @@ spec:
                       description: How many days back a table can be restored. Defaults to 7.
                       minimum: 1
                       maximum: 36500
+                    verifyPeriodHours:
+                      type: integer
+                      description: The archiver reads and checks the whole archive once in so many hours, which costs requests and traffic. If unset or 0, it only probes a few objects. Needs version 0.4.0.
+                      minimum: 0
+                      maximum: 8760
                     tables:
                       type: array
                       description: Tables to archive, by their names in the cluster. Defaults to all.

@@ -4,6 +4,7 @@
  */
 
 import {
+  ARCHIVE_DAMAGED,
   type BackupProblem,
   type BackupReport,
   type BackupStatus,
@@ -54,12 +55,17 @@ export function describeBackup(state: ClusterState, view: BackupView): BackupSta
   const findings = listFindings(state, tables, view);
   const [worst] = findings;
   const copies = tables.flatMap((table) => table.lastBaseCopyMs ?? []);
+  const damageTimes = tables.flatMap((table) => table.damage?.foundMs ?? []);
+  // An archiver has none until it has read its record, so the one before it fills in.
+  const check = reports.find((report) => report.url === reports[0]?.url && report.check)?.check;
   return {
     health: worst?.health ?? "healthy",
     ...(worst && { problem: { reason: worst.reason, message: worst.message.slice(0, MAX_PROBLEM_LENGTH) } }),
     ...(reports[0] && { url: reports[0].url, reportedMs: Math.max(0, Math.round(view.nowMs - view.silentMs)) }),
     ...findCommonWindow(state, tables),
     ...(copies.length > 0 && { lastBaseCopyMs: Math.min(...copies) }),
+    ...(check && { check }),
+    ...(damageTimes.length > 0 && { lastDamageMs: Math.max(...damageTimes) }),
     archiverCount: view.live.length,
     tables,
     notes: [...findings.map(({ message }) => message), ...listRemarks(tables, view)].slice(0, MAX_NOTES),
@@ -72,7 +78,7 @@ export function listLostSpans({ windows }: TableBackup): RestorableWindow[] {
 }
 
 export function describeLostSpan(table: string, { fromMs, untilMs }: RestorableWindow): string {
-  return `table ${table} cannot be restored to a moment between ${formatTime(fromMs)} and ${formatTime(untilMs)}, because its log was not archived`;
+  return `table ${table} cannot be restored to a moment between ${formatTime(fromMs)} and ${formatTime(untilMs)}, because the archive lacks that part of its log`;
 }
 
 function formatTime(ms: number): string {
@@ -103,10 +109,21 @@ function mergeTables(state: ClusterState, { live, former, nowMs }: BackupView): 
   return archived
     .toSorted((a, b) => a.id - b.id)
     .map(({ id, name }) => {
-      const { windows = [], lastBaseCopyMs } = (current.get(id)?.windows.length ? current : earlier).get(id) ?? {};
+      // An archiver that has found the archive damaged knows better than the one before it.
+      const isKnown = current.get(id)?.windows.length || current.get(id)?.problem?.reason === ARCHIVE_DAMAGED;
+      const { windows = [], lastBaseCopyMs } = (isKnown ? current : earlier).get(id) ?? {};
+      const damage = current.get(id)?.damage ?? earlier.get(id)?.damage;
       const { copy, problem = findLag(windows, nowMs) } = current.get(id) ?? {};
       const copied = lastBaseCopyMs === undefined ? {} : { lastBaseCopyMs };
-      return { id, name, windows, ...copied, ...(copy && { copy }), ...(problem && { problem }) };
+      return {
+        id,
+        name,
+        windows,
+        ...copied,
+        ...(copy && { copy }),
+        ...(problem && { problem }),
+        ...(damage && { damage }),
+      };
     });
 }
 

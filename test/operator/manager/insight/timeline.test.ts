@@ -105,6 +105,9 @@ test("named backups, base copies, a failing archive and restores", async () => {
   });
   for (const one of [status("healthy", 1), status("failing", 1), status("unknown", 0), status("healthy", 2)])
     watch.watch(one);
+  const damage = { foundMs: 5, message: "a part is missing" };
+  const damaged = { ...status("healthy", 2), tables: [{ id: tableId(1), name: "t", windows: [], damage }] };
+  for (const one of [damaged, status("healthy", 2), damaged]) watch.watch(one);
   expect(await readEvents(play)).toEqual([
     "Backup: backup nightly was requested",
     "Backup: backup nightly is ready",
@@ -113,6 +116,7 @@ test("named backups, base copies, a failing archive and restores", async () => {
     "Backup: the backup is failing: no report",
     "Backup: the backup works again",
     "Backup: archived a base copy of table t",
+    "Backup: the archive has lost objects of table t: a part is missing",
   ]);
 });
 

@@ -1,0 +1,200 @@
+/**
+ * Notices within minutes that objects have left the archive, at a cost that does not grow with the tables. It probes one table
+ * and one named backup at a time. Most causes hit all tables, so the first finding makes it check them all.
+ */
+
+import { delay } from "../../../node/base/clock.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import type { BackupReport, NamedBackupState } from "../../../node/meta/api/backup-api.ts";
+import { Gate } from "../../../node/replication/gate.ts";
+import { SpotCheck } from "../../archive/checks/spot-check.ts";
+import { confirmMoment } from "../../archive/confirm-moment.ts";
+import { placeOf } from "../../archive/core/named-place.ts";
+import { orDamage, readNamedBackup } from "../../archive/documents.ts";
+import { namedBackupKey } from "../../archive/names.ts";
+import { Retrier } from "../retrier.ts";
+import { type ArchiverContext, problem, problemOf } from "../table-context.ts";
+import { CheckRecord } from "./check-record.ts";
+import { PeriodicCheck } from "./periodic-check.ts";
+import type { GuardContext, TableGuard } from "./table-guard.ts";
+
+/** One GET in this time is 21,600 a day. A cluster with few tables takes fewer. */
+const WITNESS_MS = 4000;
+const WITNESS_OF_TABLE_MS = 8000;
+/** A spot check of a table and of a named backup in this time are 4,320 LIST and 14,400 GET a day. */
+const SPOT_CHECK_MS = 60_000;
+const NEW_LOGS_MS = 30_000;
+const POLL_MS = 200;
+const PARALLEL_WALKS = 2;
+
+export interface ArchiveGuardOptions {
+  readonly retentionMs: number;
+  /** 0: no periodic check. */
+  readonly verifyPeriodMs: number;
+}
+
+export interface ArchiveGuardDeps {
+  readonly guards: () => readonly TableGuard[];
+  readonly backups: () => readonly NamedBackupState[];
+}
+
+export class ArchiveGuard {
+  readonly shared: GuardContext;
+  readonly #retentionMs: number;
+  readonly #context: ArchiverContext;
+  readonly #deps: ArchiveGuardDeps;
+  readonly #periodic: PeriodicCheck;
+  readonly #loading: Retrier;
+  /** The tables and the ids of backups that were checked since the start, or since the last finding. */
+  #checked = new WeakSet<TableGuard>();
+  #checkedBackups = new Set<string>();
+  /** By id, why a backup is lost that no table's guard can judge. */
+  readonly #lostBackups = new Map<string, string>();
+  #turn = 0;
+  #spotRound = 0;
+  #failureReason = "";
+
+  constructor(options: ArchiveGuardOptions, context: ArchiverContext, deps: ArchiveGuardDeps) {
+    const record = new CheckRecord(context);
+    this.shared = { record, walks: new Gate(PARALLEL_WALKS), reportedMs: new Map() };
+    this.#retentionMs = options.retentionMs;
+    this.#context = context;
+    this.#deps = deps;
+    this.#periodic = new PeriodicCheck(options.verifyPeriodMs, context, { record, guards: deps.guards });
+    this.#loading = new Retrier(context, { during: "check of the archive" });
+  }
+
+  /** A ready backup that has lost objects is reported as failed. */
+  get report(): Pick<BackupReport, "check" | "backups" | "problem"> {
+    const { isLoaded, content } = this.shared.record;
+    const lostIds = new Set(Object.values(content.damage).flatMap(({ lostBackups }) => lostBackups));
+    const backups = this.#deps.backups().map((backup): NamedBackupState => {
+      const { id, name, state } = backup;
+      if (state !== "ready") return backup;
+      if (!isLoaded) return { id, name, state: "pending" };
+      const why = this.#lostBackups.get(id) ?? (lostIds.has(id) ? "objects that it needs are missing or damaged" : "");
+      const text = `${this.#context.store.label} can no longer restore this backup: ${why}; take a new one`;
+      return why === "" ? backup : { id, name, state: "failed", problem: problem("BackupMissing", text) };
+    });
+    return { check: this.#periodic.report, backups, problem: this.#periodic.problem };
+  }
+
+  /** Rejects only with the signal's reason, or for a programmer's error. */
+  async run(signal: AbortSignal): Promise<void> {
+    // The first topology names the cluster, and brings the tables.
+    while (this.#deps.guards().length + this.#deps.backups().length === 0)
+      await delay(this.#context.clock, POLL_MS, signal);
+    await this.#loading.run(signal, () => this.shared.record.load(signal));
+    await Promise.all([
+      this.#periodic.run(signal),
+      this.#repeat(WITNESS_MS, signal, () => this.#checkNext(signal)),
+      this.#repeat(SPOT_CHECK_MS, signal, () => this.#checkNextSpots(signal)),
+      this.#repeat(NEW_LOGS_MS, signal, async () => {
+        for (const guard of this.#guards) this.#note(await guard.checkNewLogs(signal));
+      }),
+    ]);
+  }
+
+  get #guards(): TableGuard[] {
+    return this.#deps.guards().filter(({ isStarted }) => isStarted);
+  }
+
+  get #readyBackups(): NamedBackupState[] {
+    return this.#deps.backups().filter(({ state }) => state === "ready");
+  }
+
+  /** A store that fails is reported by the uploads, so a probe only logs it. */
+  async #repeat(pauseMs: number, signal: AbortSignal, probe: () => Promise<void>): Promise<void> {
+    const { clock, logger } = this.#context;
+    for (;;) {
+      await delay(clock, pauseMs, signal);
+      try {
+        await probe();
+      } catch (error) {
+        signal.throwIfAborted();
+        if (codeOf(error) === undefined) throw error;
+        const { reason, message } = problemOf(error, "cannot probe the archive: ");
+        if (reason !== this.#failureReason) logger.warn({ reason }, message);
+        this.#failureReason = reason;
+      }
+    }
+  }
+
+  #note(isInOrder: boolean): void {
+    if (isInOrder) return;
+    this.#checked = new WeakSet();
+    this.#checkedBackups = new Set();
+  }
+
+  async #checkNext(signal: AbortSignal): Promise<void> {
+    const guards = this.#guards;
+    for (const guard of guards) {
+      if (this.#checked.has(guard)) continue;
+      this.#checked.add(guard);
+      await guard.checkSpots(signal);
+    }
+    const ready = this.#readyBackups;
+    const ids = new Set(ready.map(({ id }) => id));
+    for (const id of this.#lostBackups.keys()) if (!ids.has(id)) this.#lostBackups.delete(id);
+    const checked = this.#checkedBackups.intersection(ids);
+    this.#checkedBackups = checked;
+    for (const backup of ready) {
+      if (checked.has(backup.id)) continue;
+      checked.add(backup.id);
+      await this.#checkBackup(backup, { round: 0, signal });
+    }
+    const places = Math.max(guards.length, WITNESS_OF_TABLE_MS / WITNESS_MS);
+    const place = this.#turn % places;
+    // Neighbouring tables are asked for different kinds of object.
+    const kind = place + Math.floor(this.#turn++ / places);
+    this.#note((await guards[place]?.checkWitness(kind, signal)) ?? true);
+  }
+
+  async #checkNextSpots(signal: AbortSignal): Promise<void> {
+    const round = this.#spotRound++;
+    const guards = this.#guards;
+    this.#forgetOldDamage();
+    this.#note((await guards[round % guards.length]?.checkSpots(signal)) ?? true);
+    const ready = this.#readyBackups;
+    const backup = ready[round % ready.length];
+    if (backup === undefined) return;
+    this.#note(await this.#checkBackup(backup, { round: Math.floor(round / ready.length), signal }));
+  }
+
+  /** Checks the document, and one slot of one table. False if the backup has just been found lost. */
+  async #checkBackup(
+    { id, name }: NamedBackupState,
+    { round, signal }: { readonly round: number; readonly signal: AbortSignal },
+  ): Promise<boolean> {
+    const { store, topology } = this.#context;
+    const wasLost = this.#lostBackups.has(id);
+    const noteLost = (why: string): boolean => this.#lostBackups.set(id, why) && wasLost;
+    const backup = await orDamage(readNamedBackup(store, namedBackupKey(topology().clusterId, name), { signal }));
+    if (backup instanceof OperatingError || backup?.id !== id) return noteLost("its document is missing or damaged");
+    const table = backup.tables[round % backup.tables.length];
+    if (table === undefined || wasLost) return true;
+    const moment = placeOf(backup, table);
+    const check = new SpotCheck(store, {
+      folder: table.folder,
+      round: Math.floor(round / backup.tables.length),
+      signal,
+    });
+    const guard = this.#guards.find(({ folder }) => folder === table.folder);
+    if (guard?.damage?.lostBackups.includes(id)) return true;
+    if (guard === undefined) await check.checkDescription();
+    await check.checkMoment(moment);
+    if (check.suspicions.length === 0) return true;
+    if (guard !== undefined) return guard.suspect(check.suspicions);
+    const damage = await orDamage(confirmMoment(store, moment, { signal }));
+    return !(damage instanceof OperatingError) || noteLost(`objects of table ${table.name} are missing`);
+  }
+
+  /** The next save drops it from the store. */
+  #forgetOldDamage(): void {
+    const { record } = this.shared;
+    const horizonMs = this.#context.clock.wallMs() - this.#retentionMs;
+    for (const [folder, { foundMs, lostBackups }] of Object.entries(record.content.damage)) {
+      if (foundMs < horizonMs && lostBackups.length === 0) delete record.content.damage[folder];
+    }
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * What the checks have found and how far they are, kept in the archive so that the next archiver continues them
+ * (docs/formats/archive.md). Each save takes a new key, because a locked bucket refuses to overwrite one.
+ */
+
+import { z } from "zod";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { countSchema } from "../../../node/meta/schemas.ts";
+import { Gate } from "../../../node/replication/gate.ts";
+import { packDocument, unpackDocument } from "../../archive/container.ts";
+import { orDamage } from "../../archive/documents.ts";
+import { checkRecordKey, checksFolder, parseStamp } from "../../archive/names.ts";
+import { type ArchiverContext, archiveLevel } from "../table-context.ts";
+
+const tableDamageSchema = z.object({
+  foundMs: countSchema,
+  message: z.string(),
+  /** The spans that were taken out of the windows. They return if their objects do. */
+  withdrawn: z.array(z.object({ fromMs: countSchema, untilMs: countSchema })),
+  /** Objects that exist and fail their check. */
+  damagedKeys: z.array(z.string()),
+  /** The ids of the named backups that cannot be restored. */
+  lostBackups: z.array(z.string()),
+});
+export type TableDamage = z.infer<typeof tableDamageSchema>;
+
+const passSchema = z.object({
+  startedMs: countSchema,
+  /** By folder. `after` is the last key that was checked, and `lastKey` the newest log object when the check began. */
+  tables: z.record(
+    z.string(),
+    z.object({ costBytes: countSchema, lastKey: z.string(), after: z.string(), isDone: z.boolean() }),
+  ),
+});
+export type CheckPass = z.infer<typeof passSchema>;
+
+const contentSchema = z.object({
+  /** By folder. */
+  damage: z.record(z.string(), tableDamageSchema),
+  /** Absent while the periodic check is off. */
+  check: z
+    .object({
+      enabledMs: countSchema,
+      last: z.object({ startedMs: countSchema, finishedMs: countSchema, isIntact: z.boolean() }).optional(),
+      running: passSchema.optional(),
+    })
+    .optional(),
+});
+type Content = z.infer<typeof contentSchema>;
+
+type RecordContext = Pick<ArchiverContext, "store" | "topology" | "run" | "logger">;
+
+export class CheckRecord {
+  /** Callers change it in place, and then call `save`. */
+  content: Content = { damage: {} };
+  isLoaded = false;
+  readonly #context: RecordContext;
+  readonly #saves = new Gate(1);
+  /** The records that are known to be in the store, oldest first. */
+  #keys: string[] = [];
+
+  constructor(context: RecordContext) {
+    this.#context = context;
+  }
+
+  /** Reads the newest record. A damaged one counts as none, so the check begins again. */
+  async load(signal: AbortSignal): Promise<void> {
+    const { store, topology, logger } = this.#context;
+    const listed = await Array.fromAsync(store.list(checksFolder(topology().clusterId), { signal }));
+    this.#keys = listed.map(({ key }) => key).filter((key) => parseStamp(key) !== undefined);
+    const key = this.#keys.at(-1);
+    const bytes = key === undefined ? undefined : await store.get(key, { signal });
+    if (key !== undefined && bytes !== undefined) {
+      const content = await orDamage(Promise.try(() => unpackDocument(contentSchema, { key, bytes })));
+      if (content instanceof OperatingError) logger.warn({ error: content }, "ignoring the record of earlier checks");
+      else this.content = content;
+    }
+    this.isLoaded = true;
+  }
+
+  save(signal: AbortSignal): Promise<void> {
+    const { store, topology, run } = this.#context;
+    return this.#saves.run(async () => {
+      // The stamp counts the records, so that no wrong clock can reorder them.
+      const timeMs = (parseStamp(this.#keys.at(-1) ?? "")?.timeMs ?? 0) + 1;
+      const key = checkRecordKey(topology().clusterId, { timeMs, run });
+      this.#keys.push(key);
+      await store.put(key, packDocument(this.content, archiveLevel(this.#context)), { signal });
+      try {
+        for (; this.#keys.length > 1; this.#keys.shift()) await store.delete(this.#keys[0] as string, { signal });
+      } catch (error) {
+        // A locked bucket keeps them for a while. The next save tries again.
+        if (codeOf(error) === undefined) throw error;
+      }
+    });
+  }
+}

@@ -1,0 +1,401 @@
+/**
+ * Keeps one table's windows true when objects disappear or are damaged. It examines each suspicion, takes the moments that are
+ * lost out of the windows, and has new base copies made. It deletes nothing.
+ *
+ * Invariants
+ * 1. Only a walk over the log (verify-table.ts) withdraws a moment, so a false suspicion costs nothing but requests.
+ * 2. If the end of the open window is lost, all chains restart. A base copy that was in flight then does not count.
+ */
+
+import { delay } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import {
+  ARCHIVE_DAMAGED,
+  type BackupProblem,
+  MAX_PROBLEM_LENGTH,
+  type TableBackup,
+} from "../../../node/meta/api/backup-api.ts";
+import type { TableId } from "../../../node/meta/ids.ts";
+import type { Gate } from "../../../node/replication/gate.ts";
+import { hasObject, SpotCheck, type Suspicion } from "../../archive/checks/spot-check.ts";
+import { confirmMoment } from "../../archive/confirm-moment.ts";
+import { covers, formatSpans, formatTime, intersect, type Spans, subtract, unite } from "../../archive/core/spans.ts";
+import {
+  listNamedBackupKeys,
+  missingObject,
+  orDamage,
+  readNamedBackup,
+  readTable,
+  SMALL_READS,
+} from "../../archive/documents.ts";
+import { listLogs } from "../../archive/log-reader.ts";
+import { findCoveringLog } from "../../archive/moments.ts";
+import { logFolder, logKeyBefore, parseStamp, tableKey } from "../../archive/names.ts";
+import type { NamedBackup } from "../../archive/objects.ts";
+import { readAhead } from "../../archive/read-ahead.ts";
+import { type ArchiveProblem, type TableVerdict, verifyTable } from "../../archive/verify-table.ts";
+import type { ObjectStore, StoreCall } from "../../store/object-store.ts";
+import type { BaseCopier } from "../base-copier.ts";
+import type { LogUploader, StoredLog } from "../log-uploader.ts";
+import { Retrier } from "../retrier.ts";
+import { problem, type TableContext } from "../table-context.ts";
+import type { CheckRecord, TableDamage } from "./check-record.ts";
+
+/** A small table is repaired in seconds. It fails for at least this long, so that every reader of the status sees it. */
+const MIN_FAILING_MS = 60_000;
+const POLL_MS = 200;
+const MAX_DAMAGED_KEYS = 200;
+const MAX_EXAMINED_KEYS = 1000;
+const MAX_UNLISTED_KEYS = 10_000;
+
+/** What the guards of all tables share. */
+export interface GuardContext {
+  readonly record: CheckRecord;
+  /** Bounds the walks over whole logs that run at once. */
+  readonly walks: Gate;
+  /** By table, the end of the windows that an earlier archiver has reported. A guard takes its entry when it starts. */
+  readonly reportedMs: Map<TableId, number>;
+}
+
+interface GuardParts extends GuardContext {
+  readonly uploader: LogUploader;
+  readonly copier: BaseCopier;
+}
+
+/** The readable named backups of a cluster. */
+export async function readBackupsOf(store: ObjectStore, clusterId: string, call: StoreCall): Promise<NamedBackup[]> {
+  const keys = await listNamedBackupKeys(store, clusterId, call);
+  const all = await Array.fromAsync(readAhead(keys, SMALL_READS, (key) => orDamage(readNamedBackup(store, key, call))));
+  return all.flatMap((backup) => (backup instanceof OperatingError ? [] : (backup ?? [])));
+}
+
+export class TableGuard {
+  /** Whether it knows what the store held of the table at the start. */
+  isStarted = false;
+  isRunning = false;
+  readonly #context: TableContext;
+  readonly #parts: GuardParts;
+  readonly #retrier: Retrier;
+  /** What waits for the next examination, and the end of that. */
+  #next: { readonly suspicions: Suspicion[]; readonly done: PromiseWithResolvers<void> } | undefined;
+  #isExamining = false;
+  /** In the current examination. */
+  #hasRestarted = false;
+  /** Keys of suspicions that were dealt with. The same one can recur for as long as its cause is in the archive. */
+  readonly #examined = new Set<string>();
+  /** While the damage makes the backup fail. `sinceMs` is monotonic. */
+  #failure: { readonly cause: ArchiveProblem; readonly sinceMs: number } | undefined;
+  #round = 0;
+  /** What the last spot check has seen. */
+  #witnesses: readonly string[] = [];
+  /** The `#copiedMs` of that check. */
+  #witnessedMs = 0;
+  /** The newest log object with entries that a listing has shown, and those stored since. Deleting the newest objects hits one. */
+  #listedKey: string | undefined;
+  #unlistedKeys: string[] = [];
+
+  constructor(context: TableContext, parts: GuardParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#retrier = new Retrier(context, { table: context.table.name, during: "repair of the archive" });
+  }
+
+  get folder(): string {
+    return this.#context.folder;
+  }
+
+  get newestKey(): string | undefined {
+    return this.#parts.uploader.stored?.key;
+  }
+
+  get windows(): Spans {
+    return this.#parts.uploader.stored?.header.windows ?? [];
+  }
+
+  get damage(): TableDamage | undefined {
+    return this.#parts.record.content.damage[this.folder];
+  }
+
+  get report(): Pick<TableBackup, "damage"> {
+    const { damage } = this;
+    return damage === undefined ? {} : { damage: { foundMs: damage.foundMs, message: damage.message } };
+  }
+
+  get problem(): BackupProblem | undefined {
+    if (this.#retrier.problem !== undefined || this.#failure === undefined) return this.#retrier.problem;
+    const { key, problem: text } = this.#failure.cause;
+    const remedy =
+      "the archiver repairs what it can; find out what deletes or changes objects, such as a lifecycle rule";
+    return problem(ARCHIVE_DAMAGED, `the archive has lost objects (${key}: ${text}); ${remedy}`);
+  }
+
+  /** Examines suspicions until the signal aborts. Call it once the uploader has resumed. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#context;
+    const { record, uploader } = this.#parts;
+    this.isRunning = true;
+    this.#listedKey = this.newestKey;
+    try {
+      await this.#retrier.run(signal, () => this.#checkReported(signal));
+      while (!record.isLoaded) await delay(clock, POLL_MS, signal);
+      // Someone may have put the objects back.
+      if (this.damage?.withdrawn.length || this.damage?.lostBackups.length) this.#enqueue([]);
+      for (this.isStarted = true; ; await delay(clock, POLL_MS, signal)) {
+        const isRepaired = uploader.stored?.window !== undefined && !this.#isBusy;
+        if (isRepaired && clock.monotonicMs() - (this.#failure?.sinceMs ?? 0) >= MIN_FAILING_MS)
+          this.#failure = undefined;
+        await this.#examineNext(signal);
+      }
+    } finally {
+      this.isRunning = false;
+      this.#next?.done.resolve();
+    }
+  }
+
+  /** Resolves when the windows and the record show what these mean, or when the table is no longer archived. */
+  async examine(suspicions: readonly Suspicion[]): Promise<void> {
+    const isNew = ({ key }: Suspicion) => !this.#examined.has(key) && !this.damage?.damagedKeys.includes(key);
+    if (this.isRunning && suspicions.some(isNew)) await this.#enqueue(suspicions.filter(isNew));
+  }
+
+  /** Like `examine`, without waiting. True if there is nothing new to examine. */
+  suspect(suspicions: readonly Suspicion[]): boolean {
+    void this.examine(suspicions);
+    return suspicions.length === 0 || this.#next === undefined;
+  }
+
+  /** Call it after each log object that the uploader has stored. */
+  noteStored(): void {
+    const { key, header } = this.#parts.uploader.stored as StoredLog;
+    if (header.runs.length > 0 && this.#unlistedKeys.length < MAX_UNLISTED_KEYS) this.#unlistedKeys.push(key);
+  }
+
+  /** Makes a spot check of the next slot. True if nothing is suspicious. */
+  async checkSpots(signal: AbortSignal): Promise<boolean> {
+    const { store, folder, log } = this.#context;
+    const { stored } = this.#parts.uploader;
+    if (this.#isBusy) return true;
+    this.#witnessedMs = this.#copiedMs;
+    const check = new SpotCheck(store, { folder, round: this.#round++, signal });
+    await check.checkDescription();
+    const isReplacing = (slot: number) =>
+      this.#parts.copier.isReplacing(slot) || log.chains[slot]?.base.timeMs !== stored?.header.slots[slot]?.base.timeMs;
+    if (stored !== undefined) await check.checkWindows(stored.header, isReplacing);
+    this.#witnesses = [...check.seenKeys];
+    return this.suspect(check.suspicions);
+  }
+
+  /** Asks for one object that was there before. True if nothing is suspicious. */
+  async checkWitness(turn: number, signal: AbortSignal): Promise<boolean> {
+    if (this.#isBusy || this.#witnessedMs !== this.#copiedMs) return await this.checkSpots(signal);
+    const listedKey = this.#neededListedKey;
+    const keys = [...this.#witnesses, ...(listedKey === undefined ? [] : [listedKey])];
+    const key = keys[turn % keys.length];
+    if (key === undefined || (await hasObject(this.#context.store, key, { signal }))) return true;
+    if (key !== listedKey) return await this.checkSpots(signal);
+    this.#listedKey = undefined;
+    return this.suspect([{ key, problem: "it is missing", isCertain: true }]);
+  }
+
+  /** Lists the log objects with entries since the last call. An idle table needs no request. True if all are there. */
+  async checkNewLogs(signal: AbortSignal): Promise<boolean> {
+    const { store, folder } = this.#context;
+    const unlisted = this.#unlistedKeys;
+    const { length: count } = unlisted;
+    const lastKey = unlisted.at(-1);
+    if (lastKey === undefined || this.#isBusy) return true;
+    const missing = new Set([this.#neededListedKey ?? [], this.#unlistedKeys].flat());
+    const [firstKey = ""] = missing;
+    const after = logKeyBefore(folder, parseStamp(firstKey)?.timeMs ?? 0);
+    for await (const { key } of listLogs(store, folder, { after, signal })) {
+      missing.delete(key);
+      if (key >= lastKey) break;
+    }
+    // An examination has begun meanwhile, and covers these.
+    if (unlisted !== this.#unlistedKeys) return true;
+    unlisted.splice(0, count);
+    this.#listedKey = missing.has(lastKey) ? undefined : lastKey;
+    return this.suspect([...missing].slice(0, 1).map((key) => ({ key, problem: "it is missing", isCertain: true })));
+  }
+
+  /** An archive that lost its end while no archiver ran looks whole, so only the manager's memory shows that. */
+  async #checkReported(signal: AbortSignal): Promise<void> {
+    const { store, folder, table } = this.#context;
+    const timeMs = this.#parts.reportedMs.get(table.id) ?? 0;
+    const isShort = (this.windows.at(-1)?.untilMs ?? 0) < timeMs;
+    if (isShort && (await findCoveringLog(store, { folder, timeMs }, { signal })) === undefined) {
+      const text = `the objects up to ${formatTime(timeMs)} that the last archiver stored are missing`;
+      this.#noteFailure({ key: logFolder(folder), problem: text });
+      this.suspect([{ key: logFolder(folder), problem: text, isCertain: true }]);
+    }
+    this.#parts.reportedMs.delete(table.id);
+  }
+
+  get #isBusy(): boolean {
+    return this.#isExamining || this.#next !== undefined;
+  }
+
+  /** The time of the oldest among the slots' newest base copies. It changes when a round of copies is complete. */
+  get #copiedMs(): number {
+    const slots = this.#parts.uploader.stored?.header.slots ?? [];
+    return slots.reduce((least, { base }) => Math.min(least, base.timeMs), slots[0]?.base.timeMs ?? 0);
+  }
+
+  /** The retention may delete one that is older than its horizon. */
+  get #neededListedKey(): string | undefined {
+    return (parseStamp(this.#listedKey ?? "")?.timeMs ?? 0) > this.#context.log.horizonMs ? this.#listedKey : undefined;
+  }
+
+  #enqueue(suspicions: readonly Suspicion[]): Promise<void> {
+    this.#next ??= { suspicions: [], done: Promise.withResolvers() };
+    this.#next.suspicions.push(...suspicions.slice(0, MAX_EXAMINED_KEYS - this.#next.suspicions.length));
+    return this.#next.done.promise;
+  }
+
+  #noteFailure(cause: ArchiveProblem): void {
+    this.#failure = { cause, sinceMs: this.#context.clock.monotonicMs() };
+  }
+
+  async #examineNext(signal: AbortSignal): Promise<void> {
+    const next = this.#next;
+    if (next === undefined) return;
+    this.#next = undefined;
+    this.#isExamining = true;
+    this.#hasRestarted = false;
+    try {
+      const suspicions = next.suspicions.filter(({ key }) => !this.#examined.has(key));
+      if (suspicions.length > 0 || next.suspicions.length === 0) await this.#repair(suspicions, signal);
+    } finally {
+      this.#isExamining = false;
+      next.done.resolve();
+    }
+  }
+
+  async #repair(suspicions: readonly Suspicion[], signal: AbortSignal): Promise<void> {
+    const { folder, log } = this.#context;
+    const certain = suspicions.filter(({ isCertain }) => isCertain);
+    if (certain[0] !== undefined) this.#noteFailure(certain[0]);
+    const present = await this.#retrier.run(signal, () => this.#repairPresent(suspicions, signal));
+    if (present !== undefined) this.#noteFailure(certain[0] ?? present);
+    const { verdict, backups, endMs } = await this.#retrier.run(signal, () => this.#walk(suspicions, signal));
+    let lost = intersect(verdict.lost, log.windows);
+    if (endMs !== undefined && covers(lost, endMs)) {
+      lost = unite(lost, intersect(log.windows, [{ fromMs: endMs, untilMs: Number.MAX_SAFE_INTEGER }]));
+      this.#restartChains();
+    }
+    log.reviseWindows({ lost, regained: intersect(verdict.restorable, this.damage?.withdrawn ?? []) });
+    const lostNames = new Set(verdict.backups.flatMap(({ name, isRestorable }) => (isRestorable ? [] : name)));
+    const lostBackups = backups.filter(({ name }) => lostNames.has(name));
+    const newlyLost = lostBackups.filter(({ id }) => !this.damage?.lostBackups.includes(id));
+    const expired = [{ fromMs: 0, untilMs: log.horizonMs - 1 }];
+    const loss = { spans: subtract(lost, expired), backups: newlyLost.map(({ name }) => name) };
+    const hasLoss = loss.spans.length + loss.backups.length > 0;
+    const found = verdict.problems[0] ?? suspicions[0] ?? { key: folder, problem: "objects are missing" };
+    const cause = certain[0] ?? present ?? (hasLoss ? found : undefined);
+    if (cause !== undefined) this.#noteDamage(cause, loss);
+    const hasOnlyLostDescription = !hasLoss && certain.every(({ key }) => key === tableKey(folder));
+    if (!hasOnlyLostDescription && !this.#hasRestarted) this.#parts.copier.replaceCopies();
+    const withdrawn = subtract(subtract(unite(this.damage?.withdrawn ?? [], lost), verdict.restorable), expired);
+    this.#remember(suspicions, { verdict, withdrawn, lostBackups });
+    await this.#storeLog(signal);
+    if (this.damage !== undefined) await this.#retrier.run(signal, () => this.#parts.record.save(signal));
+  }
+
+  /** Comes before the walk, which takes minutes for a busy table. Returns what the newest moment lacks. */
+  async #repairPresent(suspicions: readonly Suspicion[], signal: AbortSignal): Promise<ArchiveProblem | undefined> {
+    const { store, folder } = this.#context;
+    const check = new SpotCheck(store, { folder, round: 0, signal });
+    await check.checkDescription();
+    const [description] = check.suspicions;
+    if (description !== undefined) await this.#parts.uploader.describeAgain(signal);
+    const { key: logKey, window } = await this.#storeLog(signal);
+    if (window === undefined) {
+      // Some slots may have their first copy, and nothing says whether those are left.
+      if (suspicions.length > 0) this.#restartChains();
+      return description;
+    }
+    const damage = await orDamage(confirmMoment(store, { folder, timeMs: window.untilMs, logKey }, { signal }));
+    if (!(damage instanceof OperatingError)) return description;
+    this.#restartChains();
+    return { key: folder, problem: `${formatTime(window.untilMs)} cannot be restored` };
+  }
+
+  /** Finds which promised or withdrawn moments can be restored. `endMs` is the end of the open window. */
+  async #walk(suspicions: readonly Suspicion[], signal: AbortSignal) {
+    const { store, folder } = this.#context;
+    return await this.#parts.walks.run(async () => {
+      const { key, header, window } = await this.#storeLog(signal);
+      this.#listedKey = key;
+      this.#unlistedKeys = this.#unlistedKeys.filter((later) => later > key);
+      const table = await readTable(store, folder, { signal });
+      if (table === undefined) {
+        await this.#parts.uploader.describeAgain(signal);
+        throw missingObject(tableKey(folder));
+      }
+      const backups = await readBackupsOf(store, table.clusterId, { signal });
+      const verdict = await verifyTable(store, {
+        ...{ folder, table, backups, signal, onRead: () => {} },
+        windows: unite(header.windows, this.damage?.withdrawn ?? []),
+        onlyBodiesOf: new Set([...suspicions.map(({ key }) => key), ...(this.damage?.damagedKeys ?? [])]),
+      });
+      return { verdict, backups, endMs: window?.untilMs };
+    });
+  }
+
+  #noteDamage(cause: ArchiveProblem, loss: { readonly spans: Spans; readonly backups: readonly string[] }): void {
+    const { clock, logger, table } = this.#context;
+    const lost = [
+      ...(loss.spans.length > 0
+        ? [formatSpans(loss.spans.slice(0, 3)) + (loss.spans.length > 3 ? " and more" : "")]
+        : []),
+      ...(loss.backups.length > 0
+        ? [`${loss.backups.length > 1 ? "backups" : "backup"} ${loss.backups.join(", ")}`]
+        : []),
+    ];
+    const effect = lost.length > 0 ? `; no longer restorable: ${lost.join(", and ")}` : "";
+    const message = `${cause.key}: ${cause.problem}${effect}`.slice(0, MAX_PROBLEM_LENGTH);
+    const before = this.damage ?? { withdrawn: [], damagedKeys: [], lostBackups: [] };
+    this.#parts.record.content.damage[this.folder] = { ...before, foundMs: Math.round(clock.wallMs()), message };
+    this.#noteFailure(cause);
+    logger.error({ table: table.name, reason: ARCHIVE_DAMAGED }, `the archive has lost objects: ${message}`);
+  }
+
+  #remember(
+    suspicions: readonly Suspicion[],
+    found: { readonly verdict: TableVerdict; readonly withdrawn: Spans; readonly lostBackups: readonly NamedBackup[] },
+  ): void {
+    const { damage, folder } = this;
+    if (this.#examined.size > MAX_EXAMINED_KEYS) this.#examined.clear();
+    // table.json is stored again, so it can be lost again.
+    for (const { key } of suspicions) if (key !== tableKey(folder)) this.#examined.add(key);
+    if (damage === undefined) return;
+    const read = new Set([
+      ...damage.damagedKeys,
+      ...suspicions.flatMap(({ key, isCertain }) => (isCertain ? key : [])),
+    ]);
+    const damagedKeys = found.verdict.problems.flatMap(({ key }) => (read.has(key) ? key : []));
+    damage.damagedKeys = damagedKeys.slice(0, MAX_DAMAGED_KEYS);
+    // A walk that does not read every damaged object would take the withdrawn moments for restorable.
+    damage.withdrawn = damagedKeys.length > MAX_DAMAGED_KEYS ? [] : [...found.withdrawn];
+    damage.lostBackups = found.lostBackups.map(({ id }) => id);
+  }
+
+  #restartChains(): void {
+    const { log } = this.#context;
+    for (const [slot, chain] of log.chains.entries()) if (chain !== undefined) log.restart(slot, chain.position);
+    this.#hasRestarted = true;
+  }
+
+  /** Resolves with a log object that was sealed after this call. */
+  async #storeLog(signal: AbortSignal): Promise<StoredLog> {
+    const { clock, log } = this.#context;
+    const { uploader } = this.#parts;
+    const { sealedMs } = log;
+    for (;;) {
+      const { stored } = uploader;
+      if (stored !== undefined && (parseStamp(stored.key)?.timeMs ?? 0) > sealedMs) return stored;
+      if (log.sealedMs === sealedMs) uploader.hurry();
+      await delay(clock, POLL_MS, signal);
+    }
+  }
+}

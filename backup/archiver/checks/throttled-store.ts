@@ -1,0 +1,69 @@
+/** The budget of the periodic check: a view of the store whose reads wait for their turn, and give way to the archiving. */
+
+import { delay } from "../../../node/base/clock.ts";
+import type { ListCall, ListedObject, ObjectStore, StoreCall } from "../../store/object-store.ts";
+import type { ArchiverContext } from "../table-context.ts";
+
+/** A request counts as so many bytes, so that one rate bounds both. */
+export const REQUEST_BYTES = 256 * 1024;
+/** At most 128 requests a second. */
+export const MAX_BYTES_PER_SECOND = 32 * 1024 * 1024;
+/** S3 lists so many objects in one request. */
+const PAGE_SIZE = 1000;
+const BACKLOG_POLL_MS = 1000;
+
+export class ThrottledStore implements ObjectStore {
+  /** For parts and log objects. Listings, documents and headers go at the maximum, because a restart must repeat some. */
+  bytesPerSecond = MAX_BYTES_PER_SECOND;
+  readonly label: string;
+  readonly #context: Pick<ArchiverContext, "store" | "clock" | "backlog">;
+  /** Monotonic time at which the next request may start. */
+  #freeMs = 0;
+
+  constructor(context: Pick<ArchiverContext, "store" | "clock" | "backlog">) {
+    this.#context = context;
+    this.label = context.store.label;
+  }
+
+  async get(key: string, call?: StoreCall & { readonly maxBytes?: number }): Promise<Buffer | undefined> {
+    const isSmall = call?.maxBytes !== undefined || key.endsWith(".json");
+    const rate = isSmall ? MAX_BYTES_PER_SECOND : this.bytesPerSecond;
+    await this.#wait(rate, call);
+    const bytes = await this.#context.store.get(key, call);
+    this.#freeMs += (1000 * (bytes?.length ?? 0)) / rate;
+    return bytes;
+  }
+
+  async *list(folder: string, call?: ListCall): AsyncGenerator<ListedObject> {
+    await this.#wait(MAX_BYTES_PER_SECOND, call);
+    let count = 0;
+    for await (const object of this.#context.store.list(folder, call)) {
+      yield object;
+      if (++count % PAGE_SIZE === 0) await this.#wait(MAX_BYTES_PER_SECOND, call);
+    }
+  }
+
+  async listFolders(folder: string, call?: StoreCall): Promise<string[]> {
+    await this.#wait(MAX_BYTES_PER_SECOND, call);
+    return await this.#context.store.listFolders(folder, call);
+  }
+
+  put(key: string, bytes: Buffer, call?: StoreCall): Promise<void> {
+    return this.#context.store.put(key, bytes, call);
+  }
+
+  delete(key: string, call?: StoreCall): Promise<void> {
+    return this.#context.store.delete(key, call);
+  }
+
+  close(): void {}
+
+  async #wait(bytesPerSecond: number, { signal }: StoreCall = {}): Promise<void> {
+    const { clock, backlog } = this.#context;
+    while (2 * backlog.sizeBytes >= backlog.limitBytes) await delay(clock, BACKLOG_POLL_MS, signal);
+    const nowMs = clock.monotonicMs();
+    const startMs = Math.max(nowMs, this.#freeMs);
+    this.#freeMs = startMs + (1000 * REQUEST_BYTES) / bytesPerSecond;
+    if (startMs > nowMs) await delay(clock, Math.ceil(startMs - nowMs), signal);
+  }
+}

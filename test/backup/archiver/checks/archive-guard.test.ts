@@ -1,0 +1,237 @@
+/** Objects leave the archive or are damaged. The archiver must notice, report, and promise only what can be restored. */
+
+import { describe, expect, test } from "vitest";
+import { readCatalog } from "../../../../backup/archive/catalog.ts";
+import { covers } from "../../../../backup/archive/core/spans.ts";
+import { checksFolder, logFolder, parseStamp } from "../../../../backup/archive/names.ts";
+import { verifyTable } from "../../../../backup/archive/verify-table.ts";
+import { present } from "../../../../node/base/assert.ts";
+import { ArchiverWorld, DAY_MS, FOLDER } from "../../../support/backup/archiver-world.ts";
+import { CLUSTER } from "../../../support/topology-arbitrary.ts";
+
+const HOUR_MS = 3_600_000;
+const NOTICED_MS = 180_000;
+const BACKUP = { id: "1", name: "kept", isHeld: true };
+
+/** Two rounds of base copies, each followed by writes. The named backup is between them. */
+async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0]) {
+  const world = await ArchiverWorld.create();
+  await world.write(20);
+  const running = world.startArchiver(options);
+  await world.archived();
+  const earlyMs = await world.write();
+  await world.archived();
+  world.wanted = [BACKUP];
+  await world.until(() => backupOf(world)?.state === "ready");
+  world.wanted = [{ ...BACKUP, timeMs: backupOf(world)?.timeMs }];
+  world.clock.stall(DAY_MS);
+  const secondCopyMs = world.clock.wallMs();
+  await world.until(() => (world.report?.lastBaseCopyMs ?? 0) >= secondCopyMs);
+  const lateMs = await world.write();
+  await world.archived();
+  return { world, running, earlyMs, secondCopyMs, lateMs };
+}
+
+const backupOf = (world: ArchiverWorld) => world.archivers.at(-1)?.archiver.report.backups[0];
+const checkOf = (world: ArchiverWorld) => world.archivers.at(-1)?.archiver.report.check;
+const timeOf = (key: string) => Number(/\/(\d{14})-/.exec(key)?.[1] ?? Number.NaN);
+
+function remove(world: ArchiverWorld, isRemoved: (key: string) => boolean): [string, Buffer][] {
+  const removed = [...world.store.objects].filter(([key]) => isRemoved(key));
+  expect(removed).not.toEqual([]);
+  for (const [key] of removed) world.store.objects.delete(key);
+  return removed;
+}
+
+function flipLastByte(world: ArchiverWorld, key: string): void {
+  const bytes = present(world.store.objects.get(key), key);
+  bytes.writeUInt8(bytes.readUInt8(bytes.length - 1) ^ 1, bytes.length - 1);
+}
+
+/** The windows hold what a full verification finds restorable, and the present is restored exactly. */
+async function expectTrueWindows(world: ArchiverWorld): Promise<void> {
+  await world.until(() => world.report?.problem === undefined && world.report?.copy === undefined);
+  const nowMs = await world.write();
+  await world.archived();
+  expect(await world.restore(nowMs)).toEqual(await world.current());
+  const table = present((await readCatalog(world.store, {})).tables[0], "the table");
+  const verdict = await verifyTable(world.store, { ...table, backups: [], onRead: () => {} });
+  expect(verdict.lost).toEqual([]);
+  expect(covers(verdict.restorable, nowMs)).toBe(true);
+}
+
+async function awaitDamage(world: ArchiverWorld): Promise<void> {
+  const fromMs = world.clock.wallMs();
+  await world.until(() => world.report?.damage !== undefined || world.clock.wallMs() > fromMs + NOTICED_MS);
+  expect(world.report).toMatchObject({ damage: {}, problem: { reason: "ArchiveDamaged" } });
+}
+
+type Times = { readonly secondCopyMs: number; readonly lateMs: number };
+
+/** What is deleted, and whether the early moment (with the named backup) and the late one survive. */
+const LOSSES: [string, (key: string, times: Times) => boolean, [boolean, boolean]][] = [
+  ["everything", () => true, [false, false]],
+  ["table.json", (key) => key.endsWith("table.json"), [true, true]],
+  ["the base copies", (key) => key.includes("/base/"), [false, false]],
+  ["the parts of the base copies", (key) => /\/base\/.*\d$/.test(key), [false, false]],
+  ["the older base copies", (key, times) => key.includes("/base/") && timeOf(key) < times.secondCopyMs, [false, true]],
+  ["the newer base copies", (key, times) => key.includes("/base/") && timeOf(key) >= times.secondCopyMs, [true, true]],
+  ["the log", (key) => key.includes("/log/"), [false, false]],
+  ["the oldest log objects", (key, times) => key.includes("/log/") && timeOf(key) < times.secondCopyMs, [false, true]],
+  ["the newest log objects", (key, times) => key.includes("/log/") && timeOf(key) >= times.lateMs, [true, false]],
+];
+
+test.each(LOSSES)("notices the loss of %s", async (_what, isRemoved, kept) => {
+  const { world, earlyMs, ...times } = await startWorld();
+  remove(world, (key) => isRemoved(key, times));
+  await awaitDamage(world);
+  const { damage } = world.report ?? {};
+  await expectTrueWindows(world);
+  expect(world.report?.damage, "one loss is reported once").toEqual(damage);
+  expect([earlyMs, times.lateMs].map((timeMs) => covers(world.report?.windows ?? [], timeMs))).toEqual(kept);
+  expect(backupOf(world)?.state).toBe(kept[0] ? "ready" : "failed");
+});
+
+describe("while no archiver runs", () => {
+  test.each(LOSSES.filter(([what]) => /^(everything|the base|the oldest)/.test(what)))(
+    "notices the loss of %s",
+    async (_what, isRemoved) => {
+      const { world, running, earlyMs, ...times } = await startWorld();
+      await running.stop();
+      world.reportedMs = times.lateMs;
+      remove(world, (key) => isRemoved(key, times));
+      world.startArchiver();
+      await awaitDamage(world);
+      await expectTrueWindows(world);
+      expect([covers(world.report?.windows ?? [], earlyMs), backupOf(world)?.state]).toEqual([false, "failed"]);
+    },
+  );
+
+  test("keeps its findings, and takes them back once the objects are back", async () => {
+    const { world, running, earlyMs, secondCopyMs } = await startWorld();
+    const removed = remove(world, (key) => key.includes("/base/") && timeOf(key) < secondCopyMs);
+    await awaitDamage(world);
+    await expectTrueWindows(world);
+    const { damage } = world.report ?? {};
+    await running.stop();
+    const second = world.startArchiver();
+    await world.until(() => backupOf(world) && backupOf(world)?.state !== "pending");
+    expect(backupOf(world)?.state).toBe("failed");
+    await expectTrueWindows(world);
+    expect(world.report?.damage).toEqual(damage);
+    await second.stop();
+    for (const [key, bytes] of removed) world.store.objects.set(key, bytes);
+    world.startArchiver();
+    await world.until(() => covers(world.report?.windows ?? [], earlyMs) && backupOf(world)?.state === "ready");
+    await expectTrueWindows(world);
+  });
+});
+
+test("a base copy whose parts were deleted while it was made does not count", async () => {
+  const world = await ArchiverWorld.create();
+  await world.write(20);
+  const held = Promise.withResolvers<void>();
+  let heldCount = 0;
+  world.store.before = (operation, key) =>
+    operation === "put" && key.endsWith("done.json") && ++heldCount && held.promise;
+  world.startArchiver();
+  await world.until(() => heldCount === world.slots.length);
+  remove(world, () => true);
+  await awaitDamage(world);
+  held.resolve();
+  await expectTrueWindows(world);
+});
+
+test("a ready backup whose document is deleted fails", async () => {
+  const { world } = await startWorld();
+  remove(world, (key) => key.includes("/backups/"));
+  await world.until(() => backupOf(world)?.state === "failed");
+  expect(backupOf(world)?.problem?.reason).toBe("BackupMissing");
+});
+
+test("the probes stay within a day's budget of requests", async () => {
+  const { world } = await startWorld();
+  const counts = { put: 0, get: 0, list: 0, delete: 0 };
+  const passMinutes = (minutes: number) => {
+    const untilMs = world.clock.wallMs() + minutes * 60_000;
+    return world.until(() => world.clock.wallMs() >= untilMs);
+  };
+  await passMinutes(1);
+  world.store.before = (operation) => counts[operation]++;
+  await passMinutes(4);
+  expect(360 * counts.list).toBeLessThanOrEqual(5000);
+  // With two tables or more, witnesses take another 10,800.
+  expect(360 * counts.get).toBeLessThanOrEqual(40_000 - 10_800);
+});
+
+describe("the periodic check", () => {
+  const options = { verifyPeriodMs: HOUR_MS };
+
+  async function awaitNextCheck(world: ArchiverWorld) {
+    await world.until(() => checkOf(world)?.last && checkOf(world)?.runningSinceMs === undefined);
+    world.clock.stall(HOUR_MS);
+    const fromMs = world.clock.wallMs();
+    await world.until(() => (checkOf(world)?.last?.timeMs ?? 0) >= fromMs);
+    return checkOf(world)?.last?.result;
+  }
+
+  test.each([
+    ["a part", (key: string, times: Times) => /\/base\/.*\d$/.test(key) && timeOf(key) >= times.secondCopyMs],
+    ["a log object", (key: string, times: Times) => key.includes("/log/") && timeOf(key) >= times.lateMs],
+  ])("finds a flipped bit in %s, and passes again after the repair", async (_what, isHit) => {
+    const { world, earlyMs, ...times } = await startWorld(options);
+    expect(await awaitNextCheck(world)).toBe("Passed");
+    const hit = [...world.store.objects].filter(([key]) => isHit(key, times));
+    const [key] = present(hit.toSorted((a, b) => b[1].length - a[1].length)[0], "the largest object");
+    flipLastByte(world, key);
+    expect(await awaitNextCheck(world)).toBe("Failed");
+    expect(world.report?.damage?.message).toContain(key);
+    expect(await awaitNextCheck(world)).toBe("Passed");
+    // The world's own restore reads every object.
+    world.store.objects.delete(key);
+    await expectTrueWindows(world);
+    expect([earlyMs, times.lateMs].map((timeMs) => covers(world.report?.windows ?? [], timeMs))).toEqual([true, false]);
+  });
+
+  test("finishes under frequent restarts, reads little twice, and then waits for its period", async () => {
+    const world = await ArchiverWorld.create();
+    const first = world.startArchiver();
+    for (let count = 0; count < 80; count++) await world.write().then(() => world.archived());
+    await first.stop();
+    const keys = [...world.store.objects.keys()].filter((key) => key.startsWith(logFolder(FOLDER)));
+    const read: string[] = [];
+    world.store.before = (operation, key, maxBytes) =>
+      operation === "get" && !maxBytes && keys.includes(key) && read.push(key);
+    const runBriefly = async () => {
+      const running = world.startArchiver(options);
+      const count = read.length + 35;
+      await world.until(() => read.length >= count || running.archiver.report.check?.last);
+      const { check } = running.archiver.report;
+      if (check?.last) await world.clock.advanceAsync(20_000);
+      running.kill();
+      return check?.last;
+    };
+    let runCount = 1;
+    while ((await runBriefly()) === undefined) expect(++runCount).toBeLessThan(15);
+    expect(runCount).toBeGreaterThan(1);
+    expect(new Set(read).size).toBeGreaterThanOrEqual(80);
+    expect(read.length).toBeLessThan(3 * keys.length);
+    read.length = 0;
+    expect(await runBriefly()).toMatchObject({ result: "Passed" });
+    expect(read).toEqual([]);
+    const records = [...world.store.objects.keys()].filter((key) => key.startsWith(checksFolder(CLUSTER)));
+    expect(records.map(parseStamp)).toHaveLength(1);
+  });
+
+  test("and the probes take the retention for no damage", async () => {
+    const { world } = await startWorld({ ...options, retentionMs: DAY_MS });
+    const firstKeys = [...world.store.objects.keys()];
+    for (let step = 0; step < 7; step++) {
+      await world.write();
+      world.clock.stall(DAY_MS);
+      expect(await awaitNextCheck(world)).toBe("Passed");
+    }
+    expect(firstKeys.filter((key) => key.includes("/base/") && !world.store.objects.has(key))).not.toEqual([]);
+    expect([world.report?.damage, backupOf(world)?.state]).toEqual([undefined, "ready"]);
+  });
+});
