@@ -13,6 +13,9 @@ import { type Spec, secret, valueAt } from "../plan/setup.ts";
 
 type Objects = Map<string, { readonly bytes: Buffer; readonly time: string }>;
 
+/** The bucket. A fault may delete from it. */
+export const s3Objects: Objects = new Map();
+
 function list(objects: Objects, query: URLSearchParams): string {
   const [prefix, delimiter] = [query.get("prefix") ?? "", query.get("delimiter")];
   const keys = [...objects.keys()].filter((key) => key.startsWith(prefix) && key > (query.get("start-after") ?? ""));
@@ -70,14 +73,13 @@ export function s3Secret(identity: { readonly ca: string; readonly cert: string;
 /** Serves until the process ends, and so does a proxy that leads to it. @returns its Secret. */
 export async function startS3StandIn(clusterSpec: () => Spec): Promise<object> {
   const identity = await (await TestAuthority.create("swarm")).identity("s3", { names: S3_HOSTS });
-  const objects: Objects = new Map();
   const server = createServer({ cert: identity.cert, key: identity.key }, (request, response) => {
     if (request.method === "PUT" && !followsSpec(request, clusterSpec())) {
       return void request
         .resume()
         .once("end", () => response.writeHead(403).end("<Error><Code>AccessDenied</Code></Error>"));
     }
-    serve(objects, request, response).catch(() => response.destroy());
+    serve(s3Objects, request, response).catch(() => response.destroy());
   });
   await once(server.listen(ARCHIVE.s3Port, "127.0.0.1"), "listening");
   await startForwardProxy({ port: ARCHIVE.proxyPort });

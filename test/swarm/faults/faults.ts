@@ -1,10 +1,17 @@
 /** All faults that a step can be. */
 
+import { ARCHIVE_FAULTS } from "./archive-faults.ts";
 import { DISK_FAULTS } from "./disk-faults.ts";
 import { PROCESS_FAULTS } from "./process-faults.ts";
 import { RESTORE_FAULTS } from "./restore-faults.ts";
 import { SPEC_FAULTS } from "./spec-faults.ts";
 
-export const FAULTS = { ...PROCESS_FAULTS, ...DISK_FAULTS, ...SPEC_FAULTS, ...RESTORE_FAULTS } as const;
+export const FAULTS = {
+  ...PROCESS_FAULTS,
+  ...DISK_FAULTS,
+  ...SPEC_FAULTS,
+  ...ARCHIVE_FAULTS,
+  ...RESTORE_FAULTS,
+} as const;
 
 export type FaultName = keyof typeof FAULTS;

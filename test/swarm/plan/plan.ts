@@ -247,7 +247,7 @@ function drawRestorePlan(dice: Dice, first: Setup, steps: readonly Step[]): Rest
   const last = setups.at(-1) ?? first;
   const backup = last.cluster.backup as Spec | undefined;
   if (backup === undefined) return undefined;
-  const beforeStep = dice.between(0, steps.length);
+  const beforeStep = dice.between(1 + steps.findLastIndex(({ fault }) => fault === "lose-archive"), steps.length);
   const listed = valueAt((setups[beforeStep] ?? first).cluster, "backup.tables") as string[] | undefined;
   const archived = Object.keys(first.tables).filter((one) => listed?.includes(tableSettings(first, one).name) ?? true);
   const source = dice.pick(archived);
