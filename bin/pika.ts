@@ -138,6 +138,7 @@ function createDeps(output: Output, signal: AbortSignal, environment: NodeJS.Pro
     },
     listBackups: async (query) => (await import("../backup/cli/list-backups.ts")).listBackups(query, verbDeps),
     deleteBackup: async (one) => (await import("../backup/cli/delete-backup.ts")).deleteBackup(one, verbDeps),
+    showHistory: async (query) => (await import("../backup/cli/backup-history.ts")).showHistory(query, verbDeps),
     verifyBackups: async (query) => (await import("../backup/cli/verify-backups.ts")).verifyBackups(query, verbDeps),
     runRestore: async (request) => {
       const { runRestore } = await import("../backup/restore/run-restore.ts");

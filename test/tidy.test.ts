@@ -132,7 +132,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "operator/redis",
     "operator/cli",
   ],
-  "backup/cli": [...ARCHIVE, "operator/cli"],
+  "backup/changes": [...ARCHIVE, ...DATA, "backup/restore"],
+  "backup/cli": [...ARCHIVE, "backup/changes", "operator/cli"],
   "console/api": [],
   "console/page": ["console/api", "node/base"],
   "console/server": [

@@ -40,6 +40,7 @@ export interface ClusterObject extends NamedObject {
     readonly backup?: object;
   };
   readonly status?: {
+    readonly version?: string;
     readonly managerLeader?: string;
     readonly conditions?: readonly Condition[];
     readonly tls?: { readonly clients?: { readonly mode?: string; readonly requiresCertificate?: boolean } };

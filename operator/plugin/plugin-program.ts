@@ -11,6 +11,7 @@ import { addImport, type ImportVerbDeps, type TableEnd } from "../cli/import-ver
 import { addCertificateOptions, addInspectionVerbs, type InspectionDeps, roleOption } from "../cli/inspection-verbs.ts";
 import { pointToHelp } from "../cli/program.ts";
 import { addVerb, groupHelp } from "../cli/verb-groups.ts";
+import { addHistoryInArchiver } from "./backup-history.ts";
 import { createBackup } from "./create-backup.ts";
 import { deleteBackup } from "./delete-backup.ts";
 import type { KubernetesFinder } from "./kubernetes-finder.ts";
@@ -139,6 +140,7 @@ function addBackup(program: Command, finder: KubernetesFinder, deps: PluginDeps)
       deps.setExitCode(await runInArchiver(link, [verb, ...words], deps.stdio));
     });
   }
+  addHistoryInArchiver(group, finder, deps);
 }
 
 function createTableEnd(finder: KubernetesFinder): TableEnd {

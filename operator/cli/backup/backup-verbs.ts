@@ -15,7 +15,6 @@ import {
 import type { StepDeps } from "../steps/at-epoch.ts";
 import { addVerb } from "../verb-groups.ts";
 import {
-  type ArchiveDeps,
   type ArchiveFlags,
   type ArchiveLocation,
   addArchiveOptions,
@@ -24,6 +23,7 @@ import {
 } from "./archive-flags.ts";
 import type { NamedBackupSource } from "./create-backup.ts";
 import { addDelete, type DeleteVerbDeps } from "./delete-verb.ts";
+import { addHistory, type HistoryFunctions } from "./history-verb.ts";
 import type { BackupRequests } from "./withdraw-backup.ts";
 
 export interface ArchiveQuery {
@@ -33,7 +33,7 @@ export interface ArchiveQuery {
   readonly isJson: boolean;
 }
 
-export interface BackupFunctions extends Pick<DeleteVerbDeps, "deleteBackup">, ArchiveDeps {
+export interface BackupFunctions extends Pick<DeleteVerbDeps, "deleteBackup">, HistoryFunctions {
   readonly listBackups: (query: ArchiveQuery) => Promise<void>;
   /** Whether the archive is intact. */
   readonly verifyBackups: (query: ArchiveQuery) => Promise<boolean>;
@@ -73,6 +73,7 @@ export function addBackup(program: Command, deps: BackupVerbDeps): void {
       if (!(await deps.verifyBackups(await queryOf(flags)))) deps.setExitCode(1);
     },
   );
+  addHistory(group, deps);
 }
 
 function addCreate(group: Command, deps: BackupVerbDeps): void {

@@ -35,7 +35,7 @@ test.each([
 
 test.each([
   ["re", "rebalance retire report restart :4"],
-  ["-n shop backup ", "create list verify :4"],
+  ["-n shop backup ", "create delete list verify history :4"],
   ["logs --level ", "debug info warn error :4"],
   ["logs --role=m", "manager :4"],
   ["drain --c", "--cluster --cancel --context :4"],

@@ -216,6 +216,11 @@ export class ModelArchive {
     }
   }
 
+  /** The times of the entries that the slot's leader has now. */
+  timesOf(slot: number): number[] {
+    return (this.#slots[slot] as Slot).entries.map(({ nowMs }) => nowMs);
+  }
+
   /** The times at which something happened in these spans, and their ends. */
   momentsIn(spans: LogHeader["windows"]): number[] {
     const entries = this.#slots.flatMap((slot) => [slot, ...slot.former].flatMap((log) => log.entries));

@@ -7,6 +7,7 @@ import { allTableSettings, type Spec, tableSettings, valueAt, withField, withSpe
 import { compareRestored } from "./checks.ts";
 import { backUpAndDestroy, compareDoomedKeys } from "./doomed-keys.ts";
 import type { Contents } from "./episode.ts";
+import { checkProbeExpiry, checkProbeHistory, writeProbe } from "./probe-key.ts";
 import type { Verdict } from "./verdict.ts";
 
 export interface Ground {
@@ -40,8 +41,10 @@ export async function markMoment(
   const values = { time: "", clusterID: "" };
   await verdict.demand("archive", async () => {
     const { backup, clusterId } = await cluster.manager.status();
+    if (!backup?.tables.find((table) => table.name === name)?.windows.length) return [`${name} has no window`];
+    await writeProbe(cluster, source);
     Object.assign(values, { time: new Date().toISOString(), clusterID: clusterId });
-    return backup?.tables.find((table) => table.name === name)?.windows.length ? [] : [`${name} has no window`];
+    return [];
   });
   // A named backup also makes the archive reach the present, which that of an idle table does only every 30 s.
   await backUpAndDestroy(cluster, tableSettings(cluster.setup, source), verdict);
@@ -66,5 +69,7 @@ async function restore(
     .map((one) => ({ ...one, table: RESTORED_TABLE }));
   for (const [key, numbers] of await readSequences(sequences, cluster.setup, verdict))
     verdict.fail("restore", ...compareRestored(key, wanted.get(key) ?? [], numbers));
+  await verdict.expect("expiries", () => checkProbeExpiry(cluster, RESTORED_TABLE, valueAt(spec, "restore.expiries")));
+  await verdict.expect("history", () => checkProbeHistory(cluster, source));
   if (valueAt(spec, "restore.backup")) await compareDoomedKeys(tableSettings(cluster.setup, RESTORED_TABLE), verdict);
 }

@@ -1,0 +1,117 @@
+/**
+ * What a log entry changes, read from its commands without a replay. A script appears as its writes, and an eviction as a
+ * DEL. The log has no results, so a command may name a key that it left as it was. The expiry of a key is not logged.
+ */
+
+import { Argv } from "../../../node/base/argv.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
+import {
+  ENTRY_HEADER_BYTES,
+  type EntryHeader,
+  KIND_COMMANDS,
+  readCommand,
+  viewOf,
+} from "../../../node/binlog/entry.ts";
+import { keyUses } from "../../../node/commands/table/keys.ts";
+import { matchesGlob } from "../../../node/datatypes/glob.ts";
+import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
+import { commandRegistry } from "../../restore/core/touched-keys.ts";
+
+/** A FLUSHALL, FLUSHDB or SWAPDB in one slot. It is logged only in slots that it changes. */
+export interface TableChange {
+  readonly effect: "flush" | "swap";
+  /** In lower case. */
+  readonly command: string;
+  /** Empty for all databases. */
+  readonly databases: readonly number[];
+}
+
+/** The keys of one database to which a command does the same. `delete` removes whole keys, and all else is a `write`. */
+export interface KeyChange {
+  readonly effect: "write" | "delete";
+  readonly command: string;
+  readonly database: number;
+  readonly keys: Buffer[];
+}
+
+export type Change = TableChange | KeyChange;
+
+export interface ChangeFilter {
+  /** A glob. Without it, no change of keys is wanted. */
+  readonly match: Buffer | undefined;
+  readonly database: number | undefined;
+  readonly isDeletesOnly: boolean;
+}
+
+const DELETING_ALL = new Set(["del", "unlink"]);
+const DELETING_FIRST = new Set(["getdel", "delex", "delifeq", "delvx", "rename", "renamenx", "move"]);
+
+const argv = new Argv();
+
+/** In the order of the entry's commands, and undefined if there is none. @throws OperatingError LogEntryUnknown */
+export function readChanges(buf: Buffer, header: EntryHeader, filter: ChangeFilter): Change[] | undefined {
+  if (header.kind !== KIND_COMMANDS) return undefined;
+  const body = { buf, view: viewOf(buf) };
+  let changes: Change[] | undefined;
+  for (let left = header.count, at = ENTRY_HEADER_BYTES; left > 0; left--) {
+    at = readCommand(body, { at, end: buf.length }, argv);
+    const command = at < 0 ? "" : commandRegistry.resolve(argv);
+    if (typeof command === "string") {
+      const problem = `entry ${header.index} of slot ${header.slot} has a command that this version cannot read`;
+      throw new OperatingError("LogEntryUnknown", `${problem}; use the release that wrote the archive, or a later one`);
+    }
+    const isOfTable = command.keys.kind === "none";
+    if (argv.database === INTERNAL_DATABASE || (!isOfTable && filter.match === undefined)) continue;
+    const found = isOfTable ? readTableChanges(command.name, filter) : readKeyChanges(command, header.nowMs, filter);
+    if (found.length === 0) continue;
+    changes ??= [];
+    changes.push(...found);
+  }
+  return changes;
+}
+
+function readTableChanges(command: string, { database }: ChangeFilter): TableChange[] {
+  if (command === "flushall") return [{ effect: "flush", command, databases: [] }];
+  if (command !== "flushdb" && command !== "swapdb") return [];
+  const databases = command === "flushdb" ? [argv.database] : [Number(argv.text(1)), Number(argv.text(2))];
+  if (database !== undefined && !databases.includes(database)) return [];
+  return [{ effect: command === "flushdb" ? "flush" : "swap", command, databases }];
+}
+
+function readKeyChanges(
+  row: Parameters<typeof keyUses>[0] & { readonly name: string },
+  nowMs: number,
+  { match, database: wanted, isDeletesOnly }: ChangeFilter,
+): KeyChange[] {
+  const { name: command } = row;
+  const changes: KeyChange[] = [];
+  const pattern = { buf: match as Buffer, start: 0, end: match?.length ?? 0 };
+  const add = (effect: KeyChange["effect"], database: number, position: number) => {
+    if ((isDeletesOnly && effect !== "delete") || (wanted !== undefined && database !== wanted)) return;
+    const key = Buffer.from(argv.view(position));
+    const last = changes.at(-1);
+    if (last?.effect === effect && last.database === database) last.keys.push(key);
+    else changes.push({ effect, command, database, keys: [key] });
+  };
+  for (const { position, access } of keyUses(row, argv) ?? []) {
+    const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
+    if (!access.isForWrite || !matchesGlob(pattern, key)) continue;
+    const isDeleted =
+      DELETING_ALL.has(command) || (position === 1 && DELETING_FIRST.has(command)) || isExpiredAtOnce(command, nowMs);
+    add(isDeleted ? "delete" : "write", command === "copy" ? readCopyDatabase() : argv.database, position);
+    if (command === "move") add("write", Number(argv.text(2)), position);
+  }
+  return changes;
+}
+
+function isExpiredAtOnce(command: string, nowMs: number): boolean {
+  if (command === "expire" || command === "pexpire") return Number(argv.text(2)) <= 0;
+  if (command === "expireat") return 1000 * Number(argv.text(2)) <= nowMs;
+  return command === "pexpireat" && Number(argv.text(2)) <= nowMs;
+}
+
+function readCopyDatabase(): number {
+  for (let at = argv.count - 2; at >= 3; at--)
+    if (argv.text(at).toLowerCase() === "db") return Number(argv.text(at + 1));
+  return argv.database;
+}

@@ -1,0 +1,80 @@
+/** The forward reader, compared with the chains that a restore finds backwards. */
+
+import { expect, test } from "vitest";
+import { isVoided } from "../../../backup/archive/core/slot-trail.ts";
+import { type TailEntry, tailLog } from "../../../backup/archive/tail.ts";
+import { Prng } from "../../../node/base/prng.ts";
+import { ModelArchive } from "../../support/backup/model-archive.ts";
+import { seeds } from "../../support/random-budget.ts";
+
+async function readAll(archive: ModelArchive, span: { sinceMs?: number; untilMs?: number } = {}) {
+  const query = { folder: archive.folder, sinceMs: 0, untilMs: Number.POSITIVE_INFINITY, select: () => 0, ...span };
+  const events = await Array.fromAsync(tailLog(archive.store, query));
+  let entries: TailEntry<number>[] = [];
+  for (const event of events) {
+    if (event.kind === "entries") entries.push(...event.entries);
+    if (event.kind === "rewind") entries = entries.filter((one) => one.slot !== event.slot || !isVoided(one, event));
+  }
+  const gaps = events.filter((event) => event.kind === "gap");
+  return { entries, gaps, damage: events.filter((event) => event.kind === "damage") };
+}
+
+test.each(seeds({ first: 1, count: 20 }))(
+  "gives the leaders' entries once or names a gap, through failovers and two archivers (seed %i)",
+  async (seed) => {
+    const random = new Prng(seed);
+    const archive = new ModelArchive();
+    const { timeMs: startMs } = await archive.passHour();
+    for (let step = 0; step < 100; step++) await archive.takeRandomStep(random);
+    for (const archiver of archive.archivers) await archive.catchUp(archiver);
+    const { entries, gaps } = await readAll(archive);
+    const isInGap = (timeMs: number) => gaps.some(({ fromMs, untilMs }) => fromMs <= timeMs && timeMs <= untilMs);
+    for (const slot of [0, 1]) {
+      const given = entries.filter((entry) => entry.slot === slot).map(({ timeMs }) => timeMs);
+      const written = archive.timesOf(slot).filter((timeMs) => timeMs > startMs);
+      expect(new Set(given).size).toBe(given.length);
+      expect(written.filter((timeMs) => !given.includes(timeMs) && !isInGap(timeMs))).toEqual([]);
+      if (gaps.length === 0) expect(given).toEqual(written);
+    }
+  },
+);
+
+test("orders the slots by time although one is archived later, and keeps to the span", async () => {
+  const archive = new ModelArchive();
+  await archive.passHour();
+  const sinceMs = archive.nowMs + 2;
+  for (const slot of [0, 1, 0, 1, 0]) archive.write(slot);
+  archive.fetch(archive.first, 0);
+  await archive.seal(archive.first);
+  await archive.passHour();
+  const { entries } = await readAll(archive, { sinceMs, untilMs: sinceMs + 2 });
+  expect(entries.map(({ slot, timeMs }) => [slot, timeMs - sinceMs])).toEqual([
+    [1, 0],
+    [0, 1],
+    [1, 2],
+  ]);
+});
+
+test("notices a failover after the span, also if the slot gets no further entry", async () => {
+  const archive = new ModelArchive();
+  await archive.passHour();
+  await archive.passHour();
+  const untilMs = archive.nowMs;
+  archive.failOver(0, 1);
+  await archive.catchUp(archive.first);
+  expect((await readAll(archive, { untilMs })).entries.map(({ slot }) => slot)).toEqual([1]);
+});
+
+test("goes on past a damaged object, and notices that the first object of a span is missing", async () => {
+  const archive = new ModelArchive();
+  const first = await archive.passHour();
+  const second = await archive.passHour();
+  await archive.passHour();
+  archive.damage(second.key, -1);
+  const damaged = await readAll(archive);
+  expect([damaged.damage.length, damaged.entries.length]).toEqual([1, 2]);
+  archive.store.objects.delete(second.key);
+  const { gaps } = await readAll(archive, { sinceMs: first.timeMs + 1000 });
+  expect(gaps[0]?.fromMs).toBeLessThan(second.timeMs);
+  expect(gaps[0]?.untilMs).toBeGreaterThan(second.timeMs);
+});
