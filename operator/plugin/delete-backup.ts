@@ -1,7 +1,7 @@
 /** `kubectl pika backup delete`: deletes the PikaBackup, frees the name at the managers, and deletes the backup in the archive. */
 
 import { codeOf, messageOf } from "../../node/base/errors.ts";
-import { withdrawBackup } from "../cli/backup/withdraw-backup.ts";
+import { outwaitArchiver, withdrawBackup } from "../cli/backup/withdraw-backup.ts";
 import type { Stdio } from "../cli/cluster-finder.ts";
 import type { StepDeps } from "../cli/steps/at-epoch.ts";
 import type { KubernetesCluster } from "./kubernetes-cluster.ts";
@@ -18,7 +18,8 @@ export async function deleteBackup(
   const manager = await cluster.connectManagers();
   const object = (await link.listMembers("pikabackups")).find(({ metadata }) => metadata.name === name);
   // The PikaBackup may be that of an earlier cluster of the name, and its backup is in that cluster's folder.
-  let clusterId = (object?.status as { readonly clusterID?: string } | undefined)?.clusterID;
+  const status = object?.status as { readonly clusterID?: string; readonly time?: string } | undefined;
+  let clusterId = status?.clusterID;
   let wasRequested = object !== undefined;
   let isDeleted = false;
   const poll = async (): Promise<string | undefined> => {
@@ -40,6 +41,7 @@ export async function deleteBackup(
     return "waiting for the operator to release it";
   };
   await awaitOperator({ timeoutMs, lateText: `backup ${name} is still in the archive`, poll }, deps);
+  if (object !== undefined && status?.time === undefined) await outwaitArchiver(deps);
   const words = ["delete", name, `--cluster-id=${clusterId}`, ...(wasRequested ? ["--ignore-missing"] : [])];
   return await runInArchiver(link, words, deps.stdio);
 }

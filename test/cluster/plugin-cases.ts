@@ -126,7 +126,9 @@ async function checkReport({ plugin, place, pika }: Runner): Promise<void> {
   const secrets = stored.map((value) => atob(value).trim()).filter((text) => text !== "");
   expect(secrets).toContain("quick-start-only");
   expect(findLeaks(files, [KEY, VALUE, ...secrets])).toEqual([]);
-  await place.kubectl(["delete", "pikabackup/before-lunch"]);
+  expect(await pika("backup delete before-lunch")).toMatch(
+    /PikaBackup before-lunch is deleted.*of cluster \w+ is deleted/s,
+  );
   await place.edit("demo", { backup: null });
 }
 

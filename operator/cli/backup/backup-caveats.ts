@@ -9,8 +9,9 @@ const PROMPT_MS = 3000;
 export function listCaveats({ state, requestedMs, recordedMs, timeMs, omittedTables }: NamedBackup): string[] {
   const caveats: string[] = [];
   const lateMs = (recordedMs ?? timeMs ?? requestedMs) - requestedMs;
-  if (state !== "failed" && lateMs > (recordedMs === undefined ? 0 : PROMPT_MS)) {
-    const why = recordedMs === undefined ? `, as it was not recorded at feature level ${BACKUP_POSITIONS_LEVEL}` : "";
+  if (recordedMs === undefined ? state === "ready" && lateMs > 0 : state !== "failed" && lateMs > PROMPT_MS) {
+    const why =
+      recordedMs === undefined ? `, because it is only a time, as below feature level ${BACKUP_POSITIONS_LEVEL}` : "";
     caveats.push(`its moment is ${(lateMs / 1000).toFixed(1)} s after its request${why}`);
   }
   if (omittedTables !== undefined)

@@ -78,6 +78,7 @@ export async function runCreateBackup(
         : `warning: below feature level ${BACKUP_POSITIONS_LEVEL}, later writes get into it until it is ready`,
     );
     output.line(`warning: ${archive.health === "failing" ? "the backup is failing" : "it is not ready yet"}: ${why}`);
+    output.line("it can still fail, for example if the archive has an earlier backup of this name");
   }
   for (const caveat of listCaveats(backup)) output.line(`note: ${caveat}`);
 }

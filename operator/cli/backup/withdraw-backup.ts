@@ -9,17 +9,21 @@ export interface BackupRequests {
   deleteBackup(name: string): Promise<DeleteBackupReply>;
 }
 
+/** The archiver learns with its next report that a request is gone, and may be storing the backup until then. */
+export function outwaitArchiver({ clock, signal }: StepDeps): Promise<void> {
+  return delay(clock, 3 * BACKUP_REPORT_INTERVAL_MS, signal);
+}
+
 /** @throws OperatingError `NameInUse` for a held backup, `NotSupported`, or why no manager answers. */
 export async function withdrawBackup(
   manager: BackupRequests,
   name: string,
-  { clock, signal }: StepDeps,
+  deps: StepDeps,
 ): Promise<{ readonly clusterId: string; readonly wasRequested: boolean }> {
   const { clusterId, backup } = await manager.deleteBackup(name).catch((error: unknown) => {
     if (codeOf(error) !== "MethodNotAllowed") throw error;
     throw new OperatingError("NotSupported", "deleting a backup needs managers of version 0.4.0: upgrade the cluster");
   });
-  // The archiver learns of it with its next report, and may be storing the backup just now.
-  if (backup?.state === "pending") await delay(clock, 3 * BACKUP_REPORT_INTERVAL_MS, signal);
+  if (backup?.state === "pending") await outwaitArchiver(deps);
   return { clusterId, wasRequested: backup !== undefined };
 }

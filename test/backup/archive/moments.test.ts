@@ -102,3 +102,19 @@ test("a damaged table.json is named, and hides no other table", async () => {
   expect(await find()).toMatchObject({ folder: archive.folder });
   await expect(find({ table: "users" })).rejects.toMatchObject(failure("ArchiveDamaged", tableKey(users.folder)));
 });
+
+test("the latest moment is that of the later table of a name, even if the earlier one's clock was ahead", async () => {
+  const { archive, find } = await twoHours();
+  const later = new ModelArchive({ id: 2 }, archive.store);
+  await later.passHour();
+  expect((await find()).table.id).toBe(2);
+});
+
+test("a resumed restore refuses a backup of positions whose name has passed to another one", async () => {
+  const { archive, second, find } = await twoHours();
+  const fixed = { ...(await find({ backup: "nightly" })), backup: "nightly" };
+  expect(await momentAt(archive.store, fixed)).toMatchObject({ logKey: fixed.logKey });
+  await archive.nameBackup("nightly");
+  expect(await find({ backup: "nightly" })).toMatchObject({ logKey: second.key });
+  await expect(momentAt(archive.store, fixed)).rejects.toMatchObject(failure("BackupNotFound", "start over"));
+});

@@ -19,7 +19,8 @@ beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "pika-scope-"));
   const script = `#!/bin/sh
 echo "$*" >> "${directory}/calls"
-case "$*" in *pikaclusters*) echo '${JSON.stringify({ items: [CLUSTER] })}';; *) echo '{}';; esac`;
+case "$*" in *pikaclusters*) echo '${JSON.stringify({ items: [CLUSTER] })}';;
+  *pikabackups*) echo '{"status": {"recordedTime": "T"}}';; *) echo '{}';; esac`;
   writeFileSync(join(directory, "kubectl"), script, { mode: 0o755 });
 });
 afterEach(() => rmSync(directory, { recursive: true }));

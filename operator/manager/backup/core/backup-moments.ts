@@ -18,9 +18,9 @@ import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, withEntry } from "../../core/cluster-state.ts";
 
 /** One moment must fit into a transaction of the store. A slot takes 3 to 10 bytes. */
-export const MAX_MOMENT_BYTES = 768 * 1024;
+const MAX_MOMENT_BYTES = 768 * 1024;
 /** The moments of all pending backups together. */
-export const MAX_MOMENTS_BYTES = 2 * 1024 * 1024;
+const MAX_MOMENTS_BYTES = 2 * 1024 * 1024;
 /** A table's id, hash seed and name as JSON. */
 const TABLE_BYTES = 160;
 

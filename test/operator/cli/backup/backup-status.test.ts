@@ -70,6 +70,7 @@ test("lists what backups wait for and how far restores are, and leaves failed ba
   ];
   expect(listProgress(named, [{ name: "t" }, { name: "clone", restore: { state: "restored" } }])).toEqual([
     "backup: next: why",
+    "backup: first: its moment is 5.0 s after its request, because it is only a time, as below feature level 4",
     "restore: clone: restored; users made by ACL SETUSER are not restored",
   ]);
 });

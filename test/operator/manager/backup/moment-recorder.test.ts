@@ -4,12 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { decodePositions, encodePositions } from "../../../../node/meta/api/backup-moment.ts";
 import { answerDeleteBackup, answerHoldBackups } from "../../../../operator/manager/api/backup-steps.ts";
-import {
-  findLackOfRoom,
-  joinLogEnds,
-  MAX_MOMENT_BYTES,
-  makeMoment,
-} from "../../../../operator/manager/backup/core/backup-moments.ts";
+import { findLackOfRoom, joinLogEnds, makeMoment } from "../../../../operator/manager/backup/core/backup-moments.ts";
 import { slotsLedBy } from "../../../../operator/manager/core/slot-changes.ts";
 import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
@@ -135,7 +130,7 @@ test("the positions of 4,096 busy slots take 32 KiB, and the metadata holds a bo
     backups: new Map(Array.from({ length: count }, (_, id) => [`${id}`, record])),
   });
   expect([62, 63].map((count) => findLackOfRoom(stateOf(count), one)?.reason)).toEqual([undefined, "TooManyPending"]);
-  const large = { timeMs: 1, tables: Array(MAX_MOMENT_BYTES / (32 * 1024)).fill(recorded) };
+  const large = { timeMs: 1, tables: Array(24).fill(recorded) };
   expect(findLackOfRoom(play.state, large)?.reason).toBe("TooManySlots");
   expect(
     encodePositions([

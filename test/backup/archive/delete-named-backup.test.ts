@@ -1,19 +1,16 @@
 import { expect, test } from "vitest";
+import { deleteNamedBackup } from "../../../backup/archive/delete-named-backup.ts";
 import { namedBackupKey } from "../../../backup/archive/names.ts";
-import { deleteFromStore } from "../../../backup/cli/delete-backup.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { Output } from "../../../operator/cli/output.ts";
 import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
-import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 const [A, B] = ["a".repeat(32), "b".repeat(32)];
 
 async function setUp() {
   const store = new MemoryObjectStore();
   for (const id of [A, B]) await store.put(namedBackupKey(id, "x"), Buffer.from("damaged"));
-  const output = new Output({ isTty: false, columns: 80, write: () => {} });
-  const remove = (name: string, clusterId?: string, wasRequested = false) =>
-    deleteFromStore(store, { name, clusterId, wasRequested }, { output, clock: new VirtualClock() });
+  const remove = (name: string, clusterId?: string, mayBeMissing = false) =>
+    deleteNamedBackup(store, { name, clusterId, mayBeMissing });
   return { store, remove };
 }
 
