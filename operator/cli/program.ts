@@ -163,9 +163,14 @@ function addApply(program: Command, deps: ProgramDeps): void {
     .addOption(files())
     .addOption(dataDir())
     .option("--wait", "wait until replicas have moved, tables are restored and PikaBackups are ready", false)
-    .action(async (flags: { file: string[]; dataDir: string; wait: boolean }) => {
+    .option(
+      "--recreate <table>",
+      "delete this table and restore it by its spec.restore, if the archive has that moment",
+    )
+    .action(async (flags: { file: string[]; dataDir: string; wait: boolean; recreate?: string }) => {
       const { runApply } = await import("./local/apply.ts");
-      await runApply({ files: flags.file, dataDir: flags.dataDir, waits: flags.wait }, deps);
+      const recreate = flags.recreate === undefined ? undefined : { name: flags.recreate, deps };
+      await runApply({ files: flags.file, dataDir: flags.dataDir, waits: flags.wait, recreate }, deps);
     });
 }
 

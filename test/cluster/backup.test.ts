@@ -143,6 +143,46 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())("a b
     expect(await auditOf("clone")).toEqual({ surplus: 0, wrongAccounts: [], counts: [0, 0, 0, 0], hasGaps: false });
   });
 
+  test("has every acknowledged write in its archive after a suspension, and after the loss of its namespace", async () => {
+    const shop = await new StageNamespace(stage, "shop").create();
+    const nodes = { replicas: 3, storage: { size: "1Gi" }, config: { cacheBytes: "32Mi" } };
+    const own = { ...archive, url: s3.location("shop").url };
+    const consistent = { slots: 4, leaders: "Spread", consistency: "Consistent", replicas: 3 };
+    await shop.apply(...secrets, cluster({ nodes, backup: own }), table("counts", consistent));
+    const counters = ["counter:0", "counter:1", "counter:2", "counter:3"];
+    const read = async (namespace: string, user: string) => {
+      const login = ["--no-auth-warning", "--user", user, "--pass", PASSWORD];
+      return (await client.redis("-h", `main.${namespace}.svc.cluster.local`, ...login, "mget", ...counters))
+        .split("\n")
+        .map(Number);
+    };
+    const stopUnderWriters = async (copy: string, stop: () => Promise<unknown>) => {
+      await shop.ready("main", ["counts"]);
+      await shop.until("main", { type: "BackupHealthy", status: "True" });
+      const [before = 0] = await shop.wait("the Service", async () => {
+        const values = await read("shop", "counts");
+        return values.some(Number.isNaN) ? undefined : values;
+      });
+      const login = { host: "main.shop.svc.cluster.local", username: "counts", password: PASSWORD };
+      const counting = client.transfers<number[]>("count", login);
+      counting.catch(() => undefined);
+      await shop.wait("writes", async () => ((await read("shop", "counts"))[0] ?? 0) > before + 100);
+      await stop();
+      const acknowledged = await counting;
+      await rescue.apply(table(copy, { slots: 1, deletionPolicy: "Delete", restore: { ...own, table: "counts" } }));
+      await rescue.ready("main", [copy]);
+      const restored = await read("rescue", copy);
+      for (const [writer, value] of acknowledged.entries()) expect(restored[writer]).toBeGreaterThanOrEqual(value);
+      await rescue.kubectl(["delete", "pikatable", copy]);
+    };
+    await stopUnderWriters("suspended", async () => {
+      await shop.edit("main", { suspend: true });
+      await shop.until("main", { status: "True", reason: "Suspended" });
+    });
+    await shop.edit("main", { suspend: false });
+    await stopUnderWriters("deleted", () => shop.end());
+  });
+
   test("is archived to a volume, and cloned from the cluster's own backup", async () => {
     const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
     await rescue.apply({ apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "archive" }, spec: claim });
@@ -151,6 +191,38 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())("a b
     await rescue.apply(table("staging", { slots: 2, restore: { table: "ledger" } }));
     await rescue.ready("main", ["staging"]);
     expect(await auditOf("staging")).toEqual(await auditOf("ledger"));
+  });
+
+  test("is restored in place by the runbook, and keeps its Secret", async () => {
+    const spec = { slots: 4, connectionSecret: "ledger-app", quota: { maxBytes: "200Mi" } };
+    const patch = (change: object) =>
+      rescue.kubectl(["patch", "pikatable/ledger", "--type=merge", "-p", JSON.stringify({ spec: change })]);
+    const readSecret = () => rescue.kubectl(["get", "secret/ledger-app", "-o", "jsonpath={.metadata.uid} {.data}"]);
+    await patch(spec);
+    const secretBefore = await rescue.wait("the Secret", readSecret);
+    const before = await auditOf("ledger");
+    await rescue.apply(backup("intact"));
+    await rescue.until("intact", { status: "True" }, "pikabackups");
+    expect(await ledger("-h", "main.rescue.svc.cluster.local", "flushall")).toBe("OK");
+
+    await rescue.apply(
+      table("ledger-check", { slots: 1, deletionPolicy: "Delete", restore: { table: "ledger", backup: "intact" } }),
+    );
+    await rescue.ready("main", ["ledger-check"]);
+    expect(await auditOf("ledger-check")).toEqual(before);
+    await rescue.kubectl(["delete", "pikatable", "ledger-check"]);
+    await rescue.apply(backup("before-restore"));
+    await rescue.until("before-restore", { status: "True" }, "pikabackups");
+    await patch({ deletionPolicy: "Delete" });
+    await rescue.kubectl(["wait", "pikatable/ledger", "--for=jsonpath={.metadata.finalizers[0]}=pika.io/table"]);
+    await rescue.kubectl(["delete", "pikatable", "ledger", "--cascade=orphan"]);
+    await rescue.kubectl(["delete", "job", "ledger-restore", "--ignore-not-found"]);
+    await rescue.apply(table("ledger", { ...spec, restore: { backup: "intact" } }));
+    await rescue.ready("main", ["ledger"]);
+    await patch({ restore: null });
+    expect(await auditOf("ledger")).toEqual(before);
+    expect(await readSecret()).toBe(secretBefore);
+    await rescue.until("main", { type: "BackupHealthy", status: "True" });
   });
 
   test("gets ordered keys, and is restored into the ranges that kubectl pika proposes", async () => {

@@ -70,9 +70,40 @@ test("a new manager is told the held backups again", async () => {
   ]);
 }, 120_000);
 
-test("`pika down` archives the last write, and the verbs find the archive of the stopped cluster", async () => {
-  await connect("orders").set("k", "last");
+test("a table is restored in place only to a moment that the archive has, and again from its earlier self", async () => {
+  const users =
+    'users: [{name: reader, rules: "+@all ~*", passwordSecretRef: {name: s, key: k}}], quota: {maxBytes: 1Gi}';
+  const recreate = (restore: string) => {
+    const file = writeManifest(tableText("carts", `${PASSWORD}, ${users}, restore: {${restore}}`));
+    return cluster.apply(file, ["--recreate", "carts", "--wait"]);
+  };
+  await succeed(recreate("table: orders, backup: first"));
+  await connect("carts").set("k", "damaged");
+  await succeed(cluster.pika("backup", "create", "before-restore", "--table", "carts", "--wait"));
+
+  expect(await recreate("")).toMatchObject({ code: 1, stderr: expect.stringContaining("a time or a backup") });
+  const tooEarly = await recreate('time: "2020-01-01T00:00:00Z"');
+  expect(tooEarly).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/left as it is.*cannot be restored to 2020/s),
+  });
+  expect(await connect("carts").get("k")).toBe("damaged");
+
+  await succeed(recreate("table: orders, backup: first"));
+  expect(await connect("carts_reader").get("k")).toBe("before");
+  expect(await connect("carts").info("memory")).toContain(`maxmemory:${2 ** 30}`);
+  await succeed(recreate("backup: before-restore"));
+  expect(await connect("carts").get("k")).toBe("damaged");
+}, 120_000);
+
+test("`pika down` archives the last write of a busy client, and the verbs find the archive of the stopped cluster", async () => {
+  const orders = connect("orders");
+  let count = await orders.incr("count");
+  const writing = (async () => {
+    for (;;) count = await orders.incr("count");
+  })().catch(() => undefined);
   await succeed(cluster.down());
+  await writing;
   expect(await succeed(cluster.pika("backup", "list"))).toMatch(/first.*kept|kept.*first/s);
   await succeed(cluster.pika("backup", "verify"));
 
@@ -82,5 +113,5 @@ test("`pika down` archives the last write, and the verbs find the archive of the
   await succeed(cluster.pika("restore", "--table", "orders", `redis://127.0.0.1:${other.clientPort(0)}`));
   const redis = new Redis({ host: "127.0.0.1", port: other.clientPort(0) });
   onTestFinished(() => redis.disconnect());
-  expect(await redis.get("k")).toBe("last");
+  expect(Number(await redis.get("count"))).toBeGreaterThanOrEqual(count);
 }, 120_000);

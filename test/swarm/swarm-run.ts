@@ -10,6 +10,7 @@ import { waitFor } from "../support/wait-for.ts";
 import { CHECKS, findStaleCaches } from "./checks/checks.ts";
 import type { Episode } from "./checks/episode.ts";
 import { compareReplicas, markMoment } from "./checks/final-checks.ts";
+import { checkLastWrites } from "./checks/last-writes.ts";
 import { listHitByEdit, listStepErrors, promiseInStep, type StepFacts } from "./checks/step-promise.ts";
 import { Stuck, Verdict } from "./checks/verdict.ts";
 import { Load } from "./clients/load.ts";
@@ -75,6 +76,7 @@ export class SwarmRun {
       }
       await compareReplicas(ground);
       await finishRestore?.();
+      if (restore) await checkLastWrites(ground, this.#load, restore);
     } catch (error) {
       if (!(error instanceof Stuck)) this.verdict.fail("test", (error as Error).stack ?? `${error}`);
     }

@@ -1,7 +1,8 @@
 /**
  * `pika apply -f FILE…`: gives a running local cluster new manifests (nodes, tables, replicas), as kubectl would.
  * Checks them first, hands them to the supervising `pika up`, and waits until they are true.
- * Refuses other slot counts, and fewer nodes at feature level 1. Tables that are left out are kept.
+ * Refuses other slot counts, and fewer nodes at feature level 1. Tables that are left out are kept, and only
+ * `--recreate` deletes one.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -10,6 +11,7 @@ import type { OptionTable } from "../../../node/base/options.ts";
 import { isRunning } from "../../../node/base/process/process-mark.ts";
 import { readManifest } from "../../api/v1alpha1/manifest.ts";
 import { describeBackups } from "../backup/local-backups.ts";
+import { deleteForRestore, type RecreateDeps } from "../backup/recreate-table.ts";
 import { formatCount, type Output } from "../output.ts";
 import { longestApplyMs } from "./local-cluster.ts";
 import { readFiles } from "./manifest-files.ts";
@@ -31,7 +33,12 @@ export interface ApplyDeps {
 
 /** @throws OperatingError that says what is wrong with the manifest, or why it did not become true. */
 export async function runApply(
-  options: { readonly files: readonly string[]; readonly dataDir: string; readonly waits: boolean },
+  options: {
+    readonly files: readonly string[];
+    readonly dataDir: string;
+    readonly waits: boolean;
+    readonly recreate?: { readonly name: string; readonly deps: RecreateDeps } | undefined;
+  },
   deps: ApplyDeps,
 ): Promise<void> {
   const files = readFiles(options.files);
@@ -49,11 +56,13 @@ export async function runApply(
   }
   refuseScaleInAtLevelOne(draft, record);
   for (const notice of describeChange(draft, record)) deps.output.line(notice);
+  const plan = planManifest(manifest, { portBase: record.portBase, host: record.host, hasEtcd: true, nodeOptions });
+  const { recreate } = options;
+  if (recreate) await deleteForRestore({ name: recreate.name, plan, state }, recreate.deps);
   state.writeManifest(files);
   process.kill(record.supervisor.pid, "SIGHUP");
   const deadlineMs = longestApplyMs(draft.tables.length) + GRACE_MS;
   const applied = await untilApplied(state, { generation: record.generation, deadlineMs, waits: options.waits }, deps);
-  const plan = planManifest(manifest, { portBase: record.portBase, host: record.host, hasEtcd: true, nodeOptions });
   for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
   for (const line of describeReady(plan, state, applied.deferred)) deps.output.line(line);
   for (const line of describeBackups(plan, state, applied.restoring)) deps.output.line(line);

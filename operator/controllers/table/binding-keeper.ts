@@ -1,6 +1,7 @@
 /**
  * Keeps the Secrets that a PikaTable and its users name as `connectionSecret`, and removes those that it names no more. The
- * PikaTable owns them, so they go with it. A Secret that is somebody else's is never touched, and at rest nothing is written.
+ * PikaTable owns them, so they go with it. It adopts one that an earlier PikaTable of the same table has orphaned.
+ * A Secret that is somebody else's is never touched, and at rest nothing is written.
  */
 
 import { inheritedMetadata } from "../../api/v1alpha1/cluster/inherited-metadata.ts";
@@ -16,7 +17,7 @@ import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
 import { CONFLICT_RETRY_MS, ownerOf, refusalOf } from "../child-applier.ts";
 import { retry, type Unfinished } from "../core/task.ts";
 import { textsOf } from "../tls/certificate-reader.ts";
-import { type Binding, listBindings, planBinding, servedCertificateOf } from "./core/plan-binding.ts";
+import { type Binding, isOrphanOf, listBindings, planBinding, servedCertificateOf } from "./core/plan-binding.ts";
 import type { TablePlan } from "./core/plan-table.ts";
 import type { TableObservation } from "./core/table-observation.ts";
 
@@ -98,6 +99,7 @@ class BindingKeeper {
     const served = servedCertificateOf(this.#observation);
     const certificate = served === undefined ? undefined : await this.#read(served);
     if (served !== undefined && !certificate) return retry("Applying", `the Secret ${served} is being made`);
+    if (!this.names.has(name)) await this.#adopt(binding);
     const before = isSpreading ? await this.#read(name) : undefined;
     const facts = { ca: certificate && (textsOf(certificate)["ca.crt"] ?? ""), before: before && textsOf(before) };
     const { object } = planBinding(this.#observation, binding, facts);
@@ -114,6 +116,18 @@ class BindingKeeper {
     const unwanted = OPTIONAL_KEYS.filter((key) => !Object.hasOwn(object.data as object, key));
     await this.#dropKeys(result.object, unwanted);
     return undefined;
+  }
+
+  /** An orphan has the labels that the cache selects, so this costs no request otherwise. */
+  async #adopt(binding: Binding): Promise<void> {
+    const { store, owner } = this.#call;
+    const secret = store.get(this.#namespace, binding.name) as Secret | undefined;
+    if (!secret || !isOrphanOf({ ...secret, username: textsOf(secret).username }, this.#observation, binding)) return;
+    const { uid, resourceVersion } = secret.metadata;
+    const ownerReferences = [{ ...owner, controller: true, blockOwnerDeletion: false }];
+    const scope = { namespace: this.#namespace, name: binding.name };
+    const body = { metadata: { uid, resourceVersion, ownerReferences } };
+    store.put(await this.#runtime.client.merge<Secret>(SECRETS, { ...this.#call, scope, body }));
   }
 
   /** A Secret is created and not applied at first, and a later apply does not take away the keys that it was created with. */

@@ -217,6 +217,51 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     expect(next.writes().filter((write) => write.includes("/jobs/"))).toEqual([]);
   });
 
+  test("a table is restored in place by the runbook, and keeps its Secrets, users and quota", async () => {
+    const place = await restrictedPlace();
+    const account = await OperatorAccount.create(place);
+    await place.operator({ release, credentials: account.credentials });
+    const passwords = { ...credentials("sesame"), metadata: { name: "passwords" } };
+    const login = { passwordSecretRef: { name: "passwords", key: "AWS_SECRET_ACCESS_KEY" } };
+    const reader = { name: "reader", rules: "+@read ~*", connectionSecret: "reader", ...login };
+    const spec = { ...login, connectionSecret: "app", users: [reader], quota: { maxBytes: "1Gi" } };
+    await place.apply([cluster({ backup: ARCHIVE }), credentials("key"), passwords, table(spec)]);
+    await place.ready("pikatables", "orders");
+    const manager = await managerOf(place);
+    const readSecrets = () =>
+      Promise.all(
+        ["app", "reader"].map((name) =>
+          place.api.get<KubeObject & { data: object }>(place.path("v1", "secrets", name)),
+        ),
+      );
+    const [secrets, before] = [await readSecrets(), await manager.table("orders")];
+
+    await place.edit("pikatables", "orders", { spec: { deletionPolicy: "Delete" } });
+    const listFinalizers = async () =>
+      (await place.api.get<KubeObject>(place.path(API, "pikatables", "orders"))).metadata.finalizers;
+    await expect.poll(listFinalizers, { timeout: 60_000 }).toEqual(["pika.io/table"]);
+    await place.api.delete(place.path(API, "pikatables", "orders"), { propagationPolicy: "Orphan" });
+    await expect.poll(() => place.list(API, "pikatables"), { timeout: 60_000 }).toEqual([]);
+
+    const thief = custom("PikaTable", "thief", { clusterRef: { name: "demo" }, slots: 1, connectionSecret: "app" });
+    await place.apply([thief]);
+    await place.until("pikatables", "thief", { type: "Reconciling", status: "True", reason: "FieldConflict" });
+
+    await place.apply([table({ ...spec, restore: { time: TIME } })]);
+    await nextPod(place, "restore");
+    const after = await manager.table("orders");
+    await place.kubelet.agent("demo-nodes-0")?.ask("POST", "/v1/restore", {
+      schema: restoreStepReplySchema,
+      body: { table: after.id, action: "end", progress: { ...PROGRESS, timeMs: Date.parse(TIME) } },
+    });
+    const { uid } = (await place.ready("pikatables", "orders")).metadata;
+    expect(after.id).not.toBe(before.id);
+    expect(after.spec).toEqual({ ...before.spec, restore: true });
+    expect(await readSecrets()).toMatchObject(
+      secrets.map(({ metadata, data }) => ({ metadata: { uid: metadata.uid, ownerReferences: [{ uid }] }, data })),
+    );
+  });
+
   test("a missing permission or definition disables only its feature, until it is there", async () => {
     const place = await restrictedPlace();
     const account = await OperatorAccount.create(place, { without: ["deployments", "jobs"] });

@@ -89,7 +89,7 @@ export class ClientPod {
   }
 
   /** Runs a verb of pod-transfers.ts. @param options may name another host. */
-  transfers<T>(verb: "open" | "transfer" | "audit", options: object): Promise<T> {
+  transfers<T>(verb: "open" | "transfer" | "count" | "audit", options: object): Promise<T> {
     return this.#run<T>(verb, options, "pod-transfers.ts");
   }
 

@@ -3,12 +3,14 @@
  *
  *   node pod-transfers.ts open '{"host":…,"port":…,"username":…,"password":…}'   opens the accounts
  *   node pod-transfers.ts transfer '{…}'   transfers until the accounts are gone, and a little longer: TransferReport
+ *   node pod-transfers.ts count '{…}'      increments counters until the cluster is gone: the last acknowledged value of each
  *   node pod-transfers.ts audit '{…}'      Audit
  *
  * A transfer is a transaction that changes two accounts and appends to its writer's list of receipts.
  */
 
 import { randomInt } from "node:crypto";
+import { setTimeout } from "node:timers/promises";
 import { Redis, type RedisOptions } from "ioredis";
 
 export interface TransferReport {
@@ -31,6 +33,9 @@ const OPENING_BALANCE = 1000;
 const WRITERS = [0, 1, 2, 3];
 /** Transfers of each writer after it has noticed a FLUSHALL. A restore must not have them. */
 const LATE_TRANSFERS = 20;
+
+/** A cluster that has failed every write for so long is gone. */
+const GONE_MS = 15_000;
 
 async function open(redis: Redis): Promise<object> {
   await redis.mset(Object.fromEntries(ACCOUNTS.map((account) => [account, OPENING_BALANCE])));
@@ -57,6 +62,21 @@ async function transfer(redis: Redis, writer: number): Promise<TransferReport["t
   return times;
 }
 
+/** A connection of its own for each counter, so that some go on while the nodes of others have stopped. */
+async function count(redis: Redis, writer: number): Promise<number> {
+  redis.on("error", () => undefined);
+  for (let value = 0, failedMs: number | undefined; ; ) {
+    try {
+      value = await redis.incr(`counter:${writer}`);
+      failedMs = undefined;
+    } catch {
+      failedMs ??= Date.now();
+      if (Date.now() - failedMs > GONE_MS) return value;
+      await setTimeout(100);
+    }
+  }
+}
+
 async function audit(redis: Redis): Promise<Audit> {
   const balances = (await redis.mget(ACCOUNTS)).map(Number);
   const lists = await Promise.all(WRITERS.map((writer) => redis.lrange(`receipts:${writer}`, 0, -1)));
@@ -73,10 +93,13 @@ async function audit(redis: Redis): Promise<Audit> {
   };
 }
 
-async function connected<T>(work: (redis: Redis) => Promise<T>): Promise<T> {
+async function connected<T>(
+  work: (redis: Redis) => Promise<T>,
+  more: { readonly commandTimeout?: number } = {},
+): Promise<T> {
   const options = JSON.parse(process.argv[3] ?? "{}") as Pick<RedisOptions, "host" | "port" | "username" | "password">;
   // A transfer that was sent twice would spoil the audit.
-  const redis = new Redis({ ...options, autoResendUnfulfilledCommands: false });
+  const redis = new Redis({ ...options, ...more, autoResendUnfulfilledCommands: false });
   return await work(redis).finally(() => redis.disconnect());
 }
 
@@ -85,6 +108,8 @@ const verbs: Readonly<Record<string, () => Promise<object>>> = {
   transfer: async () => ({
     times: await Promise.all(WRITERS.map((writer) => connected((redis) => transfer(redis, writer)))),
   }),
+  count: () =>
+    Promise.all(WRITERS.map((writer) => connected((redis) => count(redis, writer), { commandTimeout: 2000 }))),
   audit: () => connected(audit),
 };
 process.stdout.write(`${JSON.stringify(await verbs[process.argv[2] ?? ""]?.())}\n`);

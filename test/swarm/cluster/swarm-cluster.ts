@@ -124,9 +124,9 @@ export class SwarmCluster {
   }
 
   /** Runs `pika apply --wait`. The setup becomes the present one, unless it is temporary. */
-  apply(setup: Setup, { isTemporary = false } = {}): Promise<CommandResult> {
+  apply(setup: Setup, { isTemporary = false, recreated = "" } = {}): Promise<CommandResult> {
     if (!isTemporary) this.setup = setup;
-    return this.pika("apply", "--wait", "-f", this.#write(setup));
+    return this.pika("apply", "--wait", "-f", this.#write(setup), ...(recreated ? ["--recreate", recreated] : []));
   }
 
   pika(...args: readonly string[]): Promise<CommandResult> {

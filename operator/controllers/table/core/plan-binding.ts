@@ -4,8 +4,9 @@ import { loginOf } from "../../../../node/meta/tables/table-users.ts";
 import { readAcceptedSpec } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { previousKeyOf, type SecretKeyRef } from "../../../api/v1alpha1/passwords.ts";
 import { bindingEntries } from "../../../api/v1alpha1/table/binding.ts";
+import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { bindingSecret, type SecretTexts } from "../../../resources/certificates.ts";
-import { listOwnSecrets, PORTS, secretNames } from "../../../resources/child-names.ts";
+import { labelsOf, listOwnSecrets, PORTS, secretNames } from "../../../resources/child-names.ts";
 import type { PlannedChild } from "../../../resources/cluster-blueprint.ts";
 import type { ClusterSpec } from "../../core/cluster-observation.ts";
 import { fail, type Unfinished } from "../../core/task.ts";
@@ -97,6 +98,18 @@ function guardOf({
 export function servedCertificateOf({ spec, cluster }: TableObservation): string | undefined {
   const { mode = "Disabled" } = cluster?.status?.tls?.clients ?? {};
   return mode === "Disabled" ? undefined : secretNames.clients(spec.clusterRef.name);
+}
+
+/** Whether an earlier PikaTable of the same table left this Secret behind, as `kubectl delete --cascade=orphan` does. */
+export function isOrphanOf(
+  { metadata, username }: Pick<KubeObject, "metadata"> & { readonly username: string | undefined },
+  { spec }: TableObservation,
+  { login }: Binding,
+): boolean {
+  const isOurs = Object.entries(labelsOf(spec.clusterRef.name)).every(
+    ([key, value]) => metadata.labels?.[key] === value,
+  );
+  return isOurs && !metadata.ownerReferences?.length && metadata.deletionTimestamp === undefined && username === login;
 }
 
 export interface BindingFacts {

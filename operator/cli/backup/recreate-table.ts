@@ -1,0 +1,76 @@
+/**
+ * `pika apply --recreate TABLE`: deletes a local table, so that its `spec.restore` fills a new one of the same name.
+ * It deletes nothing unless a dry run of that restore finds the moment in the archive.
+ */
+
+import { readFileSync, rmSync } from "node:fs";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { makeDirectory } from "../../../node/base/files/directories.ts";
+import type { ManagerClient } from "../../manager/api/client.ts";
+import type { ManagerAccess } from "../cluster-flags.ts";
+import type { LocalPlan } from "../local/plan.ts";
+import { managerUrls } from "../local/processes.ts";
+import type { StateDirectory } from "../local/state-directory.ts";
+import type { Launch } from "../local/supervisor.ts";
+import type { Output } from "../output.ts";
+import { caFileOf, specifyRestore } from "./backup-processes.ts";
+
+export interface RecreateDeps {
+  readonly output: Output;
+  readonly signal: AbortSignal;
+  readonly launch: (logFile: string) => Launch;
+  readonly connectManagers: (access: ManagerAccess) => ManagerClient;
+}
+
+interface Recreation {
+  readonly name: string;
+  readonly plan: LocalPlan;
+  readonly state: StateDirectory;
+}
+
+/** @throws OperatingError `InvalidOption` or `NotRestorable`, with the table unchanged; or an error of the managers. */
+export async function deleteForRestore(recreation: Recreation, deps: RecreateDeps): Promise<void> {
+  const { name, plan, state } = recreation;
+  await checkMoment(recreation, deps);
+  const manager = deps.connectManagers({ urls: managerUrls(plan), secretFile: state.secretFile });
+  try {
+    const { owner, generation } = await manager.table(name);
+    await manager.deleteTable(name, { owner, generation });
+    deps.output.line(`deleted table ${name}; it is created again and restored`);
+  } catch (error) {
+    // An earlier run was interrupted after this step.
+    if (codeOf(error) !== "NotFound") throw error;
+  } finally {
+    manager.close();
+  }
+}
+
+async function checkMoment({ name, plan, state }: Recreation, { launch, output, signal }: RecreateDeps): Promise<void> {
+  const table = plan.tables.find((one) => one.name === name);
+  const refuse = (problem: string): OperatingError =>
+    new OperatingError("InvalidOption", `--recreate ${name}: ${problem}`);
+  if (table === undefined) throw refuse("the manifests have no such table");
+  const { restore } = table;
+  if (restore === undefined || (restore.time ?? restore.backup) === undefined)
+    throw refuse(
+      "give its PikaTable spec.restore with a time or a backup, since the latest moment includes the damage",
+    );
+  const spec = specifyRestore(plan, { ...table, restore }, state);
+  makeDirectory(state.dataOf(spec.name));
+  if (spec.ca !== "") state.replace(caFileOf(spec.name, state), `${spec.ca}\n`);
+  const logFile = state.logFile(`${spec.name}-check`);
+  rmSync(logFile, { force: true });
+  // The last argument is the target, which is not empty yet.
+  const child = launch(logFile)({ ...spec, args: [...spec.args.slice(0, -1), "--dry-run"] });
+  const stop = (): void => child.kill("SIGTERM");
+  signal.addEventListener("abort", stop);
+  const { code } = await child.exited.finally(() => signal.removeEventListener("abort", stop));
+  signal.throwIfAborted();
+  const said = readFileSync(logFile, "utf8").trim();
+  if (code !== 0)
+    throw new OperatingError(
+      "NotRestorable",
+      `table ${name} was left as it is, because its restore would fail:\n${said}`,
+    );
+  for (const line of said.split("\n")) output.line(line);
+}
