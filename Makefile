@@ -98,6 +98,10 @@ prometheus-test: test-tools ## run the dashboard's queries and the alerts in a r
 kill-sweep: test-tools ## kill the operator before and after each of its writes, nodes at random; count writes at rest for minutes
 	$(VITEST) run --project sweep --maxWorkers $(WAITING_WORKERS)
 
+.PHONY: stop-orders
+stop-orders: test-tools ## stop a cluster under writers in every order of signals, and restore its archive; takes minutes
+	$(VITEST) run --project stops
+
 .PHONY: sim
 sim: install ## simulate whole clusters under faults: SEEDS=1000 FIRST=1 JOBS=cores; SEEDS=1 prints the trace
 	$(NODE) test/sim/cluster/run.ts

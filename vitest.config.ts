@@ -30,6 +30,9 @@ const CONTROL_PLANE = "test/kube/**/*.test.ts";
 /** Deaths at every moment, minutes long: run by `make kill-sweep`. */
 const SWEEP = "test/sweep/**/*.test.ts";
 
+/** Every order of signals at a stop, minutes long: run by `make stop-orders`. */
+const STOPS = "test/stops/**/*.test.ts";
+
 /** The Dockerfile by a real builder: run by `make image-check`, not by `make test`. */
 const IMAGE = "test/image/**/*.test.ts";
 
@@ -69,7 +72,7 @@ export default defineConfig({
     projects: [
       project("unit", {
         include: ["test/**/*.test.ts"],
-        exclude: [E2E, CONTROL_PLANE, CLUSTER, SWEEP, IMAGE, PROMETHEUS],
+        exclude: [E2E, CONTROL_PLANE, CLUSTER, SWEEP, STOPS, IMAGE, PROMETHEUS],
         provide: { seed },
         setupFiles: ["test/support/runner/unit-setup.ts"],
         testTimeout: hangLimitMs(),
@@ -77,6 +80,7 @@ export default defineConfig({
       project("kube", { include: [CONTROL_PLANE] }),
       project("e2e", { include: [E2E], ...ON_BUILT_PROGRAM }),
       project("sweep", { include: [SWEEP], testTimeout: 120_000, ...ON_BUILT_PROGRAM }),
+      project("stops", { include: [STOPS], testTimeout: 120_000, ...ON_BUILT_PROGRAM }),
       project("cluster", {
         include: [CLUSTER],
         exclude: [CLUSTER_MORE, CLUSTER_LONG, CLUSTER_BACKUP],

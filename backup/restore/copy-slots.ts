@@ -9,6 +9,7 @@ import type { Journal } from "./journal.ts";
 import { addMissing } from "./missing-keys.ts";
 import type { RestoreStatus } from "./restore-status.ts";
 import { createScratchDirectory, removeScratch } from "./scratch-directory.ts";
+import { checkScratchSpace } from "./scratch-space.ts";
 import { SlotRestorer } from "./slot-restorer.ts";
 import { type SortedLog, sizeOf, sortLog } from "./sort-log.ts";
 import { WriteQueue } from "./write-queue.ts";
@@ -20,6 +21,7 @@ export interface CopyJob {
   readonly target: RoutedServer;
   readonly status: RestoreStatus;
   readonly scratchDir: string;
+  readonly scratchBytes?: number | undefined;
   /** Seconds. */
   readonly patience: number;
   /** Absent: keep. */
@@ -38,6 +40,7 @@ export async function copySlots(job: CopyJob, deps: ImportDeps): Promise<void> {
   if (doneSlots === plan.slots.length) return;
   const directory = createScratchDirectory(job.scratchDir, journal.id);
   try {
+    checkScratchSpace(directory, plan.slots.slice(doneSlots), job.scratchBytes);
     const log = await sortLog({ ...job, directory, isNeeded: (slot) => slot >= doneSlots }, deps);
     job.onSlots();
     await writeSlots(job, log, deps);

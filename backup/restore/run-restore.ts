@@ -24,6 +24,7 @@ import { type FoundJournal, JOURNAL_KEY, Journal, NOTHING_DONE, readJournal, typ
 import { formatContents, listMissing, type Missing } from "./missing-keys.ts";
 import { type OpenSource, RestoreSource } from "./restore-source.ts";
 import { RestoreStatus } from "./restore-status.ts";
+import { estimateScratchBytes } from "./scratch-space.ts";
 import {
   abortGate,
   closeGate,
@@ -169,9 +170,8 @@ class Restore {
     const { plan } = source;
     const baseBytes = plan.slots.reduce((sum, { base }) => sum + base.sizeBytes, 0);
     const logBytes = plan.slots.reduce((sum, slot) => sum + slot.logBytes, 0);
-    const largestBytes = Math.max(...plan.slots.map((slot) => slot.base.sizeBytes + slot.logBytes));
     const slots = formatCount(plan.slots.length, "slot");
-    const scratch = `up to ${formatBytes(logBytes + 2 * largestBytes)} of scratch space`;
+    const scratch = `up to ${formatBytes(estimateScratchBytes(plan.slots))} of scratch space`;
     output.line(`size: ${formatBytes(baseBytes)} of base copies, ${formatBytes(logBytes)} of log, ${scratch}`);
     const { doneSlots } = found?.entry.tally ?? NOTHING_DONE;
     if (found !== undefined) output.line(`resuming an unfinished restore, which has done ${doneSlots} of ${slots}`);

@@ -8,7 +8,7 @@ import { managerUrls } from "./addresses.ts";
 import { backupTemplateOf, withArchive } from "./archive-access.ts";
 import { labelsOf, nameOf, PORTS, secretNames, selectorOf } from "./child-names.ts";
 import { childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
-import { handlesDisruptions } from "./disruptions.ts";
+import { handlesDisruptions, withQuickReplacement } from "./disruptions.ts";
 import { DEPLOYMENTS, SERVICE_ACCOUNTS } from "./kinds.ts";
 import {
   asArguments,
@@ -28,13 +28,18 @@ import {
 /** The pods of a namespace are deleted within some seconds, and the archiver must still run when the nodes get their signals. */
 const ORDERLY_STOP = { graceSeconds: 60, preStopSeconds: LEAVING_SECONDS + 5 };
 
+/**
+ * The new pod is created as soon as the old one is told to end. Recreate would wait for ever for a pod on a dead machine, and
+ * a surge for a ReadWriteOnce volume. Two archivers are harmless for that moment.
+ */
+const REPLACE_AT_ONCE = { type: "RollingUpdate", rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } };
+
 export function archiverChildren(place: PodPlace, backup: BackupSpec, credentialsHash: string): PlannedChild[] {
   const { name, spec } = place;
   const metadata = childMetadata(place, nameOf(name, "archiver"), labelsOf(name, "archiver"));
   const deployment = {
     replicas: spec.suspend ? 0 : 1,
-    // A second archiver is harmless, but doubles the work and cannot attach a ReadWriteOnce volume.
-    strategy: { type: "Recreate" },
+    strategy: handlesDisruptions(place) ? REPLACE_AT_ONCE : { type: "Recreate" },
     revisionHistoryLimit: 1,
     selector: { matchLabels: selectorOf(name, "archiver") },
     template: restrictedPod(place, withArchive(partsOf(place, backup), { location: backup, credentialsHash })),
@@ -59,7 +64,7 @@ function partsOf(place: PodPlace, { schedule, retentionDays }: BackupSpec): PodP
   };
   return {
     role: "archiver",
-    template: backupTemplateOf(place),
+    template: handlesDisruptions(place) ? withQuickReplacement(backupTemplateOf(place)) : backupTemplateOf(place),
     image: place.image,
     args: ["backup", "run", ...asArguments(flags)],
     ports: [{ name: "http", containerPort: PORTS.archiverHttp }],

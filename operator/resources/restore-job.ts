@@ -7,10 +7,12 @@ import { createHash } from "node:crypto";
 import { dropAbsent } from "../../node/base/plain-data.ts";
 import { flagsOfRestore, type RestoreSpec } from "../api/v1alpha1/backup.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
+import { nanosOf } from "../kube/core/quantity.ts";
 import { besideArchiver } from "./affinity.ts";
 import { type ArchiveAccess, backupTemplateOf, withArchive } from "./archive-access.ts";
 import { INPUT_HASH, labelsOf, nameOf, PORTS, secretNames, TABLE_LABEL } from "./child-names.ts";
 import { type ChildIntent, childMetadata } from "./cluster-blueprint.ts";
+import { handlesDisruptions, withQuickReplacement } from "./disruptions.ts";
 import { asArguments, type PodParts, type PodPlace, restrictedPod, secretVolume, type UserTemplate } from "./pods.ts";
 
 /** How the restore verifies the nodes' certificate. */
@@ -34,6 +36,9 @@ const PASSWORD_FOLDER = "/etc/pika/target-password";
 const CA_FOLDER = "/etc/pika/target-ca";
 const CERTIFICATE_FOLDER = "/etc/pika/target-certificate";
 const DEFAULT_RESOURCES = { requests: { memory: "512Mi" } };
+const EPHEMERAL = "ephemeral-storage";
+/** Only the restore knows what it needs, and checks that before it downloads. This keeps its pod off a machine that is full. */
+const DEFAULT_SCRATCH_REQUEST = "1Gi";
 const UNLIMITED_RETRIES = 2 ** 31 - 1;
 
 export function restoreJobName(objectName: string): string {
@@ -53,8 +58,8 @@ export function restoreJob(place: PodPlace, blueprint: RestoreBlueprint): ChildI
     },
     spec: {
       backoffLimit: UNLIMITED_RETRIES,
-      // Two restores must not write into one table at once.
-      podReplacementPolicy: "Failed",
+      // A pod on a dead machine never fails. The journal keeps two restores from writing into one table at once.
+      podReplacementPolicy: "TerminatingOrFailed",
       template: { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } },
     },
   };
@@ -63,12 +68,18 @@ export function restoreJob(place: PodPlace, blueprint: RestoreBlueprint): ChildI
 function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
   const { objectName, tableName, restore, password, tls } = blueprint;
   const certificate = tls && restore.clientCertificateSecretRef;
+  const template = templateOf(place, blueprint);
+  const isCurrent = handlesDisruptions(place);
+  const limit = isCurrent && !restore.scratch ? findEphemeral(template, "limits") : undefined;
+  const limitNanos = limit === undefined ? undefined : nanosOf(limit);
   const flags = {
     table: restore.table ?? tableName,
     ...flagsOfRestore(restore),
     backup: restore.backup,
     "cluster-id": restore.clusterID,
     "scratch-dir": SCRATCH_FOLDER,
+    // The kubelet enforces the limit by an eviction, so the file system does not show it.
+    "scratch-size": limitNanos === undefined ? undefined : `${limitNanos / 10n ** 9n}`,
     "target-password-file": password && `${PASSWORD_FOLDER}/password`,
     "target-ca-file": tls?.caKey && `${CA_FOLDER}/ca.crt`,
     "target-tls-server-name": tls?.serverName,
@@ -81,7 +92,7 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
   const host = `${service}.${place.namespace}.svc.${place.clusterDomain}`;
   const target = `${tls ? "rediss" : "redis"}://${tableName}${password ? "" : ":any"}@${host}:${PORTS.client}`;
   const mounts: PodParts["mounts"][number][] = [{ name: "scratch", mountPath: SCRATCH_FOLDER }];
-  const volumes = [scratchVolume(restore)];
+  const volumes = [scratchVolume(restore, limit)];
   if (password) {
     mounts.push({ name: "target-password", mountPath: PASSWORD_FOLDER, readOnly: true });
     volumes.push(secretVolume("target-password", password.name, { key: password.key, path: "password" }));
@@ -96,7 +107,7 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
   }
   return {
     role: "restore",
-    template: templateOf(place, blueprint),
+    template: isCurrent ? withQuickReplacement(restore.scratch ? template : withScratchRequest(template)) : template,
     labels: { [TABLE_LABEL]: objectName },
     image: place.image,
     args: ["restore", target, "--once", ...asArguments(flags)],
@@ -124,8 +135,20 @@ function templateOf(place: PodPlace, { restore, location }: RestoreBlueprint): U
   };
 }
 
-function scratchVolume({ scratch }: RestoreSpec): PodParts["volumes"][number] {
-  if (!scratch) return { name: "scratch", emptyDir: {} };
+function findEphemeral(template: UserTemplate, kind: "requests" | "limits"): string | undefined {
+  const amount = (template?.resources?.[kind] as Readonly<Record<string, unknown>> | undefined)?.[EPHEMERAL];
+  return amount === undefined ? undefined : String(amount);
+}
+
+/** Where the user sets only a limit, Kubernetes takes that as the request. */
+function withScratchRequest(template: UserTemplate): UserTemplate {
+  if (findEphemeral(template, "requests") ?? findEphemeral(template, "limits")) return template;
+  const requests = { ...(template?.resources?.requests as object | undefined), [EPHEMERAL]: DEFAULT_SCRATCH_REQUEST };
+  return { ...template, resources: { ...template?.resources, requests } };
+}
+
+function scratchVolume({ scratch }: RestoreSpec, sizeLimit: string | undefined): PodParts["volumes"][number] {
+  if (!scratch) return { name: "scratch", emptyDir: dropAbsent({ sizeLimit }) };
   const { size, storageClassName } = scratch;
   const spec = {
     accessModes: ["ReadWriteOnce"],

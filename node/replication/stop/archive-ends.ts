@@ -65,7 +65,7 @@ export class ArchiveEnds {
 
   onClose(channel: Channel): void {
     if (!this.#archivers.delete(channel)) return;
-    for (const { awaited } of this.#endings.values()) awaited.delete(channel);
+    for (const { notice, awaited } of this.#endings.values()) if (awaited.delete(channel)) this.#warn(notice);
     this.#notify();
   }
 
@@ -117,7 +117,10 @@ export class ArchiveEnds {
       await waitForProgress(() => awaited.size === 0, { timeoutMs }, { source: this, clock });
     }
     this.#endings.delete(id);
-    if (awaited.size === 0) return;
+    if (awaited.size > 0) this.#warn(notice);
+  }
+
+  #warn({ table }: ArchiveEnding): void {
     const fields = table === ALL_TABLES ? {} : { table };
     this.#logger.warn(fields, "the archiver did not read the last log entries in time, so the archive may lack them");
   }

@@ -106,7 +106,6 @@ const PIKA_CLUSTER: Resource = {
       type: "string",
       jsonPath: '.status.conditions[?(@.type=="BackupHealthy")].reason',
       description: "Reason of the BackupHealthy condition.",
-      priority: 1,
     },
     {
       name: "Restorable",
@@ -199,6 +198,12 @@ const PIKA_BACKUP: Resource = {
     { name: "Time", type: "string", jsonPath: ".status.time", description: "The moment that it restores." },
     { name: "Size", type: "string", jsonPath: ".status.size", description: "Bytes in the archive, rounded." },
     AGE,
+    {
+      name: "Problem",
+      type: "string",
+      jsonPath: ".status.problem",
+      description: "Why the archive does not reach the moment.",
+    },
     MESSAGE,
   ],
 };

@@ -38,6 +38,11 @@ export const namedBackupStatus = z
       .optional()
       .describe("Its base copies as they are stored, plus the log since them before compression."),
     size: z.string().max(16).optional().describe("sizeBytes for people, such as 1.2GiB."),
+    problem: z
+      .string()
+      .max(64)
+      .optional()
+      .describe("While the backup waits for an archive that fails, the reason of that failure."),
     conditions: conditions.optional(),
   })
   .describe("The state that the operator last observed.");

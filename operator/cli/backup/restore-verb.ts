@@ -1,6 +1,7 @@
 /** The command line of `pika restore`. The code that reads archives is in backup/, above this layer, so the program hands it in. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { parseSize } from "../../../node/base/text/sizes.ts";
 import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import { collect } from "../cluster-flags.ts";
 import type { Variables } from "../local/supervisor.ts";
@@ -35,6 +36,8 @@ export interface RestoreRequest extends ArchiveLocation {
   /** Do nothing if a restore into the target has finished before. */
   readonly once: boolean;
   readonly scratchDir: string;
+  /** Absent: the free space of its file system. */
+  readonly scratchBytes?: number | undefined;
   /** Seconds. */
   readonly patience: number;
   /** Undefined only in a dry run. */
@@ -58,8 +61,10 @@ interface RestoreVerbDeps extends RestoreFunctions {
 }
 
 type RestoreFlags = ArchiveFlags &
-  Partial<RestoreRequest> &
-  Pick<RestoreRequest, "table" | "dryRun" | "once" | "patience">;
+  Partial<RestoreRequest> & { readonly scratchSize?: number } & Pick<
+    RestoreRequest,
+    "table" | "dryRun" | "once" | "patience"
+  >;
 
 const DEFAULT_PATIENCE_SECONDS = 120;
 
@@ -96,6 +101,11 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
   addKeyOptions(command);
   addArchiveOptions(command)
     .option("--scratch-dir <dir>", "directory for temporary data (default: the system's)")
+    .option(
+      "--scratch-size <size>",
+      "room that the directory may take, such as 20Gi (default: its free space)",
+      parseRoom,
+    )
     .addOption(
       new Option("--patience <seconds>", "how long to retry while the store or the target is down")
         .argParser(parseSeconds)
@@ -128,6 +138,7 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
         dryRun: flags.dryRun,
         once: flags.once,
         scratchDir: flags.scratchDir ?? "",
+        scratchBytes: flags.scratchSize,
         patience: flags.patience,
         targetUrl: url,
         targetPassword: deps.environment.PIKA_TARGET_PASSWORD,
@@ -162,6 +173,12 @@ function checkTime(text: string): string {
 function parseDatabase(text: string): number {
   if (/^\d{1,2}$/.test(text) && Number(text) < INTERNAL_DATABASE) return Number(text);
   throw new InvalidArgumentError(`expected a number from 0 to ${INTERNAL_DATABASE - 1}.`);
+}
+
+function parseRoom(text: string): number {
+  const sizeBytes = parseSize(text);
+  if (sizeBytes === undefined) throw new InvalidArgumentError("expected a size such as 500Mi or 20Gi.");
+  return sizeBytes;
 }
 
 function parseSeconds(text: string): number {

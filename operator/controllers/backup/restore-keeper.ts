@@ -27,16 +27,8 @@ import { type TableObservation, tableNameOf } from "../table/core/table-observat
 import { textsOf } from "../tls/certificate-reader.ts";
 import { findPemFault } from "../tls/core/pem-fault.ts";
 import { hashArchiveSecrets } from "./archive-secrets.ts";
-import {
-  findOtherRestore,
-  isJobSpent,
-  isRestoreDue,
-  type Job,
-  type JobFacts,
-  judgeRestore,
-  planJob,
-  RESTORING,
-} from "./core/plan-restore.ts";
+import { type Job, type JobFacts, judgeRestore, RESTORING } from "./core/judge-restore.ts";
+import { findOtherRestore, isJobSpent, isRestoreDue, planJob } from "./core/plan-restore.ts";
 
 export interface RestoreDeps {
   readonly runtime: Pick<OperatorRuntime, "children" | "reader" | "isLeading">;
@@ -119,6 +111,7 @@ class RestoreKeeper {
       name: spec.clusterRef.name,
       spec: ofCluster,
       image,
+      version: cluster?.status?.version,
       clusterDomain,
       omitsUserIds,
     };

@@ -49,7 +49,15 @@ export interface Pod extends KubeObject {
   };
   readonly status?: { readonly [F in (typeof POD_STATUS)[number]]?: Wire<V1PodStatus>[F] };
 }
-const POD_STATUS = ["phase", "hostIP", "conditions", "containerStatuses", "initContainerStatuses"] as const;
+const POD_STATUS = [
+  "phase",
+  "reason",
+  "message",
+  "hostIP",
+  "conditions",
+  "containerStatuses",
+  "initContainerStatuses",
+] as const;
 
 export function trimPod({ spec, status, ...pod }: Pod): Pod {
   return {

@@ -49,6 +49,10 @@ spec:
           type: date
           jsonPath: .metadata.creationTimestamp
           description: How long ago it was created.
+        - name: Problem
+          type: string
+          jsonPath: .status.problem
+          description: Why the archive does not reach the moment.
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
@@ -132,6 +136,10 @@ spec:
                   type: string
                   description: sizeBytes for people, such as 1.2GiB.
                   maxLength: 16
+                problem:
+                  type: string
+                  description: While the backup waits for an archive that fails, the reason of that failure.
+                  maxLength: 64
                 conditions:
                   type: array
                   description: Conditions of the resource.

@@ -81,7 +81,6 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="BackupHealthy")].reason
           description: Reason of the BackupHealthy condition.
-          priority: 1
         - name: Restorable
           type: date
           jsonPath: .status.backup.restorableUntil

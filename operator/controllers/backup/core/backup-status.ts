@@ -11,7 +11,7 @@ import { makeCondition, SUSPENDED, type Why } from "../../core/conditions.ts";
 import { findingsOfCondition, formatFindings, healthOfCluster } from "../../core/health/health.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
 import type { Unfinished } from "../../core/task.ts";
-import { diagnosePod } from "../../pods/core/diagnose-pods.ts";
+import { diagnosePod, findUnreachable } from "../../pods/core/diagnose-pods.ts";
 
 export const BACKUP_HEALTHY = "BackupHealthy";
 export const NAMED_BACKUPS_DISABLED = "NamedBackupsDisabled";
@@ -84,7 +84,7 @@ function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | und
     return condition("False", { reason: reportedReason(findings[0].reason), message: formatFindings(findings) });
   if (said?.health === "healthy")
     return condition("True", { reason: "Archiving", message: `archiving to ${spec.backup?.url}` });
-  const broken = facts && diagnoseArchiver(facts);
+  const broken = facts && diagnoseArchiver(facts, observation.nowMs);
   if (broken) return condition("False", broken);
   if (said?.problem) {
     const { reason, message } = said.problem;
@@ -104,7 +104,7 @@ function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | und
   );
 }
 
-function diagnoseArchiver({ deployment, pods }: ArchiverFacts): Why | undefined {
+function diagnoseArchiver({ deployment, pods }: ArchiverFacts, nowMs: number): Why | undefined {
   const refusal = deployment?.status?.conditions?.find(
     ({ type, status }) => type === "ReplicaFailure" && status === "True",
   );
@@ -114,6 +114,12 @@ function diagnoseArchiver({ deployment, pods }: ArchiverFacts): Why | undefined 
       message: `Deployment ${deployment?.metadata.name} cannot create its pod: ${refusal.message}`,
     };
   }
-  const staying = pods.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-  return staying.map(diagnosePod).find((diagnosis) => diagnosis !== undefined);
+  const active = pods.filter(({ status }) => status?.phase !== "Failed" && status?.phase !== "Succeeded");
+  const staying = active.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+  // A pod on a dead machine matters until its replacement runs, which may be waiting for its volume.
+  const suspects = staying.some(({ status }) => status?.phase === "Running") ? staying : active;
+  const remedy = "a new pod replaces it once Kubernetes has evicted it and detached its volume, if it has one";
+  return [...staying.map(diagnosePod), ...suspects.map((pod) => findUnreachable(pod, nowMs, remedy))].find(
+    (diagnosis) => diagnosis !== undefined,
+  );
 }

@@ -75,7 +75,7 @@ export interface BackupObservation {
 
 export function backupStatusOf(observation: BackupObservation): BackupStatus {
   const { live, cluster, known, deadlineMs, nowMs } = observation;
-  const { conditions: before, observedGeneration: _, ...previous } = live.status ?? {};
+  const { conditions: before, observedGeneration: _, problem: _problem, ...previous } = live.status ?? {};
   const generation = live.metadata.generation ?? 0;
   const { state, timeMs, sizeBytes = 0 } = known ?? {};
   const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString();
@@ -87,7 +87,20 @@ export function backupStatusOf(observation: BackupObservation): BackupStatus {
   // A first base copy takes as long as the data need.
   const isCopying = findHealth(cluster)?.reason === "FirstBaseCopy";
   const progress = { before, generation, unfinished, nowMs, deadlineMs, progressedMs: isCopying ? nowMs : 0, done };
-  return { observedGeneration: generation, ...facts, conditions: progressConditions(progress) };
+  const problem = unfinished?.reason === "WaitingForArchive" ? findProblem(observation) : undefined;
+  return {
+    observedGeneration: generation,
+    ...facts,
+    ...(problem && { problem }),
+    conditions: progressConditions(progress),
+  };
+}
+
+/** `Ready` has the same reason whether the archive is seconds behind or broken. This tells them apart. */
+function findProblem({ cluster, known }: BackupObservation): string | undefined {
+  const health = findHealth(cluster);
+  if (health?.status === "Unknown") return undefined;
+  return health?.status === "False" ? health.reason : known?.problem?.reason;
 }
 
 /** Says how the backup differs from what the object's creation suggests. */

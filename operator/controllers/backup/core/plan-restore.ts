@@ -4,9 +4,7 @@
  * Job's own state decides nothing. Pure.
  */
 
-import type { V1Job } from "@kubernetes/client-node";
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
-import type { RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { STORE_SETTINGS_SINCE } from "../../../api/v1alpha1/archive-location.ts";
 import {
@@ -17,13 +15,11 @@ import {
   timeMsOfRestore,
 } from "../../../api/v1alpha1/backup.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
-import type { KubeObject, Wire } from "../../../kube/core/api-object.ts";
+import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { INPUT_HASH } from "../../../resources/child-names.ts";
 import { runsAtLeast } from "../../../resources/cluster-blueprint.ts";
-import type { Pod } from "../../core/cluster-observation.ts";
 import { fail, retry, type Unfinished } from "../../core/task.ts";
-import { diagnosePod, lastLineOf, MISSING_MS } from "../../pods/core/diagnose-pods.ts";
-import { endOf } from "../../pods/core/pod-ends.ts";
+import { isStuckEnding } from "../../pods/core/diagnose-pods.ts";
 import {
   awaitsRestore,
   type LiveTable,
@@ -31,15 +27,8 @@ import {
   type TableStatus,
 } from "../../table/core/table-observation.ts";
 import { timeText } from "./backup-status.ts";
+import { hasEnded, type JobFacts, PROGRESS_POLL_MS, RESTORE_FAILED, RESTORING } from "./judge-restore.ts";
 
-export type Job = KubeObject & Pick<Wire<V1Job>, "status">;
-
-export const RESTORING = "Restoring";
-const RESTORE_FAILED = "RestoreFailed";
-/** The exit code of `pika restore` if the same command cannot succeed. */
-const PERMANENT_FAILURE = 2;
-/** Each poll may write the progress. */
-const PROGRESS_POLL_MS = 2000;
 /** The Job stays this long after the restore, for its log. */
 const KEEP_JOB_MS = 600_000;
 /** A Job that has ended is replaced if the managers have not seen the restore finish after this time. */
@@ -100,18 +89,9 @@ function isOtherTable({ live, spec }: TableObservation, known: TableReply): bool
   return timeMs !== undefined && restoredMs !== undefined && timeMs !== restoredMs;
 }
 
-export interface JobFacts {
-  readonly job: Job | undefined;
-  /** Also those of an earlier Job. */
-  readonly pods: readonly Pod[];
-}
-
 export function planJob({ job, pods }: JobFacts, wanted: KubeObject, nowMs: number): "create" | "remove" | undefined {
-  // The pod of an earlier Job may still write.
-  if (!job)
-    return pods.every(({ status }) => status?.phase === "Succeeded" || status?.phase === "Failed")
-      ? "create"
-      : undefined;
+  // The pod of an earlier Job would keep the new one out of the journal.
+  if (!job) return pods.every((pod) => hasEnded(pod) || isStuckEnding(pod, nowMs)) ? "create" : undefined;
   if (job.metadata.annotations?.[INPUT_HASH] !== wanted.metadata.annotations?.[INPUT_HASH]) return "remove";
   const end = job.status?.conditions?.find(({ type, status }) => /^(Complete|Failed)$/.test(type) && status === "True");
   return end && nowMs - Date.parse(end.lastTransitionTime ?? "") > ENDED_JOB_MS ? "remove" : undefined;
@@ -120,48 +100,6 @@ export function planJob({ job, pods }: JobFacts, wanted: KubeObject, nowMs: numb
 /** Whether the Job of a restore that is no longer due can be deleted. */
 export function isJobSpent({ live, spec, nowMs }: TableObservation): boolean {
   return !spec.restore || nowMs - Date.parse(live.status?.restore?.completionTime ?? "") > KEEP_JOB_MS;
-}
-
-/** What a restore that is due waits for. */
-export function judgeRestore(said: RestoreStatus | undefined, { job, pods }: JobFacts, nowMs: number): Unfinished {
-  const running = (message: string) => retry(RESTORING, message, PROGRESS_POLL_MS);
-  if (!job)
-    return running(
-      pods.length > 0 ? `waiting for the earlier pod ${pods[0]?.metadata.name} to stop` : "creating the Job",
-    );
-  const createdMs = Date.parse(job.metadata.creationTimestamp ?? "");
-  // What an earlier Job reported may be why this one replaced it.
-  const { progress, reportedMs = 0 } =
-    said && (said.reportedMs ?? 0) >= createdMs ? said : ({} as Partial<RestoreStatus>);
-  const pod = pods.findLast(({ metadata }) => metadata.deletionTimestamp === undefined);
-  const { state, lastState } = mainStatusOf(pod) ?? {};
-  const ended = state?.terminated ?? lastState?.terminated;
-  const hasResumed = state?.running !== undefined && reportedMs > Date.parse(ended?.finishedAt ?? "") + 1000;
-  const failure = pod && ended && ended.exitCode !== 0 && !hasResumed ? describeEnd(pod, ended.message) : undefined;
-  const cause = progress?.problem?.message ?? failure;
-  if (cause !== undefined) {
-    const message = `Job ${job.metadata.name} failed and is retried: ${cause}`;
-    return ended?.exitCode === PERMANENT_FAILURE
-      ? fail(RESTORE_FAILED, message)
-      : retry(RESTORE_FAILED, message, PROGRESS_POLL_MS);
-  }
-  const diagnosis = pod && diagnosePod(pod);
-  if (diagnosis) return retry(diagnosis.reason, diagnosis.message, PROGRESS_POLL_MS);
-  if (pods.length === 0 && !progress && nowMs - createdMs > MISSING_MS) {
-    const { name } = job.metadata;
-    return retry("PodsRefused", `Job ${name} has no pod: kubectl describe job ${name} says why`, PROGRESS_POLL_MS);
-  }
-  if (progress?.timeMs === undefined) return running(`Job ${job.metadata.name} is starting`);
-  return running(`restoring the moment ${new Date(progress.timeMs).toISOString()}; status.restore shows the progress`);
-}
-
-function mainStatusOf(pod: Pod | undefined) {
-  return pod?.status?.containerStatuses?.find(({ name }) => name === "restore");
-}
-
-function describeEnd(pod: Pod, output = ""): string {
-  const status = mainStatusOf(pod);
-  return (status && endOf(pod, status)?.message) || lastLineOf(output) || `the log of ${pod.metadata.name} says why`;
 }
 
 /** A restore that somebody started with `pika restore` closes the table, too. */

@@ -133,6 +133,7 @@ const ROWS = {
       PodsRefused:
         "False. A quota, Pod Security or a missing ServiceAccount keeps the archiver's pod from being created.",
       PodUnschedulable: "False. No Kubernetes node fits the archiver, or its volume claim is not bound.",
+      PodUnreachable: "False. The archiver's Kubernetes node is down or cut off, and no other archiver runs yet.",
       ImagePullFailed: "False. The archiver's image cannot be pulled.",
       PodCrashing: "False. The archiver keeps exiting. The message has the last line of its log.",
     },

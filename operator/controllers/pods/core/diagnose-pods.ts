@@ -92,24 +92,33 @@ export function diagnosePod(pod: Pod): Diagnosis | undefined {
   return undefined;
 }
 
-/** Beyond the time that it has to end in: its Kubernetes node does not say that it has ended. */
 const STUCK_MS = 30_000;
+
+/** Whether its grace period ended a while ago, and its Kubernetes node has not confirmed that it stopped. */
+export function isStuckEnding({ metadata }: Pod, nowMs: number): boolean {
+  return nowMs - Date.parse(metadata.deletionTimestamp ?? "") > STUCK_MS;
+}
 
 /**
  * A pod on a Kubernetes node that is lost or cut off. Nodes are not read (no right to them is needed), but the pod tells: its kubelet
  * said last that all containers are ready, and Kubernetes itself that the pod is not, without a reason of the kubelet's.
  */
-function findUnreachable({ metadata, spec, status }: Pod, nowMs: number): Diagnosis | undefined {
+export function findUnreachable(
+  pod: Pod,
+  nowMs: number,
+  remedy = "the pod recovers when that node does",
+): Diagnosis | undefined {
+  const { metadata, spec, status } = pod;
   const node = `the Kubernetes node ${spec?.nodeName}`;
   const condition = (wanted: string) => status?.conditions?.find(({ type }) => type === wanted);
   const ready = condition("Ready");
   const isUntold = ready?.status === "False" && (ready.reason ?? "") === "";
-  const isStuck = nowMs - Date.parse(metadata.deletionTimestamp ?? "") > STUCK_MS;
+  const isStuck = isStuckEnding(pod, nowMs);
   if (!isStuck && !(isUntold && condition("ContainersReady")?.status === "True")) return undefined;
   const what = isStuck
     ? `is being deleted, and ${node} has not confirmed that it stopped`
     : `runs on ${node}, which is unreachable`;
-  return { reason: "PodUnreachable", message: `${metadata.name} ${what}; the pod recovers when that node does` };
+  return { reason: "PodUnreachable", message: `${metadata.name} ${what}; ${remedy}` };
 }
 
 /** The last line of a container's output. The kubelet keeps the end of its log. */

@@ -73,6 +73,13 @@ test("the condition names the cause that is nearest to a remedy", () => {
   ]);
 });
 
+test("an archiver on a dead machine is named until its replacement runs", () => {
+  const metadata = { name: "old", deletionTimestamp: new Date(NOW_MS - 60_000).toISOString() };
+  const stuck = { metadata, status: { phase: "Running" } } as Pod;
+  const healthWith = (phase: string) => healthOf(seen(SILENT), { pods: [stuck, { metadata: {}, status: { phase } }] });
+  expect(["Pending", "Running"].flatMap(healthWith)).toEqual(["False PodUnreachable", "False ArchiverSilent"]);
+});
+
 test("a failure and its end are one event each", () => {
   const [good, bad] = [{}, SILENT].map((said) => ({ conditions: backupConditions(seen(said), FACTS) }));
   const news = (before = {}, after = {}) => newsOfCluster(before, after).map(({ type, reason }) => `${type} ${reason}`);

@@ -73,6 +73,16 @@ test("a backup says what it waits for", () => {
   });
 });
 
+test("a backup that waits shows the archive's failure for as long as that lasts", () => {
+  const withHealth = (status: "True" | "False" | "Unknown", reason: string) => ({
+    cluster: { ...cluster, status: { conditions: [{ type: "BackupHealthy", status, reason, message: "" }] } },
+  });
+  const failing = statusOf(backupOf(1), withHealth("False", "BucketNotFound"));
+  expect(failing.problem).toBe("BucketNotFound");
+  expect(statusOf(backupOf(1, failing), withHealth("True", "Archiving"))).not.toHaveProperty("problem");
+  expect(statusOf(backupOf(1), withHealth("Unknown", "FirstBaseCopy"))).not.toHaveProperty("problem");
+});
+
 test("a ready backup outlives its managers and its cluster, and ends only when the archiver misses it", () => {
   const ready = statusOf(backupOf(1), { known: known({ state: "ready", timeMs: NOW_MS + 250, sizeBytes: 1_234_567 }) });
   expect(ready).toMatchObject({ time: "2026-01-02T03:05:00.250Z", clusterID: CLUSTER_ID, sizeBytes: 1_234_567 });

@@ -2,12 +2,11 @@ import { expect, test } from "vitest";
 import type { RestoreProgress, RestoreStatus } from "../../../../../node/meta/api/backup-api.ts";
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
+import { type Job, judgeRestore } from "../../../../../operator/controllers/backup/core/judge-restore.ts";
 import {
   findRestoreFault,
   isJobSpent,
   isRestoreDue,
-  type Job,
-  judgeRestore,
   planJob,
   restorePartOf,
 } from "../../../../../operator/controllers/backup/core/plan-restore.ts";

@@ -1,0 +1,124 @@
+/**
+ * What a restore that is due waits for, from its reports and its pods. Pure.
+ * A pod that Kubernetes evicts or preempts is no failure of the restore: the Job replaces it, and the new one resumes.
+ */
+
+import type { V1Job } from "@kubernetes/client-node";
+import type { RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
+import type { KubeObject, Wire } from "../../../kube/core/api-object.ts";
+import type { Pod } from "../../core/cluster-observation.ts";
+import { fail, retry, type Unfinished } from "../../core/task.ts";
+import { diagnosePod, findUnreachable, lastLineOf, MISSING_MS } from "../../pods/core/diagnose-pods.ts";
+import { endOf } from "../../pods/core/pod-ends.ts";
+
+export type Job = KubeObject & Pick<Wire<V1Job>, "status">;
+
+export interface JobFacts {
+  readonly job: Job | undefined;
+  /** Also those that have ended, and those of an earlier Job. */
+  readonly pods: readonly Pod[];
+}
+
+export const RESTORING = "Restoring";
+export const RESTORE_FAILED = "RestoreFailed";
+/** The exit codes of `pika restore` if the same command cannot succeed. */
+const PERMANENT_FAILURES: ReadonlySet<number | undefined> = new Set([2, 3]);
+/** The reason that a restore reports when it gets SIGTERM. */
+const STOPPED = "Stopped";
+/** Each poll may write the progress. */
+export const PROGRESS_POLL_MS = 2000;
+/** A restore reports every second. */
+const SILENT_MS = 10_000;
+const SCRATCH_REMEDY = "set spec.restore.scratch.size to give the restore a volume of its own";
+
+export function hasEnded({ status }: Pod): boolean {
+  return status?.phase === "Succeeded" || status?.phase === "Failed";
+}
+
+function createdMsOf({ metadata }: KubeObject): number {
+  return Date.parse(metadata.creationTimestamp ?? "") || 0;
+}
+
+function running(message: string): Unfinished {
+  return retry(RESTORING, message, PROGRESS_POLL_MS);
+}
+
+export function judgeRestore(said: RestoreStatus | undefined, { job, pods }: JobFacts, nowMs: number): Unfinished {
+  if (!job) {
+    const earlier = pods.find((pod) => !hasEnded(pod));
+    return running(earlier ? `waiting for the earlier pod ${earlier.metadata.name} to stop` : "creating the Job");
+  }
+  const { name } = job.metadata;
+  const own = pods
+    .filter((pod) => !hasEnded(pod) || createdMsOf(pod) >= createdMsOf(job))
+    .toSorted((a, b) => createdMsOf(a) - createdMsOf(b));
+  const pod = own.findLast((one) => !hasEnded(one) && one.metadata.deletionTimestamp === undefined);
+  // What an earlier Job or pod reported may be why this one replaced it.
+  const sinceMs = Math.max(createdMsOf(job), pod ? createdMsOf(pod) : 0);
+  const { progress, reportedMs = 0 } =
+    said && (said.reportedMs ?? 0) >= sinceMs ? said : ({} as Partial<RestoreStatus>);
+  const problem = progress?.problem?.reason === STOPPED ? undefined : progress?.problem;
+  const isWorking = progress !== undefined && progress.problem === undefined && nowMs - reportedMs < SILENT_MS;
+  const lost = isWorking ? undefined : findLostPod(pod, own, nowMs);
+  if (lost) return lost;
+
+  const { state, lastState } = mainStatusOf(pod) ?? {};
+  const ended = state?.terminated ?? lastState?.terminated;
+  // An earlier pod that is cut off from Kubernetes may still be restoring, and this one then exits again and again.
+  const mayReport = state?.running !== undefined || own.some((one) => one !== pod && !hasEnded(one));
+  const hasResumed = mayReport && reportedMs > Date.parse(ended?.finishedAt ?? "") + 1000;
+  const failure = pod && ended && ended.exitCode !== 0 && !hasResumed ? describeEnd(pod, ended.message) : undefined;
+  const remedy = problem?.reason === "ScratchFull" ? `; on Kubernetes, ${SCRATCH_REMEDY}` : "";
+  const cause = problem ? `${problem.message}${remedy}` : (failure ?? (isWorking ? undefined : findOverflow(own)));
+  if (cause !== undefined) {
+    const message = `Job ${name} failed and is retried: ${cause}`;
+    return PERMANENT_FAILURES.has(ended?.exitCode)
+      ? fail(RESTORE_FAILED, message)
+      : retry(RESTORE_FAILED, message, PROGRESS_POLL_MS);
+  }
+  const diagnosis = pod && diagnosePod(pod);
+  if (diagnosis && !isWorking) {
+    const more = diagnosis.reason === "PodUnschedulable" ? "; see podTemplate and scratch in spec.restore" : "";
+    return retry(diagnosis.reason, `${diagnosis.message}${more}`, PROGRESS_POLL_MS);
+  }
+  const last = own.at(-1);
+  if (!pod && last && last.status?.phase !== "Succeeded") {
+    const why = last.status?.message ?? findDisruption(last)?.message ?? "it was deleted";
+    return running(`Job ${name} is replacing its pod ${last.metadata.name}, and the restore then resumes: ${why}`);
+  }
+  if (own.length === 0 && !progress && nowMs - createdMsOf(job) > MISSING_MS)
+    return retry("PodsRefused", `Job ${name} has no pod: kubectl describe job ${name} says why`, PROGRESS_POLL_MS);
+  if (progress?.timeMs === undefined || progress.problem) return running(`Job ${name} is starting`);
+  return running(`restoring the moment ${new Date(progress.timeMs).toISOString()}; status.restore shows the progress`);
+}
+
+/** The pod on a dead machine, unless its replacement has been scheduled and started, or has a problem of its own. */
+function findLostPod(current: Pod | undefined, pods: readonly Pod[], nowMs: number): Unfinished | undefined {
+  const isReplaced =
+    current !== undefined && (current.status?.phase !== "Pending" || diagnosePod(current) !== undefined);
+  const remedy = "the Job replaces it once Kubernetes evicts it, and the restore then resumes";
+  const lost = (isReplaced ? [current] : pods.filter((pod) => !hasEnded(pod)))
+    .map((pod) => findUnreachable(pod, nowMs, remedy))
+    .find((diagnosis) => diagnosis !== undefined);
+  return lost && retry(lost.reason, lost.message, PROGRESS_POLL_MS);
+}
+
+function findDisruption({ status }: Pod): { readonly message?: string | undefined } | undefined {
+  return status?.conditions?.find((condition) => condition.type === "DisruptionTarget" && condition.status === "True");
+}
+
+/** The kubelet marks no disruption when it evicts a pod for the pod's own storage limit. Its replacement would end alike. */
+function findOverflow(pods: readonly Pod[]): string | undefined {
+  const pod = pods.findLast(hasEnded);
+  if (pod?.status?.reason !== "Evicted" || findDisruption(pod)) return undefined;
+  return `${pod.metadata.name} was evicted (${pod.status.message?.trim()}); ${SCRATCH_REMEDY}`;
+}
+
+function mainStatusOf(pod: Pod | undefined) {
+  return pod?.status?.containerStatuses?.find(({ name }) => name === "restore");
+}
+
+function describeEnd(pod: Pod, output = ""): string {
+  const status = mainStatusOf(pod);
+  return (status && endOf(pod, status)?.message) || lastLineOf(output) || `the log of ${pod.metadata.name} says why`;
+}

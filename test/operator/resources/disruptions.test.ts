@@ -1,0 +1,58 @@
+/** The settings that get the archiver's and a restore's pods through stops, evictions and dead machines. */
+
+import { expect, test } from "vitest";
+import type { RestoreSpec } from "../../../operator/api/v1alpha1/backup.ts";
+import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
+import { archiverChildren } from "../../../operator/resources/archiver.ts";
+import { restoreJob } from "../../../operator/resources/restore-job.ts";
+
+const BACKUP = { url: "s3://bucket" };
+const UNREACHABLE = { key: "node.kubernetes.io/unreachable", tolerationSeconds: 30 };
+const QUICK = [{ key: "node.kubernetes.io/not-ready", tolerationSeconds: 30 }, UNREACHABLE];
+
+function placeOf(version: string) {
+  const spec = clusterSpec.parse({ nodes: {}, backup: BACKUP });
+  return { namespace: "team", name: "demo", spec, version, image: "pika:1", clusterDomain: "cluster.local" };
+}
+
+const deploymentOf = (version: string) => archiverChildren(placeOf(version), BACKUP, "").at(-1)?.object.spec;
+function jobOf(restore: RestoreSpec, version = "0.4.0") {
+  const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined };
+  return restoreJob(placeOf(version), { ...table, restore, location: BACKUP, credentialsHash: "" }).spec;
+}
+
+test("the archiver outlasts the nodes' preStop hook, and is replaced without waiting for a dead machine", () => {
+  const containers = [{ lifecycle: { preStop: { sleep: { seconds: 10 } } } }];
+  expect(deploymentOf("0.4.0")).toMatchObject({
+    strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } },
+    template: { spec: { terminationGracePeriodSeconds: 60, tolerations: QUICK, containers } },
+  });
+});
+
+test("a restore is replaced without waiting for a dead machine, unless the user tolerates that", () => {
+  expect(jobOf({})).toMatchObject({
+    podReplacementPolicy: "TerminatingOrFailed",
+    template: { spec: { tolerations: QUICK } },
+  });
+  const own = { key: "node.kubernetes.io/not-ready", operator: "Exists" };
+  const tolerant = jobOf({ podTemplate: { tolerations: [own] } });
+  expect(tolerant).toMatchObject({ template: { spec: { tolerations: [own, UNREACHABLE] } } });
+});
+
+test("a restore requests its scratch space, and is told the limit of it", () => {
+  const requests = { memory: "512Mi", "ephemeral-storage": "1Gi" };
+  expect(jobOf({})).toMatchObject({ template: { spec: { containers: [{ resources: { requests } }] } } });
+  const resources = { limits: { "ephemeral-storage": "500Mi" } };
+  const limited = JSON.stringify(jobOf({ podTemplate: { resources } }));
+  expect(limited).toContain('"emptyDir":{"sizeLimit":"500Mi"}');
+  expect(limited).toContain(`"--scratch-size","${500 * 2 ** 20}"`);
+  // Kubernetes takes the limit as the request.
+  expect(limited).toContain(`"resources":${JSON.stringify(resources)}`);
+  expect(JSON.stringify(jobOf({ scratch: { size: "5Gi" } }))).not.toMatch(/ephemeral-storage|scratch-size/);
+});
+
+test("the pods of 0.3.0 stay as they were", () => {
+  const podTemplate = { resources: { limits: { "ephemeral-storage": "500Mi" } } };
+  const text = JSON.stringify([deploymentOf("0.3.0"), jobOf({}, "0.3.0"), jobOf({ podTemplate }, "0.3.0")]);
+  expect(text).not.toMatch(/preStop|tolerations|RollingUpdate|sizeLimit|scratch-size|1Gi/);
+});
