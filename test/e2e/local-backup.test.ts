@@ -106,6 +106,9 @@ test("`pika down` archives the last write of a busy client, and the verbs find t
   await writing;
   expect(await succeed(cluster.pika("backup", "list"))).toMatch(/first.*kept|kept.*first/s);
   await succeed(cluster.pika("backup", "verify"));
+  const [held, unheld] = await Promise.all(["kept", "first"].map((name) => cluster.pika("backup", "delete", name)));
+  expect(held).toMatchObject({ code: 1, stderr: expect.stringContaining("held by a PikaBackup") });
+  expect(unheld).toMatchObject({ code: 0, stdout: expect.stringContaining("is deleted") });
 
   const other = await LocalClusterProcess.create("demo", 1);
   onTestFinished(() => other.remove());
