@@ -68,6 +68,8 @@ test("a new manager is told the held backups again", async () => {
   expect((await client.backups()).backups.filter(({ isHeld }) => isHeld)).toMatchObject([
     { name: "kept", state: "ready" },
   ]);
+  const refused = await cluster.pika("backup", "delete", "kept");
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("held by a PikaBackup") });
 }, 120_000);
 
 test("a table is restored in place only to a moment that the archive has, and again from its earlier self", async () => {
@@ -106,9 +108,7 @@ test("`pika down` archives the last write of a busy client, and the verbs find t
   await writing;
   expect(await succeed(cluster.pika("backup", "list"))).toMatch(/first.*kept|kept.*first/s);
   await succeed(cluster.pika("backup", "verify"));
-  const [held, unheld] = await Promise.all(["kept", "first"].map((name) => cluster.pika("backup", "delete", name)));
-  expect(held).toMatchObject({ code: 1, stderr: expect.stringContaining("held by a PikaBackup") });
-  expect(unheld).toMatchObject({ code: 0, stdout: expect.stringContaining("is deleted") });
+  expect(await succeed(cluster.pika("backup", "delete", "first"))).toMatch(/first of cluster \w+ is deleted/);
 
   const other = await LocalClusterProcess.create("demo", 1);
   onTestFinished(() => other.remove());
