@@ -1,14 +1,17 @@
 /** `pika backup verify`: reads an archive, names what is missing or damaged, and says which moments can be restored. */
 
-import { OperatingError } from "../../node/base/errors.ts";
+import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
-import type { ArchiveQuery } from "../../operator/cli/backup/backup-verbs.ts";
+import type { TableBackup } from "../../node/meta/api/backup-api.ts";
+import type { VerifyQuery } from "../../operator/cli/backup/backup-verbs.ts";
 import { formatCount, type Output } from "../../operator/cli/output.ts";
 import type { CatalogTable } from "../archive/catalog.ts";
-import { formatSpans, formatTime } from "../archive/core/spans.ts";
-import { tableKey } from "../archive/names.ts";
+import { formatSpans, formatTime, type Spans, subtract, unite } from "../archive/core/spans.ts";
+import { findCoveringLog } from "../archive/moments.ts";
+import { logFolder, tableKey } from "../archive/names.ts";
 import { describeLayout, readLayout } from "../archive/table-layout.ts";
 import { type ArchiveProblem, type TableVerdict, verifyTable } from "../archive/verify-table.ts";
+import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { openStore } from "../store/open-store.ts";
 import { type ArchiveContents, type ArchiveVerbDeps, readContents, spansAsText } from "./archive-contents.ts";
 
@@ -29,6 +32,62 @@ function documentProblems({ clusters, problems }: ArchiveContents): ArchiveProbl
     }
   }
   return [...found.values()];
+}
+
+/** The tables that a cluster says it has archived here. */
+interface Promised {
+  readonly clusterId: string;
+  readonly tables: readonly TableBackup[];
+}
+
+/** Asks before the archive is read, so the archive must have all of the answer. A string says why there is none. */
+async function askCluster(store: ObjectStore, query: VerifyQuery): Promise<Promised | string> {
+  if (query.readStatus === undefined) return "no cluster was asked; name its managers with --manager";
+  try {
+    const { clusterId, backup } = await query.readStatus();
+    if (backup?.url === undefined) return "the cluster has no report from an archiver";
+    if (backup.url !== store.label) return `the cluster archives to ${backup.url}`;
+    if (clusterId !== (query.clusterId ?? clusterId)) return `the cluster that was asked has the id ${clusterId}`;
+    const isWanted = ({ name, windows }: TableBackup) => windows.length > 0 && name === (query.table ?? name);
+    return { clusterId, tables: backup.tables.filter(isWanted) };
+  } catch (error) {
+    if (!(error instanceof OperatingError)) throw error;
+    return messageOf(error);
+  }
+}
+
+function isSameTable({ clusterId }: Promised, promised: TableBackup, { table }: CatalogTable): boolean {
+  return table.clusterId === clusterId && table.id === promised.id && table.name === promised.name;
+}
+
+/** The promised tables of which the archive has nothing. */
+function absentTables(promised: Promised, { clusters }: ArchiveContents): ArchiveProblem[] {
+  const found = clusters.flatMap(({ tables }) => tables);
+  return promised.tables
+    .filter((table) => !found.some((one) => isSameTable(promised, table, one)))
+    .map(({ id, name }) => ({
+      key: `${promised.clusterId}/ (table id ${id})`,
+      problem: `the cluster has archived the table ${name}, and the archive does not have it`,
+    }));
+}
+
+/** Adds the loss of the newest log objects, which the archive alone does not show. */
+async function withLostEnd(
+  store: ObjectStore,
+  { verified, windows, signal }: StoreCall & { readonly verified: VerifiedTable; readonly windows: Spans },
+): Promise<VerifiedTable> {
+  const { folder, restorable, lost, problems, problemCount } = verified;
+  const endMs = unite(restorable, lost).at(-1)?.untilMs ?? -1;
+  const timeMs = windows.at(-1)?.untilMs ?? -1;
+  // Of two archivers, the one that wrote last may be behind the other.
+  if (timeMs <= endMs || (await findCoveringLog(store, { folder, timeMs }, { signal })) !== undefined) return verified;
+  const problem = `the newest log objects are missing: the cluster has archived up to ${formatTime(timeMs)}`;
+  return {
+    ...verified,
+    lost: unite(lost, subtract(windows, [{ fromMs: 0, untilMs: endMs }])),
+    problems: [...problems, { key: logFolder(folder), problem }],
+    problemCount: problemCount + 1,
+  };
 }
 
 function isIntact({ problemCount, lost, backups }: TableVerdict): boolean {
@@ -77,7 +136,7 @@ function asJson(verified: VerifiedTable): object {
  * Returns whether the archive is intact.
  * @throws OperatingError TableNotInArchive for an empty archive, since a wrong URL must not pass as a good backup.
  */
-export async function verifyBackups(query: ArchiveQuery, deps: ArchiveVerbDeps): Promise<boolean> {
+export async function verifyBackups(query: VerifyQuery, deps: ArchiveVerbDeps): Promise<boolean> {
   const { output, signal, clock } = deps;
   const store = await openStore(query.location, deps);
   const read = { objectCount: 0, sizeBytes: 0 };
@@ -91,26 +150,39 @@ export async function verifyBackups(query: ArchiveQuery, deps: ArchiveVerbDeps):
     output.status(`Read ${describeRead()} so far`);
   };
   try {
+    const answer = await askCluster(store, query);
+    const promised = typeof answer === "string" ? { clusterId: "", tables: [] } : answer;
     const contents = await readContents(store, query, { signal });
-    const problems = documentProblems(contents);
+    const problems = [...documentProblems(contents), ...absentTables(promised, contents)];
     if (contents.clusters.length + problems.length === 0) {
       throw new OperatingError("TableNotInArchive", `the archive ${store.label} has no tables; check its URL`);
     }
     const tables: VerifiedTable[] = [];
     for (const { tables: ofCluster, backups } of contents.clusters) {
       for (const table of ofCluster) {
-        const verified = { ...table, ...(await verifyTable(store, { ...table, backups, signal, onRead })) };
+        const verdict = await verifyTable(store, { ...table, backups, signal, onRead });
+        const windows = promised.tables.find((one) => isSameTable(promised, one, table))?.windows ?? [];
+        const verified = await withLostEnd(store, { verified: { ...table, ...verdict }, windows, signal });
         tables.push(verified);
         if (!query.isJson) printTable(output, verified);
       }
     }
     const isAllIntact = problems.length === 0 && tables.every(isIntact);
+    const isEndChecked = promised === answer;
     if (query.isJson) {
-      const report = { url: store.label, isIntact: isAllIntact, ...read, tables: tables.map(asJson), problems };
+      const report = {
+        url: store.label,
+        isIntact: isAllIntact,
+        isEndChecked,
+        ...read,
+        tables: tables.map(asJson),
+        problems,
+      };
       output.line(JSON.stringify(report, null, 2));
       return isAllIntact;
     }
     for (const { key, problem } of problems) output.line(`${key}: ${problem}`);
+    if (!isEndChecked) output.line(`A loss of the newest objects would not show: ${answer}.`);
     output.line(`Read ${describeRead()}. The archive is ${isAllIntact ? "intact" : "damaged"}.`);
     return isAllIntact;
   } finally {

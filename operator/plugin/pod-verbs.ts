@@ -6,8 +6,10 @@
 import { once } from "node:events";
 import { OperatingError } from "../../node/base/errors.ts";
 import { STORE_FLAGS } from "../api/v1alpha1/archive-location.ts";
+import { ARCHIVE_CHECKS_SINCE } from "../api/v1alpha1/backup.ts";
 import type { Stdio } from "../cli/cluster-finder.ts";
 import { splitLines } from "../cli/text-lines.ts";
+import { runsAtLeast } from "../resources/cluster-blueprint.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { describePod, type Pod, roleOf } from "./cluster-objects.ts";
 import { readFailure } from "./kubectl-failure.ts";
@@ -84,6 +86,13 @@ function toFailedRun(error: unknown): { exitCode: number; stderr: string } {
 
 const ARCHIVE_FLAGS = STORE_FLAGS.map((flag) => `--${flag}`);
 
+/** The archiver's flags with which `verify` reaches the managers, and what `verify` calls them. */
+const MANAGER_FLAGS: Readonly<Record<string, string>> = {
+  "--managers": "--manager",
+  "--secret-file": "--secret-file",
+  "--inner-tls-dir": "--inner-tls-dir",
+};
+
 /** Runs `pika backup list` or `verify` beside the archiver, and returns its exit code. @param words those after `backup`. */
 export async function runInArchiver(link: ClusterLink, words: readonly string[], stdio: Stdio): Promise<number> {
   const elsewhere = "to read an archive from this machine, pass --url";
@@ -100,7 +109,10 @@ export async function runInArchiver(link: ClusterLink, words: readonly string[],
   const location = own.flatMap((flag, at) =>
     ARCHIVE_FLAGS.includes(flag) ? [flag, (own[at + 1] ?? "").replaceAll("$$", "$")] : [],
   );
-  const args = ["backup", ...words, ...location];
+  const version = link.object.status?.version;
+  const asksManagers = words[0] === "verify" && version !== undefined && runsAtLeast({ version }, ARCHIVE_CHECKS_SINCE);
+  const managers = own.flatMap((flag, at) => (MANAGER_FLAGS[flag] ? [MANAGER_FLAGS[flag], own[at + 1] ?? ""] : []));
+  const args = ["backup", ...words, ...location, ...(asksManagers ? managers : [])];
   const { exitCode, stderr } = await runInPod(link, pod, { args, onLine: (line) => line, stdio });
   stdio.stderr.write(stderr);
   return exitCode;

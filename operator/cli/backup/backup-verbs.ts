@@ -4,6 +4,7 @@
  */
 
 import { type Command, Option } from "commander";
+import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
 import {
   addClusterOptions,
   type ClusterFlags,
@@ -33,14 +34,23 @@ export interface ArchiveQuery {
   readonly isJson: boolean;
 }
 
+type ArchiveStatus = Pick<StatusReply, "clusterId" | "backup">;
+
+export interface VerifyQuery extends ArchiveQuery {
+  /** Asks the cluster what it has archived. Absent if none was named. @throws OperatingError if it does not answer. */
+  readonly readStatus?: (() => Promise<ArchiveStatus>) | undefined;
+}
+
 export interface BackupFunctions extends Pick<DeleteVerbDeps, "deleteBackup">, HistoryFunctions {
   readonly listBackups: (query: ArchiveQuery) => Promise<void>;
   /** Whether the archive is intact. */
-  readonly verifyBackups: (query: ArchiveQuery) => Promise<boolean>;
+  readonly verifyBackups: (query: VerifyQuery) => Promise<boolean>;
 }
 
 interface BackupVerbDeps extends BackupFunctions, StepDeps {
-  readonly connectManagers: (access: ManagerAccess) => BackupRequests & NamedBackupSource;
+  readonly connectManagers: (
+    access: ManagerAccess,
+  ) => { status(): Promise<ArchiveStatus> } & BackupRequests & NamedBackupSource;
   readonly setExitCode: (code: number) => void;
 }
 
@@ -68,11 +78,26 @@ export function addBackup(program: Command, deps: BackupVerbDeps): void {
   addQuery("list", "show the tables, restorable windows and named backups in an archive").action(
     async (flags: QueryFlags) => await deps.listBackups(await queryOf(flags)),
   );
-  addQuery("verify", "read an archive and check it; exits with 1 if an object is missing or damaged").action(
-    async (flags: QueryFlags) => {
-      if (!(await deps.verifyBackups(await queryOf(flags)))) deps.setExitCode(1);
-    },
-  );
+  addQuery("verify", "read an archive and check it; exits with 1 if an object is missing or damaged")
+    .addOption(
+      new Option(
+        "--manager <url>",
+        "managers that know how far the archive should reach (default: the local cluster's)",
+      )
+        .argParser(collect)
+        .default([]),
+    )
+    .option("--secret-file <file>", "file with the cluster's secret or its read-only token; required with --manager")
+    .option("--inner-tls-dir <dir>", "directory with the internal TLS files, for --manager https://…")
+    .action(async (flags: QueryFlags & Omit<ClusterFlags, "caFile">) => {
+      // --ca-file is the store's.
+      const { caFile: _caFile, ...cluster } = flags;
+      const named = flags.manager.length > 0 ? findManagers(undefined, cluster) : undefined;
+      const readStatus = async () => await deps.connectManagers(named ?? findManagers(flags.cluster, cluster)).status();
+      const hasCluster = named !== undefined || flags.url === undefined;
+      if (!(await deps.verifyBackups({ ...(await queryOf(flags)), ...(hasCluster && { readStatus }) })))
+        deps.setExitCode(1);
+    });
   addHistory(group, deps);
 }
 

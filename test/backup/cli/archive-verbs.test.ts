@@ -6,8 +6,9 @@ import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { listBackups } from "../../../backup/cli/list-backups.ts";
 import { verifyBackups } from "../../../backup/cli/verify-backups.ts";
+import type { TableBackup } from "../../../node/meta/api/backup-api.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
-import type { ArchiveQuery } from "../../../operator/cli/backup/backup-verbs.ts";
+import type { VerifyQuery } from "../../../operator/cli/backup/backup-verbs.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { ModelArchive } from "../../support/backup/model-archive.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
@@ -16,7 +17,7 @@ import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 async function runVerb(
   verb: typeof listBackups | typeof verifyBackups,
   archive: ModelArchive,
-  query: Partial<ArchiveQuery> = {},
+  { promised, ...query }: Partial<VerifyQuery> & { promised?: TableBackup[] } = {},
 ) {
   const directory = mkdtempSync(join(tmpdir(), "pika-verbs-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
@@ -27,7 +28,9 @@ async function runVerb(
   let text = "";
   const output = new Output({ isTty: false, columns: 200, write: (more) => (text += more) });
   const location = { url: `file://${directory}`, endpoint: "", region: "", caFile: "" };
-  const result = await verb({ location, isJson: false, ...query }, { clock: new VirtualClock(), output });
+  const backup = { health: "healthy" as const, url: location.url, archiverCount: 1, tables: promised ?? [], notes: [] };
+  const readStatus = async () => ({ clusterId: archive.table.clusterId, backup });
+  const result = await verb({ location, isJson: false, readStatus, ...query }, { clock: new VirtualClock(), output });
   const short = text
     .replaceAll(directory, "/archive")
     .replaceAll("c".repeat(32), "C")
@@ -46,6 +49,24 @@ async function fourHours() {
   await archive.passHour({ copies: true });
   return { archive, secondKey: key };
 }
+
+test("verify notices by the cluster's status that the newest log objects or a whole table are missing", async () => {
+  const { archive } = await fourHours();
+  const { key } = await archive.passHour();
+  const promised = [{ id: archive.table.id, name: "orders", windows: [...archive.first.log.windows] }];
+  expect((await runVerb(verifyBackups, archive, { promised })).result).toBe(true);
+  archive.store.objects.delete(key);
+  expect(await runVerb(verifyBackups, archive, { promised })).toEqual({
+    result: false,
+    text: expect.stringMatching(/log\/: the newest log objects are missing.*NOT restorable: 2026-01-01T04:00/s),
+  });
+  expect(await runVerb(verifyBackups, archive, { readStatus: undefined })).toEqual({
+    result: true,
+    text: expect.stringContaining("A loss of the newest objects would not show: no cluster was asked"),
+  });
+  for (const one of archive.keys(/./)) archive.store.objects.delete(one);
+  expect((await runVerb(verifyBackups, archive, { promised })).text).toContain("has archived the table orders");
+});
 
 test("list shows each window of each table, and the named backups", async () => {
   const { archive } = await fourHours();
