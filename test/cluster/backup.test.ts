@@ -11,8 +11,10 @@ import type { Audit, TransferReport } from "../kube/stage/pod-transfers.ts";
 import { type OwnStage, Stage } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { hasS3Server, type S3Server, startS3Server } from "../support/backup/s3-server.ts";
+import { freePort } from "../support/free-port.ts";
 import { TestAuthority } from "../support/network/certificates.ts";
-import { KubectlPlugin } from "../support/operator/kubectl-plugin.ts";
+import { KubectlPlugin, startCommand } from "../support/operator/kubectl-plugin.ts";
+import { PIKA } from "../support/processes/local-cluster.ts";
 
 const PASSWORD = "of the bank";
 const LOGIN = { username: "ledger", password: PASSWORD };
@@ -141,6 +143,35 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())("a b
     await rescue.apply(table("clone", { slots: 1, restore: { ...restore, backup: "opening" } }));
     await rescue.ready("main", ["clone"]);
     expect(await auditOf("clone")).toEqual({ surplus: 0, wrongAccounts: [], counts: [0, 0, 0, 0], hasGaps: false });
+  });
+
+  test("gets a deleted key back through a forwarded port", async () => {
+    const plugin = new KubectlPlugin(stage.kubeconfig);
+    onTestFinished(() => plugin.close());
+    const login = ["-h", "main.rescue.svc.cluster.local", "--no-auth-warning", "--user", "clone", "--pass", PASSWORD];
+    const balance = await client.redis(...login, "getdel", "account:0");
+    const port = await freePort();
+    const forward = plugin.start(["-n", rescue.name, "port-forward", "service/main", `${port}:9221`]);
+    await rescue.wait("the forwarded port", async () => forward.stdout().includes("Forwarding from"));
+    const { url, endpoint, region } = s3.location("bank");
+    const source = [
+      "--url",
+      url,
+      "--endpoint",
+      endpoint,
+      "--region",
+      region,
+      "--table",
+      "ledger",
+      "--backup",
+      "opening",
+    ];
+    const command = [PIKA, "restore", ...source, "--match", "account:[01]", `redis://clone@127.0.0.1:${port}`];
+    const env = { ...process.env, ...s3.env, AWS_EC2_METADATA_DISABLED: "true", PIKA_TARGET_PASSWORD: PASSWORD };
+    const { code, stdout, stderr } = await startCommand(command, { env, input: "" }).ended;
+    expect(code, stderr).toBe(0);
+    expect(stdout).toMatch(/restored 1 key: "account:0"\nkept 1 key/);
+    expect(await client.redis(...login, "get", "account:0")).toBe(balance);
   });
 
   test("has every acknowledged write in its archive after a suspension, and after the loss of its namespace", async () => {
