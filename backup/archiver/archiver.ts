@@ -19,6 +19,7 @@ import { tableFolder } from "../archive/names.ts";
 import { prune } from "../archive/prune.ts";
 import type { ObjectStore } from "../store/object-store.ts";
 import { createArchiverStore } from "./archiver-store.ts";
+import { BucketNotices } from "./bucket-notices.ts";
 import { ArchiveGuard } from "./checks/archive-guard.ts";
 import { reportWithClock } from "./clock-problem.ts";
 import { NamedBackups } from "./named-backups.ts";
@@ -79,6 +80,7 @@ export class Archiver {
   readonly #pruning: Retrier;
   readonly #retention: Retention;
   readonly #pruneMemory = new PruneMemory();
+  readonly #notices: BucketNotices;
   /** By folder. One that is stopping stays until it has ended, so that a table never has two. */
   readonly #tables = new Map<string, RunningTable>();
   readonly #failed = Promise.withResolvers<never>();
@@ -112,6 +114,7 @@ export class Archiver {
     });
     this.#reports = new Retrier(deps, { during: "report to the manager" });
     this.#pruning = new Retrier(deps, { during: "retention" }, PRUNE_RETRY_MS);
+    this.#notices = new BucketNotices(deps);
   }
 
   /** What it waits for before it can work. */
@@ -133,6 +136,7 @@ export class Archiver {
       backups,
       check,
       uploadedBytes: this.uploadedBytes,
+      ...(this.#pruneMemory.isLocked && { isRetentionLocked: true }),
     };
   }
 
@@ -229,7 +233,7 @@ export class Archiver {
 
   /** False where it cannot know yet what must be kept. */
   async #prune(signal: AbortSignal): Promise<boolean> {
-    const { store, logger } = this.#deps;
+    const { logger } = this.#deps;
     const tables = this.#archived();
     const wanted = this.#wanted;
     if (wanted === undefined || this.#tables.size > tables.length || !tables.every(({ isResumed }) => isResumed)) {
@@ -238,13 +242,14 @@ export class Archiver {
     setMaxListeners(0, signal);
     const pendingMs = wanted.flatMap(({ moment }) => moment?.timeMs ?? []);
     const { nowMs, withdrawnMs, horizonMs } = await this.#retention.clip(tables, pendingMs, signal);
-    const deleted = await prune(store, {
+    const deleted = await prune(this.#context.store, {
       clusterId: this.#context.topology().clusterId,
       ...{ horizonMs, nowMs, signal, memory: this.#pruneMemory },
       withdrawal: { beforeMs: withdrawnMs, level: archiveLevel(this.#context) },
       heldNames: new Set(wanted.filter(({ isHeld }) => isHeld).map(({ name }) => name)),
       archivedFolders: new Set(tables.map(({ folder }) => folder)),
     });
+    this.#notices.afterRetention(this.#pruneMemory);
     if (deleted.deletedObjects > 0) logger.info({ ...deleted }, "deleted objects that are older than the retention");
     return true;
   }

@@ -90,6 +90,8 @@ export const backupReportSchema = z.object({
   backups: z.array(namedBackupStateSchema).max(MAX_NAMED_BACKUPS),
   /** Absent without `verifyPeriodHours`. */
   check: backupCheckSchema.optional(),
+  /** The bucket's lock keeps objects that are older than the retention. Managers before 0.4.0 ignore it. */
+  isRetentionLocked: z.literal(true).optional(),
   /** Since the process started. */
   uploadedBytes: countSchema,
 });

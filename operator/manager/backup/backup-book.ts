@@ -20,7 +20,7 @@ import {
 import type { TableId } from "../../../node/meta/ids.ts";
 import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
 import { lacksMoment } from "./core/backup-moments.ts";
-import { describeBackup, SILENT_MS } from "./core/backup-status.ts";
+import { describeBackup, RESUME_MS, SILENT_MS } from "./core/backup-status.ts";
 import { isDesiredCurrent, markTables, restoreStateOf } from "./core/marks.ts";
 import { findObstacle, listBackups, settleBackups } from "./core/named-backups.ts";
 
@@ -48,6 +48,8 @@ export class BackupBook {
   #expected: { readonly sinceMs: number; readonly isInherited: boolean } | undefined;
   /** Where each table's windows ended in the last report that had them. The next archiver compares its archive with that. */
   #reported = { url: "", untilMs: new Map<TableId, number>() };
+  /** Since when each archived table has been reported without a silence. Monotonic. */
+  readonly #reportedSinceMs = new Map<TableId, number>();
   #hasState = false;
   #isHeldDeclared = false;
   readonly #restores = new Map<TableId, { readonly progress: RestoreProgress; readonly reportedMs: number }>();
@@ -65,6 +67,8 @@ export class BackupBook {
       this.#reported.untilMs.clear();
     } else this.#expected ??= { sinceMs: this.#clock.monotonicMs(), isInherited: !this.#hasState };
     this.#hasState = true;
+    for (const id of this.#reportedSinceMs.keys())
+      if (!state.tables.get(id)?.table.isArchived) this.#reportedSinceMs.delete(id);
     const { untilMs } = this.#reported;
     for (const id of untilMs.keys()) if (!state.tables.get(id)?.table.isArchived) untilMs.delete(id);
     for (const id of this.#restores.keys()) if (!state.tables.get(id)?.table.isRestoring) this.#restores.delete(id);
@@ -78,6 +82,9 @@ export class BackupBook {
 
   noteReport(report: BackupReport, state: ClusterState): BackupReportReply {
     const nowMs = this.#clock.monotonicMs();
+    if (this.#running.length === 0) this.#reportedSinceMs.clear();
+    for (const { id } of report.tables)
+      if (state.tables.get(id)?.table.isArchived) this.#reportedSinceMs.getOrInsert(id, nowMs);
     const before = this.#archivers.find((one) => one.report.run === report.run);
     if (before) this.uploadedBytes += Math.max(0, report.uploadedBytes - before.report.uploadedBytes);
     const backups = new Map(report.backups.map((backup) => [backup.id, backup]));
@@ -125,6 +132,11 @@ export class BackupBook {
       silentMs: nowMs - (this.#archivers[0]?.lastMs ?? this.#expected?.sinceMs ?? nowMs),
       isInherited: this.#expected?.isInherited ?? false,
       isHeldKnown: this.isHeldKnown(state),
+      resuming: new Set(
+        running.length === 0
+          ? []
+          : [...this.#reportedSinceMs].flatMap(([id, sinceMs]) => (nowMs - sinceMs < RESUME_MS ? id : [])),
+      ),
       nowMs: this.#clock.wallMs(),
     });
   }

@@ -4,7 +4,9 @@ import { expect, test } from "vitest";
 import { readTable } from "../../../backup/archive/documents.ts";
 import { tableKey } from "../../../backup/archive/names.ts";
 import { createArchiverStore } from "../../../backup/archiver/archiver-store.ts";
+import { BucketNotices } from "../../../backup/archiver/bucket-notices.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
+import { silentLogger } from "../../../node/base/log.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS } from "../../support/backup/archiver-world.ts";
 import { lockBucket } from "../../support/backup/bucket-lock.ts";
 import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
@@ -76,12 +78,25 @@ test.each(["ObjectLocked", "StoreAccessDenied"])(
 
 test("a retention that the lock refuses is no problem of the backup", async () => {
   const { world, lock, running } = await startLocked(4);
-  for (let day = 0; day < 4; day++) {
+  for (let day = 0; day < 20 && lock.refused.length === 0; day++) {
     world.clock.stall(DAY_MS + 60_000);
     const nowMs = world.clock.wallMs();
     await world.until(() => (world.report?.lastBaseCopyMs ?? 0) >= nowMs);
   }
-  await world.until(() => lock.refused.length > 0);
+  await world.until(() => running.archiver.report.isRetentionLocked);
+  expect(lock.refused).not.toEqual([]);
   await expectArchiving(world);
   expect(running.archiver.report.problem).toBeUndefined();
+});
+
+test("a lock and versions are each logged once", () => {
+  const lines: string[] = [];
+  const record = (level: string) => (_: unknown, message: string) => lines.push(`${level}: ${message}`);
+  const store = Object.assign(new MemoryObjectStore(), { isVersioned: false });
+  const notices = new BucketNotices({ store, logger: { ...silentLogger, info: record("info"), warn: record("warn") } });
+  notices.afterRetention({ isLocked: false });
+  expect(lines).toEqual([]);
+  store.isVersioned = true;
+  for (const isLocked of [true, false, true]) notices.afterRetention({ isLocked });
+  expect(lines).toEqual([expect.stringMatching(/^info: .* lock /), expect.stringMatching(/^warn: .* lifecycle rule /)]);
 });

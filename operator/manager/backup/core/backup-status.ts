@@ -18,12 +18,19 @@ import { MAX_ARCHIVE_LEAD_MS } from "../../../../node/meta/reports/clock-report.
 import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
 import { findLevelProblem } from "./named-backups.ts";
 
-/** An archiver is silent after so long without a report. That covers its restart, and its search for a new manager. */
+/** An archiver is silent after so long without a report. That covers its restart. */
 export const SILENT_MS = 30_000;
 /** How long the first archiver may take to start, which can include the pull of an image. */
 export const FIRST_REPORT_MS = 5 * 60 * 1000;
 /** A table is behind when its newest restorable moment is this old. */
 export const BEHIND_MS = IDLE_SEAL_MS + 90_000;
+/**
+ * After a pause, the archiver has this long to report to a new manager, and then again to reach the nodes and catch up.
+ * When a suspended cluster resumes, its pods start in any order.
+ */
+export const RESUME_MS = 120_000;
+/** What a pause leaves behind without any fault. Archivers before 0.4.0 report FallingBehind after each one. */
+const RESUME_REASONS: ReadonlySet<string> = new Set(["ArchiveBehind", "FallingBehind", "LeaderUnreachable"]);
 /** A table whose window begins so soon after it was opened has been archived all its life. */
 const YOUNG_MS = 10 * 60 * 1000;
 const MAX_NOTES = 20;
@@ -39,6 +46,8 @@ export interface BackupView {
   /** Whether the backup was in effect before this manager's election. */
   readonly isInherited: boolean;
   readonly isHeldKnown: boolean;
+  /** The tables whose reports began or resumed less than RESUME_MS ago. */
+  readonly resuming: ReadonlySet<TableId>;
   /** Milliseconds since 1970. */
   readonly nowMs: number;
 }
@@ -51,8 +60,12 @@ interface Finding extends BackupProblem {
 export function describeBackup(state: ClusterState, view: BackupView): BackupStatus | undefined {
   if (state.settings.desired?.spec.backup === undefined) return undefined;
   const reports = [...view.live, ...view.former];
-  const tables = mergeTables(state, view);
-  const findings = listFindings(state, tables, view);
+  const merged = mergeTables(state, view);
+  const catchingUp = merged.filter(
+    ({ id, problem }) => view.resuming.has(id) && RESUME_REASONS.has(problem?.reason ?? ""),
+  );
+  const tables = merged.map((table) => (catchingUp.includes(table) ? { ...table, problem: undefined } : table));
+  const findings = [...listFindings(state, tables, view), ...describeCatchingUp(catchingUp)];
   const [worst] = findings;
   const copies = tables.flatMap((table) => table.lastBaseCopyMs ?? []);
   const damageTimes = tables.flatMap((table) => table.damage?.foundMs ?? []);
@@ -159,9 +172,15 @@ function listFindings(state: ClusterState, tables: readonly TableBackup[], view:
   return [...failures, ...unknown, { health: "starting", reason: "FirstBaseCopy", message }];
 }
 
+function describeCatchingUp(tables: readonly TableBackup[]): Finding[] {
+  if (tables.length === 0) return [];
+  const message = `the archiver is catching up with ${listNames(tables.map(({ name }) => name))} after a pause`;
+  return [{ health: "starting", reason: "CatchingUp", message }];
+}
+
 function findSilence({ live, former, silentMs, isInherited }: BackupView): Finding | undefined {
   const isHeard = live.length + former.length > 0;
-  if (silentMs >= (isHeard || isInherited ? SILENT_MS : FIRST_REPORT_MS)) {
+  if (silentMs >= (isHeard ? SILENT_MS : isInherited ? RESUME_MS : FIRST_REPORT_MS)) {
     const message = "no archiver reports to the manager: check that `pika backup run` is running, and read its log";
     return { health: "failing", reason: "ArchiverSilent", message };
   }
@@ -199,6 +218,10 @@ function listRemarks(tables: readonly TableBackup[], { live, isHeldKnown }: Back
   }
   if (!isHeldKnown && live.length > 0)
     remarks.push("retention is paused until the operator has declared the cluster's PikaBackups");
+  if (live.some(({ isRetentionLocked }) => isRetentionLocked))
+    remarks.push(
+      "the bucket's lock outlasts the retention, so old objects stay until it ends; nothing needs to be done",
+    );
   for (const table of tables) {
     const span = listLostSpans(table).at(-1);
     if (span !== undefined) remarks.push(describeLostSpan(table.name, span));

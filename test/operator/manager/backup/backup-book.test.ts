@@ -2,8 +2,14 @@
 
 import { expect, test } from "vitest";
 import { Metrics } from "../../../../node/base/metrics.ts";
+import type { TableBackup } from "../../../../node/meta/api/backup-api.ts";
 import { observeBackup } from "../../../../operator/manager/backup/backup-metrics.ts";
-import { BEHIND_MS, FIRST_REPORT_MS, SILENT_MS } from "../../../../operator/manager/backup/core/backup-status.ts";
+import {
+  BEHIND_MS,
+  FIRST_REPORT_MS,
+  RESUME_MS,
+  SILENT_MS,
+} from "../../../../operator/manager/backup/core/backup-status.ts";
 import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
@@ -11,6 +17,17 @@ const SECOND_RUN = "b".repeat(16);
 const DENIED = { reason: "AccessDenied", message: "check the credentials" };
 const healthOf = ({ status: { backup } }: ScriptedBackup) =>
   `${backup?.health} ${backup?.problem?.reason ?? ""}`.trim();
+
+/** Reports the table every 20 s, and returns each health that this leads to. */
+async function reportFor(cluster: ScriptedBackup, durationMs: number, table: TableBackup): Promise<string[]> {
+  const healths = new Set<string>();
+  for (let ms = 0; ms <= durationMs; ms += 20_000) {
+    if (ms > 0) await cluster.skip(20_000);
+    await cluster.report({ tables: [table] });
+    healths.add(healthOf(cluster));
+  }
+  return [...healths];
+}
 
 test("tables are marked as the spec says, also those that come later", async () => {
   const cluster = await ScriptedBackup.start();
@@ -61,8 +78,7 @@ test("a backup starts, is healthy, falls behind and goes silent, and the cluster
   await cluster.skip(BEHIND_MS);
   expect(healthOf(cluster)).toBe("failing ArchiverSilent");
   expect(cluster.status).toMatchObject({ isReady: true, backup: { restorableUntilMs: untilMs, archiverCount: 0 } });
-  await cluster.report({ tables: [table] });
-  expect(healthOf(cluster)).toBe("failing ArchiveBehind");
+  expect(await reportFor(cluster, RESUME_MS, table)).toEqual(["starting CatchingUp", "failing ArchiveBehind"]);
   await cluster.report({ tables: [table], problem: DENIED });
   expect(cluster.status.backup?.problem).toEqual(DENIED);
   await cluster.report({ tables: [cluster.archived("t", { problem: DENIED })] });
@@ -92,15 +108,44 @@ test("neither a new manager nor a restart of the archiver raises an alarm", asyn
   const cluster = await ScriptedBackup.start({});
   await cluster.report();
   await cluster.play.elect();
-  await cluster.skip(SILENT_MS - 1000);
+  await cluster.skip(RESUME_MS - 1000);
   expect(healthOf(cluster)).toBe("unknown ManagerSettling");
   await cluster.report();
   await cluster.skip(1000);
   await cluster.report({ run: SECOND_RUN, tables: [] });
   expect(cluster.status.backup).toMatchObject({ health: "healthy", archiverCount: 1, notes: [] });
   await cluster.play.elect();
-  await cluster.skip(SILENT_MS);
+  await cluster.skip(RESUME_MS);
   expect(healthOf(cluster)).toBe("failing ArchiverSilent");
+});
+
+test("a resumed cluster, and a table that is archived again, catch up without an alarm", async () => {
+  const cluster = await ScriptedBackup.start({});
+  const old = cluster.archived("t", { windows: [{ fromMs: 0, untilMs: cluster.nowMs - BEHIND_MS }] });
+  await cluster.play.elect();
+  for (const reason of ["LeaderUnreachable", "FallingBehind"]) {
+    await cluster.report({ tables: [{ ...old, problem: { reason, message: "" } }] });
+    expect(healthOf(cluster)).toBe("starting CatchingUp");
+  }
+  await cluster.report({ tables: [{ ...old, problem: DENIED }] });
+  expect(healthOf(cluster)).toBe("failing AccessDenied");
+  // A restart of the archiver must not begin the grace again, or a crash loop would hide a stall.
+  expect(await reportFor(cluster, RESUME_MS, old)).toContain("failing ArchiveBehind");
+  await cluster.report({ run: SECOND_RUN, tables: [] });
+  await cluster.report({ run: SECOND_RUN, tables: [old] });
+  expect(healthOf(cluster)).toBe("failing ArchiveBehind");
+  await cluster.configure({ tables: [] });
+  await cluster.configure({});
+  await cluster.report({ run: SECOND_RUN, tables: [old] });
+  expect(healthOf(cluster)).toBe("starting CatchingUp");
+  await cluster.report({ run: SECOND_RUN });
+  expect(healthOf(cluster)).toBe("healthy");
+});
+
+test("a lock that outlasts the retention is a note, and no failure", async () => {
+  const cluster = await ScriptedBackup.start({});
+  await cluster.report({ isRetentionLocked: true });
+  expect(cluster.status.backup).toMatchObject({ health: "healthy", notes: [expect.stringContaining("bucket's lock")] });
 });
 
 test("of two archivers the one that works counts, whichever reported last", async () => {

@@ -1,0 +1,32 @@
+/** Logs what the retention has learned about the bucket. Each notice appears once in the life of a process. */
+
+import type { Logger } from "../../node/base/log.ts";
+import type { ObjectStore } from "../store/object-store.ts";
+
+export class BucketNotices {
+  readonly #store: ObjectStore;
+  readonly #logger: Logger;
+  #hasNotedLock = false;
+  #hasNotedVersions = false;
+
+  constructor(deps: { readonly store: ObjectStore; readonly logger: Logger }) {
+    this.#store = deps.store;
+    this.#logger = deps.logger;
+  }
+
+  afterRetention({ isLocked }: { readonly isLocked: boolean }): void {
+    const fields = { url: this.#store.label };
+    if (isLocked && !this.#hasNotedLock) {
+      this.#hasNotedLock = true;
+      this.#logger.info(fields, "the bucket's lock outlasts the retention; old objects are deleted when it ends");
+    }
+    // Reading the lifecycle rules would need another permission, so this cannot know whether the rule exists.
+    if (this.#store.isVersioned && !this.#hasNotedVersions) {
+      this.#hasNotedVersions = true;
+      this.#logger.warn(
+        fields,
+        "the bucket keeps versions, so the retention frees space only if a lifecycle rule expires noncurrent versions and delete markers; add such a rule if there is none",
+      );
+    }
+  }
+}
