@@ -3,11 +3,11 @@
  * the archive, so its pod can be replaced at any time. It authenticates as a node does. Pure.
  */
 
-import type { BackupSpec } from "../api/v1alpha1/backup.ts";
+import { ARCHIVE_CHECKS_SINCE, type BackupSpec } from "../api/v1alpha1/backup.ts";
 import { managerUrls } from "./addresses.ts";
 import { backupTemplateOf, withArchive } from "./archive-access.ts";
 import { labelsOf, nameOf, PORTS, secretNames, selectorOf } from "./child-names.ts";
-import { childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
+import { childMetadata, type PlannedChild, runsAtLeast } from "./cluster-blueprint.ts";
 import { handlesDisruptions, withQuickReplacement } from "./disruptions.ts";
 import { DEPLOYMENTS, SERVICE_ACCOUNTS } from "./kinds.ts";
 import {
@@ -50,8 +50,10 @@ export function archiverChildren(place: PodPlace, backup: BackupSpec, credential
   ];
 }
 
-function partsOf(place: PodPlace, { schedule, retentionDays }: BackupSpec): PodParts {
+function partsOf(place: PodPlace, { schedule, retentionDays, verifyPeriodHours }: BackupSpec): PodParts {
   const tls = tlsMount(place, "node");
+  const { version } = place;
+  const hasChecks = version === undefined || runsAtLeast({ version }, ARCHIVE_CHECKS_SINCE);
   const flags = {
     managers: managerUrls(place).join(","),
     "secret-file": `${SECRET_FILES}/secret`,
@@ -61,6 +63,7 @@ function partsOf(place: PodPlace, { schedule, retentionDays }: BackupSpec): PodP
     "http-port": PORTS.archiverHttp,
     schedule,
     "retention-days": retentionDays,
+    "verify-period-hours": (hasChecks && verifyPeriodHours) || undefined,
   };
   return {
     role: "archiver",

@@ -46,7 +46,19 @@ test("a restore gets its time in the form that every version reads, and --expiri
     "--time 2026-12-27T09:30:00.000Z --expiries shift",
   );
   const unchanged = argsWith({ time: "2026-12-27T10:30:00+01:00", expiries: "Keep" });
-  expect([unchanged.includes("--time 2026-12-27T10:30:00+01:00"), unchanged.includes("--expiries")]).toEqual([true, false]);
+  expect([unchanged.includes("--time 2026-12-27T10:30:00+01:00"), unchanged.includes("--expiries")]).toEqual([
+    true,
+    false,
+  ]);
+});
+
+test("only an archiver that knows the periodic check gets its period", () => {
+  const argsAt = (version: string) => {
+    const place = { ...placeOf({}), version };
+    return argsOf(archiverChildren(place, { ...S3, verifyPeriodHours: 24 }, "hash").at(-1)?.object as ChildIntent);
+  };
+  expect(argsAt("0.4.0")).toContain("--verify-period-hours 24");
+  expect(argsAt("0.3.0")).not.toContain("--verify-period-hours");
 });
 
 test("the archiver gets only flags that it has, and each field of the spec", () => {

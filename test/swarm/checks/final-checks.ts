@@ -27,6 +27,19 @@ export async function compareReplicas({ cluster, verdict }: Ground): Promise<voi
   }
 }
 
+/** Crashes, failovers and the retention damage no archive. A periodic check, which starts at once, must finish. */
+async function checkArchive({ plan, cluster, verdict }: Ground): Promise<void> {
+  if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
+  const { backup } = await cluster.manager.status();
+  if (!plan.steps.some(({ fault }) => fault === "lose-archive"))
+    verdict.fail("archive", ...(backup?.tables.flatMap(({ damage }) => damage?.message ?? []) ?? []));
+  if (!valueAt(cluster.setup.cluster, "backup.verifyPeriodHours") || !backup?.tables.length) return;
+  await verdict.expect("check of the archive", async () => {
+    const check = (await cluster.manager.status()).backup?.check;
+    return check?.last ? [] : [`the check is ${JSON.stringify(check)}`];
+  });
+}
+
 /**
  * Notes the present moment, at which no client writes, and waits until the archive has it.
  * @returns the function that restores that moment and compares it with `contents`.
@@ -52,7 +65,10 @@ export async function markMoment(
     (all, [field, value]) => (valueAt(all, `restore.${field}`) ? withField(all, `restore.${field}`, value) : all),
     spec,
   );
-  return () => restore(ground, { source, spec: filled }, contents);
+  return async () => {
+    await checkArchive(ground);
+    await restore(ground, { source, spec: filled }, contents);
+  };
 }
 
 async function restore(

@@ -35,7 +35,7 @@ export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatu
   if (!observation.spec.backup) return {};
   const said = saidOf(observation);
   if (!said) return dropAbsent({ backup: before });
-  const { restorableFromMs, restorableUntilMs, lastBaseCopyMs } = said;
+  const { restorableFromMs, restorableUntilMs, lastBaseCopyMs, lastDamageMs, check } = said;
   // Rounded inwards, so that both times can be restored.
   const fromMs = Math.ceil((restorableFromMs ?? Number.NaN) / 1000) * 1000;
   const untilMs = Math.floor((restorableUntilMs ?? Number.NaN) / 1000) * 1000;
@@ -50,6 +50,9 @@ export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatu
   const backup = dropAbsent({
     ...window,
     lastBaseCopyTime: lastBaseCopyMs === undefined ? undefined : timeText(lastBaseCopyMs),
+    lastCheckTime: check?.last && timeText(check.last.timeMs),
+    lastCheckResult: check?.last?.result,
+    lastDamageTime: lastDamageMs === undefined ? undefined : timeText(lastDamageMs),
   });
   return Object.keys(backup).length === 0 ? {} : { backup };
 }

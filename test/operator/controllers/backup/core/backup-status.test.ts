@@ -31,6 +31,15 @@ test("a cluster without spec.backup has neither a status nor a condition of it",
   expect([backupPartOf(observe()), backupConditions(observe(), undefined)]).toEqual([{}, []]);
 });
 
+test("the status has the last check and the last damage", () => {
+  const check = { last: { timeMs: NOW_MS, result: "Failed" }, deadlineMs: NOW_MS } as const;
+  expect(backupPartOf(seen({ check, lastDamageMs: NOW_MS - 1000 })).backup).toEqual({
+    lastCheckTime: "2026-01-02T03:05:00Z",
+    lastCheckResult: "Failed",
+    lastDamageTime: "2026-01-02T03:04:59Z",
+  });
+});
+
 test("the window is rounded inwards, and written once a minute while it only grows", () => {
   const fromMs = NOW_MS - 3_600_000;
   const at = (untilMs: number, status: ClusterStatus, restorableFromMs = fromMs + 1) =>
