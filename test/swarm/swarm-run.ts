@@ -52,7 +52,7 @@ export class SwarmRun {
     this.#options = options;
     this.#plan = options.plan;
     this.verdict = new Verdict(options.patienceMs, (line) => process.stderr.write(line));
-    this.cluster = new SwarmCluster(options.program, options.plan.setup);
+    this.cluster = new SwarmCluster(options.program, options.plan);
     this.#load = new Load(options.plan, () => this.cluster.setup);
   }
 

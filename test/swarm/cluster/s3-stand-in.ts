@@ -42,7 +42,10 @@ function followsSpec(request: IncomingMessage, cluster: Spec): boolean {
   );
 }
 
-async function serve(objects: Objects, request: IncomingMessage, response: ServerResponse): Promise<void> {
+/** A locked one refuses to overwrite an object, as R2 does. It allows every delete. */
+type Bucket = { readonly objects: Objects; readonly isLocked: boolean };
+
+async function serve({ objects, isLocked }: Bucket, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { pathname, searchParams } = new URL(request.url ?? "", "https://127.0.0.1");
   const key = decodeURIComponent(
     pathname
@@ -51,6 +54,8 @@ async function serve(objects: Objects, request: IncomingMessage, response: Serve
       .join("/"),
   );
   const body = Buffer.concat(await request.toArray());
+  if (request.method === "PUT" && isLocked && objects.has(key))
+    return void response.writeHead(409).end("<Error><Code>ObjectLockedByBucketPolicy</Code></Error>");
   if (request.method === "PUT") objects.set(key, { bytes: body, time: new Date().toISOString() });
   if (request.method === "DELETE") objects.delete(key);
   if (request.method !== "GET") return void response.writeHead(200, { etag: '"0"' }).end();
@@ -71,7 +76,7 @@ export function s3Secret(identity: { readonly ca: string; readonly cert: string;
 }
 
 /** Serves until the process ends, and so does a proxy that leads to it. @returns its Secret. */
-export async function startS3StandIn(clusterSpec: () => Spec): Promise<object> {
+export async function startS3StandIn(clusterSpec: () => Spec, isLocked: boolean): Promise<object> {
   const identity = await (await TestAuthority.create("swarm")).identity("s3", { names: S3_HOSTS });
   const server = createServer({ cert: identity.cert, key: identity.key }, (request, response) => {
     if (request.method === "PUT" && !followsSpec(request, clusterSpec())) {
@@ -79,7 +84,7 @@ export async function startS3StandIn(clusterSpec: () => Spec): Promise<object> {
         .resume()
         .once("end", () => response.writeHead(403).end("<Error><Code>AccessDenied</Code></Error>"));
     }
-    serve(s3Objects, request, response).catch(() => response.destroy());
+    serve({ objects: s3Objects, isLocked }, request, response).catch(() => response.destroy());
   });
   await once(server.listen(ARCHIVE.s3Port, "127.0.0.1"), "listening");
   await startForwardProxy({ port: ARCHIVE.proxyPort });

@@ -63,6 +63,7 @@ export class SwarmCluster {
   /** What was applied last. */
   setup: Setup;
   readonly #program: Program;
+  readonly #isBucketLocked: boolean;
   readonly #state = new StateDirectory(this.directory, CLUSTER);
   readonly #machines = new Map<string, Machine>();
   readonly #disks = new Map<string, SmallDisk>();
@@ -70,7 +71,9 @@ export class SwarmCluster {
   readonly #paused = new Set<string>();
   #up: Child | undefined;
 
-  constructor(program: Program, setup: Setup) {
+  constructor(program: Program, { setup, seed }: { readonly setup: Setup; readonly seed: number }) {
+    // Archivers before 0.4.0 cannot restart on a locked bucket.
+    this.#isBucketLocked = seed % 2 === 1 && program.version.localeCompare("0.4.0", "en", { numeric: true }) >= 0;
     this.#program = program;
     this.setup = setup;
     this.#state.prepare();
@@ -103,7 +106,9 @@ export class SwarmCluster {
     writeFileSync("/run/hosts", `${readFileSync("/etc/hosts", "utf8")}\n127.0.0.1 ${S3_HOSTS.join(" ")}\n`);
     execFileSync("mount", ["--bind", "/run/hosts", "/etc/hosts"]);
     for (const name of Object.keys(process.env).filter(isProxyVariable)) delete process.env[name];
-    this.#secrets.push(await startS3StandIn(() => forVersion(this.setup, this.#program.version).cluster));
+    this.#secrets.push(
+      await startS3StandIn(() => forVersion(this.setup, this.#program.version).cluster, this.#isBucketLocked),
+    );
     process.env.AWS_EC2_METADATA_DISABLED = "true";
     this.up();
   }
