@@ -118,7 +118,6 @@ const ROWS = {
       "Whether the archive follows the writes. Present only with `spec.backup`, and does not affect `Ready`. The managers and the archiver add [reasons of their own](../operations/backup-kubernetes.md#backuphealthy).",
     reasons: {
       Archiving: "True. Every archived table can be restored to a recent moment.",
-      CatchingUp: "Unknown. The archiver is catching up after a pause, for at most two minutes.",
       FirstBaseCopy: "Unknown. A table cannot be restored until its first base copy is complete.",
       Applying: "Unknown. The managers have not applied `spec.backup` yet.",
       ManagerUnavailable: "Unknown. No manager leads.",
