@@ -8,7 +8,7 @@
 
 const HOUR_MS = 3_600_000;
 /** A table gets a pass at least this often. It is longer than a day, so that daily base copies cause no second pass. */
-export const MAX_SKIP_MS = 25 * HOUR_MS;
+const MAX_SKIP_MS = 25 * HOUR_MS;
 /** After a lock has refused a delete, the wait doubles from the first time to the second. */
 const LOCKED_WAIT = { initialMs: HOUR_MS, maxMs: 12 * HOUR_MS };
 
