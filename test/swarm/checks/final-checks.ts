@@ -8,6 +8,7 @@ import { compareRestored } from "./checks.ts";
 import { backUpAndDestroy, compareDoomedKeys } from "./doomed-keys.ts";
 import type { Contents } from "./episode.ts";
 import { checkProbeExpiry, checkProbeHistory, writeProbe } from "./probe-key.ts";
+import { markStoredMoment } from "./restore-clock.ts";
 import type { Verdict } from "./verdict.ts";
 
 export interface Ground {
@@ -46,7 +47,7 @@ async function checkArchive({ plan, cluster, verdict }: Ground): Promise<void> {
  */
 export async function markMoment(
   ground: Ground,
-  { source, spec }: RestorePlan,
+  { source, spec, mayBeRefused }: RestorePlan,
   contents: Contents,
 ): Promise<() => Promise<void>> {
   const { cluster, verdict } = ground;
@@ -65,9 +66,10 @@ export async function markMoment(
     (all, [field, value]) => (valueAt(all, `restore.${field}`) ? withField(all, `restore.${field}`, value) : all),
     spec,
   );
+  const chooseSpec = await markStoredMoment(ground, { spec: filled, mayBeRefused });
   return async () => {
     await checkArchive(ground);
-    await restore(ground, { source, spec: filled }, contents);
+    await restore(ground, { source, spec: await chooseSpec() }, contents);
   };
 }
 

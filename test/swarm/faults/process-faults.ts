@@ -156,6 +156,13 @@ export const PROCESS_FAULTS = {
       await scene.wait(3000);
     },
   },
+  /** All clocks step ahead together, so no node corrects them. The slots' times stay ahead for a minute after the fault. */
+  "all-clocks": {
+    promise: () => UNDISTURBED,
+    begin({ cluster }) {
+      for (const node of cluster.nodes) cluster.machine(node).set({ clockOffsetMs: 30_000 });
+    },
+  },
   /** `pika down`, and `pika up` while one machine stays off. */
   "stop-all": {
     promise: ({ cluster, table, isOnVictim }) => {

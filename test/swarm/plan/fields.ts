@@ -180,11 +180,17 @@ export function forVersion(setup: Setup, version: string): Setup {
 }
 
 /** `spec.restore` of the table that receives a restore. @param source the archived table, by its name in the cluster. */
-export function drawRestore(dice: Dice, source: string, backup: Spec): Spec {
+export function drawRestore(
+  dice: Dice,
+  source: string,
+  { backup, hasWrongClock }: { readonly backup: Spec; readonly hasWrongClock: boolean },
+): Spec {
+  // The test's time is the table's only while all clocks are right.
+  const clock = dice.maybe({ clock: hasWrongClock ? "Store" : dice.pick(["Store", "Table"]) }, 0.3);
   const storageClass = dice.maybe({ storageClassName: "fast" });
   return {
     table: source,
-    ...(dice.chance(0.5) ? { time: PLACEHOLDERS.time } : { backup: BACKUP_NAME }),
+    ...(dice.chance(0.5) || hasWrongClock ? { time: PLACEHOLDERS.time, ...clock } : { backup: BACKUP_NAME }),
     ...dice.maybe(
       backup.endpoint === undefined
         ? DIRECTORY_LOCATION

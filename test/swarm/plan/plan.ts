@@ -61,6 +61,8 @@ export interface Step {
 export interface RestorePlan {
   /** The moment lies before this step. The restore runs after the last step. */
   readonly beforeStep: number;
+  /** A clock is wrong in some step, so a restore to a time may be refused. It then runs by the store's clock. */
+  readonly mayBeRefused: boolean;
   readonly source: string;
   /** Of the new table. */
   readonly spec: Spec;
@@ -247,15 +249,19 @@ function drawRestorePlan(dice: Dice, first: Setup, steps: readonly Step[]): Rest
   const last = setups.at(-1) ?? first;
   const backup = last.cluster.backup as Spec | undefined;
   if (backup === undefined) return undefined;
-  const beforeStep = dice.between(1 + steps.findLastIndex(({ fault }) => fault === "lose-archive"), steps.length);
+  const firstStep = 1 + steps.findLastIndex(({ fault }) => fault === "lose-archive");
+  // Most seeds with a wrong clock restore the time right after it.
+  const clockStep = 1 + steps.findLastIndex(({ fault }) => fault === "clock" || fault === "all-clocks");
+  const meetsClock = clockStep > firstStep && dice.chance(0.8);
+  const beforeStep = meetsClock ? clockStep : dice.between(firstStep, steps.length);
   const listed = valueAt((setups[beforeStep] ?? first).cluster, "backup.tables") as string[] | undefined;
   const archived = Object.keys(first.tables).filter((one) => listed?.includes(tableSettings(first, one).name) ?? true);
   const source = dice.pick(archived);
-  const restore = drawRestore(dice, tableSettings(first, source).name, backup);
+  const restore = drawRestore(dice, tableSettings(first, source).name, { backup, hasWrongClock: clockStep > 0 });
   // The source's keys are read on one connection, in the database that they had.
   const values = { clientRouting: dice.pick(["Forward", "Standalone"]) };
   const added = untilDrawn("a table to restore into", () => addSpec(dice, last, { table: RESTORED_TABLE, values }));
-  return { beforeStep, source, spec: { ...specOf(added, RESTORED_TABLE), restore } };
+  return { beforeStep, source, mayBeRefused: clockStep > 0, spec: { ...specOf(added, RESTORED_TABLE), restore } };
 }
 
 /** The plan for people. */
