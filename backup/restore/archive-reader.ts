@@ -15,6 +15,7 @@ import { basePartKey } from "../archive/names.ts";
 import { type BaseCopy, entriesOfRun, unpackLog, unpackPart } from "../archive/objects.ts";
 import { readAhead } from "../archive/read-ahead.ts";
 import type { ObjectStore } from "../store/object-store.ts";
+import { findExpiry } from "./expired-moment.ts";
 
 const PASSING = ["StoreUnreachable", "StoreTimeout", "StoreUnavailable", "StoreFailed"];
 /** Before compression a part has about 4 MiB, and a log object up to about 8 MiB. */
@@ -48,6 +49,8 @@ export class ArchiveReader {
   readonly #patience: Patience;
   readonly #clock: Clock;
   readonly #call: { readonly signal: AbortSignal };
+  /** Known once it was found, or from the start if the restore is resumed. */
+  #moment: FixedMoment | undefined;
 
   constructor(store: ObjectStore, patienceSeconds: number, deps: ImportDeps) {
     this.#store = store;
@@ -59,7 +62,9 @@ export class ArchiveReader {
   /** @param fixed the moment of a restore that is resumed. It stays restorable while its objects exist. */
   async plan(choice: MomentQuery, fixed: FixedMoment | undefined): Promise<RestorePlan> {
     const [store, call] = [this.#store, this.#call];
+    this.#moment = fixed && { ...fixed, backup: choice.backup };
     const moment = await this.#insist(() => (fixed ? momentAt(store, fixed, call) : this.#findMoment(choice)));
+    this.#moment = { ...moment, backup: choice.backup };
     const { bases, ends, logs, logBytes } = await this.#insist(() => walkChains(store, moment, call));
     const slots = bases.map(({ folder, copy }, slot) => ({
       ...{ folder, base: copy },
@@ -115,12 +120,20 @@ export class ArchiveReader {
     return this.#insist(() => readObject(this.#store, key, this.#call));
   }
 
+  /** Objects that the retention has deleted are no damage. */
+  async #explain(error: unknown): Promise<never> {
+    const moment = codeOf(error) === "ArchiveDamaged" ? this.#moment : undefined;
+    throw (moment && (await findExpiry(this.#store, moment, this.#call))) ?? error;
+  }
+
   #insist<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.#patience.insist(() =>
-      work().catch((error: unknown) => {
-        if (!PASSING.includes(codeOf(error) ?? "")) throw error;
-        throw new OperatingError("Interrupted", messageOf(error), { cause: error });
-      }),
+      work()
+        .catch((error: unknown) => this.#explain(error))
+        .catch((error: unknown) => {
+          if (!PASSING.includes(codeOf(error) ?? "")) throw error;
+          throw new OperatingError("Interrupted", messageOf(error), { cause: error });
+        }),
     );
   }
 }

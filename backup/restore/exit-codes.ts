@@ -10,7 +10,7 @@ const KEYS_MISSING = 3;
 const PERMANENT_CODES = new Set([
   ...["InvalidOption", "BadStoreUrl", "BadStoreEndpoint", "BadStoreRegion", "BadCaFile", "BadObjectKey"],
   ...["TableNotInArchive", "AmbiguousTable", "BackupNotFound", "TimeOutsideWindow", "NothingRestorable"],
-  ...["ArchiveDamaged", "ArchiveTooNew", "LogEntryUnknown"],
+  ...["ClockWrong", "MomentExpired", "ArchiveDamaged", "ArchiveTooNew", "LogEntryUnknown"],
   ...["TargetNotEmpty", "OtherRestore", "NothingToAccept", "NoMatchingKeys", "TargetClosed", "CommandDenied"],
 ]);
 

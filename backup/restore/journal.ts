@@ -54,7 +54,13 @@ const entrySchema = z.object({
   id: z.string().regex(/^[0-9a-f]{16}$/),
   /** The options that chose the moment and the expiries. A restore resumes only with the same ones. */
   request: z.string(),
-  moment: z.object({ folder: z.string(), timeMs: countSchema, logKey: z.string(), backup: z.string().optional() }),
+  moment: z.object({
+    folder: z.string(),
+    timeMs: countSchema,
+    logKey: z.string(),
+    backup: z.string().optional(),
+    isCheckpoint: z.literal(true).optional(),
+  }),
   /** Drawn by each process. Empty after a process has stopped in good order. */
   owner: z.string(),
   writeCount: countSchema,

@@ -2,15 +2,16 @@
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { parseTime, resolveTime, type TypedTime } from "../../node/base/text/typed-time.ts";
-import type { KeyRanges } from "../../node/meta/tables/key-ranges.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import type { ImportDeps } from "../../operator/redis/patience.ts";
+import type { RoutedServer } from "../../operator/redis/routed-server.ts";
 import { formatTime } from "../archive/core/spans.ts";
 import type { FixedMoment } from "../archive/moments.ts";
 import { describeLayout, describeRanges, readLayout } from "../archive/table-layout.ts";
 import { openStore } from "../store/open-store.ts";
 import { ArchiveReader, type RestorePlan } from "./archive-reader.ts";
+import { checkTargetClock } from "./core/notices.ts";
 
 export interface OpenSource {
   readonly archive: ArchiveReader;
@@ -34,21 +35,24 @@ export class RestoreSource {
   }
 
   /** Finds the moment and prints it. @param fixed the moment of a restore that is resumed. */
-  async open(fixed: FixedMoment | undefined, targetRanges: KeyRanges | undefined): Promise<OpenSource> {
+  async open(fixed: FixedMoment | undefined, target: RoutedServer | undefined): Promise<OpenSource> {
     const { clock, output } = this.#deps;
     const { table, backup, clusterId, patience } = this.#request;
+    const isRelative = fixed === undefined && this.time !== undefined && "agoMs" in this.time;
+    const warning = target && checkTargetClock(target.nowMs() - clock.wallMs(), { isRelative });
+    if (warning !== undefined) output.line(warning);
     const archive = new ArchiveReader(await openStore(this.#request, { clock }), patience, this.#deps);
     this.#archive = archive;
     const choice = { table, timeMs: this.#timeMs, backup: backup || undefined, clusterId: clusterId || undefined };
     output.status("finding the moment and its objects");
-    const plan = await archive.plan(choice, fixed).finally(() => output.status(""));
+    const plan = await archive.plan({ ...choice, clock: this.#request.clock }, fixed).finally(() => output.status(""));
     const { moment } = plan;
     const slots = formatCount(plan.slots.length, "slot");
     for (const note of moment.notes) output.line(note);
     const layout = describeLayout(readLayout(moment.table));
     const shape = layout === undefined ? slots : `${slots}, ${layout}`;
     output.line(`source: table ${moment.table.name} of cluster ${moment.table.clusterId}, ${shape}`);
-    const splitKeys = targetRanges?.all.slice(1).map(({ firstKey }) => String(firstKey));
+    const splitKeys = target?.ranges?.all.slice(1).map(({ firstKey }) => String(firstKey));
     if (splitKeys !== undefined) output.line(`target: ${describeRanges(splitKeys)}`);
     output.line(`moment: ${formatTime(moment.timeMs)}`);
     return { archive, plan };

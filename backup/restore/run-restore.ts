@@ -20,6 +20,7 @@ import { formatKeys } from "../writer/progress.ts";
 import { describeEvictionRisk, describeFull, parseRoom } from "../writer/target-room.ts";
 import { copySlots } from "./copy-slots.ts";
 import { describeExpired, MAX_SHIFT_LOSS_MS } from "./core/expiries.ts";
+import { describeMissingUsers } from "./core/notices.ts";
 import { type FoundJournal, JOURNAL_KEY, Journal, NOTHING_DONE, readJournal, type Tally } from "./journal.ts";
 import { formatContents, listMissing, type Missing } from "./missing-keys.ts";
 import { type OpenSource, RestoreSource } from "./restore-source.ts";
@@ -135,11 +136,12 @@ class Restore {
 
   /** The options that choose the moment and the expiries, as text. A relative time stays relative, so the same command resumes. */
   get #choice(): string {
-    const { table, backup, expiries = "keep" } = this.#request;
+    const { table, backup, clock, expiries = "keep" } = this.#request;
     const time = this.#source.time && formatTypedTime(this.#source.time);
     return [
       `--table ${table}`,
       ...(time === undefined ? [] : [`--time ${time.includes(" ") ? `"${time}"` : time}`]),
+      ...(clock === undefined ? [] : [`--clock ${clock}`]),
       ...(backup === "" ? [] : [`--backup ${backup}`]),
       ...(expiries === "keep" ? [] : [`--expiries ${expiries}`]),
     ].join(" ");
@@ -166,13 +168,14 @@ class Restore {
 
   async #plan(found: FoundJournal | undefined): Promise<OpenSource> {
     const { output } = this.#deps;
-    const source = await this.#source.open(found?.entry.moment, this.#target?.ranges);
+    const source = await this.#source.open(found?.entry.moment, this.#target);
     const { plan } = source;
     const baseBytes = plan.slots.reduce((sum, { base }) => sum + base.sizeBytes, 0);
     const logBytes = plan.slots.reduce((sum, slot) => sum + slot.logBytes, 0);
     const slots = formatCount(plan.slots.length, "slot");
     const scratch = `up to ${formatBytes(estimateScratchBytes(plan.slots))} of scratch space`;
     output.line(`size: ${formatBytes(baseBytes)} of base copies, ${formatBytes(logBytes)} of log, ${scratch}`);
+    output.line(describeMissingUsers(plan.moment.table));
     const { doneSlots } = found?.entry.tally ?? NOTHING_DONE;
     if (found !== undefined) output.line(`resuming an unfinished restore, which has done ${doneSlots} of ${slots}`);
     const totals = { totalSlots: plan.slots.length, totalBytes: baseBytes + logBytes };
@@ -181,9 +184,9 @@ class Restore {
   }
 
   async #claim(lane: Lane, moment: FixedMoment, found: FoundJournal | undefined): Promise<Journal> {
-    const { folder, timeMs, logKey, backup } = moment;
+    const { folder, timeMs, logKey, backup, isCheckpoint } = moment;
     const journal = new Journal(
-      { request: found?.entry.request ?? this.#choice, moment: { folder, timeMs, logKey, backup } },
+      { request: found?.entry.request ?? this.#choice, moment: { folder, timeMs, logKey, backup, isCheckpoint } },
       found,
       this.#deps,
     );

@@ -95,7 +95,7 @@ class PartialRestore {
     const { dryRun } = this.#request;
     const target = this.#target;
     if (target !== undefined) await this.#patience.insist(() => inspect(target));
-    const source = await this.#source.open(undefined, target?.lane.target.ranges);
+    const source = await this.#source.open(undefined, target?.lane.target);
     const hideProgress = this.#status.progress.show(output);
     let expiredFieldCount: number;
     try {

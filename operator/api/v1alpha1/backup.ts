@@ -25,7 +25,7 @@ import { podTemplate } from "./pod-template.ts";
 
 /** The first version whose image has `pika backup run` and `pika restore`, and whose managers know the fields. */
 export const BACKUP_SINCE = "0.3.0";
-/** The first version whose `pika restore` has `--expiries`. */
+/** The first version whose `pika restore` has `--expiries` and `--clock`. */
 export const EXPIRIES_SINCE = "0.4.0";
 /** The first version whose archiver has `--verify-period-hours`, and whose `pika backup verify` can ask the managers. */
 export const ARCHIVE_CHECKS_SINCE = "0.4.0";
@@ -142,6 +142,7 @@ export function findNewStoreSetting(
   return spec.schedule !== undefined && needsExpansion(spec.schedule) ? `schedule "${spec.schedule}"` : undefined;
 }
 
+const CLOCK_NEEDS_TIME = "clock says whose time `time` is: set time, or remove clock";
 const ONE_MOMENT = "at most one of time and backup may be set: remove one";
 
 const RELATIVE_FAULT =
@@ -176,6 +177,12 @@ export const restoreSpec = z
       .optional()
       .describe(
         'The moment to restore, with its time zone, such as 2026-12-27T09:30:00Z or "2026-12-27 10:30 +0100". Without time and backup, it is the latest one.',
+      ),
+    clock: z
+      .enum(["Table", "Store"])
+      .optional()
+      .describe(
+        "Needed only if the restore fails because a clock was wrong. Table: `time` is a time of the table's log. Store: restore what the store had at `time` by its own clock. Needs version 0.4.0.",
       ),
     expiries: z
       .enum(["Keep", "Shift", "Drop"])
@@ -223,7 +230,17 @@ export const restoreSpec = z
   })
   .superRefine(checkLocation)
   .refine(({ time, backup }) => time === undefined || backup === undefined, { message: ONE_MOMENT, path: ["backup"] })
-  .meta(withRules([...LOCATION_RULES, { rule: "!(has(self.time) && has(self.backup))", message: ONE_MOMENT }]))
+  .refine(({ time, clock }) => time !== undefined || clock === undefined, {
+    message: CLOCK_NEEDS_TIME,
+    path: ["clock"],
+  })
+  .meta(
+    withRules([
+      ...LOCATION_RULES,
+      { rule: "has(self.time) || !has(self.clock)", message: CLOCK_NEEDS_TIME },
+      { rule: "!(has(self.time) && has(self.backup))", message: ONE_MOMENT },
+    ]),
+  )
   .describe(
     "Fills the new table from an archive. Clients are refused until that is complete. It can be set only when the PikaTable is created. Needs version 0.3.0 and feature level 3.",
   );
@@ -236,14 +253,15 @@ export function timeMsOfRestore({ time }: Pick<RestoreSpec, "time">): number | u
 }
 
 /**
- * The values of `--time` and `--expiries`. Version 0.3.0 takes only RFC 3339, so other forms are converted. A time in that
+ * The values of `--time`, `--clock` and `--expiries`. Version 0.3.0 takes only RFC 3339, so other forms are converted. A time in that
  * form stays as it is, because other arguments would replace a running Job.
  */
-export function flagsOfRestore(restore: RestoreSpec): Record<"time" | "expiries", string | undefined> {
+export function flagsOfRestore(restore: RestoreSpec): Record<"time" | "clock" | "expiries", string | undefined> {
   const timeMs = timeMsOfRestore(restore);
   const isKept = timeMs === undefined || z.iso.datetime({ offset: true }).safeParse(restore.time).success;
   return {
     time: isKept ? restore.time : new Date(timeMs).toISOString(),
+    clock: restore.clock?.toLowerCase(),
     expiries: restore.expiries === "Keep" ? undefined : restore.expiries?.toLowerCase(),
   };
 }

@@ -51,6 +51,7 @@ export interface LocalRestore {
   /** Its name in the archive. */
   readonly table: string;
   readonly time: string | undefined;
+  readonly clock: string | undefined;
   readonly expiries: string | undefined;
   readonly backup: string | undefined;
   readonly clusterId: string | undefined;

@@ -58,10 +58,10 @@ export function specifyRestore(
   target: LocalTable & { readonly restore: LocalRestore },
   state: StateDirectory,
 ): BackupProcess {
-  const { store, table, time, expiries, backup, clusterId } = target.restore;
+  const { store, table, time, clock, expiries, backup, clusterId } = target.restore;
   const name = restoreProcessOf(target.name);
   const isTls = plan.tls?.mode === "required";
-  const flags = { table, time, expiries, backup, "cluster-id": clusterId, "scratch-dir": state.dataOf(name) };
+  const flags = { table, time, clock, expiries, backup, "cluster-id": clusterId, "scratch-dir": state.dataOf(name) };
   const url = `${isTls ? "rediss" : "redis"}://${target.name}@${hostPort(plan.host, plan.nodes[0]?.clientPort ?? 0)}`;
   return {
     name,

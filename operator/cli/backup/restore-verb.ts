@@ -23,6 +23,8 @@ export interface RestoreRequest extends ArchiveLocation {
   /** As `parseTime` reads it. At most one of `time` and `backup` is set. Neither: the latest moment. */
   readonly time: string;
   readonly backup: string;
+  /** Whose time `time` is. Absent: the table's and the store's must agree. */
+  readonly clock?: "table" | "store" | undefined;
   /** Absent: keep. */
   readonly expiries?: "keep" | "shift" | "drop" | undefined;
   /** Glob patterns. With any of them, or with `database`, only those keys are restored, and the target stays open. */
@@ -81,13 +83,8 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
       "restore an archived table into an empty table, or some of its keys into a live one, as of a time or a backup",
     )
     .argument("[target]", "redis[s]://[user[:password]@]host[:port]; optional with --dry-run")
-    .requiredOption("--table <name>", "name of the table in the archive")
-    .addOption(
-      new Option("--time <time>", 'moment to restore, such as 2026-12-27T09:30:00Z or "10m ago" (default: the latest)')
-        .argParser(checkTime)
-        .conflicts("backup"),
-    )
-    .option("--backup <name>", "named backup to restore", parseBackupName)
+    .requiredOption("--table <name>", "name of the table in the archive");
+  addMomentOptions(command)
     .addOption(
       new Option(
         "--expiries <mode>",
@@ -124,12 +121,15 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
     .configureOutput({ outputError: (text, write) => write(text.replaceAll(/\/\/.*@/g, "//…@")) })
     .action(async (url: string | undefined, flags: RestoreFlags) => {
       if (url === undefined && !flags.dryRun) command.error("error: missing required argument 'target'");
+      if (flags.clock !== undefined && flags.time === undefined)
+        command.error("error: option '--clock' needs '--time'");
       await deps.runRestore({
         ...(await findArchive(flags.acceptMissing ? { url: "", ...flags } : flags, deps)),
         table: flags.table,
         clusterId: flags.clusterId ?? "",
         time: flags.time ?? "",
         backup: flags.backup ?? "",
+        clock: flags.clock,
         expiries: flags.expiries,
         match: flags.match,
         database: flags.database,
@@ -149,6 +149,22 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
         targetKeyFile: flags.targetKeyFile,
       });
     });
+}
+
+function addMomentOptions(command: Command): Command {
+  return command
+    .addOption(
+      new Option("--time <time>", 'moment to restore, such as 2026-12-27T09:30:00Z or "10m ago" (default: the latest)')
+        .argParser(checkTime)
+        .conflicts("backup"),
+    )
+    .addOption(
+      new Option(
+        "--clock <whose>",
+        "after a wrong clock: whether --time is the time of the table's log or of the store",
+      ).choices(["table", "store"]),
+    )
+    .option("--backup <name>", "named backup to restore", parseBackupName);
 }
 
 function addKeyOptions(command: Command): void {

@@ -402,6 +402,8 @@ spec:
                       message: url may not contain a tab or a line break, or end with a space
                     - rule: "!has(self.url) || !self.url.startsWith('file://') || has(self.volumeClaimName)"
                       message: a file:// url needs volumeClaimName, the PersistentVolumeClaim that holds the directory
+                    - rule: has(self.time) || !has(self.clock)
+                      message: "clock says whose time `time` is: set time, or remove clock"
                     - rule: "!(has(self.time) && has(self.backup))"
                       message: "at most one of time and backup may be set: remove one"
                   properties:
@@ -474,6 +476,12 @@ spec:
                           message: "time is relative, and would name another moment each time the resource is read: give a time such as 2026-12-27T09:30:00Z"
                         - rule: "!self.matches(r'^\\d{4}-\\d\\d-\\d\\d[Tt ]\\d\\d:\\d\\d(?::\\d\\d(?:[.,]\\d+)?)?$')"
                           message: "time has no time zone: add Z for UTC, or an offset such as +01:00"
+                    clock:
+                      type: string
+                      description: "Needed only if the restore fails because a clock was wrong. Table: `time` is a time of the table's log. Store: restore what the store had at `time` by its own clock. Needs version 0.4.0."
+                      enum:
+                        - Table
+                        - Store
                     expiries:
                       type: string
                       description: What becomes of the expiries of keys and hash fields. Keep (the default) leaves out what has expired since the moment. Shift gives each the time that it had left then. Drop removes them. Shift and Drop need version 0.4.0.
@@ -827,5 +835,5 @@ spec:
               message: "spec.restore can be set only when the PikaTable is created: restore into a new table"
             - rule: has(self.spec.restore) || !has(oldSelf.spec.restore) || !(has(oldSelf.status) && has(oldSelf.status.restore)) || has(oldSelf.status.restore.completionTime)
               message: "spec.restore cannot be removed while the table is closed for the restore: to give it up, set spec.deletionPolicy to Delete and delete the PikaTable"
-            - rule: "!has(self.spec.restore) || !has(oldSelf.spec.restore) || !(has(oldSelf.status) && has(oldSelf.status.restore) && has(oldSelf.status.restore.time)) || ((has(self.spec.restore.url) ? has(oldSelf.spec.restore.url) && self.spec.restore.url == oldSelf.spec.restore.url : !has(oldSelf.spec.restore.url)) && (has(self.spec.restore.table) ? has(oldSelf.spec.restore.table) && self.spec.restore.table == oldSelf.spec.restore.table : !has(oldSelf.spec.restore.table)) && (has(self.spec.restore.time) ? has(oldSelf.spec.restore.time) && self.spec.restore.time == oldSelf.spec.restore.time : !has(oldSelf.spec.restore.time)) && (has(self.spec.restore.backup) ? has(oldSelf.spec.restore.backup) && self.spec.restore.backup == oldSelf.spec.restore.backup : !has(oldSelf.spec.restore.backup)) && (has(self.spec.restore.expiries) ? has(oldSelf.spec.restore.expiries) && self.spec.restore.expiries == oldSelf.spec.restore.expiries : !has(oldSelf.spec.restore.expiries)) && (has(self.spec.restore.clusterID) ? has(oldSelf.spec.restore.clusterID) && self.spec.restore.clusterID == oldSelf.spec.restore.clusterID : !has(oldSelf.spec.restore.clusterID)))"
-              message: "url, table, time, backup, expiries and clusterID of spec.restore cannot be changed once status.restore.time is set: restore into a new table"
+            - rule: "!has(self.spec.restore) || !has(oldSelf.spec.restore) || !(has(oldSelf.status) && has(oldSelf.status.restore) && has(oldSelf.status.restore.time)) || ((has(self.spec.restore.url) ? has(oldSelf.spec.restore.url) && self.spec.restore.url == oldSelf.spec.restore.url : !has(oldSelf.spec.restore.url)) && (has(self.spec.restore.table) ? has(oldSelf.spec.restore.table) && self.spec.restore.table == oldSelf.spec.restore.table : !has(oldSelf.spec.restore.table)) && (has(self.spec.restore.time) ? has(oldSelf.spec.restore.time) && self.spec.restore.time == oldSelf.spec.restore.time : !has(oldSelf.spec.restore.time)) && (has(self.spec.restore.clock) ? has(oldSelf.spec.restore.clock) && self.spec.restore.clock == oldSelf.spec.restore.clock : !has(oldSelf.spec.restore.clock)) && (has(self.spec.restore.backup) ? has(oldSelf.spec.restore.backup) && self.spec.restore.backup == oldSelf.spec.restore.backup : !has(oldSelf.spec.restore.backup)) && (has(self.spec.restore.expiries) ? has(oldSelf.spec.restore.expiries) && self.spec.restore.expiries == oldSelf.spec.restore.expiries : !has(oldSelf.spec.restore.expiries)) && (has(self.spec.restore.clusterID) ? has(oldSelf.spec.restore.clusterID) && self.spec.restore.clusterID == oldSelf.spec.restore.clusterID : !has(oldSelf.spec.restore.clusterID)))"
+              message: "url, table, time, clock, backup, expiries and clusterID of spec.restore cannot be changed once status.restore.time is set: restore into a new table"

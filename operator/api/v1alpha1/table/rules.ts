@@ -131,7 +131,7 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
 ];
 
 /** The fields that say what is restored. The others say how, and can always be corrected. */
-const RESTORED_FIELDS = ["url", "table", "time", "backup", "expiries", "clusterID"];
+const RESTORED_FIELDS = ["url", "table", "time", "clock", "backup", "expiries", "clusterID"];
 const HAS_RESTORE_STATUS = "has(oldSelf.status) && has(oldSelf.status.restore)";
 const KEEPS_SOURCE = RESTORED_FIELDS.map((field) => `self.spec.restore.${field}`)
   .map((path) => `(has(${path}) ? has(${ofOld(path)}) && ${path} == ${ofOld(path)} : !has(${ofOld(path)}))`)
@@ -150,7 +150,7 @@ const RESTORE_RULES: readonly ValidationRule[] = [
   {
     rule: `!has(self.spec.restore) || !has(oldSelf.spec.restore) || !(${HAS_RESTORE_STATUS} && has(oldSelf.status.restore.time)) || (${KEEPS_SOURCE})`,
     message:
-      "url, table, time, backup, expiries and clusterID of spec.restore cannot be changed once status.restore.time is set: restore into a new table",
+      "url, table, time, clock, backup, expiries and clusterID of spec.restore cannot be changed once status.restore.time is set: restore into a new table",
   },
 ];
 

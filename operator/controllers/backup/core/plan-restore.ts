@@ -64,9 +64,11 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
     return fail("Immutable", message);
   }
   const version = cluster?.status?.version;
-  const needsFlag = flagsOfRestore(spec.restore).expiries !== undefined && isRestoreDue(observation, known);
+  const flags = flagsOfRestore(spec.restore);
+  const newField = (["expiries", "clock"] as const).find((field) => flags[field] !== undefined);
+  const needsFlag = newField !== undefined && isRestoreDue(observation, known);
   if (needsFlag && version !== undefined && !runsAtLeast({ version }, EXPIRIES_SINCE)) {
-    const problem = `spec.restore.expiries needs version ${EXPIRIES_SINCE}, and the cluster runs ${version}`;
+    const problem = `spec.restore.${newField} needs version ${EXPIRIES_SINCE}, and the cluster runs ${version}`;
     return fail("InvalidSpec", `${problem}: set the cluster's spec.version, or remove the field`);
   }
   const parsed = specInForce(cluster);
@@ -84,7 +86,8 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
 function isOtherTable({ live, spec }: TableObservation, known: TableReply): boolean {
   if (known.restore === undefined) return known.spec.restore !== true && !isRebuilt(live, known);
   if (known.restore.state === "restoring" || known.owner === live.metadata.uid) return false;
-  const timeMs = timeMsOfRestore(spec.restore ?? {});
+  // By the store's clock, the moment is that of a log object before the time.
+  const timeMs = spec.restore?.clock === "Store" ? undefined : timeMsOfRestore(spec.restore ?? {});
   const restoredMs = known.restore.progress?.timeMs;
   return timeMs !== undefined && restoredMs !== undefined && timeMs !== restoredMs;
 }

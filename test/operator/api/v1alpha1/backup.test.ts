@@ -46,6 +46,8 @@ test.each([
   ["{time: 2026-12-27T10:30:00+01:00, table: orders}", undefined],
   ["{time: 2026-12-27T09:30:00}", /^spec.restore.time: .*has no time zone/],
   ['{time: "2026-12-27 10:30 +0100", expiries: Shift}', undefined],
+  ["{time: 2026-12-27T09:30:00Z, clock: Store}", undefined],
+  ["{clock: Store}", /^spec.restore.clock: .*set time, or remove clock/],
   ['{time: "10m ago"}', /^spec.restore.time: .*is relative/],
   ["{time: 2026-12-27T09:30:00Z, backup: b}", /^spec.restore.backup: .*at most one of time and backup/],
   ["{credentialsSecretRef: {name: s3}}", /^spec.restore.credentialsSecretRef: .*only if url/],

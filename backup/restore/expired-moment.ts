@@ -1,0 +1,30 @@
+/** Tells a moment that the retention has deleted from a damaged archive. */
+
+import { OperatingError } from "../../node/base/errors.ts";
+import { readNewestLog } from "../archive/catalog.ts";
+import { formatTime } from "../archive/core/spans.ts";
+import type { FixedMoment } from "../archive/moments.ts";
+import { namedBackupKey, parseStamp } from "../archive/names.ts";
+import type { ObjectStore, StoreCall } from "../store/object-store.ts";
+
+const START_OVER = "start over with a later moment (docs/operations/restore-backup.md#start-over)";
+
+/** The error MomentExpired if the archive no longer promises the moment, whose objects may then be gone. */
+export async function findExpiry(
+  store: ObjectStore,
+  { folder, timeMs, logKey, isCheckpoint, backup }: FixedMoment,
+  call: StoreCall,
+): Promise<OperatingError | undefined> {
+  const { log } = await readNewestLog(store, folder, call);
+  const tableMs = isCheckpoint ? (parseStamp(logKey)?.timeMs ?? timeMs) : timeMs;
+  if (log === undefined || log.header.windows.some(({ fromMs }) => fromMs <= tableMs)) return undefined;
+  if (backup === undefined) {
+    const problem = `${formatTime(timeMs)} has left the retention since this restore began, and its objects were deleted`;
+    const remedy = `${START_OVER}. Raise retentionDays first if a restore takes more than a day`;
+    return new OperatingError("MomentExpired", `${problem}; ${remedy}`);
+  }
+  const key = namedBackupKey(folder.slice(0, folder.indexOf("/")), backup);
+  if ((await store.get(key, { ...call, maxBytes: 1 })) !== undefined) return undefined;
+  const problem = `the backup ${backup} has expired or was deleted since this restore began, and so were its objects`;
+  return new OperatingError("MomentExpired", `${problem}; ${START_OVER}`);
+}
