@@ -170,7 +170,10 @@ class Pruner {
     const header = await this.#readHeader(newest);
     if (header === undefined || header.windows.length === 0) return false;
     const key = logKey(folder, { ...(parseStamp(newest) as Stamp), timeMs: beforeMs });
-    await this.#store.put(key, await packLog({ ...header, windows: [], runs: [] }, Buffer.alloc(0), level), this.#call);
+    // An archiver that continued the chains would open a window at their first base copies, which may be deleted.
+    const slots = header.slots.map((checkpoint) => ({ ...checkpoint, sinceMs: 0 }));
+    const bytes = await packLog({ ...header, slots, windows: [], runs: [] }, Buffer.alloc(0), level);
+    await this.#store.put(key, bytes, this.#call);
     return true;
   }
 

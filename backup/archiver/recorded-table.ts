@@ -45,7 +45,10 @@ export async function saveRecordedTable(context: ArchiverContext, job: RecordedJ
       throw lost(`the archive lacks the last writes before the request (${nameSome(missing)}): ${cause}`);
     }
     const ends = found.flatMap((position) => (position ? { position } : []));
-    const { bases, ends: last, logBytes } = await confirmMoment(store, { ...place, ends }, { signal });
+    const chains = await confirmMoment(store, { ...place, ends }, { signal });
+    const damagedKey = await archiver?.guard.findDamagedKey(chains, signal);
+    if (damagedKey !== undefined) throw lost(`it needs ${damagedKey}, which is damaged`);
+    const { bases, ends: last, logBytes } = chains;
     const sizes = [...logBytes, ...bases.map(({ copy }) => copy.storedBytes)];
     const saved: SavedTable = {
       ...{ name, folder, log: log.key },

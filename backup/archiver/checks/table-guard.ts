@@ -19,6 +19,7 @@ import type { TableId } from "../../../node/meta/ids.ts";
 import type { Gate } from "../../../node/replication/gate.ts";
 import { hasObject, SpotCheck, type Suspicion } from "../../archive/checks/spot-check.ts";
 import { confirmMoment } from "../../archive/confirm-moment.ts";
+import type { Chains } from "../../archive/core/chain.ts";
 import { covers, formatSpans, formatTime, intersect, type Spans, subtract, unite } from "../../archive/core/spans.ts";
 import {
   listNamedBackupKeys,
@@ -162,6 +163,18 @@ export class TableGuard {
   suspect(suspicions: readonly Suspicion[]): boolean {
     void this.examine(suspicions);
     return suspicions.length === 0 || this.#next === undefined;
+  }
+
+  /**
+   * An object of these chains that has failed its check. Listings and headers do not show such damage.
+   * Waits while a finding is examined, because that examination does not know a backup that is stored after its start.
+   */
+  async findDamagedKey({ bases, logs }: Chains, signal: AbortSignal): Promise<string | undefined> {
+    while (this.isRunning && (!this.isStarted || (this.#isBusy && this.#failure !== undefined)))
+      await delay(this.#context.clock, POLL_MS, signal);
+    return this.damage?.damagedKeys.find(
+      (key) => bases.some(({ folder }) => key.startsWith(folder)) || logs.some((log) => log.key === key),
+    );
   }
 
   /** Call it after each log object that the uploader has stored. */
@@ -377,7 +390,9 @@ export class TableGuard {
     damage.damagedKeys = damagedKeys.slice(0, MAX_DAMAGED_KEYS);
     // A walk that does not read every damaged object would take the withdrawn moments for restorable.
     damage.withdrawn = damagedKeys.length > MAX_DAMAGED_KEYS ? [] : [...found.withdrawn];
-    damage.lostBackups = found.lostBackups.map(({ id }) => id);
+    // Likewise, a full list may lack the object that a backup was lost to.
+    const unjudged = damagedKeys.length >= MAX_DAMAGED_KEYS ? damage.lostBackups : [];
+    damage.lostBackups = [...new Set([...unjudged, ...found.lostBackups.map(({ id }) => id)])];
   }
 
   #restartChains(): void {

@@ -14,7 +14,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { listLogEnds } from "../../../node/member/insight/log-ends.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { joinLogEnds, makeMoment } from "../../../operator/manager/backup/core/backup-moments.ts";
-import { ArchiverWorld, DAY_MS, ORDERS } from "../../support/backup/archiver-world.ts";
+import { ArchiverWorld, DAY_MS, FOLDER, ORDERS } from "../../support/backup/archiver-world.ts";
 import { budget } from "../../support/random-budget.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
 
@@ -276,5 +276,27 @@ describe("below feature level 4", () => {
     await world.clock.advanceAsync(2000);
     repair();
     await expectLost(world, "table orders was deleted");
+  });
+});
+
+test("a backup that needs a part with changed bytes fails, although the part has its size", async () => {
+  const { world } = await startWorld({ verifyPeriodMs: HOUR_MS });
+  await world.until(() => world.archivers[0]?.archiver.report.check?.last);
+  const isBaseKey = (key: string) => key.startsWith(basesFolder(FOLDER));
+  const parts = [...world.store.objects].filter(([key]) => isBaseKey(key) && !key.endsWith(".json"));
+  const [key, bytes] = present(parts[0], "a part");
+  bytes.writeUInt8(bytes.readUInt8(bytes.length - 1) ^ 1, bytes.length - 1);
+  // The new base copies begin only after the request and a later write.
+  world.store.before = (operation, key) => {
+    if (operation === "put" && isBaseKey(key)) throw new OperatingError("StoreUnreachable", "it is down");
+  };
+  world.clock.stall(HOUR_MS);
+  await world.until(() => world.report?.damage);
+  await request(world);
+  await world.write();
+  world.store.before = () => {};
+  expect(await finish(world)).toMatchObject({
+    state: "failed",
+    problem: { reason: "MomentLost", message: expect.stringContaining(key) },
   });
 });

@@ -1,12 +1,12 @@
 /** Objects leave the archive or are damaged. The archiver must notice, report, and promise only what can be restored. */
 
 import { describe, expect, test } from "vitest";
-import { readCatalog } from "../../../../backup/archive/catalog.ts";
+import { readCatalog, readNewestLog } from "../../../../backup/archive/catalog.ts";
 import { covers } from "../../../../backup/archive/core/spans.ts";
-import { checksFolder, logFolder, parseStamp } from "../../../../backup/archive/names.ts";
+import { checksFolder, logFolder, logKey, parseStamp } from "../../../../backup/archive/names.ts";
 import { verifyTable } from "../../../../backup/archive/verify-table.ts";
 import { present } from "../../../../node/base/assert.ts";
-import { ArchiverWorld, DAY_MS, FOLDER } from "../../../support/backup/archiver-world.ts";
+import { ArchiverWorld, DAY_MS, FOLDER, ORDERS } from "../../../support/backup/archiver-world.ts";
 import { CLUSTER } from "../../../support/topology-arbitrary.ts";
 
 const HOUR_MS = 3_600_000;
@@ -142,6 +142,30 @@ test("a base copy whose parts were deleted while it was made does not count", as
   await expectTrueWindows(world);
 });
 
+test("a table that is archived again after the retention has ended its windows promises no deleted moment", async () => {
+  const world = await ArchiverWorld.create();
+  await world.write();
+  world.startArchiver({ retentionMs: DAY_MS });
+  await world.archived();
+  const firstCopyMs = world.report?.windows[0]?.fromMs ?? 0;
+  const hasFirstCopy = () =>
+    world.store.objects.keys().some((key) => key.includes("/base/") && timeOf(key) <= firstCopyMs);
+  const passUntil = async (isReached: () => unknown): Promise<void> => {
+    while (!(await isReached())) {
+      world.clock.stall(DAY_MS / 4);
+      const untilMs = world.clock.wallMs() + 5000;
+      await world.until(() => world.clock.wallMs() >= untilMs);
+    }
+  };
+  await passUntil(() => !hasFirstCopy());
+  Object.assign(world, { table: { ...ORDERS, isArchived: false }, epoch: world.epoch + 1 });
+  await passUntil(async () => (await readNewestLog(world.store, FOLDER)).log?.header.windows.length === 0);
+  Object.assign(world, { table: ORDERS, epoch: world.epoch + 1 });
+  await world.archived();
+  await expectTrueWindows(world);
+  expect(world.report?.damage).toBeUndefined();
+});
+
 test("a ready backup whose document is deleted fails", async () => {
   const { world } = await startWorld();
   remove(world, (key) => key.includes("/backups/"));
@@ -191,6 +215,30 @@ describe("the periodic check", () => {
     world.store.objects.delete(key);
     await expectTrueWindows(world);
     expect([earlyMs, times.lateMs].map((timeMs) => covers(world.report?.windows ?? [], timeMs))).toEqual([true, false]);
+  });
+
+  test("keeps a backup failed when more objects are damaged than the record can name", async () => {
+    const { world, running, earlyMs, lateMs } = await startWorld();
+    await running.stop();
+    const logs = [...world.store.objects].filter(([key]) => key.startsWith(logFolder(FOLDER)));
+    const [key, bytes] = present(
+      logs.find(([key]) => timeOf(key) >= earlyMs),
+      "the backup's log object",
+    );
+    flipLastByte(world, key);
+    for (let count = 0; count < 200; count++) {
+      const run = `f${String(count).padStart(15, "0")}`;
+      world.store.objects.set(logKey(FOLDER, { timeMs: lateMs - 1, run }), bytes);
+    }
+    const checking = world.startArchiver(options);
+    await world.until(() => checkOf(world)?.last);
+    expect(backupOf(world)?.state).toBe("failed");
+    await checking.stop();
+    let isSaved = false;
+    world.store.before = (operation, key) => (isSaved ||= operation === "put" && key.startsWith(checksFolder(CLUSTER)));
+    world.startArchiver(options);
+    await world.until(() => isSaved && backupOf(world) && backupOf(world)?.state !== "pending");
+    expect(backupOf(world)?.state).toBe("failed");
   });
 
   test("finishes under frequent restarts, reads little twice, and then waits for its period", async () => {
