@@ -39,6 +39,8 @@ const tallySchema = z.object({
   expiredFieldCount: countSchema.optional(),
   /** With `--expiries shift`: the time from which the last expiry that was written counts. */
   shiftedFromMs: countSchema.optional(),
+  /** The earliest time from which any of them counts. */
+  earliestShiftMs: countSchema.optional(),
   libraryCount: countSchema,
   /** What the target has refused. The other counts include it. */
   missing: missingSchema.optional(),
@@ -49,7 +51,7 @@ export type Tally = z.infer<typeof tallySchema>;
 export const NOTHING_DONE: Tally = { doneSlots: 0, keyCount: 0, lastingCount: 0, expiredCount: 0, libraryCount: 0 };
 
 const entrySchema = z.object({
-  /** 2 if the tally has `missing`, so that 0.3.0 does not resume the restore and call it complete. */
+  /** 2 if 0.3.0 must not resume the restore: it would overlook `missing`, or cut by time where the moment has positions. */
   version: z.literal([1, 2]),
   id: z.string().regex(/^[0-9a-f]{16}$/),
   /** The options that chose the moment and the expiries. A restore resumes only with the same ones. */
@@ -157,7 +159,8 @@ export class Journal {
 
   #encode(owner: string): string {
     const { id, tally } = this;
-    const version = tally.missing === undefined ? 1 : 2;
+    const { backup, isCheckpoint } = this.#fixed.moment;
+    const version = tally.missing !== undefined || backup !== undefined || isCheckpoint ? 2 : 1;
     const entry: JournalEntry = { version, id, ...this.#fixed, owner, writeCount: ++this.#writeCount, tally };
     return JSON.stringify(entry);
   }

@@ -58,6 +58,12 @@ export class RestoreSource {
     return { archive, plan };
   }
 
+  /** How to get this moment again without a journal. A relative time and the latest moment move on. */
+  describeRerun({ timeMs, isCheckpoint }: FixedMoment): string {
+    const isFixed = this.time === undefined ? this.#request.backup !== "" || isCheckpoint : "timeMs" in this.time;
+    return isFixed ? "run the same command again" : `run the command again with --time ${formatTime(this.#timeMs ?? timeMs)}`;
+  }
+
   close(): void {
     this.#archive?.close();
   }

@@ -19,7 +19,7 @@ import type { FixedMoment } from "../archive/moments.ts";
 import { formatKeys } from "../writer/progress.ts";
 import { describeEvictionRisk, describeFull, parseRoom } from "../writer/target-room.ts";
 import { copySlots } from "./copy-slots.ts";
-import { describeExpired, MAX_SHIFT_LOSS_MS } from "./core/expiries.ts";
+import { describeExpired, describeLateOpening, MAX_SHIFT_LOSS_MS } from "./core/expiries.ts";
 import { describeMissingUsers } from "./core/notices.ts";
 import { type FoundJournal, JOURNAL_KEY, Journal, NOTHING_DONE, readJournal, type Tally } from "./journal.ts";
 import { formatContents, listMissing, type Missing } from "./missing-keys.ts";
@@ -303,6 +303,8 @@ class Restore {
         });
       });
     });
+    const warning = describeLateOpening(journal.tally.earliestShiftMs, target.nowMs());
+    if (warning !== undefined) this.#deps.output.line(warning);
   }
 
   /** Whether the last step has taken effect although its reply was lost. */

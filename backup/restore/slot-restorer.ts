@@ -295,7 +295,10 @@ export class SlotRestorer {
           writer.noteExpired?.(database, record.key);
           continue;
         }
-        if (expiries === "shift") tally.shiftedFromMs = times.opensMs;
+        if (expiries === "shift") {
+          tally.shiftedFromMs = times.opensMs;
+          tally.earliestShiftMs = Math.min(tally.earliestShiftMs ?? times.opensMs, times.opensMs);
+        }
       }
       const value = readValue(record, pages, times);
       tally.keyCount++;

@@ -5,6 +5,7 @@
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { StoredRecord } from "../../node/commands/keys/stored-key.ts";
+import { recordExpireAtMs } from "../../node/engine/format/record-format.ts";
 import { interrupted } from "../../operator/redis/link.ts";
 import type { Patience } from "../../operator/redis/patience.ts";
 import { type Lane, type RoutedServer, repliesOf } from "../../operator/redis/routed-server.ts";
@@ -14,6 +15,7 @@ import { KeyWriter, type WholeValue } from "../writer/key-writer.ts";
 import { OversizedPieces } from "../writer/oversized-pieces.ts";
 import { lostPieces } from "../writer/piece-writer.ts";
 import { quote } from "../writer/progress.ts";
+import { isWorkKey } from "../writer/work-keys.ts";
 import { hasJournalName, isJournal } from "./journal.ts";
 import type { KeySink } from "./key-sink.ts";
 import { addMissing, type Missing, missingKey, missingLibrary } from "./missing-keys.ts";
@@ -53,9 +55,13 @@ export class WriteQueue implements KeySink {
     this.#lanes = Array.from({ length: LANES }, () => ({ lane: deps.target.openLane(), done: Promise.resolve() }));
   }
 
-  /** The archived table may have been the target of a restore at that moment. */
+  /**
+   * The archived table may have been the target of a restore or an import at that moment. Their temporary keys would stay forever
+   * under `--expiries drop`. An import's marker has no expiry, and is restored with the unfinished value that it marks.
+   */
   takes(database: number, record: StoredRecord): boolean {
-    return !isJournal(database, record);
+    const isTemporary = recordExpireAtMs(record.value, 0) !== 0 && isWorkKey(record.key.toString("latin1"));
+    return !isTemporary && !isJournal(database, record);
   }
 
   /** Resolves once the batch is in flight. */

@@ -43,6 +43,14 @@ export function estimateLeftMs(run: {
   return (Math.max(0, run.leftBytes) * (run.elapsedMs + 1000)) / (run.doneBytes + ASSUMED_BYTES_PER_SECOND);
 }
 
+/** Undefined unless shifted expiries have been running for longer than MAX_SHIFT_LOSS_MS when the table opens. */
+export function describeLateOpening(earliestShiftMs: number | undefined, opensMs: number): string | undefined {
+  const lateMs = opensMs - (earliestShiftMs ?? opensMs);
+  if (lateMs <= MAX_SHIFT_LOSS_MS) return undefined;
+  const problem = `the table has opened ${formatNumber(Math.round(lateMs / 1000))} s later than expected`;
+  return `warning: ${problem}, so shifted expiries have lost up to that much time, and keys that had less are gone`;
+}
+
 /** Undefined if nothing was left out. */
 export function describeExpired(counts: {
   readonly expiredCount: number;

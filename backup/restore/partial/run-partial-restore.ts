@@ -103,7 +103,7 @@ class PartialRestore {
     } catch (error) {
       if (!dryRun) {
         for (const line of this.#outcomes.describe(false)) output.line(line);
-        output.line("not finished: run the same command again to restore the other keys");
+        output.line(`not finished: ${this.#source.describeRerun(source.plan.moment)} to restore the other keys`);
       }
       throw (await target?.room.explain(error)) ?? error;
     }

@@ -1,8 +1,9 @@
 /** `--expiries` for keys and hash fields: from a base copy and from the log, with and without a replay, whole and in pieces. */
 
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { estimateLeftMs } from "../../../backup/restore/core/expiries.ts";
+import { describeLateOpening, estimateLeftMs } from "../../../backup/restore/core/expiries.ts";
 import { JOURNAL_KEY } from "../../../backup/restore/journal.ts";
+import { workKeyOf } from "../../../backup/writer/work-keys.ts";
 import { RestoreBench } from "../../support/backup/restore-bench.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -11,6 +12,8 @@ const FIELDS = Array.from({ length: 300 }, (_, i) => `f${i}`);
 /** The log of the slot of {a} only overwrites, so it is not replayed. That slot is the last one. */
 const STRINGS = ["{a}base", "{a}logged", "{b}base", "{b}logged", "{b}large"];
 const HASHES = { "{b}small-hash": "v", "{b}large-hash": "v".repeat(4000) };
+/** As an import or a partial restore leaves it when it is killed. */
+const WORK_KEY = workKeyOf(Buffer.from("{b}unfinished"), undefined).name;
 
 let bench: RestoreBench;
 let momentMs: number;
@@ -28,6 +31,7 @@ beforeAll(async () => {
     ...Object.entries(HASHES).map(([key, value]) => ["HSET", key, ...FIELDS.flatMap((field) => [field, value])]),
     ...["{a}base", "{b}base"].map((key) => ["SET", key, "v", "PX", HOUR_MS]),
     ["SET", "{a}dead", "v", "PX", 1],
+    ["SET", WORK_KEY, "half a value", "PX", HOUR_MS],
   ]);
   await source.copy();
   await source.client.run(Object.keys(HASHES).map((key) => ["HPEXPIRE", key, 1, "FIELDS", 1, "f0"]));
@@ -74,7 +78,7 @@ test("drop brings back all that existed at the moment, without expiries", async 
   for (const key of STRINGS) expect([key, await bench.client.ask("PTTL", key)]).toEqual([key, -1]);
   for (const key of Object.keys(HASHES)) expect(await readFieldExpiries(key)).toEqual([-2, -1, -1, -1, -1]);
   expect(await readFieldExpiries("{b}fleeting")).toEqual([-2, -1, -1, -2, -2]);
-  expect(await bench.client.ask("EXISTS", "{a}dead")).toBe(0);
+  expect(await bench.client.ask("EXISTS", "{a}dead", WORK_KEY)).toBe(0);
 });
 
 test("shift gives each key and field the time that it had left", async () => {
@@ -110,9 +114,8 @@ test("shift gives each key and field the time that it had left", async () => {
   expect([await bench.client.ask("EXISTS", "{a}dead"), await bench.client.ask("PTTL", "{b}lasting")]).toEqual([0, -1]);
 });
 
-test("a resumed restore keeps its mode and its relative time, and shifts again after a long pause", async () => {
-  const options = { time: `${Math.ceil((Date.now() - momentMs) / 1000) - 1}s ago`, expiries: "shift" } as const;
-  await bench.source.seal();
+/** Stops a restore before its last slot, and returns its journal. */
+async function interrupt(options: Parameters<RestoreBench["restore"]>[0]) {
   const stop = new AbortController();
   bench.filter = (text) => (text.includes("{a}base") ? new Promise(() => {}) : text);
   const first = bench.restore(options, stop.signal).catch(() => {});
@@ -121,9 +124,25 @@ test("a resumed restore keeps its mode and its relative time, and shifts again a
   stop.abort(new Error("Ctrl-C"));
   await first;
   bench.filter = (text) => text;
+  return await readJournal();
+}
+
+test("a table that opens later than its shifted expiries assume gets a warning", async () => {
+  const options = { time, expiries: "shift" } as const;
+  const journal = await interrupt(options);
+  journal.tally.earliestShiftMs -= HOUR_MS;
+  await bench.client.run([["SET", JOURNAL_KEY, JSON.stringify(journal)]]);
+  await bench.restore(options);
+  expect(bench.output).toMatch(/warning: the table has opened 3,\d{3} s later than expected/);
+  expect([undefined, 1000].map((shiftMs) => describeLateOpening(shiftMs, 61_000))).toEqual([undefined, undefined]);
+});
+
+test("a resumed restore keeps its mode and its relative time, and shifts again after a long pause", async () => {
+  const options = { time: `${Math.ceil((Date.now() - momentMs) / 1000) - 1}s ago`, expiries: "shift" } as const;
+  await bench.source.seal();
+  const journal = await interrupt(options);
   await expect(bench.restore({ time: options.time })).rejects.toThrow(/--time "\w+ ago" --expiries shift/);
 
-  const journal = await readJournal();
   journal.tally.shiftedFromMs -= HOUR_MS;
   await bench.client.run([
     ["SET", JOURNAL_KEY, JSON.stringify(journal)],

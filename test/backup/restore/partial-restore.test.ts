@@ -124,6 +124,15 @@ test("a selection without keys, and options that make no sense, are errors", asy
   expect(await bench.client.ask("KEYS", "*")).toEqual(["a"]);
 });
 
+test("a failed run names its time, because the latest or a relative one would be later in the next run", async () => {
+  bench = await RestoreBench.start();
+  await archive([["SET", "a", "1"]]);
+  bench.filter = (text) => (text.includes("EXISTS") ? undefined : text);
+  expect(await failureOf(bench.restore({ match: ["a"], patience: 0 }))).toMatch(/^1 GaveUp/);
+  const [, moment] = /^moment: (.+)$/m.exec(bench.output) ?? [];
+  expect(bench.output).toContain(`not finished: run the command again with --time ${moment} to restore the other keys`);
+});
+
 test("a few keys need few parts and no replay", async () => {
   bench = await RestoreBench.start({ sourceSlots: 2 });
   await archive(

@@ -1,0 +1,57 @@
+/** Restores of a named backup that is defined by log positions, and whose time is earlier than some of its writes. */
+
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { packDocument } from "../../../backup/archive/container.ts";
+import { namedBackupKey } from "../../../backup/archive/names.ts";
+import { JOURNAL_KEY } from "../../../backup/restore/journal.ts";
+import { markMoment } from "../../support/backup/archived-node.ts";
+import { failureOf, RestoreBench } from "../../support/backup/restore-bench.ts";
+import { LOG_IDENTITY } from "../../support/storage/test-log.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+let bench: RestoreBench;
+let expected: Record<string, unknown>;
+
+beforeEach(async () => {
+  bench = await RestoreBench.start();
+  const { source } = bench;
+  await source.client.run([["MSET", "{a}text", "base", "{b}text", "base"]]);
+  await source.copy();
+  const timeMs = await markMoment();
+  await source.client.run([
+    ["RPUSH", "{a}list", "logged"],
+    ["SET", "{b}text", "logged"],
+  ]);
+  expected = await source.client.readAll();
+  const replicas = [...source.node.plane.replicas.all()].sort((one, other) => one.slot - other.slot);
+  const ends = replicas.map(({ last }) => [last.term, last.index, last.crc, timeMs]);
+  await source.client.run([["FLUSHALL"]]);
+  await source.seal();
+  const log = relative(source.directory, source.paths(/log\/\d/)[0] as string);
+  const tables = [{ name: "orders", folder: log.slice(0, log.indexOf("log/")), log, ends }];
+  const path = join(source.directory, namedBackupKey(LOG_IDENTITY.cluster, "nightly"));
+  mkdirSync(dirname(path));
+  writeFileSync(path, packDocument({ id: "1", name: "nightly", timeMs, sizeBytes: 0, tables }));
+});
+
+afterEach(() => bench.stop());
+
+test("--match takes the keys as of the positions, with and without a replay", async () => {
+  await bench.restore({ backup: "nightly", match: ["{a}*", "{b}text"] });
+  expect(await bench.client.readAll()).toEqual(expected);
+});
+
+test("the journal has a version that 0.3.0 refuses, since it would resume by the time", async () => {
+  const stop = new AbortController();
+  bench.filter = (text) => (text.includes("{a}list") ? new Promise(() => {}) : text);
+  const first = failureOf(bench.restore({ backup: "nightly" }, stop.signal));
+  await waitFor(async () => (await bench.client.ask("EXISTS", "{b}text")) === 1);
+  stop.abort(new Error("Ctrl-C"));
+  await first;
+  expect(await bench.client.ask("GET", JOURNAL_KEY)).toMatch(/^{"version":2/);
+  bench.filter = (text) => text;
+  await bench.restore({ backup: "nightly" });
+  expect(await bench.client.readAll()).toEqual(expected);
+});
