@@ -4,17 +4,18 @@ import { codeOf } from "../../node/base/errors.ts";
 
 const RETRY = 1;
 const PERMANENT_FAILURE = 2;
-/** All other keys were restored. An import uses the same code. */
+/** A partial restore has restored all other keys. An import uses the same code. */
 const KEYS_MISSING = 3;
 
 const PERMANENT_CODES = new Set([
   ...["InvalidOption", "BadStoreUrl", "BadStoreEndpoint", "BadStoreRegion", "BadCaFile", "BadObjectKey"],
   ...["TableNotInArchive", "AmbiguousTable", "BackupNotFound", "TimeOutsideWindow", "NothingRestorable"],
   ...["ClockWrong", "MomentExpired", "ArchiveDamaged", "ArchiveTooNew", "LogEntryUnknown"],
-  ...["TargetNotEmpty", "OtherRestore", "NothingToAccept", "NoMatchingKeys", "TargetClosed", "CommandDenied"],
+  ...["TargetNotEmpty", "OtherRestore", "KeyRefused", "NothingToAccept"],
+  ...["NoMatchingKeys", "TargetClosed", "CommandDenied"],
 ]);
 
 export function restoreExitCodeOf(error: unknown): number {
-  if (codeOf(error) === "KeyRefused" || codeOf(error) === "KeysEvicted") return KEYS_MISSING;
+  if (codeOf(error) === "KeysNotRestored" || codeOf(error) === "KeysEvicted") return KEYS_MISSING;
   return PERMANENT_CODES.has(codeOf(error) ?? "") ? PERMANENT_FAILURE : RETRY;
 }

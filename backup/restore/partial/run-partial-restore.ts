@@ -195,7 +195,7 @@ class PartialRestore {
     const problems: OperatingError[] = [];
     if (missing !== undefined) {
       const message = `${formatKeys(missing.keyCount)} ${dryRun ? "would not" : "could not"} be restored`;
-      problems.push(new OperatingError("KeyRefused", message));
+      problems.push(new OperatingError("KeysNotRestored", message));
     }
     const room = !dryRun && this.#outcomes.countOf("restored") > 0 ? this.#target?.room : undefined;
     for (const loss of room === undefined ? [] : await this.#patience.insist(() => room.findLosses())) {

@@ -13,7 +13,7 @@ import type { LocalBackup, LocalRestore, LocalStore } from "./backup-plan.ts";
 
 export const ARCHIVER = "archiver";
 /** Done, or failed in a way that another attempt cannot fix. */
-const FINAL_RESTORE_CODES = [0, 2, 3];
+const FINAL_RESTORE_CODES = [0, 2];
 
 export interface BackupProcess extends ProcessSpec {
   /** PEM text for the file `caFileOf(name)`; "" for none. */

@@ -74,8 +74,8 @@ const RESTORE_HELP = `
 Without --match and --database, the target table must have no keys, and is closed to clients meanwhile.
 It is named as the user: redis://orders@host:9221, or redis://orders:any@host:9221 if it has no password.
 Exit codes: 0 the table is restored, 1 a failure that may pass, 2 a failure that needs another command or archive,
-3 the target has refused some keys, and has all others.
-After Ctrl-C or exit code 1, run the same command again to resume.`;
+3 with --match or --database: the target has refused some keys, and has all others.
+After Ctrl-C or exit code 1, the same command resumes the restore of a whole table.`;
 
 export function addRestore(program: Command, deps: RestoreVerbDeps): void {
   const command = addVerb(program, "restore", "data")
@@ -175,7 +175,7 @@ function addKeyOptions(command: Command): void {
     .addOption(
       new Option(
         "--accept-missing",
-        "open a target whose restore has ended with exit code 3, without the missing keys",
+        "open a target whose restore has ended with refused keys, without those keys",
       ).conflicts(["match", "database", "replace", "dryRun", "once"]),
     );
 }

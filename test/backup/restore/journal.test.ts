@@ -213,7 +213,7 @@ test("refused keys stop no others, and keep the table closed until their loss is
       .replace("SELECT\r\n$1\r\n5", "SELECT\r\n$2\r\n-5");
   const accept = (table = "orders") => failureOf(bench.restore({ acceptMissing: true, url: "", table }));
   const incomplete =
-    /^3 KeyRefused: the restore is incomplete, because the target has refused 5 keys; .*--accept-missing/;
+    /^2 KeyRefused: the restore is incomplete, because the target has refused 5 keys; .*--accept-missing/;
   expect(await accept()).toMatch(/^2 NothingToAccept/);
   expect(await failureOf(bench.restore())).toMatch(incomplete);
   expect(bench.output).toContain("restored only 199 keys");
@@ -229,7 +229,7 @@ test("refused keys stop no others, and keep the table closed until their loss is
   expect(target.entryCount).toBe(entryCount);
 
   bench.filter = (text) => text;
-  expect(await failureOf(bench.restore())).toMatch(/^3 KeyRefused: .* refused 1 key; .*"pika-restore:journal"/);
+  expect(await failureOf(bench.restore())).toMatch(/^2 KeyRefused: .* refused 1 key; .*"pika-restore:journal"/);
   expect([await accept("other"), await accept()]).toEqual([expect.stringMatching(/^2 NothingToAccept/), "no failure"]);
   expect([state, problem]).toEqual(["restored", "203 undefined"]);
   await bench.restore({ match: ["pika-restore:journal"] });

@@ -77,7 +77,7 @@ test("a value that the target refuses in a transaction whose reply is lost is na
   await start(SMALL);
   const spoil = (text: string) => text.replace(/(RESTORE.*?)old/s, "$1bad");
   loseReply("RESTORE\r\n$4", async () => void Object.assign(bench, { filter: spoil }), spoil);
-  expect(await failureOf(bench.restore({ match: ["*"] }))).toBe("3 KeyRefused: 1 key could not be restored");
+  expect(await failureOf(bench.restore({ match: ["*"] }))).toBe("3 KeysNotRestored: 1 key could not be restored");
   expect(bench.output).toMatch(/restored 3 keys.*not restored: "{t}d": .*payload/s);
 });
 
@@ -145,7 +145,7 @@ test("a large value that does not fit into the quota stops no other key", async 
   const { topology } = calls.routes;
   const tables = new Map([...topology.tables].map(([id, one]) => [id, { ...one, quota: { maxBytes: 100_000 } }]));
   calls.tables.update({ ...topology, tables });
-  expect(await failureOf(bench.restore({ database: 0 }))).toBe("3 KeyRefused: 1 key could not be restored");
+  expect(await failureOf(bench.restore({ database: 0 }))).toBe("3 KeysNotRestored: 1 key could not be restored");
   expect(bench.output).toMatch(/restored 4 keys.*not restored: "app:large": the target has no room for it/s);
   expect(await readKeys()).toEqual(["{t}a", "{t}b", "{t}c", "{t}d"]);
 });
@@ -155,7 +155,7 @@ test.each([{ database: 0 }, {}])(
   async (options) => {
     await start([["RPUSH", "huge", "#".repeat(1_100_000)], ...SMALL]);
     bench.filter = (text) => (text.includes("####") ? undefined : text);
-    expect(await failureOf(bench.restore(options))).toMatch(/^3 KeyRefused/);
+    expect(await failureOf(bench.restore(options))).toMatch("database" in options ? /^3 KeysNotRestored/ : /^2 KeyRefused/);
     expect(bench.output).toMatch(/restored (only )?4 keys.*not restored: "huge": the target does not take a piece/s);
     expect((await readKeys()).filter((key) => key !== "pika-restore:journal")).toHaveLength(4);
   },
@@ -185,7 +185,7 @@ test("a user with key patterns gets the keys that they allow, on several nodes",
   };
   expect(await restore("+@all -multi ~*")).toMatch(/^2 CommandDenied: .*'multi'.*needs the rules/);
   expect(await restore("+@read +@write +@transaction +@connection +time ~app:* ~exact")).toMatch(
-    /^3 KeyRefused: 1 key/,
+    /^3 KeysNotRestored: 1 key/,
   );
   expect(bench.output).toMatch(/restored 43 keys.*\nnot restored: "other": .*NOPERM/);
   expect(await (await cluster.owner()).pipeline("DBSIZE", "HLEN app:large")).toEqual([43, 300]);

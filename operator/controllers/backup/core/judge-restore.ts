@@ -21,8 +21,8 @@ export interface JobFacts {
 
 export const RESTORING = "Restoring";
 export const RESTORE_FAILED = "RestoreFailed";
-/** The exit codes of `pika restore` if the same command cannot succeed. */
-const PERMANENT_FAILURES: ReadonlySet<number | undefined> = new Set([2, 3]);
+/** The exit code of `pika restore` if the same command cannot succeed. */
+const PERMANENT_FAILURE = 2;
 /** The reason that a restore reports when it gets SIGTERM. */
 const STOPPED = "Stopped";
 /** Each poll may write the progress. */
@@ -72,7 +72,7 @@ export function judgeRestore(said: RestoreStatus | undefined, { job, pods }: Job
   const cause = problem ? `${problem.message}${remedy}` : (failure ?? (isWorking ? undefined : findOverflow(own)));
   if (cause !== undefined) {
     const message = `Job ${name} failed and is retried: ${cause}`;
-    return PERMANENT_FAILURES.has(ended?.exitCode)
+    return ended?.exitCode === PERMANENT_FAILURE
       ? fail(RESTORE_FAILED, message)
       : retry(RESTORE_FAILED, message, PROGRESS_POLL_MS);
   }

@@ -64,7 +64,7 @@ test.each<[string, Pod[], RestoreStatus, RegExp]>([
     said(6),
     /^Retry RestoreFailed: .*OOMKilled/,
   ],
-  ["refused keys", [crashing({ exitCode: 3 })], said(6, "KeyRefused"), /^Fail RestoreFailed/],
+  ["refused keys", [crashing({ exitCode: 2 })], said(6, "KeyRefused"), /^Fail RestoreFailed/],
   ["a dead machine", [old(CUT_OFF)], said(60), /^Retry PodUnreachable: old runs on .* m1.*the Job replaces it/],
   [
     "a replacement that waits for a volume",
