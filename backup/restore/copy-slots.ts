@@ -40,7 +40,8 @@ export async function copySlots(job: CopyJob, deps: ImportDeps): Promise<void> {
   if (doneSlots === plan.slots.length) return;
   const directory = createScratchDirectory(job.scratchDir, journal.id);
   try {
-    checkScratchSpace(directory, plan.slots.slice(doneSlots), job.scratchBytes);
+    const warning = checkScratchSpace(directory, plan.slots.slice(doneSlots), job.scratchBytes);
+    if (warning !== undefined) deps.output.line(warning);
     const log = await sortLog({ ...job, directory, isNeeded: (slot) => slot >= doneSlots }, deps);
     job.onSlots();
     await writeSlots(job, log, deps);

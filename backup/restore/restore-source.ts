@@ -61,7 +61,9 @@ export class RestoreSource {
   /** How to get this moment again without a journal. A relative time and the latest moment move on. */
   describeRerun({ timeMs, isCheckpoint }: FixedMoment): string {
     const isFixed = this.time === undefined ? this.#request.backup !== "" || isCheckpoint : "timeMs" in this.time;
-    return isFixed ? "run the same command again" : `run the command again with --time ${formatTime(this.#timeMs ?? timeMs)}`;
+    return isFixed
+      ? "run the same command again"
+      : `run the command again with --time ${formatTime(this.#timeMs ?? timeMs)}`;
   }
 
   close(): void {

@@ -8,22 +8,37 @@ import { scratchError } from "./scratch-directory.ts";
 
 /** An upper bound: the log of all slots, and twice the largest slot with its log. */
 export function estimateScratchBytes(slots: readonly PlannedSlot[]): number {
-  const logBytes = slots.reduce((sum, slot) => sum + slot.logBytes, 0);
-  return logBytes + 2 * slots.reduce((most, slot) => Math.max(most, slot.base.sizeBytes + slot.logBytes), 0);
+  return sumLogBytes(slots) + 2 * slots.reduce((most, slot) => Math.max(most, slot.base.sizeBytes + slot.logBytes), 0);
 }
 
 /**
+ * Only the log surely needs room, since most slots need little or no replay.
  * @param givenBytes what the user says that the directory may take; undefined: the free space of its file system.
+ * @returns a warning if the log fits, but the upper bound does not.
  * @throws OperatingError ScratchFull, ScratchFailed
  */
-export function checkScratchSpace(directory: string, slots: readonly PlannedSlot[], givenBytes?: number): void {
-  const neededBytes = estimateScratchBytes(slots);
+export function checkScratchSpace(
+  directory: string,
+  slots: readonly PlannedSlot[],
+  givenBytes?: number,
+): string | undefined {
+  const [logBytes, mostBytes] = [sumLogBytes(slots), estimateScratchBytes(slots)];
   const roomBytes = givenBytes ?? measureFreeBytes(directory);
-  if (neededBytes <= roomBytes) return;
+  if (mostBytes <= roomBytes) return undefined;
   const room = `${directory} ${givenBytes === undefined ? "has room for" : "may take"} ${formatBytes(roomBytes)}`;
+  if (logBytes <= roomBytes) {
+    const problem = `the restore may need up to ${formatBytes(mostBytes)} of scratch space, and ${room}`;
+    return `warning: ${problem}; if it runs out, run it again with another --scratch-dir`;
+  }
+  const needs = `the restore needs from ${formatBytes(logBytes)} to ${formatBytes(mostBytes)} of scratch space`;
   const remedy = "pass another --scratch-dir, or a larger --scratch-size to try with the room that there is";
-  const message = `the restore needs up to ${formatBytes(neededBytes)} of scratch space, and ${room}; ${remedy}`;
-  throw new OperatingError("ScratchFull", message, { data: { neededBytes, roomBytes } });
+  throw new OperatingError("ScratchFull", `${needs}, and ${room}; ${remedy}`, {
+    data: { neededBytes: mostBytes, roomBytes },
+  });
+}
+
+function sumLogBytes(slots: readonly PlannedSlot[]): number {
+  return slots.reduce((sum, slot) => sum + slot.logBytes, 0);
 }
 
 function measureFreeBytes(directory: string): number {

@@ -21,6 +21,7 @@ import type { KeySink } from "../key-sink.ts";
 import { type OpenSource, RestoreSource } from "../restore-source.ts";
 import { RestoreStatus } from "../restore-status.ts";
 import { createScratchDirectory, removeScratch } from "../scratch-directory.ts";
+import { checkScratchSpace } from "../scratch-space.ts";
 import { SlotRestorer } from "../slot-restorer.ts";
 import { sizeOf, sortLog } from "../sort-log.ts";
 import { ENDED, readGate, readTarget, tryBriefly } from "../target-table.ts";
@@ -142,6 +143,8 @@ class PartialRestore {
     const directory = createScratchDirectory(this.#request.scratchDir, randomBytes(8).toString("hex"));
     let restorer: SlotRestorer | undefined;
     try {
+      const warning = checkScratchSpace(directory, [...slots.values()], this.#request.scratchBytes);
+      if (warning !== undefined) output.line(warning);
       const isNeeded = (slot: number) => slots.has(slot);
       const { spool, cut } = await sortLog({ archive, plan, status, directory, isNeeded }, this.#deps);
       restorer = new SlotRestorer(NOTHING_DONE, {

@@ -253,7 +253,9 @@ test.runIf(canMount())("a full scratch disk is named at every stage, and a large
     const disk = new SmallDisk(join(bench.scratchDir, "small"), sizeMib);
     try {
       const failure = await failureOf(bench.restore({ scratchDir: disk.path }));
-      expect(failure).toMatch(/^1 ScratchFull: the scratch disk of .* is full/);
+      expect(failure).toMatch(
+        sizeMib === 1 ? /^1 ScratchFull: the restore needs/ : /^1 ScratchFull: the scratch disk of .* is full/,
+      );
       expect(readdirSync(disk.path)).toEqual([]);
     } finally {
       disk.remove();

@@ -155,7 +155,9 @@ test.each([{ database: 0 }, {}])(
   async (options) => {
     await start([["RPUSH", "huge", "#".repeat(1_100_000)], ...SMALL]);
     bench.filter = (text) => (text.includes("####") ? undefined : text);
-    expect(await failureOf(bench.restore(options))).toMatch("database" in options ? /^3 KeysNotRestored/ : /^2 KeyRefused/);
+    expect(await failureOf(bench.restore(options))).toMatch(
+      "database" in options ? /^3 KeysNotRestored/ : /^2 KeyRefused/,
+    );
     expect(bench.output).toMatch(/restored (only )?4 keys.*not restored: "huge": the target does not take a piece/s);
     expect((await readKeys()).filter((key) => key !== "pika-restore:journal")).toHaveLength(4);
   },
