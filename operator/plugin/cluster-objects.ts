@@ -41,6 +41,7 @@ export interface ClusterObject extends NamedObject {
   };
   readonly status?: {
     readonly version?: string;
+    readonly featureLevel?: string;
     readonly managerLeader?: string;
     readonly conditions?: readonly Condition[];
     readonly tls?: { readonly clients?: { readonly mode?: string; readonly requiresCertificate?: boolean } };

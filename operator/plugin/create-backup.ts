@@ -1,6 +1,7 @@
 /** `kubectl pika backup create`: creates a PikaBackup, and waits until its moment is fixed, or until it can be restored. */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { BACKUP_POSITIONS_LEVEL } from "../../node/meta/api/backup-moment.ts";
 import { quote } from "../cli/local/state-directory.ts";
 import type { StepDeps } from "../cli/steps/at-epoch.ts";
 import type { ClusterLink } from "./cluster-link.ts";
@@ -47,6 +48,13 @@ export async function createBackup(link: ClusterLink, options: BackupOptions, de
   });
   deps.output.line(`PikaBackup ${name} is created; retention keeps its moment until you delete it`);
   const flags = listScopeWords(kubectl.scope).map(quote).join(" ");
+  const hint = `\`kubectl get pikabackup ${name} ${flags}\` shows when it is ready`;
+  if (!options.waits && Number(link.object.status?.featureLevel ?? 1) < BACKUP_POSITIONS_LEVEL) {
+    deps.output.line(
+      `warning: below feature level ${BACKUP_POSITIONS_LEVEL}, later writes get into it until it is ready`,
+    );
+    return deps.output.line(hint);
+  }
   let backup: BackupObject = {};
   const poll = async (): Promise<string | undefined> => {
     backup = await kubectl.get<BackupObject>("pikabackups.pika.io", name);
@@ -61,7 +69,7 @@ export async function createBackup(link: ClusterLink, options: BackupOptions, de
   const { recordedTime, time, size } = backup.status ?? {};
   if (time === undefined) {
     deps.output.line(`its moment is ${recordedTime}, and no later write gets into it`);
-    return deps.output.line(`\`kubectl get pikabackup ${name} ${flags}\` shows when it is ready`);
+    return deps.output.line(hint);
   }
   deps.output.line(`backup ${name} is ready: it restores ${time}${size ? `, from ${size}` : ""}`);
 }

@@ -12,7 +12,7 @@ import { type RunPluginDeps, runPlugin } from "../../../operator/plugin/run-plug
 const AS = ["--as", "ada", "--as-group", "cn=ops,dc=example", "--as-group=dev", "--as-uid", "7"];
 const PASSED = "--as=ada --as-group=cn=ops,dc=example --as-group=dev --as-uid=7";
 const PRINTED = "--as ada --as-group cn=ops,dc=example --as-group dev --as-uid 7";
-const CLUSTER = { metadata: { name: "demo", namespace: "shop" }, spec: { backup: {} } };
+const CLUSTER = { metadata: { name: "demo", namespace: "shop" }, spec: { backup: {} }, status: { featureLevel: "4" } };
 
 let directory: string;
 beforeEach(() => {
@@ -53,6 +53,14 @@ test.each([
   expect(calls.length).toBeGreaterThan(2);
   expect(calls.filter((call) => !call.includes(PASSED))).toEqual([]);
   expect(printed).toContain(expected);
+});
+
+test("below feature level 4, backup create does not wait for a moment that nobody records", async () => {
+  const script = join(directory, "kubectl");
+  const older = readFileSync(script, "utf8").replace('"featureLevel":"4"', '"featureLevel":"3"');
+  writeFileSync(script, older.replace("recordedTime", "size"));
+  const { printed } = await run("backup", "create", "now", "--timeout", "1s");
+  expect(printed).toMatch(/warning: below feature level 4, later writes.*shows when it is ready/s);
 });
 
 test("a remedy repeats the flags", async () => {
