@@ -4,7 +4,8 @@
  * A new cluster has nothing to take back, and begins at the highest level.
  */
 
-import type { RequestedSpec } from "../../node/meta/api/manager-api.ts";
+import type { PutTableRequest } from "../../node/meta/api/manager-api.ts";
+import { RESTORE_SOURCE_LEVEL } from "../../node/meta/tables/restore-source.ts";
 import { isDesiredCurrent } from "./backup/core/marks.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import { memberIds } from "./core/cluster-state.ts";
@@ -41,9 +42,10 @@ export class LevelRaiser {
     return nowMs - this.#healthySinceMs < HEALTHY_BEFORE_RAISE_MS ? state : withLevel(state, level);
   }
 
-  /** A new cluster rises at once for a spec that it could not store otherwise. Older nodes that come later are refused. */
-  raiseFor(state: ClusterState, spec: RequestedSpec): ClusterState {
-    const needed = findUnstorableField(state, spec)?.level;
+  /** A new cluster rises at once for a request that it could not store otherwise. Older nodes that come later are refused. */
+  raiseFor(state: ClusterState, { spec, restoreSource }: PutTableRequest): ClusterState {
+    const isSourceLost = restoreSource !== undefined && state.settings.featureLevel < RESTORE_SOURCE_LEVEL;
+    const needed = findUnstorableField(state, spec)?.level ?? (isSourceLost ? RESTORE_SOURCE_LEVEL : undefined);
     if (needed === undefined || state.assignments.size > 0 || !isDesiredCurrent(state)) return state;
     const level = commonLevel(state, this.#deps.managerLevels());
     return level < needed ? state : withLevel(state, level);

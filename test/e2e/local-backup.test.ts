@@ -58,6 +58,10 @@ test("a clone with a wrong backup name stays closed and says why, and is restore
     /^orders +\d{4}-.*^first +ready .* no +all$.*^kept +ready .* yes +orders$.*^restore: clone: restored to/ms,
   );
   expect(status).not.toContain("has failed");
+
+  const other = await cluster.apply(writeManifest(cloneOf("kept"), namedBackupText("kept", "tables: [orders]")));
+  expect(other).toMatchObject({ code: 1, stderr: expect.stringContaining('was restored with backup "first"') });
+  await succeed(cluster.apply(writeManifest(cloneOf("first"), namedBackupText("kept", "tables: [orders]"))));
 }, 120_000);
 
 test("a new manager is told the held backups again", async () => {

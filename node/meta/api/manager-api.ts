@@ -40,6 +40,7 @@ import {
   userNameSchema,
 } from "../schemas.ts";
 import { isSlotCount } from "../slot.ts";
+import { restoreSourceSchema } from "../tables/restore-source.ts";
 import { MAX_USERS_OF_TABLE } from "../tables/table-users.ts";
 import { managersSchema, topologyDocumentSchema, topologyNodeSchema } from "../topology/codec.ts";
 import { topologyDeltaSchema } from "../topology/delta.ts";
@@ -340,6 +341,8 @@ export const putTableRequestSchema = z.object({
   spec: requestedSpecSchema,
   /** Not applied and not stored. The manager shows it for a minute, or until the table's next PUT. */
   heldQuota: heldQuotaSchema.optional(),
+  /** With `spec.restore`. It is stored from feature level 4 on, and cannot change once the restore has finished. */
+  restoreSource: restoreSourceSchema.optional(),
 });
 export type PutTableRequest = z.infer<typeof putTableRequestSchema>;
 export type RequestedSpec = PutTableRequest["spec"];
@@ -394,6 +397,8 @@ export const tableReplySchema = z.object({
   misplaced: countSchema.optional(),
   /** Absent if no restore has begun. `isReady` is about the slots, and can be true during a restore. */
   restore: restoreStatusSchema.optional(),
+  /** As in the last PUT that had one, from feature level 4 on. */
+  restoreSource: restoreSourceSchema.optional(),
   /** Given if `spec` has a quota. `bytes` is what counts against `maxBytes`. It has no effect on `isReady`. */
   quota: quotaStatusSchema.optional(),
   /** Absent if it is not known, as with nodes before 0.4.0. */

@@ -36,7 +36,10 @@ import type { ClusterRecord } from "./state-directory.ts";
 import type { ProcessSpec, Supervisor } from "./supervisor.ts";
 
 type KnownTable = SizedTable &
-  Pick<TableReply, "name" | "owner" | "generation" | "isTogether" | "presentConsistency" | "heldQuota">;
+  Pick<
+    TableReply,
+    "name" | "owner" | "generation" | "isTogether" | "presentConsistency" | "heldQuota" | "restoreSource"
+  >;
 
 /** The parts of a plan that are not applied. */
 interface Waiting {
@@ -450,11 +453,16 @@ export class LocalCluster {
   ): Promise<Waiting> {
     const { known: before, holds } = await this.#untilAccepted(patience, () => this.#readTables(tables));
     const changed = tables
-      .map((table) => ({ name: table.name, ...applyHold(this.#specOf(table), holds.get(table.name)) }))
-      .filter(({ name, spec, heldQuota }) => {
+      .map((table) => ({
+        name: table.name,
+        ...applyHold(this.#specOf(table), holds.get(table.name)),
+        ...(table.restoreSource && { restoreSource: table.restoreSource }),
+      }))
+      .filter(({ name, spec, heldQuota, restoreSource }) => {
         const has = before.get(name);
         // A restore sets the generation to 0, and the table's moves wait until it is declared again.
         if (has?.owner !== owner || has.generation === 0) return true;
+        if (restoreSource && !isDeepStrictEqual(has.restoreSource, restoreSource)) return true;
         return !isDeepStrictEqual([has.spec, has.heldQuota], [spec, heldQuota]);
       });
     const deferred: DeferredField[] = [];

@@ -8,6 +8,7 @@
 
 import type { OptionTable } from "../../../node/base/options.ts";
 import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
+import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
 import type { ClientRouting } from "../../../node/meta/topology/topology.ts";
 import { failoverOf, minInSyncOf } from "../../api/v1alpha1/cluster/failover.ts";
 import { findHeldBelow, heldLevelOf } from "../../api/v1alpha1/cluster/held-level.ts";
@@ -20,6 +21,7 @@ import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha
 import { type KeyLayout, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
 import { readConfirmation } from "../../api/v1alpha1/table/eviction-guard.ts";
 import { clusterPlacementOf, tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
+import { sourceOfRestore } from "../../api/v1alpha1/table/restore-source.ts";
 import { listUnstorableFields } from "../../manager/core/field-levels.ts";
 import {
   type LocalBackup,
@@ -62,6 +64,7 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly connectionSecret?: string;
   readonly connectionSecretOmitsSsl?: true;
   readonly restore?: LocalRestore;
+  readonly restoreSource?: RestoreSource;
   /** The annotation that confirms an eviction. */
   readonly confirmation?: string;
 }
@@ -329,6 +332,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       ...minInSyncOf(spec),
       ...placed,
       ...(restore && { restore }),
+      ...(spec.restore && { restoreSource: sourceOfRestore(spec.restore, nameOfTable(located.object)) }),
       ...(confirmation !== undefined && { confirmation }),
     },
   };

@@ -79,6 +79,7 @@ function tableOf(question: Question, record: TableRecord, reports = sumReports(q
     ...described,
     ...(unevenRanges.length > 0 && { unevenRanges }),
     ...(restore && { restore }),
+    ...(record.restoreSource && { restoreSource: record.restoreSource }),
     ...(thread && { thread }),
     ...(quota && { quota: { ...quota, ...(evictionStartMs !== undefined && { evictionStartMs }) } }),
     ...(heldQuota && { heldQuota }),

@@ -11,6 +11,7 @@ import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/i
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { FIT, type Unfitness } from "../../../node/meta/reports/fitness.ts";
+import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
 import { EXTERNAL_ACCESS_LEVEL, type ExternalAccess } from "../../../node/meta/topology/external-access.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/topology/gaps.ts";
 import type {
@@ -56,6 +57,8 @@ export interface TableRecord extends Intent {
   /** `[request id, deleted users]` of the latest of these, oldest first (table-users.ts). */
   readonly userChanges?: [string, number][] | undefined;
   readonly restore?: RestoreRecord | undefined;
+  /** What `spec.restore` asked for. It stays when that is removed. */
+  readonly restoreSource?: RestoreSource | undefined;
 }
 
 /** What is stored of a table's restores (operator/manager/backup/core/marks.ts). */

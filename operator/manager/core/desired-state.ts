@@ -15,6 +15,7 @@ import {
 } from "../../../node/meta/api/manager-api.ts";
 import { type TableId, tableId } from "../../../node/meta/ids.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
+import { findSourceFault, RESTORE_SOURCE_LEVEL } from "../../../node/meta/tables/restore-source.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import { listDeclared } from "../../../node/meta/tables/table-users.ts";
 import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/topology/external-access.ts";
@@ -155,6 +156,9 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     const message = `table ${name} exists already, and restore can be set only when a table is created: restore into a new table`;
     return refuse("Immutable", message, "spec.restore");
   }
+  const other = current.restore?.isFinished && findSourceFault(name, current.restoreSource, request.restoreSource);
+  if (other) return refuse("Immutable", other, "spec.restore");
+  const sourced = { ...accepted, ...sourceToStore(state, request) };
   const wanted = { ...current.table, ...fieldsForNodes(state, spec, current.table) };
   const isAsBefore =
     isSameData(wanted.passwordHashes, current.table.passwordHashes) &&
@@ -166,6 +170,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     owner === current.owner &&
     generation === current.generation &&
     spec.restore === current.spec.restore &&
+    isSameData(sourced.restoreSource, current.restoreSource) &&
     isSameData(spec.users, current.spec.users);
   const isPlacedAlike =
     spec.replicas === current.spec.replicas &&
@@ -176,13 +181,21 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   if (isSameWish && isSeenAlike && isPlacedAlike) return { ok: true, state };
   const credentialsEpoch = isAsBefore ? current.credentialsEpoch : comingEpoch(state);
   const switchedOn = table.orderedKeys && !current.table.orderedKeys && { orderedKeysEpoch: comingEpoch(state) };
-  const record: TableRecord = { ...accepted, owner, generation, spec, table, credentialsEpoch, ...switchedOn };
+  const record: TableRecord = { ...sourced, owner, generation, spec, table, credentialsEpoch, ...switchedOn };
   const full = wantedReplicas(record, 1) > current.table.replicas ? roomFault(state, record) : undefined;
   if (full) return { ok: false, fault: full };
   return {
     ok: true,
     state: { ...(isPlacedAlike ? state : resumeMoves(state)), tables: withEntry(state.tables, table.id, record) },
   };
+}
+
+/** Older managers would erase it. Without it the restore works as well, so a lower level is no reason to refuse. */
+function sourceToStore(
+  { settings }: ClusterState,
+  { spec, restoreSource }: PutTableRequest,
+): Pick<TableRecord, "restoreSource"> {
+  return spec.restore && restoreSource && settings.featureLevel >= RESTORE_SOURCE_LEVEL ? { restoreSource } : {};
 }
 
 function toStoredSpec(requested: RequestedSpec): TableSpec {
@@ -250,6 +263,7 @@ function createTable(
     owner,
     generation,
     spec,
+    ...sourceToStore(state, request),
     createdMs: nowMs,
     credentialsEpoch: comingEpoch(state),
     table: { id, name, slots: spec.slots, replicas: 1, hashSeed, ...fieldsForNodes(state, spec), ...ranges },

@@ -22,6 +22,7 @@ import {
   tableIdSchema,
   urlSchema,
 } from "../../../node/meta/schemas.ts";
+import { restoreSourceSchema } from "../../../node/meta/tables/restore-source.ts";
 import { splitKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import { topologyNodeSchema, topologyTableSchema } from "../../../node/meta/topology/codec.ts";
 import { type Gaps, NO_GAPS } from "../../../node/meta/topology/gaps.ts";
@@ -73,6 +74,7 @@ const RECORDS = {
     userChanges: z.array(z.tuple([startIdSchema, countSchema])).optional(),
     table: topologyTableSchema as z.ZodType<TopologyTable>,
     spec: tableSpecSchema,
+    restoreSource: restoreSourceSchema.optional(),
     restore: restoreStatusSchema
       .omit({ state: true })
       .extend({ isFinished: z.literal(true).optional() })

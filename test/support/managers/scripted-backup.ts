@@ -9,6 +9,7 @@ import {
   type TableBackup,
 } from "../../../node/meta/api/backup-api.ts";
 import { statusReplySchema, type TableSpec, tableReplySchema } from "../../../node/meta/api/manager-api.ts";
+import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
 import { answerStatus, answerTable, type Question } from "../../../operator/manager/api/answers.ts";
 import { answerBackups } from "../../../operator/manager/api/backup-steps.ts";
 import { findTable } from "../../../operator/manager/core/cluster-state.ts";
@@ -61,8 +62,8 @@ export class ScriptedBackup {
     await this.play.session.putCluster({ owner: "o", generation: 1, spec });
   }
 
-  async putTable(name: string, spec: Partial<TableSpec> = {}): Promise<object> {
-    const request = { owner: "o", generation: 1, spec: tableSpec({ slots: 2, ...spec }) };
+  async putTable(name: string, spec: Partial<TableSpec> = {}, restoreSource?: RestoreSource): Promise<object> {
+    const request = { owner: "o", generation: 1, restoreSource, spec: tableSpec({ slots: 2, ...spec }) };
     return (await this.play.session.putTable(name, request)).body;
   }
 

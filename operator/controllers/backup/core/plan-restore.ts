@@ -4,8 +4,13 @@
  * Job's own state decides nothing. Pure.
  */
 
-import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import {
+  findSourceFault,
+  RESTORE_SOURCE_LEVEL,
+  type RestoreSource,
+} from "../../../../node/meta/tables/restore-source.ts";
 import { STORE_SETTINGS_SINCE } from "../../../api/v1alpha1/archive-location.ts";
 import {
   archiveOfRestore,
@@ -15,6 +20,7 @@ import {
   timeMsOfRestore,
 } from "../../../api/v1alpha1/backup.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
+import { sourceOfRestore } from "../../../api/v1alpha1/table/restore-source.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { INPUT_HASH } from "../../../resources/child-names.ts";
 import { runsAtLeast } from "../../../resources/cluster-blueprint.ts";
@@ -25,6 +31,7 @@ import {
   type LiveTable,
   type TableObservation,
   type TableStatus,
+  tableNameOf,
 } from "../../table/core/table-observation.ts";
 import { timeText } from "./backup-status.ts";
 import { hasEnded, type JobFacts, PROGRESS_POLL_MS, RESTORE_FAILED, RESTORING } from "./judge-restore.ts";
@@ -50,6 +57,18 @@ export function restoreMarkOf(
   return isMarked ? { restore: true } : {};
 }
 
+/** The source of the restore, if the managers lack it and can store it. A new cluster raises its level for it. */
+export function findUnsentSource(
+  { live, spec, cluster }: TableObservation,
+  known: TableReply | undefined,
+): RestoreSource | undefined {
+  const source = spec.restore && sourceOfRestore(spec.restore, tableNameOf(live));
+  if (!known) return source;
+  const isFixed = known.restoreSource !== undefined && known.restore?.state === "restored";
+  const canStore = Number(cluster?.status?.featureLevel ?? 1) >= RESTORE_SOURCE_LEVEL;
+  return canStore && !isFixed && !isSameData(source, known.restoreSource) ? source : undefined;
+}
+
 /** Whether the managers found the table on the nodes after they had lost their metadata, and its restore had begun before. */
 function isRebuilt({ status }: LiveTable, known: TableReply): boolean {
   return known.owner === "" && status?.restore !== undefined;
@@ -59,7 +78,10 @@ function isRebuilt({ status }: LiveTable, known: TableReply): boolean {
 export function findRestoreFault(observation: TableObservation, known: TableReply | undefined): Unfinished | undefined {
   const { live, spec, cluster } = observation;
   if (!spec.restore || !awaitsRestore(live)) return undefined;
-  if (known && isOtherTable(observation, known)) {
+  const done = known?.restore?.state === "restored" ? known.restoreSource : undefined;
+  const otherSource = findSourceFault(tableNameOf(live), done, sourceOfRestore(spec.restore, tableNameOf(live)));
+  if (otherSource !== undefined) return fail("Immutable", otherSource);
+  if (known && done === undefined && isOtherTable(observation, known)) {
     const message = `spec.restore: the cluster already has a table ${known.name}, and a restore only fills a new one: use another table name, or remove spec.restore to adopt the table as it is`;
     return fail("Immutable", message);
   }
@@ -82,14 +104,19 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
   return undefined;
 }
 
-/** Whether an existing table is not what this restore makes. A PikaTable that is created again adopts its own result. */
+/**
+ * Whether an existing table without a recorded source is not what this restore makes.
+ * A PikaTable that is created again adopts its own result.
+ */
 function isOtherTable({ live, spec }: TableObservation, known: TableReply): boolean {
   if (known.restore === undefined) return known.spec.restore !== true && !isRebuilt(live, known);
   if (known.restore.state === "restoring" || known.owner === live.metadata.uid) return false;
   // By the store's clock, the moment is that of a log object before the time.
   const timeMs = spec.restore?.clock === "Store" ? undefined : timeMsOfRestore(spec.restore ?? {});
   const restoredMs = known.restore.progress?.timeMs;
-  return timeMs !== undefined && restoredMs !== undefined && timeMs !== restoredMs;
+  if (timeMs !== undefined && restoredMs !== undefined) return timeMs !== restoredMs;
+  // The last PikaTable had no spec.restore, so this is not the same manifest.
+  return known.spec.restore !== true && !isRebuilt(live, known);
 }
 
 export function planJob({ job, pods }: JobFacts, wanted: KubeObject, nowMs: number): "create" | "remove" | undefined {

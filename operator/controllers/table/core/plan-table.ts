@@ -11,7 +11,7 @@ import { tablePlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { canonicalJson } from "../../../kube/core/intent.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import { findFieldAbove, withStoredField } from "../../../manager/core/field-levels.ts";
-import { findRestoreFault, restoreMarkOf } from "../../backup/core/plan-restore.ts";
+import { findRestoreFault, findUnsentSource, restoreMarkOf } from "../../backup/core/plan-restore.ts";
 import type { LeadingManager } from "../../core/cluster-observation.ts";
 import { isServing, SUSPENDED } from "../../core/conditions.ts";
 import { healthOfTable } from "../../core/health/health.ts";
@@ -146,8 +146,9 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
   const wanted = { ...base.spec, ...users.features, ...restoreMarkOf(observation, known) };
   const { spec, fault } = holdBack(observation, wanted, stored);
   if (!spec) return { unfinished: fault, desired: undefined, known };
-  const request = { ...base, spec };
-  if (known && isSaid(known, request)) {
+  const restoreSource = spec.restore && findUnsentSource(observation, known);
+  const request = { ...base, spec, ...(restoreSource && { restoreSource }) };
+  if (known && !restoreSource && isSaid(known, request)) {
     if (fault) return { unfinished: fault, desired: undefined, known };
     const unplaced = findUnplaced(known, manager.status.moves);
     const { harm, wait } = readinessOf(observation, known);

@@ -66,6 +66,27 @@ test("a finished restore stays finished when older metadata is restored, or a no
   expect(withFoundMarks(record, closed)).toBe(record);
 });
 
+test("a finished restore keeps its source, also without spec.restore, and is not taken for another one", async () => {
+  const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, restore: true }, 4));
+  const put = (backup: string) => cluster.putTable("t", { restore: true }, { table: "t", backup });
+  await put("frist");
+  await put("first");
+  await step(cluster, "end", PROGRESS);
+  await cluster.putTable("t");
+  await cluster.play.elect();
+  expect(cluster.table().restoreSource).toEqual({ table: "t", backup: "first" });
+  expect(await put("second")).toMatchObject(
+    refusal("Immutable", 'restored with backup "first", and spec.restore has backup "second"'),
+  );
+  expect(await put("first")).not.toHaveProperty("error");
+});
+
+test("the source of a restore is not stored at feature level 3", async () => {
+  const cluster = await ScriptedBackup.start();
+  await cluster.putTable("u", { restore: true }, { table: "t" });
+  expect([cluster.table("u").restore?.state, cluster.table("u").restoreSource]).toEqual(["restoring", undefined]);
+});
+
 test("spec.restore is refused for an existing table and below feature level 3", async () => {
   const cluster = await ScriptedBackup.start();
   expect(await cluster.putTable("t", { restore: true })).toMatchObject(

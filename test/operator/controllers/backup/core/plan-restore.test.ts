@@ -5,6 +5,7 @@ import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { type Job, judgeRestore } from "../../../../../operator/controllers/backup/core/judge-restore.ts";
 import {
   findRestoreFault,
+  findUnsentSource,
   isJobSpent,
   isRestoreDue,
   planJob,
@@ -79,6 +80,24 @@ const restored = (timeMs: number): RestoreStatus => ({
   progress: { ...PROGRESS, timeMs },
   finishedMs: NOW_MS,
 });
+const LATEST = { url: "s3://bucket" };
+const FIRST = { ...LATEST, backup: "first" };
+const restoredFrom = (source: Record<string, string>): TableReply => ({
+  ...tableOf("old", restored(1)),
+  restoreSource: { table: "orders", ...source },
+});
+const restoredByHand = (timeMs: number): TableReply => ({ ...tableOf("old"), restore: restored(timeMs) });
+
+test("the managers get the source of a restore once, as soon as they can store it", () => {
+  const sourceOf = (scene: Scene) => planTable(seen({ restore: FIRST, ...scene }), hashPassword).desired?.restoreSource;
+  const source = { table: "orders", ...FIRST };
+  expect(sourceOf({})).toEqual(source);
+  const { spec } = planTable(seen(), hashPassword).desired ?? {};
+  const known = { ...tableOf("new", restored(1)), generation: 1, spec } as TableReply;
+  expect(sourceOf({ known, status: COMPLETED, level: 4 })).toEqual(source);
+  expect(findUnsentSource(seen({ restore: FIRST }), known)).toBeUndefined();
+  expect(findUnsentSource(seen({ restore: FIRST, level: 4 }), restoredFrom(FIRST))).toBeUndefined();
+});
 
 test.each<[string, Scene, string]>([
   ["a new table", {}, "closed"],
@@ -87,6 +106,20 @@ test.each<[string, Scene, string]>([
   ["a retained table", { known: tableOf("old") }, "Immutable"],
   ["a retained table that was restored to another time", { known: tableOf("old", restored(1)) }, "Immutable"],
   ["a retained table that was restored to this time", { known: tableOf("old", restored(Date.parse(TIME))) }, "closed"],
+  ["a retained table of the same source", { restore: FIRST, known: restoredFrom(FIRST) }, "closed"],
+  ["a retained table of the latest moment, again", { restore: LATEST, known: restoredFrom(LATEST) }, "closed"],
+  ["another backup", { restore: { ...FIRST, backup: "second" }, known: restoredFrom(FIRST) }, "Immutable"],
+  ["another table", { restore: { ...FIRST, table: "carts" }, known: restoredFrom(FIRST) }, "Immutable"],
+  ["another archive", { restore: { ...FIRST, url: "s3://other" }, known: restoredFrom(FIRST) }, "Immutable"],
+  ["other expiries", { restore: { ...FIRST, expiries: "Drop" }, known: restoredFrom(FIRST) }, "Immutable"],
+  ["the latest moment in place of a backup", { restore: LATEST, known: restoredFrom(FIRST) }, "Immutable"],
+  [
+    "a table of unknown source that kept spec.restore",
+    { restore: FIRST, known: tableOf("old", restored(1)) },
+    "closed",
+  ],
+  ["a table of unknown source without spec.restore", { restore: LATEST, known: restoredByHand(1) }, "Immutable"],
+  ["the same with its time", { known: restoredByHand(Date.parse(TIME)) }, "open"],
   ["a retained table that is being restored", { known: tableOf("old", { state: "restoring" }) }, "closed"],
   ["a table that rebuilt managers found", { known: tableOf("") }, "Immutable"],
   ["the same after its restore began", { known: tableOf(""), status: { restore: { phase: "Running" } } }, "closed"],
