@@ -151,7 +151,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())("a b
     const login = ["-h", "main.rescue.svc.cluster.local", "--no-auth-warning", "--user", "clone", "--pass", PASSWORD];
     const balance = await client.redis(...login, "getdel", "account:0");
     const port = await freePort();
-    const forward = plugin.start(["-n", rescue.name, "port-forward", "service/main", `${port}:9221`]);
+    const forward = plugin.start(["-n", rescue.name, "port-forward", "service/main", `${port}:6379`]);
     await rescue.wait("the forwarded port", async () => forward.stdout().includes("Forwarding from"));
     const { url, endpoint, region } = s3.location("bank");
     const source = [
