@@ -3,7 +3,7 @@
  * lost out of the windows, and has new base copies made. It deletes nothing.
  *
  * Invariants
- * 1. Only a walk over the log (verify-table.ts) withdraws a moment, so a false suspicion costs nothing but requests.
+ * 1. Only a walk over the log (verify-table.ts) withdraws a moment, so a false suspicion costs requests and at most a round of base copies.
  * 2. If the end of the open window is lost, all chains restart. A base copy that was in flight then does not count.
  */
 
