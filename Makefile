@@ -114,6 +114,10 @@ sim-named: install ## simulate each story that no seed draws: SEEDS=6 of each
 sim-ladder: install ## simulate consistent tables, from no faults to all at once: SEEDS=6 of each story
 	$(NODE) test/sim/cluster/run.ts ladder
 
+.PHONY: sim-large
+sim-large: install ## simulate a cluster in three zones that grows, loses nodes and restarts: NODES=100 CONSISTENT=1 STEPS="steady zoneSilent"
+	$(NODE) test/sim/cluster/large/run.ts
+
 .PHONY: sim-mutants
 sim-mutants: install ## plant bugs in the product, each of which the simulation must find
 	$(NODE) test/sim/cluster/run.ts mutants

@@ -7,8 +7,9 @@ import { Prng } from "../../node/base/prng.ts";
 import { isRetired } from "../../operator/manager/core/cluster-state.ts";
 import { VirtualClock } from "../support/clocks/virtual-clock.ts";
 import { tableSpec } from "../support/managers/cluster-states.ts";
+import { History } from "../support/managers/history.ts";
 import { MemoryMetadata } from "../support/managers/memory-metadata-store.ts";
-import { History, SimulatedManager, SimulatedNode, type World } from "../support/managers/simulated-managers.ts";
+import { SimulatedManager, SimulatedNode, type World } from "../support/managers/simulated-managers.ts";
 import { seeds } from "../support/random-budget.ts";
 
 const NODE_COUNT = 4;

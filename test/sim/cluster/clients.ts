@@ -6,9 +6,9 @@
 import { Argv } from "../../../node/base/argv.ts";
 import { commandCall } from "../../../node/calls/slot-call.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
-import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 import { SlotShard } from "../../../node/shard/slot-shard.ts";
 import type { Machine, NodeProcess } from "./machine.ts";
+import { findSlotKeys } from "./slot-keys.ts";
 import type { SimulatedWorld } from "./world.ts";
 
 export interface Command {
@@ -39,12 +39,13 @@ export class Clients {
   readonly #world: SimulatedWorld;
   /** By slot and reply: the term in which that was last read. */
   readonly #readTerms = new Map<string, number>();
-  readonly #keys: string[] = [];
+  readonly #keys: readonly string[];
+  readonly #bySlot: Command[][];
 
   constructor(world: SimulatedWorld, slotCount: number) {
     this.#world = world;
-    for (const key of "abcdefghijklmnopqrstuvwxyz")
-      this.#keys[slotOf(Buffer.from(key), 0, 1, hashLayout(slotCount))] = key;
+    this.#keys = findSlotKeys(slotCount);
+    this.#bySlot = this.#keys.map(() => []);
   }
 
   /** Notes what the node executes as a leader. */
@@ -77,6 +78,7 @@ export class Clients {
     const key = this.#keys[slot] as string;
     const argv = token ? Argv.of("append", key, token) : Argv.of("get", key);
     this.commands.push(command);
+    this.#bySlot[slot]?.push(command);
     node.openCount++;
     node.process.soon(async () => {
       const { calls } = node;
@@ -101,7 +103,7 @@ export class Clients {
     const world = this.#world;
     const tokens = value.match(/<\d+>/g) ?? [];
     if (new Set(tokens).size < tokens.length) world.fail(`doubled write: slot ${slot} has ${tokens.join("")}`);
-    const done = this.commands.filter((command) => command.slot === slot && hasSucceeded(command));
+    const done = this.#bySlot[slot]?.filter(hasSucceeded) ?? [];
     const lost: Command[] = [];
     for (const write of done) {
       const { token } = write;

@@ -3,6 +3,7 @@
 import { present } from "../../../node/base/assert.ts";
 import { every, type Timer } from "../../../node/base/clock.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
+import type { DataPlaneOptions } from "../../../node/data-plane.ts";
 import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
@@ -12,6 +13,7 @@ import { Invariants } from "./invariants.ts";
 import { Machine, type NodeProcess } from "./machine.ts";
 import { Managers } from "./managers.ts";
 import { Network } from "./network.ts";
+import { ReplicaWalks } from "./replica-walks.ts";
 import type { SimulatedWorld } from "./world.ts";
 
 export interface Shape {
@@ -23,6 +25,19 @@ export interface Shape {
   readonly leaders: "Spread" | "Together";
   /** Nodes compare their clocks as if they ran on so many machines. Absent: each has its own. */
   readonly clocks?: number;
+  /** The nodes are dealt out to so many zones. Absent: they have none. */
+  readonly zones?: number;
+  /** Absent: `DETECTION_MS`. */
+  readonly detectionMs?: number;
+  /** See replica-walks.ts. */
+  readonly auditEvery?: number;
+  readonly planeOptions?: Partial<DataPlaneOptions>;
+}
+
+export interface SentWrite {
+  readonly node: NodeProcess;
+  readonly reply?: string;
+  readonly repliedMs?: number;
 }
 
 export const DETECTION_MS = 1000;
@@ -45,6 +60,8 @@ export class Cluster {
   readonly machines: Machine[] = [];
   /** When disks have lost what was written to them. */
   readonly forgotten: { readonly machine: Machine; readonly atMs: number }[] = [];
+  protected readonly walks: ReplicaWalks;
+  readonly #detectionMs: number;
   #acceptedLossMs = Number.NEGATIVE_INFINITY;
   #generation = 0;
   #load: Timer | undefined;
@@ -55,7 +72,9 @@ export class Cluster {
     this.shape = shape;
     this.network = new Network(world);
     this.clients = new Clients(world, shape.slots);
-    this.invariants = new Invariants(world);
+    this.#detectionMs = shape.detectionMs ?? DETECTION_MS;
+    this.walks = new ReplicaWalks(world, shape.auditEvery);
+    this.invariants = new Invariants(world, this.walks);
     this.managers = new Managers(world, this.network, ({ id, host }) => {
       const node = this.machineOf(id)?.node;
       if (node === undefined || !this.network.isListening(host)) return "gone";
@@ -111,11 +130,15 @@ export class Cluster {
     this.clients.send(node, random.nextBelow(this.shape.slots), random.nextBelow(3) > 0);
   }
 
+  write(node: NodeProcess, slot: number): SentWrite {
+    return this.clients.send(node, slot, true);
+  }
+
   grow(nodes: number): void {
     this.put("/v1/cluster", {
       nodes,
       adminPasswordHashes: [],
-      failover: { mode: "Automatic", detectionSeconds: DETECTION_MS / 1000 },
+      failover: { mode: "Automatic", detectionSeconds: this.#detectionMs / 1000 },
     });
     while (this.machines.length < nodes) {
       const machine = new Machine(this, `n${this.machines.length}`);
@@ -136,8 +159,8 @@ export class Cluster {
     this.world.clock.after(durationMs, once);
   }
 
-  converge(): Promise<void> {
-    return this.world.reach(CONVERGE_MS, () => this.#findUnsettled());
+  converge(limitMs = CONVERGE_MS): Promise<void> {
+    return this.world.reach(limitMs, () => this.#findUnsettled());
   }
 
   /** Stops the faults and the load, and judges the run. Gives the number of acknowledged writes that were rightly lost. */
@@ -209,26 +232,30 @@ export class Cluster {
     for (const { host, node } of this.machines) {
       if (!node?.takesClients || node.isStopping || !node.agent.isConfirmed) return `${host} is not ready`;
       if (node.agent.current()?.epoch !== state.epoch) return `${host} has an old topology`;
-      const wanted = [...(this.newest?.assignments.values() ?? [])]
-        .flat()
-        .flatMap(({ replicas }) => replicas.map(({ id }) => id));
-      if ([...node.machine.data.host.all()].some(({ replica }) => !wanted.includes(replica)))
-        return `${host} has a replica to drop`;
       if (node.openCount > 0) return `${host} owes a reply`;
       if (node.peering?.peers().some(({ isLinked }) => !isLinked)) return `${host} lacks a link`;
     }
+    if (!this.managers.session?.mover.summary?.isBalanced) return "moves are left";
+    const wanted = new Set<number>();
+    for (const slots of this.newest?.assignments.values() ?? [])
+      for (const { replicas } of slots) for (const { id } of replicas) wanted.add(id);
+    const keeper = this.machines.find(({ data }) => [...data.host.all()].some(({ replica }) => !wanted.has(replica)));
+    if (keeper !== undefined) return `${keeper.host} has a replica to drop`;
     const { bars = {}, formerGranters } = state.settings.leases ?? {};
     if (formerGranters || Object.values(bars).some(({ isLifted }) => !isLifted))
       return "a bar or former granters are left";
-    if (!this.managers.session?.mover.summary?.isBalanced) return "moves are left";
     if (state.tables.values().some(({ table }) => table.leaders) && !areTogether(this.slots))
       return "the slots are not together";
-    return this.slots.map((slot, index) => this.findUnsettledIn(slot, index)).find(Boolean);
+    return this.slots
+      .values()
+      .map((slot, index) => this.findUnsettledIn(slot, index))
+      .find(Boolean);
   }
 
   protected findUnsettledIn(slot: SlotAssignment, index: number): string | undefined {
     const { plane, peering } = this.leaderOf(slot)?.node ?? {};
-    const replica = [...(plane?.replicas.all() ?? [])].find((one) => one.slot === index);
+    const table = this.newest?.assignments.keys().next().value;
+    const replica = table === undefined ? undefined : plane?.replicas.find(table, index);
     if (replica?.role !== "leader" || !plane?.replicas.lease.isHeld) return `slot ${index} is not led`;
     if (slot.successor !== undefined || slot.replicas.some(({ isLearner }) => isLearner))
       return `slot ${index} has a mark`;
@@ -290,8 +317,8 @@ export class Cluster {
     const replacedMs = promotion?.atMs ?? this.world.nowMs;
     const wasDown = machine.suddenEndsMs.some((ms) => ms >= lastMs && ms < replacedMs);
     const wasWatched = this.managers.hasWatched(machine.id, { fromMs: atMs, untilMs: lastMs, decidedMs: replacedMs });
-    const watchedMs = wasDown ? DOWN_WINDOW_MS : DETECTION_MS + CUT_OFF_WINDOW_MS;
-    const limitMs = wasWatched ? watchedMs : DETECTION_MS + UNWATCHED_WINDOW_MS;
+    const watchedMs = wasDown ? DOWN_WINDOW_MS : this.#detectionMs + CUT_OFF_WINDOW_MS;
+    const limitMs = wasWatched ? watchedMs : this.#detectionMs + UNWATCHED_WINDOW_MS;
     if (lastMs - atMs > limitMs)
       this.world.fail(`lost write: ${text}, ${Math.round(lastMs - atMs)} ms before its leader's last one`);
   }

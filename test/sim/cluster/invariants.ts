@@ -8,11 +8,15 @@
  * 6. Slots that lead together stay so, unless they have lost their leader's disk.
  */
 
+import type { NodeId } from "../../../node/meta/ids.ts";
+import { REDIS_SLOT_COUNT } from "../../../node/meta/slot.ts";
+import { isSameSlot } from "../../../node/meta/topology/delta.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
-import { History } from "../../support/managers/simulated-managers.ts";
+import { History } from "../../support/managers/history.ts";
 import type { NodeProcess } from "./machine.ts";
+import type { ReplicaWalks } from "./replica-walks.ts";
 import type { SimulatedWorld } from "./world.ts";
 
 export class Invariants {
@@ -21,6 +25,7 @@ export class Invariants {
   /** When slots got a leader on another node. */
   readonly promotions: { readonly slot: number; readonly term: number; readonly atMs: number }[] = [];
   readonly #world: SimulatedWorld;
+  readonly #walks: ReplicaWalks;
   readonly #history = new History();
   readonly #leaders = new Map<number, { readonly term: number; readonly node: NodeProcess }>();
   readonly #entries = new Map<number, number>();
@@ -30,25 +35,32 @@ export class Invariants {
   /** The last epoch in which the slots had to be together. */
   #togetherEpoch = 0;
 
-  constructor(world: SimulatedWorld) {
+  constructor(world: SimulatedWorld, walks: ReplicaWalks) {
+    this.#walks = walks;
     this.#world = world;
   }
 
   watch(node: NodeProcess): void {
     const { host, watch } = node.machine.data;
     const leading = new Set<SlotReplica>();
+    const isWalkDue = this.#walks.watch(node);
     let known = node.machine.kept;
+    let checked: Topology | undefined;
     node.process.afterEvent = () => {
       const topology = node.agent.current();
       if (topology !== undefined && topology !== known) {
         if (topology.epoch < (known?.epoch ?? 0)) this.#world.fail(`epoch: it goes back on ${node.machine.host}`);
+        this.#history.check(topology, checked);
         known = topology;
+        checked = topology;
         this.#take(topology);
       }
       if (watch.violations.length > 0) this.#world.fail(`replica: ${node.machine.host} ${watch.violations[0]}`);
+      if (!isWalkDue()) return;
+      const { isHeld } = host.lease;
       for (const replica of host.all()) {
         this.#checkLog(node, replica);
-        if (replica.role === "leader" && host.lease.isHeld) this.#checkLeader(node, replica);
+        if (replica.role === "leader" && isHeld) this.#checkLeader(node, replica);
         if (replica.role === "leader") leading.add(replica);
         else if (leading.delete(replica) && replica.role === "follower") this.#checkStepDown(node, replica);
       }
@@ -56,19 +68,20 @@ export class Invariants {
   }
 
   #take(topology: Topology): void {
-    this.#history.check(topology);
     if (topology.epoch <= (this.newest?.epoch ?? 0)) return;
-    const nameOf = (id: string) => [...topology.nodes.values()].find((node) => node.id === id)?.name;
+    const nameOf = (id: string) => topology.nodes.get(id as NodeId)?.name;
     const slots = [...topology.assignments].flatMap(([table, all]) =>
-      all.map(({ term, leader, replicas, successor, move }, slot) => {
-        const left = this.newest?.assignments.get(table)?.[slot]?.move?.from;
-        if (left !== undefined && !replicas.some(({ id }) => id === left)) this.#world.count("moves");
+      all.flatMap((assignment, slot) => {
         const before = this.newest?.assignments.get(table)?.[slot];
+        if (isSameSlot(before, assignment)) return [];
+        const { term, leader, replicas, successor, move } = assignment;
+        const left = before?.move?.from;
+        if (left !== undefined && !replicas.some(({ id }) => id === left)) this.#world.count("moves");
         if (before && before.replicas[before.leader]?.id !== replicas[leader]?.id)
           this.promotions.push({ slot, term, atMs: this.#world.nowMs });
-        const marked = this.newest?.assignments.get(table)?.[slot]?.successor;
+        const marked = before?.successor;
         if (marked !== undefined && marked === replicas[leader]?.id) this.#world.count("hand-overs");
-        return `${term}:${replicas.map(({ id, node, isLearner }, at) => `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${id === move?.from ? "-" : ""}${nameOf(node)}${isLearner ? "?" : ""}`)}`;
+        return `${slot}=${term}:${replicas.map(({ id, node, isLearner }, at) => `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${id === move?.from ? "-" : ""}${nameOf(node)}${isLearner ? "?" : ""}`)}`;
       }),
     );
     this.#checkTogether(topology);
@@ -97,7 +110,7 @@ export class Invariants {
   #checkLog(node: NodeProcess, replica: SlotReplica): void {
     const { table, slot, last } = replica;
     this.#highestIndexes.set(replica.replica, Math.max(last.index, this.#highestIndexes.get(replica.replica) ?? 0));
-    const key = (last.term * 2 ** 16 + last.index) * 16 + slot;
+    const key = (last.term * 2 ** 16 + last.index) * REDIS_SLOT_COUNT + slot;
     const crc = this.#entries.get(key);
     if (crc === undefined) this.#entries.set(key, last.crc);
     else if (crc !== last.crc) this.#world.fail(`two entries: slot ${slot}, term ${last.term}, index ${last.index}`);
@@ -124,6 +137,7 @@ export class Invariants {
       this.#world.fail(`two leaders: ${text}, after ${last.node.machine.host} in ${last.term}`);
     const isAccepted = node.agent.current()?.assignments.get(table)?.[slot]?.acceptsLoss;
     if (this.#copying.delete(replica) && !isAccepted) this.#world.fail(`unfinished copy: ${text}`);
+    if (last) this.#walks.demand(last.node);
     this.#leaders.set(slot, { term, node });
   }
 }

@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import type { LargeRun } from "./large/story.ts";
 import type { SeedResult } from "./seed.ts";
 
 export interface Job {
@@ -10,6 +11,8 @@ export interface Job {
   readonly count: number;
   readonly mutant?: string | undefined;
   readonly story?: string | undefined;
+  /** Takes the place of a story. */
+  readonly large?: LargeRun | undefined;
   /** The trace goes to standard error. */
   readonly isTraced?: boolean;
 }

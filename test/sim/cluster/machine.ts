@@ -19,6 +19,7 @@ import { createCalls } from "../../support/nodes/test-calls.ts";
 import { type Crash, ReplicaMachine } from "../../support/replication/replica-machine.ts";
 import { MANAGER_HOSTS, type Managers } from "./managers.ts";
 import type { Network } from "./network.ts";
+import { noteReplicaChange } from "./replica-walks.ts";
 import { Process, type SimulatedWorld } from "./world.ts";
 
 const SECRET = "simulated";
@@ -30,7 +31,12 @@ interface Surroundings {
   readonly world: SimulatedWorld;
   readonly network: Network;
   readonly managers: Managers;
-  readonly shape: { readonly fsync: FsyncPolicy; readonly clocks?: number };
+  readonly shape: {
+    readonly fsync: FsyncPolicy;
+    readonly clocks?: number;
+    readonly zones?: number;
+    readonly planeOptions?: Partial<DataPlaneOptions>;
+  };
   readonly planeOptions?: Partial<DataPlaneOptions>;
   /** Opens a process's client port. Without it, clients use the process's calls directly. */
   serveClients?(node: NodeProcess): Promise<void>;
@@ -63,8 +69,16 @@ export class Machine {
 
   readonly awaitDisk = (): Promise<void> => {
     const { current, random } = this.around.world;
-    return delay(present(current, "a process that uses its disk"), random.nextBelow(this.maxDiskMs));
+    const done = delay(present(current, "a process that uses its disk"), random.nextBelow(this.maxDiskMs));
+    noteReplicaChange();
+    void done.then(noteReplicaChange);
+    return done;
   };
+
+  get zone(): string {
+    const { zones } = this.around.shape;
+    return zones === undefined ? "" : `zone-${Number(this.host.slice(1)) % zones}`;
+  }
 
   get clockName(): string | undefined {
     const { clocks } = this.around.shape;
@@ -133,8 +147,8 @@ export class NodeProcess {
 
   #createAgent(): ManagerAgent {
     const { machine, process: clock } = this;
-    const { host, id: nodeId, clusterId, around } = machine;
-    const address = { name: host, host, announceHost: host, announcePort: 1, peerPort: 2, httpPort: 3, zone: "" };
+    const { host, id: nodeId, clusterId, around, zone } = machine;
+    const address = { name: host, host, announceHost: host, announcePort: 1, peerPort: 2, httpPort: 3, zone };
     const managers = MANAGER_HOSTS.map((one) => `http://${one}`);
     return new ManagerAgent(
       { ...address, managers, secret: SECRET, dataDirectory: "", nodeId, clusterId, programVersion: "0.0.0" },
@@ -185,6 +199,7 @@ export class NodeProcess {
         hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
         hasOrderedKeys: (table) => topology()?.tables.get(table)?.orderedKeys === true,
         level: () => topology()?.featureLevel ?? 1,
+        ...around.shape.planeOptions,
         ...around.planeOptions,
       },
       clock,

@@ -38,6 +38,8 @@ export class Managers {
   lateShare = 0;
   /** Hosts whose requests and replies are dropped, while their pulse can be taken. */
   readonly unheard = new Set<string>();
+  /** Called in the event in which a node gets a reply. */
+  onReply: ((request: Request, replyBytes: number) => void) | undefined;
   /** The heartbeats that have reached a leading manager. */
   readonly #heartbeats: { readonly nodeId: string; readonly atMs: number; readonly session: LeaderSession }[] = [];
   readonly #world: SimulatedWorld;
@@ -112,8 +114,10 @@ export class Managers {
       const end = (reply?: ApiReply) => {
         timer.cancel();
         call.signal?.removeEventListener("abort", giveUp);
-        if (reply === undefined) reject(NO_ANSWER);
-        else resolve({ status: reply.status, headers: {}, body: Buffer.from(JSON.stringify(reply.body)) });
+        if (reply === undefined) return reject(NO_ANSWER);
+        const body = Buffer.from(JSON.stringify(reply.body));
+        this.onReply?.(call, body.length);
+        resolve({ status: reply.status, headers: {}, body });
       };
       const giveUp = () => end();
       const timer = caller.after(call.timeoutMs, giveUp);
@@ -162,7 +166,7 @@ export class Managers {
   }
 }
 
-async function runRoute(session: LeaderSession, request: Request, body: unknown): Promise<ApiReply> {
+export async function runRoute(session: LeaderSession, request: Request, body: unknown): Promise<ApiReply> {
   const [path = "", query] = request.path.split("?");
   const match = matchRoute(request.method, path);
   const { state, clock } = session;

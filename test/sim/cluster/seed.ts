@@ -6,8 +6,9 @@ import { messageOf } from "../../../node/base/errors.ts";
 import { Cluster } from "./cluster.ts";
 import { ConsistentCluster } from "./consistent/cluster.ts";
 import { chooseConsistentScenario, FAMILY } from "./consistent/scenarios.ts";
+import { type LargeRun, setLargeStage } from "./large/story.ts";
 import { chooseScenario } from "./scenarios.ts";
-import { SimulatedWorld } from "./world.ts";
+import { type Figure, SimulatedWorld } from "./world.ts";
 
 export interface SeedResult {
   readonly seed: number;
@@ -15,6 +16,7 @@ export interface SeedResult {
   readonly failure: string | undefined;
   readonly trace: number;
   readonly counts: Readonly<Record<string, number>>;
+  readonly figures: readonly Figure[];
   readonly virtualMs: number;
   readonly cpuMs: number;
 }
@@ -35,8 +37,9 @@ function combineSignals(signals: Iterable<AbortSignal>): AbortSignal {
 async function setStage(
   world: SimulatedWorld,
   seed: number,
-  story: string | undefined,
+  story: string | LargeRun | undefined,
 ): Promise<{ cluster: Cluster; name: string; play: () => Promise<void> }> {
+  if (typeof story === "object") return setLargeStage(world, story);
   // Only this story needs the client port, which takes long to load.
   if (story === "ordered") return (await import("./ordered/story.ts")).setOrderedStage(world, seed);
   if (story?.startsWith(FAMILY)) {
@@ -49,7 +52,11 @@ async function setStage(
   return { cluster, name: play.name, play: () => play(cluster, seed) };
 }
 
-export async function runSeed(seed: number, story?: string, print?: (line: string) => void): Promise<SeedResult> {
+export async function runSeed(
+  seed: number,
+  story?: string | LargeRun,
+  print?: (line: string) => void,
+): Promise<SeedResult> {
   const before = process.cpuUsage();
   const world = new SimulatedWorld(seed, print);
   const { cluster, name, play } = await setStage(world, seed, story);
@@ -72,6 +79,6 @@ export async function runSeed(seed: number, story?: string, print?: (line: strin
   await new Promise((resolve) => realSetImmediate(resolve));
   process.off("unhandledRejection", fail);
   const { user, system } = process.cpuUsage(before);
-  const { failure, trace, counts, nowMs } = world;
-  return { seed, failure, trace, counts, virtualMs: nowMs, cpuMs: (user + system) / 1000 };
+  const { failure, trace, counts, figures, nowMs } = world;
+  return { seed, failure, trace, counts, figures, virtualMs: nowMs, cpuMs: (user + system) / 1000 };
 }

@@ -5,10 +5,10 @@ import "zod/compile";
 import type { Job } from "./jobs.ts";
 import { plant } from "./mutants.ts";
 
-const { first, count, mutant, story, isTraced }: Job = JSON.parse(process.argv[2] ?? "");
+const { first, count, mutant, story, large, isTraced }: Job = JSON.parse(process.argv[2] ?? "");
 if (mutant !== undefined) plant(mutant);
 const { runSeed } = await import("./seed.ts");
 const print = isTraced ? (line: string) => process.stderr.write(`${line}\n`) : undefined;
 for (let seed = first; seed < first + count; seed++) {
-  process.stdout.write(`${JSON.stringify(await runSeed(seed, story, print))}\n`);
+  process.stdout.write(`${JSON.stringify(await runSeed(seed, large ?? story, print))}\n`);
 }

@@ -17,6 +17,17 @@ import type { World } from "../../support/managers/simulated-managers.ts";
 /** What the wall clock of every process shows when a run begins. */
 export const WALL_START_MS = 1_700_000_000_000;
 
+/** Something that a story has measured. Lower is better. */
+export interface Figure {
+  readonly name: string;
+  readonly value: number;
+  readonly unit: string;
+  readonly floor?: number;
+  readonly goal?: number;
+  /** A run fails above this value. Absent: above the floor. */
+  readonly limit?: number;
+}
+
 export class SimulatedWorld implements World {
   readonly clock = new VirtualClock();
   readonly data = new MemoryMetadata(this.clock);
@@ -28,7 +39,10 @@ export class SimulatedWorld implements World {
   /** A checksum of all lines of the trace. */
   trace = 0;
   readonly counts: Record<string, number> = {};
+  readonly figures: Figure[] = [];
   failure: string | undefined;
+  /** Called once when the present event ends, before the checks. */
+  atEndOfEvent: (() => void) | undefined;
   readonly #print: ((line: string) => void) | undefined;
 
   constructor(seed: number, print?: (line: string) => void) {
@@ -76,6 +90,8 @@ export class SimulatedWorld implements World {
     for (;;) {
       // A tick that a promise asks for comes when no promise is left to run.
       await new Promise(process.nextTick);
+      this.atEndOfEvent?.();
+      this.atEndOfEvent = undefined;
       this.current?.afterEvent();
       this.current = undefined;
       if (this.failure !== undefined) throw new Error(this.failure);

@@ -4,17 +4,12 @@
  */
 
 import type { Clock, Timer } from "../../../node/base/clock.ts";
-
-interface Pending {
-  readonly atMs: number;
-  readonly run: () => void;
-}
+import { type Pending, TimerHeap } from "./timer-heap.ts";
 
 export class VirtualClock implements Clock {
   #monotonicMs = 0;
   #wallOffsetMs: number;
-  /** The next one to fire is the last. */
-  readonly #pending: Pending[] = [];
+  readonly #pending = new TimerHeap();
 
   constructor(wallMs = 1_700_000_000_000) {
     this.#wallOffsetMs = wallMs;
@@ -29,17 +24,7 @@ export class VirtualClock implements Clock {
   }
 
   after(delayMs: number, run: () => void): Timer {
-    const timer: Pending = { atMs: this.#monotonicMs + Math.max(0, delayMs), run };
-    const pending = this.#pending;
-    let at = pending.length;
-    for (; at > 0 && (pending[at - 1] as Pending).atMs <= timer.atMs; at--) pending[at] = pending[at - 1] as Pending;
-    pending[at] = timer;
-    return {
-      cancel: () => {
-        const index = pending.lastIndexOf(timer);
-        if (index >= 0) pending.splice(index, 1);
-      },
-    };
+    return this.#pending.add(this.#monotonicMs + Math.max(0, delayMs), run);
   }
 
   /** Moves the wall clock alone, as an administrator or NTP would. */
@@ -53,7 +38,7 @@ export class VirtualClock implements Clock {
   }
 
   get pendingCount(): number {
-    return this.#pending.length;
+    return this.#pending.size;
   }
 
   /** Advances by `byMs`, firing what falls due on the way. */
@@ -76,17 +61,17 @@ export class VirtualClock implements Clock {
 
   /** Advances to the next timer and fires only that one. */
   step(): void {
-    const next = this.#pending.at(-1);
+    const next = this.#pending.first;
     if (next) this.#fire(next);
   }
 
   #due(endMs: number): Pending | undefined {
-    const next = this.#pending.at(-1);
+    const next = this.#pending.first;
     return next && next.atMs <= endMs ? next : undefined;
   }
 
   #fire(timer: Pending): void {
-    this.#pending.pop();
+    timer.cancel();
     this.#monotonicMs = Math.max(this.#monotonicMs, timer.atMs);
     timer.run();
   }

@@ -10,7 +10,7 @@ import { silentLogger } from "../../../node/base/log.ts";
 import type { Prng } from "../../../node/base/prng.ts";
 import type { RegisterReply, ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
 import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
-import { decodeTopology, encodeTopology } from "../../../node/meta/topology/codec.ts";
+import { decodeTopology } from "../../../node/meta/topology/codec.ts";
 import { applyDelta } from "../../../node/meta/topology/delta.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { ApiReply } from "../../../operator/manager/api/api-reply.ts";
@@ -19,6 +19,7 @@ import { LeaderSession, type SessionDeps, type SessionOptions } from "../../../o
 import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
 import type { VirtualClock } from "../clocks/virtual-clock.ts";
 import { registerRequest } from "./cluster-states.ts";
+import type { History } from "./history.ts";
 import { type MemoryMetadata, MemoryMetadataStore, type Weather } from "./memory-metadata-store.ts";
 import { PausableClock } from "./pausable.ts";
 
@@ -284,53 +285,4 @@ export class SimulatedNode {
     }
     return positions;
   }
-}
-
-/**
- * All that nodes were told. Invariants: one epoch is one topology, whoever tells it; a replica's id belongs to one
- * slot and one node for ever; a term of a slot has one leader at most, and one process start that leads in it; terms
- * do not go back from epoch to epoch.
- */
-export class History {
-  readonly #epochs = new Map<number, string>();
-  readonly #replicas = new Map<number, string>();
-  readonly #leaders = new Map<string, number>();
-  readonly #terms = new Map<string, { epoch: number; term: number }[]>();
-  readonly #claims = new Map<string, string>();
-
-  /** A process start leads in a term of a slot: no other start may, of the same node neither. */
-  claim(slotTerm: string, startId: string): void {
-    expectSame(this.#claims, [slotTerm, startId], "one start leads in a term");
-  }
-
-  check(topology: Topology): void {
-    const { managers: _, ...document } = encodeTopology(topology);
-    expectSame(this.#epochs, [topology.epoch, JSON.stringify(document)], "an epoch is one topology");
-    for (const [table, slots] of topology.assignments) {
-      for (const [slot, { term, leader, replicas }] of slots.entries()) {
-        const place = `${table}/${slot}`;
-        for (const { id, node } of replicas)
-          expectSame(this.#replicas, [id, `${place} ${node}`], "a replica has one place");
-        const led = replicas[leader];
-        if (led) expectSame(this.#leaders, [`${place} ${term}`, led.id], "a term has one leader");
-        this.#checkTerms(place, topology.epoch, term);
-      }
-    }
-  }
-
-  #checkTerms(place: string, epoch: number, term: number): void {
-    const seen = this.#terms.get(place) ?? [];
-    for (const other of seen) {
-      const isWrong = other.epoch < epoch ? other.term > term : other.epoch > epoch && other.term < term;
-      if (isWrong) throw new Error(`terms of ${place} go back: ${other.term} at ${other.epoch}, ${term} at ${epoch}`);
-    }
-    seen.push({ epoch, term });
-    this.#terms.set(place, seen);
-  }
-}
-
-function expectSame<K, V>(map: Map<K, V>, [key, value]: readonly [K, V], rule: string): void {
-  const before = map.get(key);
-  if (before !== undefined && before !== value) throw new Error(`${rule}: ${key} is ${before} and ${value}`);
-  map.set(key, value);
 }

@@ -6,10 +6,10 @@ import type { Calls } from "../../../../node/calls/calls.ts";
 import { render } from "../../../../node/calls/replies/replies.ts";
 import { batchCall, type CallTarget, commandCall, type SlotCall } from "../../../../node/calls/slot-call.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
-import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { SlotShard } from "../../../../node/shard/slot-shard.ts";
 import type { Shape } from "../cluster.ts";
 import type { NodeProcess } from "../machine.ts";
+import { findSlotKeys, slotOfKey } from "../slot-keys.ts";
 import type { SimulatedWorld } from "../world.ts";
 import { AppendHistory, type Write } from "./history.ts";
 
@@ -45,6 +45,10 @@ interface Expiring {
   stage: "sent" | "set" | "gone";
 }
 
+export function countBesideSlots({ slots }: Shape): number {
+  return Math.min(slots, 16);
+}
+
 export function isSuccess({ reply }: Exchange): boolean {
   return reply !== undefined && !reply.startsWith("-");
 }
@@ -64,7 +68,7 @@ export class ConsistentClients {
   readonly #fail: (reason: string) => void;
   readonly #history: AppendHistory;
   /** The hash tag of each slot. */
-  readonly #tags: string[] = [];
+  readonly #tags: readonly string[];
   readonly #expiring: Expiring[] = [];
   readonly #acknowledgedMs = new Map<Write, number>();
   /** The value of each key, once `judge` has read it. */
@@ -76,8 +80,7 @@ export class ConsistentClients {
     this.#shape = shape;
     this.#fail = fail;
     this.#history = new AppendHistory(fail);
-    for (const tag of "abcdefghijklmnopqrstuvwxyz")
-      this.#tags[slotOf(Buffer.from(tag), 0, 1, hashLayout(shape.slots))] = `{${tag}}`;
+    this.#tags = findSlotKeys(shape.slots).map((key) => `{${key}}`);
   }
 
   /** Notes which leader executes each single write. */
@@ -302,7 +305,7 @@ export class ConsistentClients {
       return { shape, command: shape, argv: Argv.of(...words) };
     });
     const { shape, argv } = present(steps[0], "a command");
-    const slot = this.#tags.indexOf(argv.text(1).slice(0, 3));
+    const slot = slotOfKey(argv.text(1), table === BESIDE ? countBesideSlots(this.#shape) : this.#shape.slots);
     const target: CallTarget = { table: present(calls.tables.named(table), `the table ${table}`), slot, protocol: 2 };
     return steps.length > 1 ? batchCall(target, steps, undefined) : commandCall(target, shape, argv);
   }

@@ -5,10 +5,10 @@ import type { Consistency, SlotAssignment, Topology } from "../../../../node/met
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
-import { Cluster, CONVERGE_MS, MAX_OPEN_COMMANDS, type Shape } from "../cluster.ts";
+import { Cluster, CONVERGE_MS, MAX_OPEN_COMMANDS, type SentWrite, type Shape } from "../cluster.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
 import type { SimulatedWorld } from "../world.ts";
-import { BESIDE, ConsistentClients } from "./clients.ts";
+import { BESIDE, ConsistentClients, countBesideSlots } from "./clients.ts";
 import { ConsistentInvariants } from "./invariants.ts";
 
 export interface ConsistentShape extends Shape {
@@ -26,7 +26,7 @@ export class ConsistentCluster extends Cluster {
 
   constructor(world: SimulatedWorld, shape: ConsistentShape) {
     super(world, shape);
-    this.checks = new ConsistentInvariants(world);
+    this.checks = new ConsistentInvariants(world, this.walks);
     this.users = new ConsistentClients(world, shape, this.checks.failUnlessExcused);
     this.#consistency = shape.consistency;
     this.#replicas = shape.replicas;
@@ -63,6 +63,10 @@ export class ConsistentCluster extends Cluster {
       this.users.sendAny(node);
   }
 
+  override write(node: NodeProcess, slot: number): SentWrite {
+    return this.users.write(node, slot);
+  }
+
   override putTable(replicas: number): void {
     const { slots, leaders, minInSyncReplicas } = this.shape;
     this.#replicas = replicas;
@@ -78,11 +82,11 @@ export class ConsistentCluster extends Cluster {
     this.putTable(this.#replicas);
   }
 
-  override async converge(): Promise<void> {
+  override async converge(limitMs?: number): Promise<void> {
     await this.world.reach(CONVERGE_MS, () => (this.slots.length > 0 ? undefined : "no slot is placed"));
     if (this.newest?.tables.size === 1)
-      this.put(`/v1/tables/${BESIDE}`, tableSpec({ slots: this.shape.slots, replicas: 2 }));
-    await super.converge();
+      this.put(`/v1/tables/${BESIDE}`, tableSpec({ slots: countBesideSlots(this.shape), replicas: 2 }));
+    await super.converge(limitMs);
   }
 
   override async finish(): Promise<number> {
@@ -145,7 +149,7 @@ export class ConsistentCluster extends Cluster {
   }
 
   protected override findUnsettledIn(slot: SlotAssignment, index: number): string | undefined {
-    const beside = [...(this.newest?.assignments.values() ?? [])][1]?.[index];
+    const beside = [...(this.newest?.assignments.values() ?? [])][1]?.[index % countBesideSlots(this.shape)];
     if (this.leaderOf(beside) === undefined) return `slot ${index} of the table ${BESIDE} is not led`;
     const mark = this.#consistency === "Consistent" ? "on" : undefined;
     if (slot.consensus !== mark) return `slot ${index} is marked ${slot.consensus}`;

@@ -8,14 +8,16 @@
  * 6. The rules of `History` and `ReplicaWatch` hold.
  */
 
+import { isSameSlot } from "../../../../node/meta/topology/delta.ts";
 import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
 import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import type { Promised } from "../../../../node/shard/replica/replica-log.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
 import { TERM_LEAP } from "../../../../operator/manager/consensus/core/majorities.ts";
-import { History } from "../../../support/managers/simulated-managers.ts";
+import { History } from "../../../support/managers/history.ts";
 import type { TestDisk } from "../../../support/storage/test-data-plane.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
+import type { ReplicaWalks } from "../replica-walks.ts";
 import type { SimulatedWorld } from "../world.ts";
 
 interface Committed {
@@ -45,16 +47,19 @@ export class ConsistentInvariants {
   excuse: string | undefined;
   readonly promiseCounts = new Map<Machine, number>();
   readonly #world: SimulatedWorld;
+  readonly #walks: ReplicaWalks;
   readonly #history = new History();
   /** By slot and index. */
   readonly #committed: (Committed | undefined)[][] = [];
   /** By slot and term. */
   readonly #leaders = new Map<string, NodeProcess>();
-  readonly #entries = new Map<number, number>();
+  /** By slot, then by term and index. */
+  readonly #entries: Map<number, number>[] = [];
   /** The last promise of each replica, by disk and replica id. A restored volume is another disk, and may have forgotten it. */
   readonly #promises = new Map<TestDisk, Map<number, Promised>>();
 
-  constructor(world: SimulatedWorld) {
+  constructor(world: SimulatedWorld, walks: ReplicaWalks) {
+    this.#walks = walks;
     this.#world = world;
   }
 
@@ -68,12 +73,19 @@ export class ConsistentInvariants {
     const promises = this.#promises.get(disk) ?? new Map<number, Promised>();
     this.#promises.set(disk, promises);
     const seen = new Map<SlotReplica, Seen>();
+    const isWalkDue = this.#walks.watch(node);
     let known = node.machine.kept;
+    let checked: Topology | undefined;
     node.process.afterEvent = () => {
       const topology = node.agent.current();
-      if (topology !== undefined && topology !== known) this.#take(topology);
+      if (topology !== undefined && topology !== known) {
+        this.#history.check(topology, checked);
+        checked = topology;
+        this.#take(topology);
+      }
       known = topology ?? known;
       if (watch.violations.length > 0) this.#world.fail(`replica: ${node.machine.host} ${watch.violations[0]}`);
+      if (!isWalkDue()) return;
       const table = this.newest?.assignments.keys().next().value;
       for (const replica of host.all()) {
         if (replica.table !== table) continue;
@@ -95,24 +107,26 @@ export class ConsistentInvariants {
   }
 
   #take(topology: Topology): void {
-    this.#history.check(topology);
     const before = this.newest;
     if (topology.epoch <= (before?.epoch ?? 0)) return;
     this.newest = topology;
     const slots = slotsIn(topology);
-    const described = slots.map(({ term, leader, replicas, successor, move }) => {
+    const described = slots.flatMap((slot, index) => {
+      if (isSameSlot(slotsIn(before)[index], slot)) return [];
+      const { term, leader, replicas, successor, move } = slot;
       const names = replicas.map(({ id, node, isLearner }, at) => {
         const marks = `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${id === move?.from ? "-" : ""}`;
         return `${marks}${topology.nodes.get(node)?.name}${isLearner ? "?" : ""}`;
       });
-      return `${term}:${names}`;
+      return `${index}=${term}:${names}`;
     });
     this.#world.note(`epoch ${topology.epoch} ${slots[0]?.consensus ?? "asynchronous"} ${described.join(" ")}`);
     if (slots.some(({ consensus }) => consensus !== slots[0]?.consensus))
       this.#world.fail(`marks: those of epoch ${topology.epoch} differ`);
     for (const [index, earlier] of slotsIn(before).entries()) {
       const slot = slots[index];
-      if (slot !== undefined) this.#compare(earlier, slot, topology.epoch - (before?.epoch ?? 0));
+      if (slot !== undefined && !isSameSlot(earlier, slot))
+        this.#compare(earlier, slot, topology.epoch - (before?.epoch ?? 0));
     }
   }
 
@@ -135,13 +149,15 @@ export class ConsistentInvariants {
   }
 
   /** A promise counts from the moment at which the replica may report it to the candidate. */
-  #watchPromises({ machine }: NodeProcess, replica: SlotReplica, promises: Map<number, Promised>): void {
+  #watchPromises(node: NodeProcess, replica: SlotReplica, promises: Map<number, Promised>): void {
+    const { machine } = node;
     const promise = replica.promise.bind(replica);
     const take = (made: Promised): void => {
       const last = promises.get(replica.replica) ?? made;
       if (last.term === made.term && last.vote !== made.vote)
         this.#world.fail(`two promises: ${machine.host}, slot ${replica.slot}, term ${made.term}`);
       if (made.term >= last.term) promises.set(replica.replica, made);
+      this.#walks.demand(node);
       this.promiseCounts.set(machine, (this.promiseCounts.get(machine) ?? 0) + 1);
     };
     replica.promise = (term, vote) => {
@@ -178,9 +194,10 @@ export class ConsistentInvariants {
   }
 
   #checkLog({ slot, last }: SlotReplica): void {
-    const key = (last.term * 2 ** 16 + last.index) * 16 + slot;
-    const crc = this.#entries.get(key);
-    if (crc === undefined) this.#entries.set(key, last.crc);
+    const key = last.term * 2 ** 16 + last.index;
+    this.#entries[slot] ??= new Map();
+    const crc = this.#entries[slot].get(key);
+    if (crc === undefined) this.#entries[slot].set(key, last.crc);
     else if (crc !== last.crc) this.#world.fail(`two entries: slot ${slot}, term ${last.term}, index ${last.index}`);
   }
 

@@ -1,0 +1,118 @@
+/**
+ * What virtual time hides: the real CPU time of the manager's work and of a node's handling of a topology, and the bytes that
+ * they send and store. It wraps the product's methods, so a process can measure only one run.
+ */
+
+import { present } from "../../../../node/base/assert.ts";
+import { encodeTopology } from "../../../../node/meta/topology/codec.ts";
+import { Executor } from "../../../../operator/manager/executor.ts";
+import { LeaderSession } from "../../../../operator/manager/leader-session.ts";
+import { TopologyFeed } from "../../../../operator/manager/topology-feed.ts";
+import type { Cluster } from "../cluster.ts";
+import { runRoute } from "../managers.ts";
+
+const READ_COUNT = 10;
+
+interface Tally {
+  count: number;
+  sum: number;
+  max: number;
+}
+
+/** The time for which this thread has run. Unlike the wall clock, it leaves out the waits for a busy core. */
+function cpuMs(): number {
+  // Linux updates a thread's time only every few milliseconds, or when the time of its process is read.
+  process.cpuUsage();
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
+}
+
+export class Costs {
+  readonly #cluster: Cluster;
+  readonly #tallies = new Map<string, Tally>();
+  #storedCount = 0;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.#meterManager();
+    cluster.managers.onReply = ({ path, body }, replyBytes) => {
+      if (path === "/v1/nodes/heartbeat") this.#add("heartbeat, bytes", body?.length ?? 0);
+      if (!path.startsWith("/v1/topology")) return;
+      this.#add("topology sent, bytes", replyBytes);
+      const startMs = cpuMs();
+      cluster.world.atEndOfEvent = () => this.#add("node takes a topology, ms", cpuMs() - startMs);
+    };
+  }
+
+  #meterManager(): void {
+    const time = this.#time.bind(this);
+    const { mutate } = Executor.prototype;
+    const { plan, heartbeat } = LeaderSession.prototype;
+    const { since } = TopologyFeed.prototype;
+    let isPlanning = false;
+    LeaderSession.prototype.plan = function (this: LeaderSession) {
+      isPlanning = true;
+      const planned = plan.call(this);
+      isPlanning = false;
+      return planned;
+    };
+    Executor.prototype.mutate = function (this: Executor, change) {
+      const name = isPlanning ? "manager plans, ms" : "manager decides a failover or registration, ms";
+      return mutate.call(this, (state) => time(name, () => change(state)));
+    };
+    LeaderSession.prototype.heartbeat = function (this: LeaderSession, request) {
+      return time("manager takes a heartbeat, ms", () => heartbeat.call(this, request));
+    };
+    TopologyFeed.prototype.since = function (this: TopologyFeed, epoch) {
+      return time("manager makes a node's topology, ms", () => since.call(this, epoch));
+    };
+  }
+
+  /** Measures what `pika status` asks for, which includes the diagnosis, and the topology file that a node writes in each epoch. */
+  async measureReads(): Promise<void> {
+    const { managers, newest } = this.#cluster;
+    const session = present(managers.session, "a leading manager");
+    for (let count = 0; count < READ_COUNT; count++) {
+      for (const path of ["/v1/status", "/v1/nodes", "/v1/tables"]) {
+        const { body } = await this.#time(`GET ${path}, ms`, () =>
+          runRoute(session, { method: "GET", path }, undefined),
+        );
+        this.#add(`GET ${path}, bytes`, JSON.stringify(body).length);
+      }
+      const encode = () => JSON.stringify(encodeTopology(present(newest, "a topology")));
+      this.#add("topology file, bytes", this.#time("topology file, ms", encode).length);
+    }
+  }
+
+  /** One line for each cost since the last call. */
+  take(): string[] {
+    const { history } = this.#cluster.world.data;
+    for (const { changes } of history.slice(this.#storedCount)) {
+      const sizes = changes.map((one) => (one.kind === "put" ? one.entry.key.length + one.entry.value.length : 0));
+      this.#add(
+        "etcd transaction, bytes",
+        sizes.reduce((sum, size) => sum + size, 0),
+      );
+    }
+    this.#storedCount = history.length;
+    const round = (value: number) => (value < 100 ? value.toFixed(2) : value.toFixed(0)).padStart(9);
+    const lines = [...this.#tallies].map(
+      ([name, { count, sum, max }]) =>
+        `${name.padEnd(48)} ${String(count).padStart(7)} times, mean ${round(sum / count)}, max ${round(max)}`,
+    );
+    this.#tallies.clear();
+    return lines.sort();
+  }
+
+  #time<T>(name: string, run: () => T): T {
+    const startMs = cpuMs();
+    const result = run();
+    this.#add(name, cpuMs() - startMs);
+    return result;
+  }
+
+  #add(name: string, value: number): void {
+    const { count = 0, sum = 0, max = 0 } = this.#tallies.get(name) ?? {};
+    this.#tallies.set(name, { count: count + 1, sum: sum + value, max: Math.max(max, value) });
+  }
+}

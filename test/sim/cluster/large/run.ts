@@ -1,0 +1,43 @@
+/** `make sim-large` (docs/TESTING.md). It takes the variables NODES, SLOTS, CONSISTENT, STEPS, DETECTION, FIRST and TRACE. */
+
+import { runJob } from "../jobs.ts";
+import { STEPS } from "./steps.ts";
+import { describeFigure, type LargeRun } from "./story.ts";
+
+const AUDIT_EVERY = 64;
+const SLOTS_PER_NODE = 41;
+
+function readCount(name: string, usual: number, least = 1): number {
+  const value = Number(process.env[name] || usual);
+  if (!Number.isSafeInteger(value) || value < least) throw new Error(`${name} must be a whole number from ${least} on`);
+  return value;
+}
+
+const nodes = readCount("NODES", 100, 6);
+const steps = process.env.STEPS ? process.env.STEPS.trim().split(/[\s,]+/) : undefined;
+const unknown = steps?.find((name) => !(name in STEPS));
+if (unknown !== undefined)
+  throw new Error(`STEPS names ${unknown}, but the steps are ${Object.keys(STEPS).join(", ")}`);
+const large: LargeRun = {
+  nodes,
+  slots: readCount("SLOTS", 2 ** Math.round(Math.log2(SLOTS_PER_NODE * nodes))),
+  consistency: process.env.CONSISTENT ? "Consistent" : "Asynchronous",
+  steps,
+  detectionMs: process.env.DETECTION ? 1000 * readCount("DETECTION", 1) : undefined,
+  auditEvery: AUDIT_EVERY,
+  isReported: true,
+};
+const first = readCount("FIRST", 1);
+process.stdout.write(`${nodes} nodes in 3 zones, ${large.slots} slots, ${large.consistency}, seed ${first}\n`);
+for await (const { failure, figures, counts } of runJob({ first, count: 1, large, isTraced: !!process.env.TRACE })) {
+  const lines = [
+    Object.entries(counts)
+      .map(([what, count]) => `${what}: ${count}`)
+      .join(", "),
+    ...figures.map(describeFigure),
+    failure === undefined ? "all checks passed" : `FAILED ${failure}`,
+  ];
+  process.stdout.write(`\n${lines.join("\n")}\n`);
+  if (failure !== undefined || figures.some(({ value, floor = value, limit = floor }) => value > limit))
+    process.exitCode = 1;
+}

@@ -1,0 +1,82 @@
+/**
+ * Checks all topologies that nodes were told. Invariants: one epoch is one topology, whoever tells it; a replica's id belongs
+ * to one slot and one node for ever; a term of a slot has one leader at most, and one process start that leads in it; terms
+ * do not go back from epoch to epoch.
+ * A slot is checked once for each change: the recorded topologies share the objects of slots that are the same.
+ */
+
+import { encodeTopology } from "../../../node/meta/topology/codec.ts";
+import { isSameSlot } from "../../../node/meta/topology/delta.ts";
+import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
+
+interface Recorded {
+  readonly epoch: number;
+  readonly slots: readonly SlotAssignment[];
+}
+
+export class History {
+  /** By epoch: the topology without its managers and slots. */
+  readonly #documents = new Map<number, string>();
+  /** By table, in the order of epochs. */
+  readonly #tables = new Map<number, Recorded[]>();
+  readonly #replicas = new Map<number, string>();
+  readonly #leaders = new Map<string, number>();
+  readonly #claims = new Map<string, string>();
+
+  /** A process start leads in a term of a slot. No other start may, not even one of the same node. */
+  claim(slotTerm: string, startId: string): void {
+    expectSame(this.#claims, [slotTerm, startId], "one start leads in a term");
+  }
+
+  /** @param checked a topology that has passed this check. Slots that it shares with `topology` are cheaper to compare. */
+  check(topology: Topology, checked?: Topology): void {
+    const { epoch, assignments } = topology;
+    const { managers: _, ...document } = encodeTopology({ ...topology, assignments: new Map() });
+    const sizes = [...assignments].map(([table, { length }]) => `${table}:${length}`).sort();
+    expectSame(this.#documents, [epoch, JSON.stringify([document, sizes])], "an epoch is one topology");
+    for (const [table, slots] of assignments) {
+      const records = this.#tables.get(table) ?? [];
+      this.#tables.set(table, records);
+      const recorded = records.findLast((one) => one.epoch === epoch)?.slots;
+      if (recorded === undefined) {
+        this.#record(table, { epoch, slots }, records);
+        continue;
+      }
+      const before = checked?.assignments.get(table);
+      const recordedBefore = checked && records.findLast((one) => one.epoch === checked.epoch)?.slots;
+      slots.forEach((slot, index) => {
+        if (slot === before?.[index] && recorded[index] === recordedBefore?.[index]) return;
+        if (!isSameSlot(recorded[index], slot))
+          throw new Error(`an epoch is one topology: ${epoch} has two assignments of ${table}/${index}`);
+      });
+    }
+  }
+
+  #record(table: number, { epoch, slots }: Recorded, records: Recorded[]): void {
+    const at = records.findLastIndex((one) => one.epoch < epoch) + 1;
+    const [earlier, later] = [records[at - 1], records[at]];
+    const shared = slots.map((slot, index) => {
+      const [before, after] = [earlier?.slots[index], later?.slots[index]];
+      if (before !== undefined && isSameSlot(before, slot)) return before;
+      const place = `${table}/${index}`;
+      const { term, leader, replicas } = slot;
+      for (const { id, node } of replicas)
+        expectSame(this.#replicas, [id, `${place} ${node}`], "a replica has one place");
+      const led = replicas[leader];
+      if (led) expectSame(this.#leaders, [`${place} ${term}`, led.id], "a term has one leader");
+      // The recorded terms ascend, so the neighbours stand for all.
+      if (before !== undefined && before.term > term)
+        throw new Error(`terms of ${place} go back: ${before.term} at ${earlier?.epoch}, ${term} at ${epoch}`);
+      if (after !== undefined && after.term < term)
+        throw new Error(`terms of ${place} go back: ${after.term} at ${later?.epoch}, ${term} at ${epoch}`);
+      return slot;
+    });
+    records.splice(at, 0, { epoch, slots: shared });
+  }
+}
+
+function expectSame<K, V>(map: Map<K, V>, [key, value]: readonly [K, V], rule: string): void {
+  const before = map.get(key);
+  if (before !== undefined && before !== value) throw new Error(`${rule}: ${key} is ${before} and ${value}`);
+  map.set(key, value);
+}
