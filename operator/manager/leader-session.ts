@@ -55,6 +55,7 @@ import { Mover } from "./moves/mover.ts";
 import { beginNumbers } from "./recovery/core/numbers.ts";
 import { FoundTopologies } from "./recovery/found-topologies.ts";
 import { Rebuilder } from "./recovery/rebuilder.ts";
+import { RestartReservations } from "./restarts/reservations.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
 import type { StoreMembers } from "./store/store-members.ts";
@@ -132,6 +133,7 @@ export class LeaderSession {
   readonly backups: BackupBook;
   readonly moments: MomentRecorder;
   readonly heldQuotas: HeldQuotaBook;
+  readonly restarts: RestartReservations;
   /** What is observed, as the status shows it. */
   readonly shown: HandOverGrace;
   readonly clock: Clock;
@@ -153,6 +155,7 @@ export class LeaderSession {
     this.verifyRelay = new VerifyRelay(deps.clock);
     this.backups = new BackupBook(deps.clock);
     this.heldQuotas = new HeldQuotaBook(deps.clock);
+    this.restarts = new RestartReservations(deps.clock, (node) => this.#isAlive(node));
     this.#deps = deps;
     this.feed = new TopologyFeed(deps.clock);
     this.clock = deps.clock;
@@ -473,12 +476,12 @@ export class LeaderSession {
         const startMs = clock.monotonicMs();
         const isSettled = this.settlingReason === undefined;
         const located = this.mover.machines.record(this.backups.plan(this.#level.raise(state, startMs)));
-        const elected = this.consensus.plan(state, located, isSettled);
+        const elected = this.consensus.plan(state, this.restarts.release(state, located), isSettled);
         const placed = planState(this.leadership.plan(elected, isSettled), {
           ...this.observed,
           nowMs: clock.wallMs(),
           isFenced: this.leadership.fencesOf(state),
-          mayPlace: isSettled,
+          mayPlace: isSettled && !this.restarts.isStopping,
           disks: this.mover.disksOf(state),
         });
         const next = this.consensus.planVoters(state, this.mover.plan(state, placed, isSettled), isSettled);

@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { MAX_NODES } from "../../../node/meta/schemas.ts";
 import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
 import { backupSpec } from "./backup.ts";
 import { announceSpec } from "./cluster/announce.ts";
@@ -246,6 +247,14 @@ const update = z
       .default(true)
       .describe(
         "Whether a rolling update may interrupt slots that have only one replica, or no spare follower for minInSyncReplicas.",
+      ),
+    maxUnavailable: z
+      .int()
+      .min(1)
+      .max(MAX_NODES)
+      .optional()
+      .describe(
+        "The most nodes that a rolling update restarts together. They share no slot, and a majority of all nodes stays. Other evictions stay at one. Needs version 0.4.0. If unset, 1.",
       ),
   })
   .describe("Rolling updates.");

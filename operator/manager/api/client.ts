@@ -85,6 +85,11 @@ import {
   type RangesReply,
   rangesReplySchema,
 } from "../../../node/meta/api/ranges-api.ts";
+import {
+  type RestartBatchReply,
+  type RestartBatchRequest,
+  restartBatchReplySchema,
+} from "../../../node/meta/api/restarts-api.ts";
 import { type UsersReply, usersReplySchema } from "../../../node/meta/api/users-api.ts";
 import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/api/verify-api.ts";
 import { releaseOfLevel } from "../../../node/meta/protocol-version.ts";
@@ -184,6 +189,11 @@ export class ManagerClient {
   /** @param node id or name. */
   handOver(node: string, body: HandOverRequest): Promise<HandOverReply> {
     return this.#ask({ method: "POST", path: `${nodePath(node)}/hand-over`, body }, handOverReplySchema);
+  }
+
+  /** Reserves the nodes that may restart together with `node`. Managers before 0.4.0 answer `NotFound`. */
+  restartBatch(node: string, body: RestartBatchRequest): Promise<RestartBatchReply> {
+    return this.#ask({ method: "POST", path: `${nodePath(node)}/restart-batch`, body }, restartBatchReplySchema);
   }
 
   /** Gives all that a node leads, or one slot, to followers. */

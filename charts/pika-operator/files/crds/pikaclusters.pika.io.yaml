@@ -1245,6 +1245,11 @@ spec:
                       type: boolean
                       description: Whether a rolling update may interrupt slots that have only one replica, or no spare follower for minInSyncReplicas.
                       default: true
+                    maxUnavailable:
+                      type: integer
+                      description: The most nodes that a rolling update restarts together. They share no slot, and a majority of all nodes stays. Other evictions stay at one. Needs version 0.4.0. If unset, 1.
+                      minimum: 1
+                      maximum: 1024
                 networkPolicy:
                   type: object
                   description: Who may reach the pods.

@@ -14,9 +14,11 @@ import {
   retireRequestSchema,
 } from "../../../../node/meta/api/manager-api.ts";
 import { cancelReplySchema, moveSlotRequestSchema, movesReplySchema } from "../../../../node/meta/api/moves-api.ts";
+import { restartBatchReplySchema, restartBatchRequestSchema } from "../../../../node/meta/api/restarts-api.ts";
 import { answerHandOver, answerNodeFailover, answerSlotFailover } from "../leadership-steps.ts";
 import { answerCancel, answerMoveSlot, answerMoves, answerRebalance } from "../move-steps.ts";
 import { answerDrain, answerRetire } from "../node-steps.ts";
+import { answerRestartBatch } from "../restart-steps.ts";
 import { type Route, route } from "./route.ts";
 
 export const STEP_ROUTES: readonly Route[] = [
@@ -56,6 +58,15 @@ export const STEP_ROUTES: readonly Route[] = [
     reply: handOverReplySchema,
     readOnly: "refused",
     run: (call, _query, body) => answerHandOver(call, call.params.node ?? "", body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/{node}/restart-batch",
+    summary: "Chooses the nodes that may restart together with this one, and evicts the leaders of all of them.",
+    body: restartBatchRequestSchema,
+    reply: restartBatchReplySchema,
+    readOnly: "refused",
+    run: (call, _query, body) => answerRestartBatch(call, call.params.node ?? "", body),
   }),
   route({
     method: "POST",

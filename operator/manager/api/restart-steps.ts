@@ -1,0 +1,62 @@
+/** Chooses a batch of restarts and reserves its nodes in one change of the metadata. */
+
+import { present } from "../../../node/base/assert.ts";
+import type { RestartBatchReply, RestartBatchRequest } from "../../../node/meta/api/restarts-api.ts";
+import { type ClusterState, findNode, memberIds } from "../core/cluster-state.ts";
+import { Takers } from "../failover/core/hand-overs.ts";
+import type { LeaderSession } from "../leader-session.ts";
+import { type BatchLimit, type BatchView, chooseBatch, type RestartBatch } from "../restarts/core/restart-batch.ts";
+import type { Question } from "./answers.ts";
+import { type ApiReply, answer, fault } from "./api-reply.ts";
+import { levelFault } from "./leadership-steps.ts";
+
+const LIMITS: Readonly<Record<BatchLimit, string>> = {
+  FirstNode: "the first node's slots cannot spare it",
+  SharedSlot: "a slot shared with a node that is down or restarting",
+  NotInSync: "not ready, or a replica that is behind or cannot lead",
+  MaxUnavailable: "maxUnavailable is reached",
+  Majority: "a majority must stay",
+  Interruption: "the restart would interrupt slots",
+};
+
+export async function answerRestartBatch(
+  { session, state }: Question,
+  name: string,
+  { candidates, maxUnavailable }: RestartBatchRequest,
+): Promise<ApiReply> {
+  const first = findNode(state, name)?.node.id;
+  if (first === undefined) return fault("NotFound", `there is no node ${name}`);
+  const { settlingReason } = session;
+  const refusal =
+    levelFault(state) ?? (settlingReason === undefined ? undefined : fault("ManagerSettling", settlingReason));
+  if (refusal !== undefined) return refusal;
+  let batch: RestartBatch | undefined;
+  const committed = await session.change((current) => {
+    const ids = candidates.flatMap((one) => findNode(current, one)?.node.id ?? []);
+    batch = chooseBatch(current, { first, candidates: ids, maxUnavailable }, viewOf(session, current));
+    return batch.nodes.length === 0 ? current : session.restarts.reserve(current, [first, ...batch.nodes]);
+  });
+  const { nodes, stayingCount, waiting } = present(batch, "the batch of a committed change");
+  // The hand-overs begin now, and not with the next tick.
+  if (nodes.length > 0) void session.plan();
+  const limits = [...Map.groupBy(waiting.values(), (limit) => limit)].map(
+    ([limit, { length }]) => `${LIMITS[limit]} (${length})`,
+  );
+  const reply: RestartBatchReply = {
+    clusterId: committed.clusterId,
+    epoch: committed.epoch,
+    nodes: nodes.map((id) => present(committed.nodes.get(id), "a node of the batch").node.name),
+    staying: stayingCount,
+    members: memberIds(committed).length,
+    ...(limits.length > 0 && { limit: limits.join("; ") }),
+  };
+  return answer(reply);
+}
+
+function viewOf(session: LeaderSession, state: ClusterState): BatchView {
+  const view = session.leadership.viewOf(state);
+  // A node whose leaders are evicted takes no slots, but it still serves.
+  const nodes = new Map([...state.nodes].map(([id, record]) => [id, { ...record, isRelieved: undefined }]));
+  const serving = new Takers({ ...state, nodes }, view).nodes;
+  return { ...view, positionOf: (id) => session.shown.positionOf(id), isServing: (node) => serving.has(node) };
+}

@@ -1,0 +1,133 @@
+/**
+ * Chooses the nodes that may restart together with one that restarts anyway (docs/decisions/0066-restart-batches.md). Pure.
+ * Invariants of a batch with more than one node:
+ * 1. None of its nodes shares a slot with another, or with a node that is down. Learners and both ends of a move count.
+ * 2. No restart in it interrupts a slot.
+ * 3. So many members and lease voters stay that they are a majority, and can still replace a leader that fails among them.
+ * A node whose leaders are evicted counts as down, since it may stop at any moment.
+ */
+
+import type { NodeId } from "../../../../node/meta/ids.ts";
+import { countNeededPromises } from "../../../../node/meta/lease-rules.ts";
+import { FIT } from "../../../../node/meta/reports/fitness.ts";
+import type { Replica } from "../../../../node/meta/topology/topology.ts";
+import { isIntact } from "../../consensus/core/majorities.ts";
+import { type ClusterState, memberIds, type Observations, unfitnessOf } from "../../core/cluster-state.ts";
+import { locate } from "../../core/locations.ts";
+import { isReplicaInSync } from "../../core/plan.ts";
+import { isLed, judgeRestart } from "../../core/status.ts";
+import { wantsTogether } from "../../core/together.ts";
+
+export interface BatchRequest {
+  readonly first: NodeId;
+  /** The preferred ones first. */
+  readonly candidates: readonly NodeId[];
+  readonly maxUnavailable: number;
+}
+
+export interface BatchView extends Observations {
+  /** Whether the node is alive and ready, holds its lease, and is reached by its peers. */
+  isServing(node: NodeId): boolean;
+}
+
+/** Why a candidate must wait. */
+export type BatchLimit = "FirstNode" | "NotInSync" | "SharedSlot" | "MaxUnavailable" | "Majority" | "Interruption";
+
+export interface RestartBatch {
+  /** Without the first node. */
+  readonly nodes: readonly NodeId[];
+  /** The members that keep serving. */
+  readonly stayingCount: number;
+  readonly waiting: ReadonlyMap<NodeId, BatchLimit>;
+}
+
+export function chooseBatch(state: ClusterState, request: BatchRequest, view: BatchView): RestartBatch {
+  const { first, maxUnavailable } = request;
+  const members = memberIds(state);
+  const up = new Set(members.filter((id) => id !== first && view.isServing(id) && !state.nodes.get(id)?.isRelieved));
+  const neighbours = findNeighbours(state);
+  const weak = findWeakNodes(state, view);
+  const { granters = members, formerGranters = [] } = state.settings.leases ?? {};
+  const electorates = [members, granters, formerGranters].filter((voters) => voters.length > 0);
+  const areNeighboursUp = (node: NodeId) => [...(neighbours.get(node) ?? [])].every((id) => id === node || up.has(id));
+  const mayFirstGo = areNeighboursUp(first) && judgeRestart(state, first, view).isSafe;
+
+  const findLimit = (node: NodeId): BatchLimit | undefined => {
+    if (!mayFirstGo) return "FirstNode";
+    if (!areNeighboursUp(node)) return "SharedSlot";
+    if (!view.isServing(node) || weak.has(node)) return "NotInSync";
+    const stays = (id: NodeId) => id !== node && up.has(id);
+    if (members.length - members.filter(stays).length > maxUnavailable) return "MaxUnavailable";
+    if (electorates.some((voters) => voters.filter(stays).length < countNeededToStay(voters.length))) return "Majority";
+    return judgeRestart(state, node, view).isSafe ? undefined : "Interruption";
+  };
+
+  const nodes: NodeId[] = [];
+  const waiting = new Map<NodeId, BatchLimit>();
+  for (const node of orderCandidates(state, request)) {
+    const limit = findLimit(node);
+    if (limit !== undefined) {
+      waiting.set(node, limit);
+      continue;
+    }
+    up.delete(node);
+    nodes.push(node);
+  }
+  return { nodes, stayingCount: up.size, waiting };
+}
+
+/** One voter that may fail, and those that must then revoke its lease. This is always more than half. */
+function countNeededToStay(voterCount: number): number {
+  return 1 + countNeededPromises(voterCount - 1);
+}
+
+/**
+ * Nodes whose leaders are evicted come first, so a repeated request gets the same batch. Nodes near the first one come next:
+ * placement keeps a slot's replicas apart, and one node of another zone could exclude all the others.
+ */
+function orderCandidates(state: ClusterState, { first, candidates }: BatchRequest): NodeId[] {
+  const placeOf = (id: NodeId) => {
+    const record = state.nodes.get(id);
+    return record && { zone: locate(state, record.node).zone, machine: record.machine };
+  };
+  const home = placeOf(first);
+  const rankOf = (id: NodeId): number => {
+    if (state.nodes.get(id)?.isRelieved) return 0;
+    const place = placeOf(id);
+    if (place?.zone !== home?.zone) return 3;
+    return place?.machine === home?.machine ? 1 : 2;
+  };
+  const members = new Set(memberIds(state));
+  const known = [...new Set(candidates)].filter((id) => id !== first && members.has(id));
+  return known.toSorted((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** For each node, the nodes that it shares a slot with, and itself. A Together table changes leaders as one slot. */
+function findNeighbours(state: ClusterState): ReadonlyMap<NodeId, ReadonlySet<NodeId>> {
+  const neighbours = new Map<NodeId, Set<NodeId>>();
+  for (const [table, slots] of state.assignments) {
+    const holders = slots.map(({ replicas }) => replicas.map(({ node }) => node));
+    for (const group of wantsTogether(state, table) ? [[...new Set(holders.flat())]] : holders) {
+      for (const node of group) {
+        const known = neighbours.get(node) ?? new Set();
+        for (const other of group) known.add(other);
+        neighbours.set(node, known);
+      }
+    }
+  }
+  return neighbours;
+}
+
+/** The holders of slots that lack a leader, or have a replica that could not take over. A learner may still be copying. */
+function findWeakNodes(state: ClusterState, observed: Observations): ReadonlySet<NodeId> {
+  const isSound = (replica: Replica) =>
+    replica.isLearner === true ||
+    (isReplicaInSync(replica, observed) && isIntact(replica, observed) && unfitnessOf(replica.node, observed) === FIT);
+  const weak = new Set<NodeId>();
+  for (const slots of state.assignments.values()) {
+    for (const slot of slots) {
+      if (!isLed(slot, observed) || !slot.replicas.every(isSound)) for (const { node } of slot.replicas) weak.add(node);
+    }
+  }
+  return weak;
+}

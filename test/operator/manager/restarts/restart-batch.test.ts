@@ -1,0 +1,164 @@
+import { describe, expect, test } from "vitest";
+import { REPLICA_CATCHING_UP, REPLICA_ELECTED, REPLICA_IN_SYNC } from "../../../../node/meta/api/manager-api.ts";
+import { restartBatchReplySchema } from "../../../../node/meta/api/restarts-api.ts";
+import { type NodeId, replicaId } from "../../../../node/meta/ids.ts";
+import { type ClusterState, memberIds } from "../../../../operator/manager/core/cluster-state.ts";
+import { changeSlots, findSlots } from "../../../../operator/manager/core/slot-changes.ts";
+import { relieveNode } from "../../../../operator/manager/failover/core/hand-overs.ts";
+import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
+import { type BatchView, chooseBatch } from "../../../../operator/manager/restarts/core/restart-batch.ts";
+import { RESERVED_MS } from "../../../../operator/manager/restarts/reservations.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { placedCluster } from "../../../support/managers/planned-clusters.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
+import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
+import { Dice } from "../../../swarm/plan/dice.ts";
+
+function viewOf(down: readonly NodeId[] = [], behind: readonly number[] = []): BatchView {
+  return {
+    isAlive: (node) => !down.includes(node),
+    isServing: (node) => !down.includes(node),
+    positionOf: (id) => ({
+      term: 1,
+      index: 1,
+      state: behind.includes(id) ? REPLICA_CATCHING_UP : REPLICA_IN_SYNC,
+      elected: REPLICA_ELECTED,
+    }),
+  };
+}
+
+const inZones = (count: number) => Array.from({ length: count }, (_, i) => "abc"[i % 3] ?? "");
+const askAll = (state: ClusterState, maxUnavailable = 100) => ({
+  first: nodeIdOf(0),
+  candidates: memberIds(state),
+  maxUnavailable,
+});
+const relieve = (state: ClusterState, node: NodeId) => relieveNode(state, node, { isRelieved: true });
+
+describe("the choice of a batch", () => {
+  test("takes the first node's zone, up to the limit", () => {
+    const state = placedCluster(inZones(12), [{ slots: 256, replicas: 3 }]);
+    expect(chooseBatch(state, askAll(state), viewOf()).nodes).toEqual([3, 6, 9].map(nodeIdOf));
+    const limited = chooseBatch(state, askAll(state, 2), viewOf());
+    expect([limited.nodes, limited.waiting.get(nodeIdOf(6))]).toEqual([[nodeIdOf(3)], "MaxUnavailable"]);
+  });
+
+  test.each([
+    [3, 1],
+    [4, 1],
+    [5, 1],
+    [6, 2],
+    [7, 2],
+    [9, 3],
+    [100, 49],
+  ])("of %i nodes without tables has %i", (count, size) => {
+    const state = placedCluster(inZones(count), []);
+    expect(1 + chooseBatch(state, askAll(state), viewOf()).nodes.length).toBe(size);
+  });
+
+  test.each([{ replicas: 1 }, { replicas: 2, minInSyncReplicas: 1 }])("has no restart that interrupts %j", (table) => {
+    const state = placedCluster(inZones(12), [{ slots: 64, ...table }]);
+    expect(chooseBatch(state, askAll(state), viewOf()).nodes).toEqual([]);
+  });
+
+  test("is safe whatever is down, moving or left from earlier batches", () => {
+    let batchCount = 0;
+    for (let seed = 0; seed < 300; seed++) {
+      const dice = new Dice(seed);
+      const count = dice.pick([4, 6, 7, 9, 12, 16, 25]);
+      const tables = Array.from({ length: dice.pick([1, 2]) }, () => ({
+        slots: dice.pick([2, 4, 32]),
+        leaders: dice.pick(["Spread", "Spread", "Together"] as const),
+        ...dice.pick([
+          { replicas: 2 },
+          { replicas: 3, minInSyncReplicas: 1 },
+          { replicas: 3, consistency: "Consistent" },
+        ] as const),
+      }));
+      let state = placedCluster(dice.chance(0.6) ? inZones(count) : Array(count).fill(""), tables);
+      const members = memberIds(state);
+      const granters = members.filter(() => dice.chance(0.9));
+      const formerGranters = dice.chance(0.3) ? members.filter(() => dice.chance(0.7)) : undefined;
+      const leases = { granters, formerGranters, sinceEpoch: 0, bars: {}, detectionMs: 2000 };
+      state = { ...state, settings: { ...state.settings, leases } };
+      let nextId = state.counters.nextReplicaId;
+      const moving = findSlots(state, () => dice.chance(0.05));
+      state = changeSlots(state, moving, ({ slot }) => {
+        const node = dice.pick(members.filter((id) => !slot.replicas.some((replica) => replica.node === id)));
+        return { ...slot, replicas: [...slot.replicas, { id: replicaId(nextId++), node, isLearner: true }] };
+      });
+      const slots = findSlots(state, () => true).map(({ slot }) => slot);
+      const behind = slots.flatMap(({ replicas }) => replicas.filter(() => dice.chance(0.005)).map(({ id }) => id));
+      const failed: NodeId[] = [];
+      const stopping = new Set<NodeId>();
+      // No node comes back: each caller has forgotten the earlier batches.
+      for (let call = 0; call < 3; call++) {
+        if (dice.chance(0.2)) failed.push(dice.pick(members));
+        const request = { first: dice.pick(members), candidates: members, maxUnavailable: dice.pick([2, 4, 100]) };
+        const { nodes } = chooseBatch(state, request, viewOf(failed, behind));
+        if (nodes.length === 0) continue;
+        batchCount++;
+        const batch = [request.first, ...nodes];
+        for (const node of batch) stopping.add(node);
+        state = batch.reduce(relieve, state);
+        const down = new Set([...failed, ...stopping]);
+        const faults: string[] = down.size > request.maxUnavailable ? ["too many nodes are down"] : [];
+        for (const voters of [members, granters, formerGranters ?? members]) {
+          const stayingCount = voters.filter((id) => !down.has(id)).length;
+          if (voters.length > 0 && stayingCount <= voters.length / 2) faults.push("no majority stays");
+        }
+        for (const { replicas } of slots) {
+          if (!replicas.some(({ node }) => batch.includes(node))) continue;
+          if (replicas.filter(({ node }) => down.has(node)).length > 1) faults.push("a slot loses two replicas");
+          const isBehind = replicas.some(({ id, isLearner }) => !isLearner && behind.includes(id));
+          if (isBehind && replicas.some(({ node }) => nodes.includes(node))) faults.push("a weak slot loses a replica");
+        }
+        expect(faults, `seed ${seed}`).toEqual([]);
+        const again = chooseBatch(state, request, viewOf(failed, behind));
+        expect(new Set(again.nodes), `seed ${seed}, asked again`).toEqual(new Set(nodes));
+      }
+    }
+    expect(batchCount).toBeGreaterThan(150);
+  });
+});
+
+describe("a leading manager", () => {
+  const names = Array.from({ length: 6 }, (_, i) => `demo-nodes-${i}`);
+  const start = () => ScriptedNodes.onMachines(inZones(6), { replicas: 3 });
+  const ask = async (play: ScriptedNodes, first: number) => {
+    const body = { candidates: [...names, "unknown"], maxUnavailable: 6 };
+    return restartBatchReplySchema.parse(await play.post(`/v1/nodes/${names[first]}/restart-batch`, body));
+  };
+
+  test("moves the leaders off a batch, and its successor grants no second one", async () => {
+    const play = await start();
+    expect(await ask(play, 0)).toMatchObject({ nodes: [names[3]], staying: 4, members: 6 });
+    await play.pass(2000);
+    expect([play.leads[0], play.leads[3]]).toEqual([0, 0]);
+    await play.elect();
+    const body = { candidates: names, maxUnavailable: 6 };
+    expect(await play.post(`/v1/nodes/${names[1]}/restart-batch`, body)).toMatchObject({
+      error: { code: "ManagerSettling" },
+    });
+    await play.pass(2000);
+    expect((await ask(play, 1)).nodes).toEqual([]);
+    expect((await ask(play, 0)).nodes).toEqual([names[3]]);
+  });
+
+  test("grants only one of two batches that are asked for at once", async () => {
+    const play = await start();
+    const replies = await Promise.all([ask(play, 0), ask(play, 1)]);
+    expect(replies.map(({ nodes }) => nodes)).toEqual([[names[3]], []]);
+  });
+
+  test("places nothing on a batch that is about to stop, and releases one that is never restarted", async () => {
+    const play = await start();
+    play.stepMs = 500;
+    await ask(play, 0);
+    await play.session.putTable("new", { owner: "o", generation: 1, spec: tableSpec({ slots: 6 }) });
+    await play.pass(2000);
+    expect(play.state.assignments.size).toBe(1);
+    await play.pass(RESERVED_MS + STEADY_MS);
+    expect([play.state.assignments.size, Math.min(...play.leads) > 0]).toEqual([2, true]);
+  });
+});
