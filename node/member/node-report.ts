@@ -233,7 +233,7 @@ export class NodeReporter implements NodeReport {
         isReachable: isLinked,
         silentMs: since === undefined ? 0 : Math.round(nowMs - since),
         heardAgoMs: heardMs === undefined ? undefined : Math.round(nowMs - heardMs),
-        isMissed: grants.isMissed(node),
+        isMissed: grants.isReportedMissed(node),
       };
     });
   }

@@ -37,7 +37,7 @@ export interface PeeringOptions {
   readonly limits?: PeerLinkLimits;
 }
 
-export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles"> {
+export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles" | "onSkipped"> {
   readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "followerReads" | "bus" | "noteRoles">;
   /** What peers are shown and known by; undefined: plain TCP. */
   readonly tls?: TlsSource | undefined;
@@ -57,13 +57,18 @@ export class Peering implements Service {
     const { clock, logger, random, source } = deps;
     const { identity, limits } = options;
     this.#deps = deps;
-    this.replication = new Replication({ ...deps, self: identity.node, onRoles: () => deps.calls.noteRoles() });
+    this.replication = new Replication({
+      ...deps,
+      self: identity.node,
+      onRoles: () => deps.calls.noteRoles(),
+      onSkipped: (node) => this.#endSilence(node),
+    });
     const { dialled, accepted } = this.replication;
     const dialBack = { onOpen: (link: PeerLink) => this.#pool.hurry(link.peer as NodeId), onClose() {}, onDrain() {} };
     const { asker, answerer, held, bus } = deps.calls;
     held.followers = this.replication.leader;
     const { follower, grants, consensus } = this.replication;
-    deps.calls.followerReads.freshness = new Freshness({ clock, follower, heardMs: (node) => grants.heardMs(node) });
+    deps.calls.followerReads.freshness = new Freshness({ clock, follower, heardMs: (node) => grants.watch(node) });
     const secret = createPeerSecret(options.secret);
     const { explainsSilence, isBusy, isBlockedByCommand } = new BusyPeers({
       clock,
@@ -180,6 +185,13 @@ export class Peering implements Service {
 
   get #detectionMs(): number {
     return this.#deps.source.current()?.leases?.detectionMs ?? DEFAULT_DETECTION_MS;
+  }
+
+  /** Forwarding and elections count rounds without an answer, which must not include rounds without a request. */
+  #endSilence(node: NodeId): void {
+    const link = this.#pool.link(node);
+    if (link !== undefined) this.#deps.calls.asker.noteHeard(link);
+    this.replication.consensus.blocked.forget(node);
   }
 
   #applyTopology(): void {

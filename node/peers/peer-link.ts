@@ -101,6 +101,8 @@ export class PeerLink {
   };
 
   readonly role: LinkRole;
+  /** Counts the messages sent, except urgent ones and read grants, which an idle link also carries. */
+  workCount = 0;
   readonly #options: PeerLinkOptions;
   readonly #socket: Socket;
   /** A write is never done at once: the bytes are encrypted first. */
@@ -117,6 +119,7 @@ export class PeerLink {
   #wasLargeFull = false;
   #wasBulkFull = false;
   #hasHeard = false;
+  #needsPing = true;
   #silentIntervals = 0;
   /** The intervals in which the peer was busy. */
   #excusedIntervals = 0;
@@ -211,6 +214,7 @@ export class PeerLink {
     if (this.#state !== "open") return;
     const writer = this.#writer;
     const bytesBefore = writer.smallBytes + writer.bulkBytes;
+    if (name !== "streamGrantAsk" && name !== "streamGrant") this.workCount++;
     writer.add(MESSAGES[name] as MessageRow<unknown>, id, message);
     this.#sent(writer.smallBytes + writer.bulkBytes - bytesBefore);
   }
@@ -222,6 +226,7 @@ export class PeerLink {
   sendLarge(name: MessageName, id: number, pieces: readonly Buffer[]): void {
     if (this.#state !== "open") return;
     const bytesBefore = this.#writer.largeBytes;
+    this.workCount++;
     this.#writer.addLarge(MESSAGES[name].type, id, pieces);
     this.#sent(this.#writer.largeBytes - bytesBefore);
   }
@@ -231,6 +236,11 @@ export class PeerLink {
     if (this.#state !== "open") return;
     this.#writer.addUrgent(MESSAGES[name] as MessageRow<unknown>, id, message);
     this.#scheduleFlush();
+  }
+
+  /** Omits the ping of this interval. The caller has sent an urgent message that the peer answers at once. */
+  skipPing(): void {
+    this.#needsPing = false;
   }
 
   /** Calls `run` once, at the end of this turn. */
@@ -360,8 +370,9 @@ export class PeerLink {
       return;
     }
     if (this.#silentIntervals >= PROBE_FROM_INTERVALS) void this.#excuseIfBusy();
-    if (this.role === "dialer") this.sendUrgent("ping", 0, {});
-    else if (isNotListening) this.sendUrgent("pong", 0, {});
+    if (this.role === "dialer" && this.#needsPing) this.sendUrgent("ping", 0, {});
+    if (this.role === "acceptor" && isNotListening) this.sendUrgent("pong", 0, {});
+    this.#needsPing = true;
   }
 
   async #excuseIfBusy(): Promise<void> {

@@ -14,6 +14,10 @@ export interface Channel {
   readonly isOpen: boolean;
   /** Whether more bulk may be put on it now; `onDrain` of its listener tells when there is room again. */
   readonly hasBulkRoom: boolean;
+  /** Counts the messages sent, except those that an idle link also carries. */
+  readonly workCount?: number;
+  /** The next ping is not needed, because a message that the peer answers at once has just been sent. */
+  skipPing?(): void;
   /** Sends in order, at the end of the turn; does nothing where the channel is closed. */
   send<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void;
   /** As `send`, but ahead of all that waits. */

@@ -24,7 +24,7 @@ import type { WantedReplica } from "./core/replica-roles.ts";
 import { ApplyCalls } from "./leadership/apply-calls.ts";
 import { Candidacies } from "./leadership/candidacies.ts";
 import { ClockWatch, type ClockWatchDeps } from "./leadership/clock-watch.ts";
-import { GrantAsker } from "./leadership/grant-asker.ts";
+import { GrantAsker, type GrantAskerDeps } from "./leadership/grant-asker.ts";
 import { Granter } from "./leadership/granter.ts";
 import { HandOvers } from "./leadership/hand-overs.ts";
 import { PositionAnswerer } from "./leadership/position-answerer.ts";
@@ -42,7 +42,9 @@ import { StopRecords } from "./stop/stop-records.ts";
 import { ReplicationFollower } from "./streams/follower.ts";
 import { ReplicationLeader } from "./streams/leader.ts";
 
-export interface ReplicationDeps extends Pick<ClockWatchDeps, "machine" | "time"> {
+export interface ReplicationDeps
+  extends Pick<ClockWatchDeps, "machine" | "time">,
+    Pick<GrantAskerDeps, "fullRateNodes" | "onSkipped"> {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -151,6 +153,7 @@ export class Replication {
       leader,
       follower,
       isMissed: (node) => grants.isMissed(node),
+      isLarge: () => grants.isLarge,
     });
     this.consensus = consensus;
     this.#histories = new Histories(shown);

@@ -62,6 +62,9 @@ export const HISTORY_VERSION: number = HISTORY[7].version;
 /** From this version on a node lets an archiver read its last entries before it stops or drops a table. */
 export const ARCHIVE_END_VERSION: number = HISTORY[7].version;
 
+/** From this version on a large cluster sends fewer heartbeats on an idle link, and no pings beside them. */
+export const IDLE_LINKS_VERSION: number = HISTORY[7].version;
+
 /** The oldest version that this program still speaks. */
 export const OLDEST_PROTOCOL_VERSION: number = HISTORY[2].version;
 /** The newest version that this program speaks. */

@@ -60,6 +60,8 @@ export interface ConsensusDeps {
   /** Absent: no log is suspect. */
   readonly syncMark?: Pick<SyncMark, "isSuspect"> | undefined;
   readonly isMissed: (node: NodeId) => boolean;
+  /** Whether the cluster is large enough to skip requests on idle links. */
+  readonly isLarge: () => boolean;
   /** Whether this node's clock is wrong or its disk is full. */
   readonly isUnfit?: () => boolean;
 }
@@ -107,6 +109,8 @@ export class Consensus {
       claims: new LeaderClaims({ self, accepted, routes, isMissed, onChange: (name) => this.#find(name)?.look() }),
       grants: new StreamGrants({
         ...{ clock, accepted, lease: host.lease },
+        isLarge: deps.isLarge,
+        hasStreamsOn: (channel) => leader.hasStreamsOn(channel),
         lastStreamOf: (channel) => follower.lastStreamOf(channel),
         keptEpoch: () => manager.kept?.epoch ?? 0,
         onGranted: () => {

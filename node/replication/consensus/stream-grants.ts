@@ -1,6 +1,6 @@
 /**
  * The grants by which an elected leader answers reads. It asks each node that follows it, and one answer covers all streams of
- * the link. So an idle group costs no message.
+ * the link. So an idle group costs no message. A large cluster skips some requests on idle links (core/idle-links.ts).
  *
  * Invariants
  * 1. A grant counts from the sending of its request. It travels behind the BinlogSyncClose of any stream that it does not cover.
@@ -13,6 +13,7 @@ import { BOUND_MS, GRANT_MS, RENEW_MS } from "../../meta/lease-rules.ts";
 import type { Lease } from "../../shard/replica/lease.ts";
 import type { StreamGrant } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
+import { IdleSchedule, maySkipOn } from "../core/idle-links.ts";
 import type { Links } from "./links.ts";
 
 /** Requests whose sending is remembered. The grant of an older one has run out anyway. */
@@ -22,6 +23,8 @@ export interface StreamGrantsDeps {
   readonly clock: Clock;
   readonly lease: Pick<Lease, "nowMs">;
   readonly accepted: Links;
+  readonly isLarge: () => boolean;
+  readonly hasStreamsOn: (channel: Channel) => boolean;
   readonly lastStreamOf: (channel: Channel) => number;
   readonly keptEpoch: () => number;
   readonly onGranted: () => void;
@@ -33,6 +36,7 @@ export interface Grant extends StreamGrant {
 }
 
 interface Asked {
+  readonly schedule: IdleSchedule;
   sequence: number;
   readonly sentMs: Map<number, number>;
   grant: Grant | undefined;
@@ -44,6 +48,7 @@ export class StreamGrants {
   readonly #deps: StreamGrantsDeps;
   readonly #asked = new WeakMap<Channel, Asked>();
   readonly #givenMs = new Map<NodeId, number>();
+  #linkCount = 0;
 
   constructor(deps: StreamGrantsDeps) {
     this.#deps = deps;
@@ -62,7 +67,9 @@ export class StreamGrants {
 
   /** To be called once a round while a group is led here. */
   renew(): void {
-    for (const channel of this.#deps.accepted.all()) this.#ask(channel);
+    const { accepted, isLarge, lease } = this.#deps;
+    const nowMs = lease.nowMs();
+    for (const channel of accepted.all()) if (!isLarge() || !this.#maySkip(channel, nowMs)) this.#ask(channel);
   }
 
   /** Asks without waiting for the round, as soon as the last request is answered. */
@@ -84,15 +91,33 @@ export class StreamGrants {
     if (asked === undefined || sentMs === undefined) return;
     asked.grant = { ...grant, untilMs: sentMs + GRANT_MS };
     asked.isAnswered = sequence === asked.sequence;
+    if (asked.isAnswered) asked.schedule.noteAnswered();
     if (asked.isAnswered && asked.isWanted) this.#ask(channel);
     this.#deps.onGranted();
   }
 
+  #maySkip(channel: Channel, nowMs: number): boolean {
+    const { hasStreamsOn, keptEpoch } = this.#deps;
+    // A grant covers only streams, so one from a node that follows nothing here has no use.
+    if (!hasStreamsOn(channel)) return maySkipOn(channel);
+    const asked = this.#asked.get(channel);
+    // Changes of voters and hand-overs wait for the epoch that a grant reports.
+    return asked?.schedule.nextRound(channel, nowMs) === true && (asked.grant?.keptEpoch ?? 0) >= keptEpoch();
+  }
+
   #ask(channel: Channel): void {
-    const fresh = { sequence: 0, sentMs: new Map(), grant: undefined, isAnswered: false, isWanted: false };
-    const asked: Asked = this.#asked.get(channel) ?? fresh;
+    const asked: Asked = this.#asked.get(channel) ?? {
+      schedule: new IdleSchedule(this.#linkCount++),
+      sequence: 0,
+      sentMs: new Map(),
+      grant: undefined,
+      isAnswered: false,
+      isWanted: false,
+    };
+    const nowMs = this.#deps.lease.nowMs();
     this.#asked.set(channel, asked);
-    asked.sentMs.set(++asked.sequence, this.#deps.lease.nowMs());
+    asked.schedule.noteAsked(nowMs);
+    asked.sentMs.set(++asked.sequence, nowMs);
     asked.sentMs.delete(asked.sequence - MAX_REMEMBERED);
     asked.isAnswered = false;
     asked.isWanted = false;

@@ -1,21 +1,24 @@
 /**
- * Keeps this node's lease: asks every other node for grants, and the manager while those are too few. The same heartbeats show
- * which nodes are missed, and their clocks (docs/formats/peer-wire.md, Heartbeat).
+ * Keeps this node's lease: asks every other node for lease votes (grants), and the manager while those are too few. The same
+ * heartbeats show which nodes are missed, and their clocks (docs/formats/peer-wire.md, Heartbeat).
+ * A large cluster skips some heartbeats on idle links (core/idle-links.ts).
  *
  * Invariants
  * 1. A grant counts from the sending of its request, and outlives its link.
  * 2. A request names the epoch that the replicas here have carried out, not the newest one that is known.
+ * 3. No heartbeat is skipped while the peers' votes are about to expire.
  */
 
 import { assert } from "../../base/assert.ts";
 import { type Clock, every, type Timer } from "../../base/clock.ts";
 import type { NodeId } from "../../meta/ids.ts";
-import { GRANT_MS, mayHoldLease, RENEW_MS } from "../../meta/lease-rules.ts";
+import { countNeededGrants, GRANT_MS, mayHoldLease, RENEW_MS } from "../../meta/lease-rules.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
 import type { Lease } from "../../shard/replica/lease.ts";
 import type { HeartbeatReply } from "../../wire/heartbeat.ts";
 import type { Channel } from "../channel.ts";
+import { FULL_RATE_NODES, IDLE_ROUNDS, IdleSchedule, maySkipOn } from "../core/idle-links.ts";
 import { grantedByPeersUntilMs } from "../core/lease.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import type { ClockWatch } from "./clock-watch.ts";
@@ -27,12 +30,23 @@ export interface GrantAskerDeps {
   readonly lease: Lease;
   readonly manager: Pick<ManagerPort, "askGrant" | "hurry">;
   readonly clocks: Pick<ClockWatch, "take" | "useMembers" | "judge">;
+  /** Replaces FULL_RATE_NODES, so that a small simulated cluster can behave like a large one. */
+  readonly fullRateNodes?: number | undefined;
+  /** A heartbeat was skipped on this link. Its peer owes no answer, so it must not count as silent. */
+  readonly onSkipped?: ((node: NodeId) => void) | undefined;
 }
 
 /** Heartbeats whose sending is remembered. The grant of an older one has run out anyway. */
 const MAX_REMEMBERED = GRANT_MS / RENEW_MS + 4;
+/** The manager is asked when the peers' votes last no longer than this. */
+const SHORT_MS = 2 * RENEW_MS;
+/** The same after skipped heartbeats. A healthy majority's votes are then one round older, and timers fire a little late. */
+const SHORT_WHEN_IDLE_MS = 1.5 * RENEW_MS;
+/** After the votes were short, every peer is asked in so many rounds. */
+const FULL_RATE_ROUNDS = 20;
 
 interface Peer {
+  readonly schedule: IdleSchedule;
   channel: Channel | undefined;
   sequence: number;
   /** When each heartbeat was sent, by sequence. */
@@ -45,6 +59,8 @@ interface Peer {
   epoch?: number;
   /** Silence is counted in rounds, so that a node which stood still itself does not blame the others. */
   silentRounds: number;
+  /** How many of the silent rounds sent no heartbeat. */
+  skippedRounds: number;
 }
 
 export class GrantAsker {
@@ -52,6 +68,10 @@ export class GrantAsker {
   readonly #peers = new Map<NodeId, Peer>();
   #carriedEpoch = 0;
   #managerUntilMs = Number.NEGATIVE_INFINITY;
+  #peersUntilMs = Number.NEGATIVE_INFINITY;
+  /** `#peersUntilMs` cannot grow before so many more peers have voted beyond it. It saves a sort for each reply. */
+  #lackingVotes = 0;
+  #fullRateRounds = 0;
   #isAskingManager = false;
   #timer: Timer | undefined;
 
@@ -78,7 +98,7 @@ export class GrantAsker {
     peer.channel = channel;
     // Until the manager knows of the link, it hands that node nothing.
     if (this.#timer !== undefined) this.#deps.manager.hurry();
-    this.#ask(peer);
+    this.#ask(peer, this.#deps.lease.nowMs());
   }
 
   onClose(channel: Channel): void {
@@ -105,6 +125,19 @@ export class GrantAsker {
     this.#renew();
   }
 
+  /** Whether the cluster is large enough to skip requests on idle links. */
+  get isLarge(): boolean {
+    const { source, fullRateNodes = FULL_RATE_NODES } = this.#deps;
+    return (source.current()?.leases?.granters.length ?? 0) > fullRateNodes;
+  }
+
+  /** As `heardMs`, for a caller that needs recent answers: the next round sends the node a heartbeat. */
+  watch(node: NodeId): number | undefined {
+    const peer = this.#peers.get(node);
+    peer?.schedule.want();
+    return peer?.heardMs;
+  }
+
   /** When the node last answered, monotonic ms; undefined if it never did. */
   heardMs(node: NodeId): number | undefined {
     return this.#peers.get(node)?.heardMs;
@@ -117,8 +150,16 @@ export class GrantAsker {
 
   /** Whether the node has not answered for the time of detection. */
   isMissed(node: NodeId): boolean {
-    const detectionMs = this.#deps.source.current()?.leases?.detectionMs ?? Number.POSITIVE_INFINITY;
-    return (this.#peers.get(node)?.silentRounds ?? 0) * RENEW_MS >= detectionMs;
+    return this.#reachesDetection(this.#peers.get(node)?.silentRounds ?? 0);
+  }
+
+  /**
+   * As `isMissed`, for the manager. The peer may have run through both skipped rounds, so only one of them counts.
+   * The loss window allows for a dead node that is missed two rounds early, and no earlier.
+   */
+  isReportedMissed(node: NodeId): boolean {
+    const peer = this.#peers.get(node);
+    return peer !== undefined && this.#reachesDetection(peer.silentRounds - Math.max(0, peer.skippedRounds - 1));
   }
 
   /** Whether the node was there since this one started, and is missed now or has no link. */
@@ -137,66 +178,95 @@ export class GrantAsker {
   }
 
   #round(): void {
-    const { lease, manager, clocks } = this.#deps;
+    const { lease, manager, clocks, onSkipped } = this.#deps;
     clocks.judge();
+    const nowMs = lease.nowMs();
+    const isIdleRate = this.isLarge && this.#fullRateRounds === 0;
+    const isShort = this.#peersUntilMs <= nowMs + (isIdleRate ? SHORT_WHEN_IDLE_MS : SHORT_MS);
+    this.#fullRateRounds = isShort ? FULL_RATE_ROUNDS : Math.max(0, this.#fullRateRounds - 1);
     for (const [node, peer] of this.#peers) {
-      const wasMissed = this.isMissed(node);
+      const wasMissed = this.isReportedMissed(node);
+      const maySkip = peer.channel !== undefined && peer.schedule.nextRound(peer.channel, nowMs);
+      const isSkipped = maySkip && isIdleRate && !isShort;
       peer.silentRounds++;
-      if (!wasMissed && this.isMissed(node)) manager.hurry();
-      this.#ask(peer);
+      if (isSkipped) peer.skippedRounds++;
+      assert(peer.skippedRounds < IDLE_ROUNDS, "an idle link is asked before its vote expires");
+      if (!wasMissed && this.isReportedMissed(node)) manager.hurry();
+      if (isSkipped) onSkipped?.(node);
+      else this.#ask(peer, nowMs);
     }
-    if (this.#isAskingManager || this.#peersUntilMs() > lease.nowMs() + 2 * RENEW_MS) return;
+    if (this.#isAskingManager || !isShort) return;
     this.#isAskingManager = true;
     void this.askManager().finally(() => {
       this.#isAskingManager = false;
     });
   }
 
+  #reachesDetection(rounds: number): boolean {
+    return rounds * RENEW_MS >= (this.#deps.source.current()?.leases?.detectionMs ?? Number.POSITIVE_INFINITY);
+  }
+
   #peer(node: NodeId): Peer {
     let peer = this.#peers.get(node);
     if (peer === undefined) {
-      const untilMs = Number.NEGATIVE_INFINITY;
-      peer = { channel: undefined, sequence: 0, sent: new Map(), untilMs, heardMs: undefined, silentRounds: 0 };
+      peer = {
+        schedule: new IdleSchedule(this.#peers.size),
+        channel: undefined,
+        sequence: 0,
+        sent: new Map(),
+        untilMs: Number.NEGATIVE_INFINITY,
+        heardMs: undefined,
+        silentRounds: 0,
+        skippedRounds: 0,
+      };
       this.#peers.set(node, peer);
     }
     return peer;
   }
 
-  #ask(peer: Peer): void {
+  #ask(peer: Peer, leaseMs: number): void {
     if (peer.channel === undefined) return;
     const sequence = ++peer.sequence;
-    const { lease, clock } = this.#deps;
-    peer.sent.set(sequence, { leaseMs: lease.nowMs(), monotonicMs: clock.monotonicMs() });
+    peer.schedule.noteAsked(leaseMs);
+    peer.sent.set(sequence, { leaseMs, monotonicMs: this.#deps.clock.monotonicMs() });
     peer.sent.delete(sequence - MAX_REMEMBERED);
     assert(peer.sent.size <= MAX_REMEMBERED, "a bounded number of heartbeats is remembered");
     peer.channel.sendUrgent("heartbeat", 0, { sequence, epoch: this.#carriedEpoch, grantMs: GRANT_MS, grantSet: 0 });
+    if (this.isLarge && maySkipOn(peer.channel)) peer.channel.skipPing?.();
   }
 
   #granted(channel: Channel, { sequence, epoch, grantMs, clock }: HeartbeatReply): void {
     const node = channel.peer as NodeId;
     const peer = this.#peers.get(node);
     if (peer?.channel !== channel) return;
-    if (this.isMissed(node)) this.#deps.manager.hurry();
+    if (this.isReportedMissed(node)) this.#deps.manager.hurry();
+    if (sequence === peer.sequence) peer.schedule.noteAnswered();
     peer.silentRounds = 0;
+    peer.skippedRounds = 0;
     peer.heardMs = this.#deps.clock.monotonicMs();
     peer.epoch = epoch;
     const sent = peer.sent.get(sequence);
     if (sent === undefined) return;
     if (clock !== undefined) this.#deps.clocks.take(node, clock, sent.monotonicMs);
     if (grantMs === 0) return;
+    const wasCounted = peer.untilMs > this.#peersUntilMs;
     peer.untilMs = Math.max(peer.untilMs, sent.leaseMs + Math.min(grantMs, GRANT_MS));
-    this.#renew();
+    if (!wasCounted && peer.untilMs > this.#peersUntilMs && --this.#lackingVotes <= 0) this.#renew();
   }
 
-  #peersUntilMs(): number {
+  #countVotes(): void {
     const { source, self } = this.#deps;
     const others = (source.current()?.leases?.granters ?? []).filter((node) => node !== self);
-    return grantedByPeersUntilMs(others.map((node) => this.#peers.get(node)?.untilMs ?? Number.NEGATIVE_INFINITY));
+    const votes = others.map((node) => this.#peers.get(node)?.untilMs ?? Number.NEGATIVE_INFINITY);
+    const untilMs = grantedByPeersUntilMs(votes);
+    this.#peersUntilMs = untilMs;
+    this.#lackingVotes = countNeededGrants(votes.length) - votes.filter((voteMs) => voteMs > untilMs).length;
   }
 
   #renew(): void {
     const { lease, source, self } = this.#deps;
+    this.#countVotes();
     const mayHold = mayHoldLease(source.current()?.leases, self, this.#carriedEpoch);
-    lease.set(mayHold ? Math.max(this.#managerUntilMs, this.#peersUntilMs()) : Number.NEGATIVE_INFINITY);
+    lease.set(mayHold ? Math.max(this.#managerUntilMs, this.#peersUntilMs) : Number.NEGATIVE_INFINITY);
   }
 }

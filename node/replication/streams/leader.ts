@@ -128,6 +128,11 @@ export class ReplicationLeader implements FollowerProgressSource {
     },
   };
 
+  /** Whether the peer follows or fetches any slot over this link. */
+  hasStreamsOn(channel: Channel): boolean {
+    return (this.#channels.get(channel)?.size ?? 0) > 0;
+  }
+
   onOpen(channel: Channel): void {
     this.#channels.set(channel, new Map());
     this.#fetches.set(channel, new Map());

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { silentLogger } from "../../../../node/base/log.ts";
 import { countNeededGrants, countNeededPromises, type LeaseRules } from "../../../../node/meta/lease-rules.ts";
@@ -9,6 +10,7 @@ import { ClockWatch } from "../../../../node/replication/leadership/clock-watch.
 import { GrantAsker } from "../../../../node/replication/leadership/grant-asker.ts";
 import { Granter } from "../../../../node/replication/leadership/granter.ts";
 import { Lease } from "../../../../node/shard/replica/lease.ts";
+import { NEWEST_PROTOCOL_VERSION } from "../../../../node/wire/protocol-version.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { nodeIdOf, topologyNode } from "../../../support/topology-arbitrary.ts";
 
@@ -46,16 +48,26 @@ function setUp(count: number) {
   });
   asker.apply(source.current());
   asker.start();
-  const link = (number: number) => {
+  const link = (number: number, version = NEWEST_PROTOCOL_VERSION) => {
     const source = sourceOf(count);
-    const peer = { source, granter: new Granter(source, clock, clocks), delayMs: 1 };
+    const peer = { source, granter: new Granter(source, clock, clocks), delayMs: 1, askedCount: 0, skippedPings: 0 };
     const reply = (_: string, id: number, message: never) =>
       clock.after(peer.delayMs, () => asker.handlers.heartbeatReply(there, id, message));
     const back = { peer: SELF, sendUrgent: reply } as unknown as Channel;
-    const ask = (_: string, id: number, message: never) => peer.granter.handlers.heartbeat(back, id, message);
-    const there = { peer: nodeIdOf(number), sendUrgent: ask } as unknown as Channel;
+    const ask = (_: string, id: number, message: never) => {
+      peer.askedCount++;
+      peer.granter.handlers.heartbeat(back, id, message);
+    };
+    const channel = {
+      peer: nodeIdOf(number),
+      version,
+      workCount: 0,
+      sendUrgent: ask,
+      skipPing: () => peer.skippedPings++,
+    };
+    const there = channel as unknown as Channel;
     asker.onOpen(there);
-    return peer;
+    return Object.assign(peer, { channel });
   };
   const isHeldAfter = async (durationMs: number) => {
     for (let ms = 0; ms < durationMs; ms += 10) {
@@ -148,4 +160,68 @@ test("a node is missed after the time of detection, until it answers", async () 
     await isHeldAfter(durationMs);
     expect(asker.isMissed(nodeIdOf(1))).toBe(isMissed);
   }
+});
+
+/** All peers are linked, and the full rate after the start is over. */
+async function setUpIdle(count: number, version?: number) {
+  const all = setUp(count);
+  const peers = Array.from({ length: count - 1 }, (_, i) => all.link(i + 1, version));
+  await all.isHeldAfter(4510);
+  for (const peer of peers) peer.askedCount = 0;
+  return { ...all, peers };
+}
+
+test.each([
+  { nodes: 12, version: 8, heartbeats: 30 },
+  { nodes: 13, version: 7, heartbeats: 30 },
+  { nodes: 13, version: 8, heartbeats: 10 },
+])("among $nodes nodes, an idle link of protocol $version has $heartbeats heartbeats in 30 rounds", async (row) => {
+  const { world, peers, isHeldAfter } = await setUpIdle(row.nodes, row.version);
+  for (let ms = 0; ms < 4500; ms += 10) expect(await isHeldAfter(10)).toBe(true);
+  expect(new Set(peers.map(({ askedCount }) => askedCount))).toEqual(new Set([row.heartbeats]));
+  expect(new Set(peers.map(({ skippedPings }) => skippedPings > 0))).toEqual(new Set([row.heartbeats < 30]));
+  expect(world.managerCalls).toBe(0);
+});
+
+test("a large cluster skips no heartbeat on a link that works, is watched or owes an answer", async () => {
+  const { asker, peers, isHeldAfter } = await setUpIdle(13);
+  present(peers[2], "a peer").delayMs = 1e9;
+  await isHeldAfter(450);
+  for (const peer of peers) peer.askedCount = 0;
+  for (let round = 0; round < 9; round++) {
+    present(peers[0], "a peer").channel.workCount++;
+    asker.watch(nodeIdOf(2));
+    await isHeldAfter(150);
+  }
+  expect(peers.slice(0, 4).map(({ askedCount }) => askedCount)).toEqual([9, 9, 9, 3]);
+});
+
+test.each([0, 150, 300])("a large cluster keeps the lease when peers fall silent after %i ms", async (afterMs) => {
+  const { world, peers, isHeldAfter } = await setUpIdle(13);
+  await isHeldAfter(afterMs);
+  for (const peer of peers.slice(6)) peer.delayMs = 1e9;
+  for (let ms = 0; ms < 5000; ms += 10) expect(await isHeldAfter(10)).toBe(true);
+  world.managerGrantMs = 600;
+  for (const peer of peers) peer.delayMs = 1e9;
+  for (let ms = 0; ms < 2000; ms += 10) expect(await isHeldAfter(10)).toBe(true);
+  world.managerGrantMs = 0;
+  expect(await isHeldAfter(600)).toBe(false);
+});
+
+test("skipped heartbeats delay neither the notice of a hung peer, nor the report of most witnesses", async () => {
+  const countMissed = async (count: number) => {
+    const { asker, peers, isHeldAfter } = await setUpIdle(count);
+    const hung = peers.slice(0, 3);
+    for (const peer of hung) peer.delayMs = 1e9;
+    const counts = { noticed: [] as number[], reported: [] as number[] };
+    await isHeldAfter(1650);
+    for (let round = 0; round < 4; round++) {
+      await isHeldAfter(150);
+      counts.noticed.push(hung.filter(({ channel }) => asker.isMissed(channel.peer)).length);
+      counts.reported.push(hung.filter(({ channel }) => asker.isReportedMissed(channel.peer)).length);
+    }
+    return counts;
+  };
+  expect(await countMissed(12)).toEqual({ noticed: [0, 0, 3, 3], reported: [0, 0, 3, 3] });
+  expect(await countMissed(25)).toEqual({ noticed: [1, 2, 3, 3], reported: [0, 1, 2, 3] });
 });
