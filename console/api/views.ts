@@ -131,6 +131,8 @@ export interface NodeView {
   /** What its data take, and that plus what it may still write. */
   readonly diskBytes: number | null;
   readonly diskLimitBytes: number | null;
+  /** Such as `full in 12 days`. Null if the disk is not filling, or if too little is known. */
+  readonly diskForecast: string | null;
 }
 
 export interface TableRow {

@@ -12,7 +12,7 @@ import { isRemark } from "./remarks.ts";
 import { findArchiveDamage, findBackupFaults, findFailedBackups } from "./rules/backups.ts";
 import { findSlotsAhead, findWrongClocks } from "./rules/clocks.ts";
 import { findMemberCount, findStoreFault, findUnapplied, findUnappliedPasswords } from "./rules/control-plane.ts";
-import { findDamage, findDiskFaults } from "./rules/disks.ts";
+import { findDamage, findDiskFaults, findFillingDisks } from "./rules/disks.ts";
 import { findEngineBlockers, findOlderEngine } from "./rules/engines.ts";
 import { findHeldQuotas } from "./rules/evictions.ts";
 import { findCrowding, findOverload, findUnevenRanges } from "./rules/load.ts";
@@ -27,6 +27,7 @@ export const SHARED_RULES: readonly Rule[] = [
   findSlotFaults,
   findOutages,
   findDiskFaults,
+  findFillingDisks,
   findDamage,
   findWrongClocks,
   findQuotas,

@@ -194,6 +194,13 @@ const ROWS = {
     manual: "operations/troubleshoot.md#pikadiskspacelow",
     meaning: "A node has used 80 % of the space above its watermark, or less than 5 % of its volume is left above it.",
   },
+  DiskFillingUp: {
+    severity: "warning",
+    about: "node",
+    condition: "DiskFillingUp",
+    manual: "operations/troubleshoot.md#pikadiskfillingup",
+    meaning: "At the present rate, a node's disk will be full within three days.",
+  },
   ClockWrong: {
     severity: "warning",
     about: "node",

@@ -24,6 +24,7 @@ import { judgeFitness } from "../../node/meta/reports/fitness.ts";
 import { type ApiReply, answer, fault, faultOf } from "./api/api-reply.ts";
 import { BackupBook } from "./backup/backup-book.ts";
 import { MomentRecorder } from "./backup/moment-recorder.ts";
+import { DiskForecaster } from "./capacity/disk-forecaster.ts";
 import { ConsensusKeeper } from "./consensus/keeper.ts";
 import { type ClusterState, findTable, isRetired, type Observations, toTopology } from "./core/cluster-state.ts";
 import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/desired-state.ts";
@@ -118,6 +119,7 @@ export class LeaderSession {
   readonly options: SessionOptions;
   readonly feed: TopologyFeed;
   readonly heartbeats = new HeartbeatBook();
+  readonly disks = new DiskForecaster(this.heartbeats);
   readonly pauses = new LeadPauses();
   readonly setbacks = new Setbacks();
   readonly userPace = new UserPace();
@@ -486,7 +488,7 @@ export class LeaderSession {
         });
         const next = this.consensus.planVoters(state, this.mover.plan(state, placed, isSettled), isSettled);
         const view = this.leadership.viewOf(state);
-        this.#tableLoads.read(state, view);
+        this.disks.watch(state, { nowMs: view.nowMs, loads: this.#tableLoads.read(state, view) });
         this.insight.watch(state, view);
         this.#restMs = TICK_SHARE * (clock.monotonicMs() - startMs);
         return next;

@@ -22,6 +22,7 @@ import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { countAllNodes, countAllSlots, countBrokenLinks } from "./api/answers.ts";
 import { ApiServer, PASSED_ON_HEADER, type PassedCall } from "./api/server.ts";
 import { observeBackup } from "./backup/backup-metrics.ts";
+import { observeDiskForecasts } from "./capacity/disk-forecaster.ts";
 import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
 import { Election } from "./election.ts";
 import { observeFailovers } from "./failover/failover-metrics.ts";
@@ -382,6 +383,7 @@ export class Manager implements Service {
     observeFailovers(metrics, () => this.#session);
     observeBackup(metrics, () => this.#session);
     observeQuotas(metrics, () => this.#session);
+    observeDiskForecasts(metrics, () => this.#session);
   }
 
   /** What only the manager that leads can count; 0 of the others. */

@@ -56,6 +56,7 @@ const latency = (events: Parameters<typeof histogram>[2]) =>
   histogram("pika_table_command_duration_seconds", ORDERS, events);
 const delays = (events: Parameters<typeof histogram>[2]) => histogram("pika_node_event_loop_delay_seconds", "", events);
 const DAY = 86_400;
+const FULL_IN = 'pika_manager_node_disk_full_in_seconds{member="demo-nodes-0"}';
 
 const backup = (state: { enabled: number; healthy: number; until: string }): Inputs => ({
   pika_manager_backup_is_enabled: steady(state.enabled),
@@ -70,6 +71,7 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
   PikaMajorityLost: gauge("pika_manager_slots_without_majority_count", 1),
   PikaSlotsLost: gauge("pika_manager_slots_lost_count", 1),
   PikaPeerUnreachable: gauge("pika_manager_peer_links_broken_count", 1),
+  PikaDiskFillingUp: withInputs(gauge(FULL_IN, 5, [3 * DAY, 2 * DAY]), {}, { [FULL_IN]: steady(0) }),
   PikaNoManagerLeads: {
     ...gauge("pika_manager_is_leading", 5, [1, 0]),
     fires: [{ pika_manager_is_leading: steady(0) }, { pika_manager_is_leading: "_" }],

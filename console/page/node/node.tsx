@@ -64,6 +64,7 @@ function Resources({ node }: { node: NodeView }) {
         />
         <Limit name="Disk" used={node.diskBytes} limit={node.diskLimitBytes} level={judgeDisk(node)} {...bytes} />
         <dl class="facts">
+          {node.diskForecast !== null && <Fact name="Disk at the present rate">{capitalize(node.diskForecast)}</Fact>}
           <Fact name="Clients">{clients === null ? NOT_REPORTED : formatWhole(clients)}</Fact>
           <Fact name="Thread use, last minute">
             {busyPercent === null ? NOT_REPORTED : formatShare(busyPercent / 100)}

@@ -110,7 +110,13 @@ function NodeRow({ node, place }: { node: NodeView; place: ComponentChildren }) 
         </td>
       ))}
       <Use label="Memory" bytes={node.memoryBytes} limit={node.memoryLimitBytes} level={judgeMemory(node)} />
-      <Use label="Disk" bytes={node.diskBytes} limit={node.diskLimitBytes} level={judgeDisk(node)} />
+      <Use
+        label="Disk"
+        bytes={node.diskBytes}
+        limit={node.diskLimitBytes}
+        level={judgeDisk(node)}
+        note={node.diskForecast}
+      />
       <td class="row-tools">
         <div class="button-row">
           <NodeActions node={node} isSmall />
@@ -120,7 +126,13 @@ function NodeRow({ node, place }: { node: NodeView; place: ComponentChildren }) 
   );
 }
 
-function Use(props: { label: string; bytes: number | null; limit: number | null; level: Severity }) {
+function Use(props: {
+  label: string;
+  bytes: number | null;
+  limit: number | null;
+  level: Severity;
+  note?: string | null;
+}) {
   const { bytes, limit } = props;
   return (
     <td class="number use" data-label={props.label}>
@@ -131,6 +143,7 @@ function Use(props: { label: string; bytes: number | null; limit: number | null;
           <Bar share={bytes / limit} level={props.level} />
         </>
       ) : null}
+      {props.note ? <p class="muted fine">{props.note}</p> : null}
     </td>
   );
 }

@@ -3,6 +3,7 @@
 import { assert } from "../../../node/base/assert.ts";
 import { hostPort } from "../../../node/base/network/host-port.ts";
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
+import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import { describeBusy } from "../../../node/meta/reports/node-busy.ts";
 import { nodeStateOf } from "../../../operator/diagnosis/node-state.ts";
@@ -58,5 +59,6 @@ function describeNode(node: NodeReply, snapshot: Snapshot): NodeView {
     memoryLimitBytes: load?.memory?.limitBytes ?? null,
     diskBytes: load?.diskBytes ?? null,
     diskLimitBytes: load?.roomBytes === undefined ? null : load.diskBytes + load.roomBytes,
+    diskForecast: (load && describeForecast(node.diskForecast)) ?? null,
   };
 }

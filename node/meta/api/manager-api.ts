@@ -6,6 +6,7 @@
 
 import { z } from "zod";
 import { clockReportSchema, slotsAheadSchema } from "../reports/clock-report.ts";
+import { diskForecastSchema } from "../reports/disk-forecast.ts";
 import { diskReportSchema } from "../reports/disk-report.ts";
 import { engineReportSchema } from "../reports/engine-report.ts";
 import { nodeBusySchema } from "../reports/node-busy.ts";
@@ -452,6 +453,8 @@ export const nodeReplySchema = z.object({
   leads: countSchema,
   replicas: countSchema,
   load: nodeLoadSchema.nullable(),
+  /** Absent if its disk is not filling, or if this manager has not watched it for long enough. */
+  diskForecast: diskForecastSchema.optional(),
   /** Its storage engine. Absent until this manager has heard the node, and while an empty database has none. */
   engine: z.string().max(32).optional(),
   /** The ids of the cluster's secrets that it accepts, the one in use first. Absent if it did not report them. */

@@ -9,12 +9,14 @@ import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
 import { backupSpec } from "./backup.ts";
 import { announceSpec } from "./cluster/announce.ts";
 import { inheritedMetadata } from "./cluster/inherited-metadata.ts";
+import { MAX_SIZE_TOO_SMALL, NODE_STORAGE_RULES } from "./cluster/max-size.ts";
 import { monitoringSpec } from "./cluster/monitoring.ts";
 import { CLIENT_CERTIFICATES_NEED_TLS, CLUSTER_SPEC_RULES, ETCD_RULES, TLS_RULES } from "./cluster/rules.ts";
 import {
   API_VERSION,
   ATOMIC_LIST,
   boundedMap,
+  bytesOfQuantity,
   listMap,
   nameRef,
   objectMeta,
@@ -54,6 +56,11 @@ const nodes = z
     storage: z
       .strictObject({
         size: quantity.default("10Gi").describe("Size of each node's volume. It can only grow."),
+        maxSize: quantity
+          .optional()
+          .describe(
+            "Lets volumes grow by themselves, up to this size. A volume grows by half when its node has used 70 % of its usable space, or will within a day. The StorageClass must allow expansion. Lowering or removing this field shrinks no volume.",
+          ),
         storageClassName,
         engine: z
           .enum(STORAGE_ENGINES)
@@ -66,6 +73,11 @@ const nodes = z
           .default("Retain")
           .describe("Whether to keep or delete the volume of a removed node after its replicas have moved away."),
       })
+      .refine(({ size, maxSize = size }) => !(bytesOfQuantity(maxSize) < bytesOfQuantity(size)), {
+        message: MAX_SIZE_TOO_SMALL,
+        path: ["maxSize"],
+      })
+      .meta(withRules(NODE_STORAGE_RULES))
       .prefault({})
       .describe("The volume of each node."),
     podTemplate: podTemplate.optional(),

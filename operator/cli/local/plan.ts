@@ -260,6 +260,7 @@ function kubernetesOnly(cluster: PikaCluster): string[] {
     ["spec.nodes.podTemplate", spec.nodes.podTemplate !== undefined],
     ["spec.manager.podTemplate", spec.manager.podTemplate !== undefined],
     ["spec.nodes.storage.storageClassName", spec.nodes.storage.storageClassName !== undefined],
+    ["spec.nodes.storage.maxSize", spec.nodes.storage.maxSize !== undefined],
     ["spec.etcd.managed", spec.etcd?.managed !== undefined],
     ["spec.service.type", spec.service.type !== "ClusterIP"],
     ["spec.service.announce", spec.service.announce !== undefined],

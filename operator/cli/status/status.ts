@@ -6,12 +6,14 @@ import type { NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../../node/meta/protocol-version.ts";
+import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import type { CommandTarget } from "../../diagnosis/commands.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { type NodeStateWord, nodeStateOf } from "../../diagnosis/node-state.ts";
 import { readFindings } from "../../diagnosis/read-findings.ts";
 import { mergeFindings } from "../../diagnosis/remarks.ts";
+import { joinNames } from "../../diagnosis/wording.ts";
 import { listProgress, printArchive, summarizeBackup, summarizeCheck } from "../backup/backup-status.ts";
 import type { Output } from "../output.ts";
 import { describeMoves } from "../steps/move-wait.ts";
@@ -48,6 +50,7 @@ export async function runStatus(source: StatusSource, options: StatusOptions, ou
   }
   printProblems(findings, options.target, output);
   printHead(status, findings, output);
+  printForecasts(nodes, output);
   output.line();
   printNodes(nodes, output);
   output.line();
@@ -78,6 +81,15 @@ function printHead(status: StatusReply, findings: readonly Finding[], output: Ou
   const effect =
     featureLevel < FAILOVER_LEVEL ? "no failover yet" : `with failover; ${rollbackLimitText(featureLevel)}`;
   output.line(`features  level ${featureLevel}: ${effect}`);
+}
+
+/** The disks that will be full first. */
+function printForecasts(nodes: readonly NodeReply[], output: Output): void {
+  const filling = nodes
+    .flatMap(({ name, diskForecast }) => (diskForecast?.fullInSeconds ? [{ name, ...diskForecast }] : []))
+    .sort((a, b) => a.fullInSeconds - b.fullInSeconds)
+    .map((one) => `${one.name} is ${describeForecast(one)}`);
+  if (filling.length > 0) output.plainLine(`disks     at the present rate, ${joinNames(filling)}`);
 }
 
 /** A manager before 0.3.0 calls a cluster with a full disk ready. */

@@ -3,16 +3,24 @@
 import { messageOf } from "../../../node/base/errors.ts";
 import { isOtherUid, statusOf } from "../../kube/api-error.ts";
 import { keyOf } from "../../kube/core/api-object.ts";
-import { CLAIMS } from "../../resources/kinds.ts";
+import { CLAIMS, PIKA_CLUSTERS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import type { NamespaceCaches } from "../caches.ts";
 import type { Claim } from "../core/cluster-observation.ts";
 import { retry, type Unfinished } from "../core/task.ts";
 import { forbiddenOf, isRightMissing } from "../forbidden.ts";
+import { GROWTH_REFUSED } from "./core/growth-marks.ts";
 import type { ClaimChange } from "./core/plan-claims.ts";
 
 /** StorageClasses and quotas are changed by people. */
 const REFUSED_RETRY_MS = 10_000;
+const MAX_REFUSAL_LENGTH = 500;
+
+interface ChangeCall {
+  readonly runtime: OperatorRuntime;
+  readonly caches: NamespaceCaches;
+  readonly signal: AbortSignal;
+}
 
 function refusalOf(error: unknown, { claim: { metadata, spec }, body }: ClaimChange): Unfinished | undefined {
   const status = statusOf(error);
@@ -24,31 +32,41 @@ function refusalOf(error: unknown, { claim: { metadata, spec }, body }: ClaimCha
 }
 
 /**
- * What the API server refused, if anything. A claim that changed meanwhile, or is gone, is left for the next look: its event
- * is on the way. @throws what it could not answer.
+ * Returns what the API server refused, if anything. A claim that has changed or is gone is left for the next reconcile,
+ * which its watch event starts. @throws any other error of the API server.
  */
-export async function changeClaims(
-  changes: readonly ClaimChange[],
-  call: { readonly runtime: OperatorRuntime; readonly caches: NamespaceCaches; readonly signal: AbortSignal },
-): Promise<Unfinished | undefined> {
+export async function changeClaims(changes: readonly ClaimChange[], call: ChangeCall): Promise<Unfinished | undefined> {
   const { runtime, caches, signal } = call;
   let trouble: Unfinished | undefined;
   for (const planned of changes) {
-    const { claim, body } = planned;
+    const { claim, body, growth } = planned;
     if (!runtime.isLeading) return trouble;
     const { namespace = "", name = "", uid } = claim.metadata;
-    // The change before it may have been of the same claim.
-    const { resourceVersion } = (caches.claims.byKey(keyOf(claim)) ?? claim).metadata;
+    // The previous change may have been of the same claim. An automatic step holds only for the version that it was planned on.
+    const { resourceVersion } = (growth ? claim : (caches.claims.byKey(keyOf(claim)) ?? claim)).metadata;
     try {
       const change = { ...body, metadata: { ...body.metadata, uid, resourceVersion } };
       const written = await runtime.client.merge<Claim>(CLAIMS, { scope: { namespace, name }, body: change, signal });
       caches.claims.put(written);
+      if (growth) {
+        const event = { type: "Normal", reason: "VolumeGrown", action: "Expand", message: growth.message } as const;
+        runtime.events.record({ resource: PIKA_CLUSTERS, object: growth.cluster, ...event });
+      }
     } catch (error) {
       if (statusOf(error) === 404 || isOtherUid(error)) continue;
       const refusal = refusalOf(error, planned);
       if (!refusal) throw error;
-      trouble ??= refusal;
+      const isStepRefused = growth !== undefined && refusal.reason === "VolumeNotResized";
+      const unresolved = isStepRefused ? await recordRefusal(claim, error, call) : refusal;
+      trouble ??= unresolved;
     }
   }
   return trouble;
+}
+
+/** The operator may not read StorageClasses, so the claim remembers that it cannot grow. */
+async function recordRefusal(claim: Claim, error: unknown, call: ChangeCall): Promise<Unfinished | undefined> {
+  const text = messageOf(error).slice(0, MAX_REFUSAL_LENGTH);
+  if (claim.metadata.annotations?.[GROWTH_REFUSED] === text) return undefined;
+  return await changeClaims([{ claim, body: { metadata: { annotations: { [GROWTH_REFUSED]: text } } } }], call);
 }

@@ -4,8 +4,9 @@ import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeLoad } from "../../../node/meta/api/manager-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
+import { describeForecast, NEAR_FULL_SECONDS } from "../../../node/meta/reports/disk-forecast.ts";
 import { lowRoomBytes } from "../../../node/meta/reports/disk-report.ts";
-import { type Member, namesOf, type RuleInput, type TableFacts } from "../facts.ts";
+import { listRunning, type Member, namesOf, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { joinNames, listSome } from "../wording.ts";
 
@@ -22,6 +23,29 @@ const TITLES: Readonly<Record<DiskReason, string>> = {
   DiskWriteFailed: "The disk fails writes",
   DiskSpaceLow: "Disk space is low",
 };
+
+/** A forecast that is a finding stays one until it is this many times the threshold. */
+const FORECAST_HYSTERESIS = 1.5;
+
+/** A node that is short of space already has its forecast among the figures of that finding. */
+export function findFillingDisks(input: RuleInput): Finding[] {
+  const known = input.previous.filter(({ reason }) => reason === "DiskFillingUp").flatMap(({ nodes = [] }) => nodes);
+  const found = listRunning(input).filter(({ name, load, diskForecast }) => {
+    if (diskForecast === undefined || !load || reasonOf(load, undefined) !== undefined) return false;
+    return diskForecast.fullInSeconds < (known.includes(name) ? FORECAST_HYSTERESIS : 1) * NEAR_FULL_SECONDS;
+  });
+  if (found.length === 0) return [];
+  const names = namesOf(found);
+  return [
+    makeFinding("DiskFillingUp", {
+      title: `The disk is filling up on ${joinNames(names)}`,
+      text: `at the present rate the disk will soon be full on ${listSome(names)}`,
+      remedy: "raise spec.nodes.storage.size or maxSize, add nodes or delete data",
+      nodes: names,
+      figures: found.map(measure),
+    }),
+  ];
+}
 
 /** One finding for each reason. It is an error exactly if one of its nodes leads slots and refuses their writes. */
 export function findDiskFaults({ nodes, tables, previous }: RuleInput): Finding[] {
@@ -67,10 +91,11 @@ function describe(reason: DiskReason, nodes: readonly Member[], refusesWrites: b
   return `the disk fails writes on ${names}: ${refusesWrites ? "writes to the slots led there fail" : spared}`;
 }
 
-function measure({ name, load }: Member): string {
+function measure({ name, load, diskForecast }: Member): string {
   const { disk, roomBytes = 0 } = load ?? {};
   const free = disk ? `${formatBytes(disk.availableBytes)} of ${formatBytes(disk.sizeBytes)} free, ` : "";
-  return `${name}: ${free}${formatBytes(roomBytes)} above the watermark`;
+  const forecast = describeForecast(diskForecast);
+  return `${name}: ${free}${formatBytes(roomBytes)} above the watermark${forecast ? `, ${forecast}` : ""}`;
 }
 
 function nameLargestTable(nodes: readonly Member[], tables: readonly TableFacts[]): string[] {

@@ -146,6 +146,7 @@ function nodeOf(question: Question, record: NodeRecord, holdings: Holdings | und
   const { node } = record;
   const observation = question.session.heartbeats.of(node.id);
   const busy = question.session.insight.busy.of(question.state, node.id);
+  const diskForecast = question.session.disks.of(node.id);
   return {
     ...node,
     ...describeMachine(question.state, question.session.mover.machines.machineOf(record)),
@@ -159,6 +160,7 @@ function nodeOf(question: Question, record: NodeRecord, holdings: Holdings | und
     load: observation?.load ?? null,
     engine: engineOf(observation?.load),
     ...(busy && { busy }),
+    ...(diskForecast && { diskForecast }),
     ...(record.isRelieved && { isRelieved: true }),
     ...(isBarred(question.state.settings.leases, node.id) && { isBarred: true }),
     drainedBy: record.drainedBy ?? null,

@@ -3,6 +3,7 @@
  * Each alert has a section of its name in docs/operations/troubleshoot.md. Released names and labels stay. Pure.
  */
 
+import { NEAR_FULL_SECONDS } from "../../../node/meta/reports/disk-forecast.ts";
 import { CLUSTER, maxBy, type Select, sumBy, TABLE } from "./series.ts";
 
 export interface Alert {
@@ -122,6 +123,15 @@ function redundancyAlerts(select: Select): Alert[] {
       severity: "warning",
       summary: `{{ $value }} slots of ${THE_CLUSTER} have fewer replicas in sync than desired.`,
       description: "Followers are down or catching up.",
+    },
+    {
+      name: "PikaDiskFillingUp",
+      expr: `min by (${CLUSTER}) (${select("pika_manager_node_disk_full_in_seconds")} > 0) < ${NEAR_FULL_SECONDS}`,
+      for: "5m",
+      severity: "warning",
+      summary: `At the present rate, a disk of ${THE_CLUSTER} is full in {{ $value | humanizeDuration }}.`,
+      description:
+        "`pika status` names the nodes. Raise spec.nodes.storage.size or maxSize of the PikaCluster, add nodes or delete data.",
     },
     {
       name: "PikaFailoversRepeat",

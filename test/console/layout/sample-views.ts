@@ -79,6 +79,7 @@ const READY: NodeView = {
   memoryLimitBytes: GIB,
   diskBytes: 888 * GIB,
   diskLimitBytes: 999 * GIB,
+  diskForecast: "full in 119 minutes",
 };
 const OLD: NodeView = {
   ...READY,

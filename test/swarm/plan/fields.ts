@@ -88,6 +88,7 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "nodes.replicas", share: 1, edits: 3, draw: oneOf(3, 3, 4) },
   { path: "nodes.zones", share: 0.4, edits: 0, draw: () => ZONES.map((name) => ({ name })) },
   { path: "nodes.storage.size", share: 0.3, draw: oneOf("10Gi", "20Gi") },
+  { path: "nodes.storage.maxSize", share: 0.3, since: "0.4.0", draw: oneOf("20Gi", "1Ti") },
   { path: "nodes.storage.storageClassName", share: 0.3, edits: 0, draw: oneOf("fast") },
   { path: "nodes.storage.engine", share: 0.5, edits: 3, draw: oneOf("RocksDB", "LevelDB") },
   { path: "nodes.storage.onScaleIn", share: 0.5, draw: oneOf("Retain", "Delete") },

@@ -194,6 +194,9 @@ spec:
                     storage:
                       type: object
                       description: The volume of each node.
+                      x-kubernetes-validations:
+                        - rule: "!has(self.maxSize) || !has(self.size) || type(self.maxSize) != string || type(self.size) != string || !isQuantity(self.maxSize) || !isQuantity(self.size) || quantity(self.maxSize).compareTo(quantity(self.size)) >= 0"
+                          message: "maxSize must be at least spec.nodes.storage.size: raise it, or remove it"
                       properties:
                         size:
                           description: Size of each node's volume. It can only grow.
@@ -203,6 +206,14 @@ spec:
                             - rule: type(self) == string && self.matches(r'^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$')
                               message: "must be an amount such as 10Gi or 1.5Gi: write a number with the unit Ki, Mi, Gi or Ti (powers of 1024) or k, M, G or T (powers of 1000), such as 20Gi for 20GB and 500Mi for 500m"
                           default: 10Gi
+                          x-kubernetes-int-or-string: true
+                        maxSize:
+                          description: Lets volumes grow by themselves, up to this size. A volume grows by half when its node has used 70 % of its usable space, or will within a day. The StorageClass must allow expansion. Lowering or removing this field shrinks no volume.
+                          maxLength: 20
+                          pattern: ^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$
+                          x-kubernetes-validations:
+                            - rule: type(self) == string && self.matches(r'^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$')
+                              message: "must be an amount such as 10Gi or 1.5Gi: write a number with the unit Ki, Mi, Gi or Ti (powers of 1024) or k, M, G or T (powers of 1000), such as 20Gi for 20GB and 500Mi for 500m"
                           x-kubernetes-int-or-string: true
                         storageClassName:
                           type: string

@@ -164,6 +164,17 @@ const ROWS = {
       ResizingVolumes: "False. A volume has not reached that size yet.",
     },
   },
+  VolumeGrowthBlocked: {
+    on: "PikaCluster",
+    meaning:
+      "Present while `storage.maxSize` is set, a node needs more disk space, and its volume cannot grow. It does not affect `Ready`.",
+    reasons: {
+      MaxSizeReached: "The volume has reached `maxSize`.",
+      ExpansionRefused: "The StorageClass does not allow expansion, or a quota is used up.",
+      ExpansionDelayed: "The provider has failed, or the new size has not reached the node within 10 minutes.",
+      SharedFileSystem: "The volume is a directory of a larger file system, so an expansion would not help.",
+    },
+  },
   Updating: {
     on: "PikaCluster",
     meaning: "Present while a change is being rolled out.",
@@ -211,6 +222,12 @@ const ROWS = {
   DiskSpaceLow: {
     on: "PikaCluster",
     meaning: "Present while a node is short of disk space. The message names the nodes.",
+    isOfFindings: true,
+    reasons: {},
+  },
+  DiskFillingUp: {
+    on: "PikaCluster",
+    meaning: "Present while a node's disk will be full within days at the present rate. The message names the nodes.",
     isOfFindings: true,
     reasons: {},
   },

@@ -28,6 +28,8 @@ export const EVENT_REASONS = {
   UsersChanged:
     "A table's password or users changed, or ACL SETUSER or DELUSER added or removed a user. The message names the users.",
   VolumeDeleted: "The operator deleted the volume of a removed node (`onScaleIn: Delete`).",
+  VolumeGrown:
+    "The operator requested a larger volume for a node (`storage.maxSize`). The message has both sizes and the node's figures.",
 } as const satisfies Record<string, string>;
 
 export type EventReason = keyof typeof EVENT_REASONS;

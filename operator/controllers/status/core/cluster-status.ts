@@ -28,6 +28,7 @@ import { currentSpread } from "../../pods/core/plan-spread.ts";
 import { isCurrent } from "../../pods/core/plan-update.ts";
 import { reportLastEnd } from "../../pods/core/pod-ends.ts";
 import { clientsStatusOf, findClientTlsFault, judgeClientCertificate } from "../../tls/core/client-tls.ts";
+import { reportGrowth } from "../../volumes/core/growth-status.ts";
 import { judgeClaims } from "../../volumes/core/plan-claims.ts";
 import { volumesStatusOf } from "../../volumes/core/unbound-claims.ts";
 import { isMoving, judgeBalanced } from "./balance.ts";
@@ -83,6 +84,7 @@ function reportConditions(input: StatusInput): Required<Report> {
     reportFailovers(observation),
     reportEngines(observation, health),
     reportOrphans(observation),
+    reportGrowth(observation),
     reportLastEnd(observation.pods, observation.nowMs),
   ]);
 }

@@ -1,9 +1,8 @@
 /**
- * What of the volumes' claims has to change: they grow with the spec, belong to the PikaCluster where its deletion shall
- * take them along, and are deleted with a node that went where the spec says so.
- * Invariants: a claim is deleted only where it was marked with a node's id before that node's StatefulSet got smaller,
- * the manager has that id as retired and no member of that name, and neither the pod nor a place for it is there; a mark
- * that was not made while `onScaleIn: Delete` stood is never made up for later. Pure.
+ * Plans the changes to volume claims: their size, their owner, and their deletion after a scale-in. Pure.
+ * Invariants: a claim is deleted only if it was marked with its node's id before the StatefulSet shrank, the manager has
+ * retired that id and has no member of that name, and the pod neither exists nor can be created. Switching to
+ * `onScaleIn: Delete` marks no claim of a node that was removed earlier.
  */
 
 import { DEFAULT_ETCD_SIZE } from "../../../api/v1alpha1/pika-cluster.ts";
@@ -15,11 +14,19 @@ import { COMPLETE, type TaskResult, waitFor } from "../../core/task.ts";
 import { claimNameOf, liveMembers, memberNamed, placeOf } from "../../pods/core/node-places.ts";
 import { setsOf } from "../../pods/core/node-sets.ts";
 import type { SpreadPlan } from "../../pods/core/plan-spread.ts";
+import { findDiskNeed, measureDisk, RELIEF_SHARE } from "./disk-need.ts";
+import { GROWTH_REFUSED, refusalOf } from "./growth-marks.ts";
+import { findGrowthStep, isNodeClaim, nodeOf } from "./volume-growth.ts";
+
+/** Refused steps take turns, one for each poll, so that a large cluster does not flood the API server with them. */
+const RETRY_TURN_MS = 5000;
 
 /** A merge patch of one claim. */
 export interface ClaimChange {
   readonly claim: Claim;
   readonly body: { readonly metadata?: object; readonly spec?: object };
+  /** Set for an automatic step, which gets an event, and whose refusal does not make the cluster unready. */
+  readonly growth?: { readonly cluster: LiveCluster; readonly message: string };
 }
 
 export function planClaims(
@@ -28,18 +35,49 @@ export function planClaims(
   plan: Pick<SpreadPlan, "spread" | "leaving">,
 ): ClaimChange[] {
   const isOwned = observation.spec.deletionPolicy === "Delete";
-  return ownClaims(observation, clusterId).flatMap((claim) => {
+  const claims = ownClaims(observation, clusterId);
+  const used = claims.filter((claim) => isNodeClaim(claim) && hasNode(observation, claim, plan.spread));
+  const automatic = planGrowth(observation, used);
+  const isGrowing = (claim: Claim): boolean =>
+    refusalOf(claim) === undefined && automatic.some((change) => change.claim === claim && change.growth);
+  const declared = claims.flatMap((claim) => {
     const metadata = { ...ownershipOf(observation.live, claim, isOwned), ...markOf(observation, claim, plan) };
-    const spec = hasNode(observation, claim, plan.spread) ? growthOf(observation, claim) : undefined;
+    const spec =
+      hasNode(observation, claim, plan.spread) && !isGrowing(claim) ? growthOf(observation, claim) : undefined;
     const hasMetadata = Object.keys(metadata).length > 0;
-    // One by one: a class whose volumes do not grow refuses the second alone.
+    // Separate patches, so that a class without expansion refuses only the second.
     return [...(hasMetadata ? [{ claim, body: { metadata } }] : []), ...(spec ? [{ claim, body: { spec } }] : [])];
   });
+  return [...automatic, ...declared];
+}
+
+/** The automatic steps that are due, and the removal of refusals that no longer matter. */
+function planGrowth(observation: ClusterObservation, claims: readonly Claim[]): ClaimChange[] {
+  const changes: ClaimChange[] = [];
+  const retries: ClaimChange[] = [];
+  for (const claim of claims) {
+    const step = findGrowthStep(observation, claim, claims);
+    const isRefused = refusalOf(claim) !== undefined;
+    if (step) {
+      const growth = { cluster: observation.live, message: step.message };
+      (isRefused ? retries : changes).push({ claim, body: step.body, growth });
+    } else if (isRefused && isRefusalOver(observation, claim)) {
+      changes.push({ claim, body: { metadata: { annotations: { [GROWTH_REFUSED]: null } } } });
+    }
+  }
+  const retry = retries[Math.floor(observation.nowMs / RETRY_TURN_MS) % retries.length];
+  return retry ? [...changes, retry] : changes;
+}
+
+function isRefusalOver(observation: ClusterObservation, claim: Claim): boolean {
+  if (observation.spec.nodes.storage.maxSize === undefined) return true;
+  const node = nodeOf(observation, claim);
+  return node !== undefined && measureDisk(node) !== undefined && findDiskNeed(node, RELIEF_SHARE) === undefined;
 }
 
 /**
- * Volumes that the PikaCluster does not take along any more when it is deleted. Whoever says so may delete it next, and it
- * destroys nothing: so the spec is taken as it was written, whatever else in it cannot be done.
+ * Removes the PikaCluster's ownership of its claims, unless `deletionPolicy` is `Delete`. The user may delete the cluster
+ * next, so this follows the spec as it was written, even if other parts of it are refused.
  */
 export function planRelease(live: LiveCluster, claims: readonly Claim[]): ClaimChange[] {
   const { deletionPolicy } = (live.spec ?? {}) as { readonly deletionPolicy?: unknown };
@@ -50,7 +88,7 @@ export function planRelease(live: LiveCluster, claims: readonly Claim[]): ClaimC
   });
 }
 
-/** A volume that goes with its node is marked with the node's id; where it does not any more, the mark goes. */
+/** Marks a claim that will be deleted with its node, and removes the mark if that no longer holds. */
 function markOf(
   observation: ClusterObservation,
   { metadata }: Claim,
@@ -69,7 +107,7 @@ function podOf(claim = ""): string {
   return claim.replace(claimNameOf(""), "");
 }
 
-/** Volumes of nodes that are out for ever. */
+/** The claims of retired nodes that are due for deletion. */
 export function planClaimRemovals(observation: ClusterObservation, clusterId: string): Claim[] {
   const { spec, manager, pods } = observation;
   if (spec.nodes.storage.onScaleIn !== "Delete" || spec.suspend) return [];
@@ -83,7 +121,7 @@ export function planClaimRemovals(observation: ClusterObservation, clusterId: st
   });
 }
 
-/** Whether a StatefulSet has a pod of that name, or may have; where it is not there, nobody knows. */
+/** Whether a StatefulSet has a pod of that name, or may have one. A missing StatefulSet counts as having it. */
 function hasPlace(observation: ClusterObservation, pod: string): boolean {
   const place = placeOf(observation, pod);
   const setName = place && nodeSetName(observation.live.metadata.name ?? "", place.zone);
@@ -95,8 +133,8 @@ function hasPlace(observation: ClusterObservation, pod: string): boolean {
 }
 
 /**
- * Whether there is, or will be, a node for a volume; true for those of etcd. What a node left behind does not grow: no pod
- * mounts it, and its file system would stay as it is for ever. It grows when a node comes back to it.
+ * Whether a claim has or will have a node. It is true for etcd's claims. A retained claim grows only when a node uses it
+ * again, because a file system is resized only while it is mounted.
  */
 function hasNode(observation: ClusterObservation, { metadata }: Claim, spread: NodeSpread): boolean {
   const place = placeOf(observation, podOf(metadata.name));

@@ -1,0 +1,30 @@
+/** The leading manager's estimate of when a node's disk is full. Managers before 0.4.0 have none. Pure. */
+
+import { z } from "zod";
+import { countSchema } from "../schemas.ts";
+
+export const DAY_SECONDS = 86_400;
+/** A disk that is full sooner than this is a finding and an alert. It covers a weekend. */
+export const NEAR_FULL_SECONDS = 3 * DAY_SECONDS;
+
+export const diskForecastSchema = z.object({
+  bytesPerDay: countSchema,
+  /** Until the node refuses writes. It is 0 if it does so now. */
+  fullInSeconds: countSchema,
+  /** The length of the period in which the rate was measured. */
+  basisSeconds: countSchema,
+});
+export type DiskForecast = z.infer<typeof diskForecastSchema>;
+
+/** `12 days`, `30 hours`, `1 minute`. */
+export function formatTimeLeft(seconds: number): string {
+  const [unit, unitSeconds] =
+    seconds >= 2 * DAY_SECONDS ? ["day", DAY_SECONDS] : seconds >= 7200 ? ["hour", 3600] : ["minute", 60];
+  const count = Math.max(1, Math.round(seconds / unitSeconds));
+  return `${count} ${unit}${count === 1 ? "" : "s"}`;
+}
+
+/** `full in 12 days`. Undefined without a forecast, and for a disk that is full already. */
+export function describeForecast(forecast: DiskForecast | undefined): string | undefined {
+  return forecast?.fullInSeconds ? `full in ${formatTimeLeft(forecast.fullInSeconds)}` : undefined;
+}

@@ -1,0 +1,15 @@
+/** The rule between `nodes.storage.maxSize` and `size`, as the API server checks it. */
+
+import type { ValidationRule } from "../fields.ts";
+
+export const MAX_SIZE_TOO_SMALL = "must be at least spec.nodes.storage.size: raise it, or remove it";
+
+/** A value that is no quantity passes here, because its own rule has the better message. */
+export const NODE_STORAGE_RULES: readonly ValidationRule[] = [
+  {
+    rule:
+      "!has(self.maxSize) || !has(self.size) || type(self.maxSize) != string || type(self.size) != string || " +
+      "!isQuantity(self.maxSize) || !isQuantity(self.size) || quantity(self.maxSize).compareTo(quantity(self.size)) >= 0",
+    message: `maxSize ${MAX_SIZE_TOO_SMALL}`,
+  },
+];

@@ -1,0 +1,50 @@
+/** Whether a node needs more disk space, judged only from a fresh report. Pure. */
+
+import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
+import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
+import { DAY_SECONDS, formatTimeLeft } from "../../../../node/meta/reports/disk-forecast.ts";
+
+/** The share of its usable space from which a node needs more. */
+export const NEED_SHARE = 0.7;
+/** A warning stays until the use is below this share, so that a use near the threshold is reported once. */
+export const RELIEF_SHARE = 0.6;
+const FRESH_MS = 10_000;
+
+export interface DiskMeasure {
+  /** The size of the file system. */
+  readonly sizeBytes: number;
+  readonly usedBytes: number;
+  /** What is used, plus what the node may write before it refuses writes. */
+  readonly usableBytes: number;
+}
+
+export interface DiskNeed extends DiskMeasure {
+  /** The figures, for an event: `demo-nodes-0 has used 7.1 GiB of 9.5 GiB (74 %)`. */
+  readonly text: string;
+}
+
+/**
+ * Undefined for a node that is down, silent or older than 0.3.0.
+ * It takes the file system's figures, because `load.diskBytes` is up to 30 s old.
+ */
+export function measureDisk({ state, isAlive, silentMs, load }: NodeReply): DiskMeasure | undefined {
+  if (state === "retired" || !isAlive || silentMs === null || silentMs > FRESH_MS) return undefined;
+  if (load?.roomBytes === undefined || !load.disk?.sizeBytes) return undefined;
+  const { sizeBytes, availableBytes } = load.disk;
+  const usedBytes = Math.max(0, sizeBytes - availableBytes);
+  return { sizeBytes, usedBytes, usableBytes: usedBytes + load.roomBytes };
+}
+
+/** Defined if the node has used `share` of its usable space, or will within a day. */
+export function findDiskNeed(node: NodeReply, share: number = NEED_SHARE): DiskNeed | undefined {
+  const measure = measureDisk(node);
+  if (measure === undefined) return undefined;
+  const { usedBytes, usableBytes } = measure;
+  const { bytesPerDay = 0, basisSeconds = 0 } = node.diskForecast ?? {};
+  if (usedBytes + bytesPerDay < share * usableBytes) return undefined;
+  const percent = usableBytes === 0 ? 100 : Math.floor((100 * usedBytes) / usableBytes);
+  const used = `${node.name} has used ${formatBytes(usedBytes)} of ${formatBytes(usableBytes)} (${percent} %)`;
+  if (bytesPerDay === 0) return { ...measure, text: used };
+  const rate = `${formatBytes((bytesPerDay * 3600) / DAY_SECONDS)} an hour, measured over ${formatTimeLeft(basisSeconds)}`;
+  return { ...measure, text: `${used}, and its disk fills by ${rate}` };
+}

@@ -1,0 +1,71 @@
+/**
+ * The condition `VolumeGrowthBlocked`: nodes that need more disk space, and whose volumes cannot give it. Pure.
+ * Its message has no figure that changes with the data, so a blocked volume causes no status writes.
+ */
+
+import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
+import { makeCondition } from "../../core/conditions.ts";
+import { keepConditions, type Report } from "../../core/health/notices.ts";
+import { listNames } from "../../core/name-list.ts";
+import { memberNamed } from "../../pods/core/node-places.ts";
+import { findDiskNeed, measureDisk, NEED_SHARE, RELIEF_SHARE } from "./disk-need.ts";
+import {
+  EXPANSION_DEADLINE_MINUTES,
+  findGrowthBlocker,
+  type GrowthBlocker,
+  isNodeClaim,
+  nodeOf,
+} from "./volume-growth.ts";
+
+const CONDITION = "VolumeGrowthBlocked";
+
+interface Blocked {
+  readonly node: string;
+  readonly claim: Claim;
+  readonly blocker: GrowthBlocker;
+}
+
+export function reportGrowth(observation: ClusterObservation): Report {
+  const { live, spec, manager, claims } = observation;
+  if (spec.nodes.storage.maxSize === undefined || spec.suspend) return { conditions: [] };
+  const reported = live.status?.reported?.filter(({ condition }) => condition === CONDITION) ?? [];
+  const named = new Set(reported.flatMap(({ subjects }) => subjects));
+  const isSilent = (name: string): boolean => {
+    const node = memberNamed(observation, name);
+    return node !== undefined && measureDisk(node) === undefined;
+  };
+  if (manager.kind === "Away" || [...named].some(isSilent))
+    return keepConditions(live.status, (one) => one === CONDITION);
+  const blocked = claims.filter(isNodeClaim).flatMap((claim): Blocked[] => {
+    const node = nodeOf(observation, claim);
+    if (node?.state !== "active" || !findDiskNeed(node, named.has(node.name) ? RELIEF_SHARE : NEED_SHARE)) return [];
+    const blocker = findGrowthBlocker(observation, claim);
+    return blocker ? [{ node: node.name, claim, blocker }] : [];
+  });
+  blocked.sort((a, b) => (a.node < b.node ? -1 : 1));
+  const notices = [...Map.groupBy(blocked, ({ blocker }) => blocker.reason)].flatMap(([reason, alike]) => {
+    const subjects = alike.map(({ node }) => node);
+    return alike.slice(0, 1).map((first) => {
+      const message = `more disk space is needed on ${listNames(subjects)}, but ${explain(observation, first)}`;
+      return { condition: CONDITION, reason, subjects, message };
+    });
+  });
+  const [first] = notices;
+  if (first === undefined) return { conditions: [] };
+  const message = notices.map((notice) => notice.message).join("\n");
+  return { conditions: [makeCondition(CONDITION, true, { reason: first.reason, message })], notices };
+}
+
+function explain({ spec }: ClusterObservation, { claim, blocker }: Blocked): string {
+  const { name } = claim.metadata;
+  switch (blocker.reason) {
+    case "MaxSizeReached":
+      return `spec.nodes.storage.maxSize (${spec.nodes.storage.maxSize}) is reached: raise it, add nodes or delete data`;
+    case "ExpansionRefused":
+      return `the volume ${name} of StorageClass ${claim.spec?.storageClassName ?? '""'} cannot be expanded (${blocker.refusal}): set allowVolumeExpansion: true in the StorageClass, raise the namespace's storage quota, or add nodes`;
+    case "ExpansionDelayed":
+      return `the expansion of ${name} to ${claim.spec?.resources?.requests?.storage} has failed, or has not reached the node within ${EXPANSION_DEADLINE_MINUTES} minutes: read \`kubectl describe pvc ${name}\`, and delete the pod if it shows FileSystemResizePending`;
+    case "SharedFileSystem":
+      return `the volume ${name} is part of a larger file system, which an expansion does not enlarge: free space there, or add nodes`;
+  }
+}
