@@ -38,6 +38,8 @@ export class Managers {
   lateShare = 0;
   /** Hosts whose requests and replies are dropped, while their pulse can be taken. */
   readonly unheard = new Set<string>();
+  /** Called in the event in which the leading manager gets a request. */
+  onRequest: ((request: Request) => void) | undefined;
   /** Called in the event in which a node gets a reply. */
   onReply: ((request: Request, replyBytes: number) => void) | undefined;
   /** The heartbeats that have reached a leading manager. */
@@ -152,6 +154,7 @@ export class Managers {
   async #answer({ host, manager }: { host: string; manager: SimulatedManager }, request: Request): Promise<ApiReply> {
     if (manager.isLeading) {
       const session = present(manager.session, "a leader's session");
+      this.onRequest?.(request);
       const body = request.body && JSON.parse(request.body);
       if (request.path === "/v1/nodes/heartbeat")
         this.#heartbeats.push({ nodeId: body.nodeId, atMs: this.#world.nowMs, session });

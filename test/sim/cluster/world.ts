@@ -34,6 +34,8 @@ export class SimulatedWorld implements World {
   readonly random: Prng;
   lossShare = 0;
   isCalm = true;
+  /** What the wall clock of a process shows at the time 0. */
+  wallStartMs = WALL_START_MS;
   /** The process whose event runs. */
   current: Process | undefined;
   /** A checksum of all lines of the trace. */
@@ -117,7 +119,7 @@ export type StallCause = "command" | "sync";
 export class Process implements Clock {
   readonly host: string;
   isAlive = true;
-  wallOffsetMs = WALL_START_MS;
+  wallOffsetMs: number;
   afterEvent = (): void => {};
   readonly #world: SimulatedWorld;
   readonly #rate: number;
@@ -128,6 +130,7 @@ export class Process implements Clock {
   constructor(world: SimulatedWorld, host: string) {
     this.#world = world;
     this.host = host;
+    this.wallOffsetMs = world.wallStartMs;
     this.#rate = world.pick([1, 1.005, 1.01]);
   }
 

@@ -35,19 +35,22 @@ export class Costs {
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
     this.#meterManager();
-    cluster.managers.onReply = ({ path, body }, replyBytes) => {
-      if (path === "/v1/nodes/heartbeat") this.#add("heartbeat, bytes", body?.length ?? 0);
+    cluster.managers.onRequest = ({ path, body = "" }) => {
+      if (path !== "/v1/nodes/heartbeat") return;
+      this.#add("heartbeat, bytes", body.length);
+      this.#timeEvent("manager takes a heartbeat, ms");
+    };
+    cluster.managers.onReply = ({ path }, replyBytes) => {
       if (!path.startsWith("/v1/topology")) return;
       this.#add("topology sent, bytes", replyBytes);
-      const startMs = cpuMs();
-      cluster.world.atEndOfEvent = () => this.#add("node takes a topology, ms", cpuMs() - startMs);
+      this.#timeEvent("node takes a topology, ms");
     };
   }
 
   #meterManager(): void {
     const time = this.#time.bind(this);
     const { mutate } = Executor.prototype;
-    const { plan, heartbeat } = LeaderSession.prototype;
+    const { plan } = LeaderSession.prototype;
     const { since } = TopologyFeed.prototype;
     let isPlanning = false;
     LeaderSession.prototype.plan = function (this: LeaderSession) {
@@ -59,9 +62,6 @@ export class Costs {
     Executor.prototype.mutate = function (this: Executor, change) {
       const name = isPlanning ? "manager plans, ms" : "manager decides a failover or registration, ms";
       return mutate.call(this, (state) => time(name, () => change(state)));
-    };
-    LeaderSession.prototype.heartbeat = function (this: LeaderSession, request) {
-      return time("manager takes a heartbeat, ms", () => heartbeat.call(this, request));
     };
     TopologyFeed.prototype.since = function (this: TopologyFeed, epoch) {
       return time("manager makes a node's topology, ms", () => since.call(this, epoch));
@@ -102,6 +102,12 @@ export class Costs {
     );
     this.#tallies.clear();
     return lines.sort();
+  }
+
+  /** Measures the rest of the present event. */
+  #timeEvent(name: string): void {
+    const startMs = cpuMs();
+    this.#cluster.world.atEndOfEvent = () => this.#add(name, cpuMs() - startMs);
   }
 
   #time<T>(name: string, run: () => T): T {

@@ -3,6 +3,7 @@
 import { present } from "../../../../node/base/assert.ts";
 import { DEFAULT_DETECTION_MS } from "../../../../node/meta/lease-rules.ts";
 import type { Consistency } from "../../../../node/meta/topology/topology.ts";
+import { NUMBERS_BEGIN_MS } from "../../../../operator/manager/recovery/core/numbers.ts";
 import { Cluster, CONVERGE_MS, type Shape } from "../cluster.ts";
 import { ConsistentCluster } from "../consistent/cluster.ts";
 import type { Figure, SimulatedWorld } from "../world.ts";
@@ -24,6 +25,7 @@ export interface LargeRun {
   readonly isReported?: boolean;
 }
 
+const YEAR_MS = 365 * 86_400_000;
 /** Segments and caches that suit a hundred replicas on a node. */
 const PLANE_OPTIONS = { segmentBytes: 64 * 1024, cacheBytes: 4 * 1024 * 1024 };
 
@@ -39,6 +41,8 @@ export function setLargeStage(
   run: LargeRun,
 ): { cluster: Cluster; name: string; play: () => Promise<void> } {
   const { nodes, slots, consistency, auditEvery, detectionMs = DEFAULT_DETECTION_MS } = run;
+  // Before that date the managers skip no epochs, and then send whole topologies instead of deltas.
+  world.wallStartMs = NUMBERS_BEGIN_MS + YEAR_MS;
   const names = Object.keys(STEPS).filter((name) => run.steps?.includes(name) ?? true);
   const shape: Shape = {
     ...{ slots, detectionMs, auditEvery, replicas: 3, zones: 3, minInSyncReplicas: 0 },
